@@ -41,6 +41,8 @@ const LONG_AGO_MS = -Infinity
 export const PUT_AGAIN_MS = 12 * 60 * 60 * 1000
 /** minimum interval between two puts or provides, in ms: each costs tens of milliseconds of CPU on several nodes */
 export const DHT_INTERVAL_MS = 250
+/** the same in a small cluster, whose lookups ask every node before they ask the DHT */
+export const SMALL_DHT_INTERVAL_MS = 10_000
 /** maximum number of waiting puts and provides */
 const DHT_WAITING_MAX = 65_536
 const DHT_ATTEMPTS = 3
@@ -58,6 +60,8 @@ export interface DirectoryOptions {
   readonly news?: News
   readonly content?: ContentDirectory
   readonly cache?: TailCache
+  /** returns true while the cluster has so few nodes that a lookup asks all of them directly @default never */
+  readonly isSmall?: () => boolean
   /** called with errors that don't make a call fail */
   readonly onError?: (err: unknown, what: string) => void
 }
@@ -97,7 +101,7 @@ export class Directory {
     })
     this.#queue = new PacedQueue({
       clock: options.clock,
-      intervalMs: DHT_INTERVAL_MS,
+      intervalMs: () => this.#isSmall ? SMALL_DHT_INTERVAL_MS : DHT_INTERVAL_MS,
       timeoutMs: DHT_TIMEOUT_MS,
       limit: DHT_WAITING_MAX,
       attempts: DHT_ATTEMPTS,
@@ -147,11 +151,12 @@ export class Directory {
 
   /**
    * Announces in the DHT that this node keeps a segment, after a delay. kad-dht repeats that before it expires, also
-   * after a restart: a segment that was kept `before` is only announced if kad-dht doesn't know it.
+   * after a restart: a segment that was kept `before` is only announced if kad-dht doesn't know it. Does nothing in
+   * a small cluster, where the DHT could only name nodes that a lookup has asked already.
    */
   provide (segment: SegmentId, before = false): void {
     const { content } = this.#options
-    if (content != null) {
+    if (content != null && !this.#isSmall) {
       this.#queue.add(`segment ${segment}`, async signal => {
         if (!before || !await content.isProvided(segment, signal)) {
           await content.provide(segment, signal)
@@ -388,6 +393,10 @@ export class Directory {
         ? catalog.genesisOf(answer.stream) ?? answer.genesisBytes
         : answer.genesisBytes
     }
+  }
+
+  get #isSmall (): boolean {
+    return this.#options.isSmall?.() === true
   }
 
   #isFresh (heardAtMs: number): boolean {

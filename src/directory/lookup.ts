@@ -22,7 +22,7 @@ import type { Tail } from './tail-record.js'
 /** number of connected nodes that are asked concurrently */
 const FAN_OUT = 3
 /** maximum number of connected nodes that are asked before the DHT, which costs less than asking all of many nodes */
-const CONNECTED_MAX = 12
+export const CONNECTED_MAX = 12
 /** limit for one node, in ms: a dead node's dial must not delay the others */
 export const ASK_TIMEOUT_MS = 2_000
 /** limit for the DHT, in ms */

@@ -9,8 +9,8 @@ import type { Clock } from '../base/clock.js'
 
 export interface PacedQueueOptions {
   readonly clock: Clock
-  /** minimum time between the starts of two jobs */
-  readonly intervalMs: number
+  /** returns the minimum time between the starts of two jobs */
+  readonly intervalMs: () => number
   /** limit for one job, after which its signal aborts */
   readonly timeoutMs: number
   /** maximum number of waiting jobs; above it the oldest is dropped, and `onError` is called */
@@ -94,7 +94,7 @@ export class PacedQueue {
     const { signal } = this.#stopping
 
     while (this.#waiting.size > 0) {
-      await clock.delay(Math.max(0, this.#lastStartMs + intervalMs - clock.nowMs()), signal)
+      await clock.delay(Math.max(0, this.#lastStartMs + intervalMs() - clock.nowMs()), signal)
       const next = this.#waiting.entries().next().value
       if (signal.aborted || next == null) {
         return

@@ -1,4 +1,6 @@
 import { Directory } from '../directory/directory.js'
+import { CONNECTED_MAX } from '../directory/lookup.js'
+import type { SealedSegments } from '../actors/archive/sealed-segments.js'
 import type { SegmentList } from '../actors/archive/segment-list.js'
 import type { MissingSegmentFinder } from '../actors/maintenance/missing-segment-finder.js'
 import type { CertificateVerifier } from '../actors/ports.js'
@@ -22,8 +24,9 @@ export interface CreateDirectoryOptions {
   readonly host: HostPorts
   readonly catalog: CatalogActor
   readonly segments: SegmentList
+  readonly sealedSegments: Pick<SealedSegments, 'records'>
   readonly finder: MissingSegmentFinder
-  readonly events: Events<{ 'stream:purged': StreamId }>
+  readonly events: Events<{ 'stream:purged': StreamId, 'members:changed': unknown }>
   readonly clock: Clock
   readonly log: Logger
 }
@@ -31,6 +34,7 @@ export interface CreateDirectoryOptions {
 /** Creates a node's directory, which learns of new segments of other nodes before anyone else here. */
 export function createDirectory (node: CreateDirectoryOptions): Directory {
   const { self, signer, verify, members, host, segments, finder, events, clock, log } = node
+  const isSmall = (): boolean => members.all().length <= CONNECTED_MAX + 1
   const directory = new Directory({
     signer,
     verify,
@@ -55,6 +59,7 @@ export function createDirectory (node: CreateDirectoryOptions): Directory {
     shardsOf: segment => segments.get(segment)?.shards,
     news: host.news,
     content: host.content,
+    isSmall,
     onError: (err, what) => {
       log('%s: %e', what, err)
     }
@@ -70,6 +75,17 @@ export function createDirectory (node: CreateDirectoryOptions): Directory {
   })
   events.on('stream:purged', stream => {
     directory.forget(stream)
+  })
+  let wasSmall = isSmall()
+  events.on('members:changed', () => {
+    if (wasSmall && !isSmall()) {
+      for (const { segment, state } of node.sealedSegments.records) {
+        if (state === 'sealed') {
+          directory.provide(segment, true)
+        }
+      }
+    }
+    wasSmall = isSmall()
   })
 
   return directory

@@ -3,6 +3,7 @@ import {
   ANNOUNCE_INTERVAL_MS,
   Directory,
   DHT_INTERVAL_MS,
+  SMALL_DHT_INTERVAL_MS,
   PUT_AGAIN_MS,
   TAIL_FRESH_MS
 } from '../../src/directory/directory.js'
@@ -218,6 +219,21 @@ describe('the directory', () => {
     directory.provide(late, true)
     await paced()
     expect(content.provided).to.deep.equal([...segments, late])
+  })
+
+  it('announces no segments in a small cluster, and its streams less often', async () => {
+    await directory.stop()
+    directory = make({ isSmall: () => true })
+    directory.start()
+    directory.provide(randomId())
+    await directory.announce(firstTail(nodes))
+    await directory.announce(firstTail(nodes))
+    await paced()
+    expect(content.puts.length).to.equal(1)
+
+    await clock.advance(SMALL_DHT_INTERVAL_MS)
+    await paced()
+    expect([content.puts.length, content.provided.length]).to.deep.equal([2, 0])
   })
 
   it('stops while jobs are waiting', async () => {

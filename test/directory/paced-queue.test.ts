@@ -12,7 +12,7 @@ describe('the queue of announcements to the DHT', () => {
     errors = []
     queue = new PacedQueue({
       clock,
-      intervalMs: 10,
+      intervalMs: () => 10,
       timeoutMs: 100,
       limit: 10,
       attempts: 1,

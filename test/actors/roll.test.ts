@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
 import { waitUntilPropagated, Roll } from '../../src/actors/lifecycle/roll.js'
 import { StorageError, StreamRemovedError, TrimmedError } from '../../src/base/errors.js'
@@ -5,7 +6,7 @@ import { parseFrame } from '../../src/chain/index.js'
 import { shardsOf, SignedStream } from '../chain/signed-stream.js'
 import { ManualClock } from '../manual-clock.js'
 import { memoryLog, noPeers } from './fixtures.js'
-import type { Descriptor } from '../../src/chain/index.js'
+import type { Descriptor, Shard } from '../../src/chain/index.js'
 import type { SegmentStore, Storage } from '../../src/storage/segment-store.js'
 import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
 import type { ShardPeers } from '../../src/actors/ports.js'
@@ -84,7 +85,8 @@ describe('an Open of the next segment', () => {
   async function rollTo (
     next: readonly number[],
     peers: Partial<ShardPeers>,
-    change: Partial<Descriptor> = {}
+    change: Partial<Descriptor> = {},
+    own?: { readonly shard: Shard, readonly open: () => Promise<void> }
   ): Promise<void> {
     const stream = new SignedStream()
     const { frameBytes, certificate } = await stream.seal(next)
@@ -98,15 +100,15 @@ describe('an Open of the next segment', () => {
       read: () => [frameBytes]
     } as unknown as SegmentStore
     const roll = new Roll({
-      storage: { incarnation: 'of nobody' } as unknown as Storage,
-      self: 'somebody else',
+      storage: { incarnation: own?.shard.incarnation ?? 'of nobody' } as unknown as Storage,
+      self: own?.shard.peerId ?? 'somebody else',
       peers: { ...noPeers, ...peers },
       clock,
       log: memoryLog(),
       segments: { lastBefore: async () => [] }
     }, {
       signal: new AbortController().signal,
-      open: async () => {},
+      open: own?.open ?? (async () => {}),
       isOver: () => false,
       onLocked: () => {},
       onSealed: () => {},
@@ -130,6 +132,31 @@ describe('an Open of the next segment', () => {
       expect(answers).to.have.length(2)
     })
   }
+
+  it("is sent to the other shards while this node's own one is still being opened", async () => {
+    const members = shardsOf([0, 1, 2])
+    const told: string[] = []
+    let toldMeanwhile: string[] = []
+    await rollTo(
+      [0, 1, 2],
+      {
+        members: () => members,
+        open: async peer => {
+          told.push(peer)
+        }
+      },
+      {},
+      {
+        shard: members[0]!,
+        open: async () => {
+          await nextTurn()
+          toldMeanwhile = [...told]
+        }
+      }
+    )
+
+    expect(toldMeanwhile).to.deep.equal(members.slice(1).map(({ peerId }) => peerId))
+  })
 
   it('is not repeated to a node that has left the cluster', async () => {
     let asked = 0

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Events } from '../../src/base/events.js'
 import { expect } from 'chai'
 import { ShardTraffic } from '../../src/actors/lifecycle/shard-traffic.js'
@@ -79,6 +80,37 @@ describe('messages from other nodes to shards', () => {
     traffic.onHeartbeat('peer', 'start')
 
     expect(heard).to.deep.equal(['connected', 'message'])
+  })
+
+  it('wait in order for a shard that is being opened, and are answered as unknown if that fails', async () => {
+    const delivered: unknown[] = []
+    const sent: unknown[] = []
+    const owners = new Map<string, object>()
+    const openings = new Map(['good', 'bad'].map(segment => [segment, Promise.withResolvers<void>()]))
+    const appendIn = (epoch: number): InboundMessage => ({ ...APPEND, epoch })
+    traffic = trafficOf({
+      shards: {
+        unopened: new Set(),
+        owner: (segment: string) => owners.get(segment),
+        opening: (segment: string) => openings.get(segment)?.promise
+      },
+      peers: { incarnationOf: () => 'incarnation', send: (...message: unknown[]) => sent.push(message) },
+      sealedSegments: { record: () => undefined },
+      storage: { keptSeal: async () => undefined }
+    })
+    traffic.onMessage('peer', 'good', appendIn(1))
+    traffic.onMessage('peer', 'bad', appendIn(1))
+    owners.set('good', { shardIndexOf: () => 1, deliver: (_: number, message: unknown) => delivered.push(message) })
+    traffic.onMessage('peer', 'good', appendIn(2))
+    await nextTurn()
+    expect([delivered, sent]).to.deep.equal([[], []])
+
+    openings.get('good')!.resolve()
+    openings.get('bad')!.reject(new Error('no disk space'))
+    await nextTurn()
+    traffic.onMessage('peer', 'good', appendIn(3))
+    expect(delivered).to.deep.equal([1, 2, 3].map(appendIn))
+    expect(sent).to.deep.equal([['peer', 'bad', { type: 'unknownSegment', epoch: 1 }]])
   })
 
   it('can report that a segment is sealed even from a node without a shard of it: the certificate proves it', () => {

@@ -37,6 +37,11 @@ export class RecoveryQueue {
     return this.#left.has(segment) || this.#running.has(segment)
   }
 
+  /** Returns a promise that settles once the shard is open or has failed to; undefined unless it is being opened. */
+  opening (segment: SegmentId): Promise<void> | undefined {
+    return this.#running.get(segment)
+  }
+
   /** Registers all shards to open, and opens the `first` ones. Resolves once those run. */
   async begin (all: readonly SegmentId[], first: readonly SegmentId[]): Promise<void> {
     all.forEach(segment => {

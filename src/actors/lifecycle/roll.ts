@@ -126,16 +126,12 @@ export class Roll {
     }
     const master = successor.shards[successor.master]!.peerId
     const isHere = successor.shards.some(shard => shard.peerId === self && shard.incarnation === storage.incarnation)
-    if (isHere) {
-      await manager.open(request)
-    } else {
+    // the other nodes open their shards at the same time as this one, because writers wait for a majority
+    const opening = isHere ? manager.open(request) : undefined
+    if (!isHere) {
       clock.after(WRITERS_WAIT_MS, () => {
         onMoved?.(master)
       })
-    }
-
-    if (isSealer) {
-      manager.background(this.#tellHolders(store, successor, request))
     }
     manager.background((async () => {
       if (!isSealer && master !== self) {
@@ -157,6 +153,11 @@ export class Roll {
         })
       )
     })())
+
+    await opening
+    if (isSealer) {
+      manager.background(this.#tellHolders(store, successor, request))
+    }
   }
 
   /**

@@ -392,6 +392,11 @@ export class ShardManager {
     return this.#recoveryQueue.left
   }
 
+  /** Returns a promise that settles once the shard is open or has failed to; undefined unless it is being opened. */
+  opening (segment: SegmentId): Promise<void> | undefined {
+    return this.#recoveryQueue.opening(segment)
+  }
+
   async #open (request: OpenRequest): Promise<void> {
     const made = await this.#opener.open(request)
     await this.#own(request.segment, made, { persist: made == null })

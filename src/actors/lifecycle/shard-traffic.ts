@@ -33,9 +33,14 @@ const COPY_PIECE_BYTES = 1024 * 1024
  * in ms: it does so until it learns of the seal
  */
 const STRANGER_PAUSE_MS = 10 * 60_000
+/** maximum number of messages that wait for a shard to open; a master has fewer Appends of full size in flight */
+const EARLY_MESSAGES_MAX = 32
 
 export interface ShardTrafficOptions {
-  readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'unopened' | 'masterships' | 'open' | 'checkKept'>
+  readonly shards: Pick<
+    ShardManager,
+    'owner' | 'owners' | 'unopened' | 'opening' | 'masterships' | 'open' | 'checkKept'
+  >
   readonly ticker: ShardTicker
   readonly openResender: OpenResender
   readonly sealedSegments: SealedSegments
@@ -52,11 +57,18 @@ export interface ShardTrafficOptions {
   readonly log: Logger
 }
 
+interface EarlyMessage {
+  readonly peer: string
+  readonly message: InboundMessage
+}
+
 export class ShardTraffic implements ReplicateService, OpenService, ReserveService, CopyService {
   readonly #options: ShardTrafficOptions
   /** the current process of each connected node */
   readonly #startIds = new Map<string, string>()
   readonly #strangers: LogThrottle
+  /** messages for the shards that are being opened, in the order of their arrival */
+  readonly #early = new Map<SegmentId, EarlyMessage[]>()
 
   constructor (options: ShardTrafficOptions) {
     this.#options = options
@@ -64,11 +76,47 @@ export class ShardTraffic implements ReplicateService, OpenService, ReserveServi
   }
 
   onMessage (peer: string, segment: SegmentId, message: InboundMessage): void {
-    const { shards, openResender } = this.#options
-    const owner = shards.owner(segment)
-    if (shards.unopened.has(segment)) {
+    if (this.#options.shards.unopened.has(segment)) {
       return // treat it as lost on the way: it is sent again
     }
+    const early = this.#early.get(segment) ?? this.#holdWhileOpening(segment)
+    if (early == null) {
+      this.#deliver(peer, segment, message)
+    } else if (early.length < EARLY_MESSAGES_MAX) {
+      early.push({ peer, message })
+    }
+  }
+
+  /**
+   * Returns the list in which messages wait for a shard that is being opened; undefined for any other. The shards of a
+   * new segment open at the same time, and writers would wait for a heartbeat if the first Appends were dropped.
+   */
+  #holdWhileOpening (segment: SegmentId): EarlyMessage[] | undefined {
+    const { shards, log } = this.#options
+    const opening = shards.owner(segment) == null ? shards.opening(segment) : undefined
+    if (opening == null) {
+      return undefined
+    }
+
+    const early: EarlyMessage[] = []
+    const deliver = (): void => {
+      this.#early.delete(segment)
+      for (const { peer, message } of early) {
+        this.#deliver(peer, segment, message)
+      }
+    }
+    this.#early.set(segment, early)
+    // the caller that opens the shard gets the error
+    opening.then(deliver, deliver).catch((err: unknown) => {
+      log.error('could not deliver the first messages of segment %s: %e', segment, err)
+    })
+
+    return early
+  }
+
+  #deliver (peer: string, segment: SegmentId, message: InboundMessage): void {
+    const { shards, openResender } = this.#options
+    const owner = shards.owner(segment)
     if (owner == null) {
       this.#answerWithoutOwner(peer, segment, message)
       return

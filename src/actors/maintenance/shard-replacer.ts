@@ -1,8 +1,12 @@
 /**
  * Replaces missing shards of open segments: if a shard is lost, or unreachable for too long, the segment's master seals
  * it early, and the stream continues with connected nodes. Nothing moves unless more shards will be connected than
- * before, or as many without a node that is leaving the cluster.
+ * before, or as many without a node that is leaving the cluster. Segments whose shards are all connected move one at a
+ * time, because each move pauses its writers, and many concurrent ones would make every pause longer.
  */
+import { unlessAborted } from '../../base/abort.js'
+import { withTimeout } from '../../base/deadline.js'
+import { SerialQueue } from '../../base/serial-queue.js'
 import { SealReason } from '../../chain/index.js'
 import { shardsOutOf, shardsWanted, activeMembers } from '../../placement/holders.js'
 import { Job } from '../runtime/job.js'
@@ -25,6 +29,8 @@ const RETRY_MS = 5_000
  */
 const LEAVER_PATIENCE_MS = 10_000
 const SEAL_TIMEOUT_MS = 30_000
+/** how long a planned move can keep the next one waiting, in ms */
+const TURN_MS = 1_000
 export const REPAIR_DELAY_MS = 30_000
 
 export interface ShardReplacerOptions {
@@ -62,6 +68,7 @@ export class ShardReplacer extends Job {
   readonly #moving = new Set<SegmentId>()
   /** when a shard of a segment was first found on a node that has left the cluster */
   readonly #leftAtMs = new Map<SegmentId, number>()
+  readonly #plannedMoves = new SerialQueue()
   #lookedMs = 0
 
   constructor (options: ShardReplacerOptions) {
@@ -115,7 +122,7 @@ export class ShardReplacer extends Job {
         this.#retryAtMs.set(owner.segment, nowMs + RETRY_MS)
         this.#moving.add(owner.segment)
         this.beside(
-          this.#move(owner)
+          (this.#isConnected(owner) ? this.#moveInTurn(owner) : this.#move(owner))
             .catch((err: unknown) => {
               this.#options.log('could not replace shards of segment %s: %e', owner.segment, err)
             })
@@ -192,11 +199,32 @@ export class ShardReplacer extends Job {
     return shards.some(({ peerId }) => !this.#stays(peerId))
   }
 
+  #isConnected ({ descriptor: { shards }, lost }: SegmentOwner): boolean {
+    const { self, peers } = this.#options
+
+    return lost.size === 0 && shards.every(({ peerId }) => peerId === self || peers.isUp(peerId))
+  }
+
+  /** Moves a segment after the earlier ones have handed their writers over to their successors. */
+  async #moveInTurn (owner: SegmentOwner): Promise<void> {
+    const { moved } = await this.#plannedMoves.run(async () => {
+      const moved = this.#move(owner)
+      const handedOver = moved.then(async () => owner.certificate == null ? undefined : await owner.done)
+      await withTimeout(this.#options.clock, TURN_MS, this.signal, async signal => {
+        await unlessAborted(handedOver, signal)
+      }).catch(() => {/* the next segment has its turn; the caller gets this one's error below */})
+      return { moved }
+    })
+    await moved
+  }
+
   async #move (owner: SegmentOwner): Promise<void> {
-    const before = this.shortage(owner)
+    if (this.signal.aborted || owner.stopped || this.shortage(owner) == null) {
+      return
+    }
     const promised = await owner.sealing.prepare()
     const now = this.shortage(owner)
-    if (before == null || now == null || !this.#isBetter(promised, now, owner)) {
+    if (now == null || !this.#isBetter(promised, now, owner)) {
       await owner.sealing.release()
       return
     }

@@ -52,6 +52,30 @@ describe('a writer during a planned change', () => {
     expectShortPauses()
   })
 
+  it('shares its pause with no other stream of its master: they leave a drained node one at a time', async () => {
+    const client = cluster.client(peerIdOf(101))
+    for (let index = 0; index < 12; index++) {
+      await cluster.until(client.createStream(`other-${index}`, { replication: 3, segmentBytes: 1024 * 1024 }))
+    }
+    const drained = follower()
+    const ownersAt = (machine: Machine): SegmentOwner[] => [...machine.life!.core!.owners]
+    await cluster.until(cluster.operator.cluster.drain(drained.peerId))
+
+    let most = 0
+    for (let ms = 0; ms < 10_000 && ownersAt(drained).length > 0; ms++) {
+      await cluster.pass(1)
+      const moving = cluster.machines.map(machine =>
+        ownersAt(machine).filter(({ role, stopped, sealing, stream: id }) =>
+          role === 'master' && !stopped && sealing.isOn && id !== stream.id
+        )
+      )
+      most = Math.max(most, ...moving.map(({ length }) => length))
+    }
+    expect(ownersAt(drained)).to.have.length(0)
+    expect(most).to.equal(1)
+    expectShortPauses()
+  })
+
   it('waits for no node that is stalled when the settings change', async () => {
     const stalled = follower()
     stalled.life!.process.stop()

@@ -114,8 +114,9 @@ const backend: Backend = {
       await output.write(
         `${JSON.stringify({ event: 'serving', peerId: node.peerId, addresses: node.addresses, http: node.http })}\n`
       ).catch(() => {})
-      optimizeSoon()
+      const stopOptimizing = optimizeSoon()
       await unlessAborted(node.removed, terminal.interrupt).catch(() => {/* interrupted */})
+      stopOptimizing()
       if (!terminal.interrupt.aborted) {
         throw new NotAdmittedError(node.peerId, 'its cluster: it was removed. Its data directory was kept')
       }

@@ -8,6 +8,7 @@ import type { Socket } from 'node:net'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Api, RequestHeader } from './codec.js'
+import type { RequestBudget } from './request-budget.js'
 import type { Handler, Session } from './session.js'
 
 /** a port scan's first bytes look like the length of a gigabyte */
@@ -44,6 +45,7 @@ export interface ConnectionOptions {
   /** returns true if the peer has any permission */
   readonly isSomebody: (peer: string) => boolean
   readonly memory: RequestMemory
+  readonly budget: RequestBudget
   readonly onResponse: (api: string, errors: readonly number[]) => void
   readonly clock: Clock
   readonly log: Logger
@@ -84,6 +86,7 @@ export class RequestMemory {
 export class Connection {
   /** peer id that the client has proven */
   #peer: string
+  readonly #host: string
   #endLogin = (): void => {}
   readonly #options: ConnectionOptions
   readonly #end = new AbortController()
@@ -104,6 +107,7 @@ export class Connection {
     const { socket, clock, peer } = options
     this.#options = options
     this.#peer = peer
+    this.#host = socket.remoteAddress ?? ''
     this.#stopTimer = clock.after(FIRST_REQUEST_MS, () => {
       socket.destroy()
     })
@@ -147,7 +151,7 @@ export class Connection {
 
   /** Processes all requests that have arrived completely. */
   #receive (): void {
-    const { socket, memory, isSomebody, clock } = this.#options
+    const { socket, memory, budget, isSomebody, clock } = this.#options
     try {
       while (this.#bytes >= 4 && !this.#isWaiting && !this.#end.signal.aborted) {
         const length = this.#peek(4).readInt32BE()
@@ -175,7 +179,9 @@ export class Connection {
         if (this.#inFlight >= REQUESTS_MAX || this.#inFlightBytes >= REQUEST_BYTES_MAX) {
           break
         }
-        this.#handle(this.#peek(4 + length).subarray(4, 4 + length), 4 + length)
+        if (!this.#waits(budget.pauseMs({ peer: this.#peer, host: this.#host }))) {
+          this.#handle(this.#peek(4 + length).subarray(4, 4 + length), 4 + length)
+        }
       }
       if (
         this.#bytes >= REQUEST_BYTES_MAX + 4 || this.#isWaiting || this.#inFlight >= REQUESTS_MAX ||
@@ -188,6 +194,18 @@ export class Connection {
     } catch (err) {
       this.#fail(err as Error)
     }
+  }
+
+  /** Stops reading for this time, in ms. Returns false if it is 0. */
+  #waits (ms: number): boolean {
+    if (ms > 0) {
+      this.#isWaiting = true
+      this.#options.clock.after(ms, () => {
+        this.#continue()
+      })
+    }
+
+    return ms > 0
   }
 
   #continue (): void {
@@ -215,7 +233,7 @@ export class Connection {
 
   /** Processes a request, unless its client has to wait for its quota: then it stays where it is. */
   #handle (bytes: Uint8Array, length: number): void {
-    const { socket, listener, isPrivate, handlers, delayMs, clock } = this.#options
+    const { socket, listener, isPrivate, handlers, delayMs } = this.#options
     const header = decodeHeader(bytes)
     const api = APIS.get(header.key)
     const handler = api == null ? undefined : handlers.get(api.name)
@@ -243,7 +261,7 @@ export class Connection {
       clientId: header.clientId,
       version: header.version,
       listener,
-      host: socket.remoteAddress ?? '',
+      host: this.#host,
       isPrivate,
       logIn: (peer, lifetimeMs) => {
         this.#logIn(peer, lifetimeMs)
@@ -251,12 +269,7 @@ export class Connection {
       signal: this.#end.signal,
       next: next.signal
     }
-    const waitMs = delayMs(api.name, request, session)
-    if (waitMs > 0) {
-      this.#isWaiting = true
-      clock.after(waitMs, () => {
-        this.#continue()
-      })
+    if (this.#waits(delayMs(api.name, request, session))) {
       return
     }
 
@@ -277,7 +290,7 @@ export class Connection {
     response: Promise<ReturnType<typeof decodeRequest> | undefined>,
     length: number
   ): void {
-    const { memory, onResponse } = this.#options
+    const { memory, budget, onResponse } = this.#options
     this.#inFlight++
     this.#inFlightBytes += length
     memory.change(length)
@@ -286,6 +299,8 @@ export class Connection {
       const message = await response
       if (message != null) {
         const { parts, errors } = encodeResponse(api, version, correlation, message)
+        const bytes = parts.reduce((sum, part) => sum + part.length, length)
+        budget.answered({ peer: this.#peer, host: this.#host }, api.name, bytes, errors.length > 0)
         onResponse(api.name, errors)
         await this.#write(parts)
       }

@@ -12,6 +12,7 @@ import { Login } from './login.js'
 import { Metadata } from './metadata.js'
 import { NodeWatch } from './node-watch.js'
 import { Produce } from './produce.js'
+import { RequestBudget } from './request-budget.js'
 import { TopicAdmin } from './topic-admin.js'
 import type { Socket } from 'node:net'
 import type { Logger } from '../base/log.js'
@@ -65,6 +66,7 @@ export class KafkaGateway {
   readonly #groups: Groups
   readonly #nodes: NodeWatch
   readonly #memory = new RequestMemory(REQUESTS_BYTES_MAX)
+  readonly #budget: RequestBudget
   readonly #requests = new Map<string, number>()
   readonly #errors = new Map<
     string,
@@ -75,6 +77,7 @@ export class KafkaGateway {
     this.#runtime = runtime
     this.#options = options
     this.#log = runtime.logger('kafka')
+    this.#budget = new RequestBudget(runtime.clock)
     const { self, hub, meter } = runtime
     const records = new Map([['written', 0], ['read', 0]])
     const counter = (direction: string): { add: (count?: number) => void } => ({
@@ -93,6 +96,7 @@ export class KafkaGateway {
     })
     this.#produce = new Produce(runtime, {
       written: counter('written'),
+      budget: this.#budget,
       onError: (err, topic) => {
         this.#log.error('could not write to topic %s: %e', topic, err)
       }
@@ -173,6 +177,7 @@ export class KafkaGateway {
       delayMs: (api, request, session) => api === 'Produce' ? this.#produce.delayMs(request, session) : 0,
       isSomebody: peer => access.may(peer, 'describe'),
       memory: this.#memory,
+      budget: this.#budget,
       onResponse: (api, errors) => {
         this.#count(api, errors)
       },

@@ -4,6 +4,7 @@ import { BoundedMap } from '../base/bounded-map.js'
 import { withDeadline } from '../base/deadline.js'
 import { BusyError, DeadlineError, NotMasterError, StreamLockedError } from '../base/errors.js'
 import { parseBatch, toFrames } from './batch.js'
+import { UNPACKED_BYTES_MAX } from './codecs.js'
 import { KAFKA, KafkaError, produceCode } from './errors.js'
 import { partitionsOf } from './topics.js'
 import type { AppendRequest } from '../protocols/append/service.js'
@@ -12,8 +13,9 @@ import type { NamedStream } from '../cluster/catalog.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Ack } from '../replication/types.js'
 import type { Counter } from '../base/meter.js'
-import type { Batch, BatchProducer } from './batch.js'
+import type { Batch, BatchProducer, FramesOptions } from './batch.js'
 import type { Message } from './codec.js'
+import type { RequestBudget } from './request-budget.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { Handlers, Session } from './session.js'
 
@@ -25,6 +27,8 @@ const EPOCH_MAX = 32_767
 const SEQUENCES = 2 ** 31
 /** limit for requests without one, in ms */
 const TIMEOUT_MS_MAX = 600_000
+/** a request's further compressed batches are rejected once so many bytes were decompressed; its client resends them */
+const REQUEST_UNPACKED_BYTES_MAX = 2 * UNPACKED_BYTES_MAX
 
 const ACKS: ReadonlyMap<number, Ack> = new Map([[-1, 'quorum'], [0, 'none'], [1, 'master']])
 
@@ -35,6 +39,7 @@ type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'clock'> &
 export interface ProduceOptions {
   /** counts records that were written */
   readonly written: Counter
+  readonly budget: Pick<RequestBudget, 'charge'>
   /** called with errors that clients can do nothing about */
   readonly onError: (err: Error, topic: string) => void
 }
@@ -49,6 +54,15 @@ interface ProduceRequest {
       readonly partitions: ReadonlyArray<{ readonly partition: number, readonly records: Uint8Array | null }>
     }
   >
+}
+
+/** What the batches of one request share. */
+interface Writing {
+  readonly ack: Ack
+  readonly timeoutMs: number
+  readonly session: Session
+  /** the bytes that were decompressed so far */
+  readonly unpacked: { bytes: number }
 }
 
 interface InitRequest {
@@ -99,6 +113,7 @@ export class Produce {
     session: Session
   ): Promise<Message | undefined> {
     const ack = ACKS.get(acks)
+    const unpacked = { bytes: 0 }
     const results = topics.map(({ name, partitions }) => ({
       name,
       partitions: partitions.map(async ({ partition, records }) => {
@@ -113,7 +128,7 @@ export class Produce {
             throw new KafkaError(KAFKA.invalidRequiredAcks, `acks is ${acks}, not 0, 1 or all`)
           }
           const named = partitionsOf(this.#runtime.catalog, name)[partition]
-          const offset = await this.#write(named, records, { ack, timeoutMs, session })
+          const offset = await this.#write(named, records, { ack, timeoutMs, session, unpacked })
           return { partition, offset }
         } catch (err) {
           return { partition, ...this.#failure(err as Error, name), offset: -1 }
@@ -147,8 +162,9 @@ export class Produce {
   async #write (
     named: NamedStream | undefined,
     records: Uint8Array | null,
-    { ack, timeoutMs, session: { peer } }: { readonly ack: Ack, readonly timeoutMs: number, readonly session: Session }
+    request: Writing
   ): Promise<Height> {
+    const { ack, timeoutMs, session: { peer } } = request
     const { access, clock } = this.#runtime
     if (named == null) {
       throw new KafkaError(KAFKA.unknownTopicOrPartition, 'The topic or partition does not exist')
@@ -162,7 +178,7 @@ export class Produce {
     const { settings } = owner.descriptor
     const batch = parseBatch(records ?? new Uint8Array(0))
     const numbers = this.#numbersOf(batch, owner, peer)
-    const frames = toFrames(batch, {
+    const frames = this.#toFrames(batch, request, {
       content: settings.content ?? 'bytes',
       frameBytesMax: frameBytesMax(owner.descriptor),
       ...numbers
@@ -187,6 +203,30 @@ export class Produce {
     this.#options.written.add(batch.count)
 
     return first!
+  }
+
+  /** Converts a batch, unless its request has caused too much decompression: the node does nothing else meanwhile. */
+  #toFrames (batch: Batch, { session, unpacked }: Writing, options: FramesOptions): Frame[] {
+    if (batch.codec === 0) {
+      return toFrames(batch, options)
+    }
+    if (unpacked.bytes >= REQUEST_UNPACKED_BYTES_MAX) {
+      throw new KafkaError(
+        KAFKA.requestTimedOut,
+        `The batches before this one have more than ${REQUEST_UNPACKED_BYTES_MAX} bytes when decompressed. Send it again`
+      )
+    }
+
+    try {
+      const frames = toFrames(batch, options)
+      unpacked.bytes += frames.reduce((sum, { length }) => sum + length, 0)
+      return frames
+    } catch (err) {
+      // the decoder may have run up to its limit, and no quota counts a rejected batch
+      unpacked.bytes += UNPACKED_BYTES_MAX
+      this.#options.budget.charge(session, UNPACKED_BYTES_MAX)
+      throw err
+    }
   }
 
   #ownerOf (stream: StreamId): SegmentOwner {

@@ -11,6 +11,7 @@ import {
   STRANGER_BYTES_MAX,
   versionsOf
 } from '../../src/kafka/connection.js'
+import { BUDGET_BYTES, REQUEST_COST_BYTES, RequestBudget } from '../../src/kafka/request-budget.js'
 import { ManualClock } from '../manual-clock.js'
 import type { AddressInfo, Socket } from 'node:net'
 import type { Handler, Session } from '../../src/kafka/session.js'
@@ -36,6 +37,7 @@ const LIST_GROUPS = 16
 describe("a Kafka client's connection", () => {
   const handlers = new Map<string, Handler>()
   let clock: ManualClock
+  let budget: RequestBudget
   let isSomebody: boolean
   let server: ReturnType<typeof createServer>
   let connections: Connection[]
@@ -43,6 +45,7 @@ describe("a Kafka client's connection", () => {
 
   beforeEach(async () => {
     clock = new ManualClock()
+    budget = new RequestBudget(clock)
     isSomebody = true
     connections = []
     handlers.clear()
@@ -57,6 +60,7 @@ describe("a Kafka client's connection", () => {
         delayMs: () => 0,
         isSomebody: () => isSomebody,
         memory: new RequestMemory(REQUEST_BYTES_MAX),
+        budget,
         onResponse: () => {},
         clock,
         log
@@ -154,6 +158,34 @@ describe("a Kafka client's connection", () => {
     })
     client.resume().write(Buffer.concat(Array.from({ length: 500 }, () => request(LIST_GROUPS, 0))))
     expect(await others.promise).to.be.lessThan(50)
+  })
+
+  it('waits once its client has used up its budget, which heartbeats that succeed do not use', async () => {
+    const self = { peer: 'nobody', host: '127.0.0.1' }
+    const paused = Promise.withResolvers<void>()
+    const pauseMs = budget.pauseMs.bind(budget)
+    budget.pauseMs = client => {
+      if (pauseMs(client) > 0) {
+        paused.resolve()
+      }
+      return pauseMs(client)
+    }
+    let listed = 0
+    handlers.set('Heartbeat', () => ({}))
+    handlers.set('ListGroups', () => ({ throttleMs: listed++ }))
+    budget.charge(self, BUDGET_BYTES - REQUEST_COST_BYTES / 2)
+    client.write(Buffer.concat([1, 2, 3].map(id => request(HEARTBEAT, 0, Buffer.alloc(8), id))))
+    await responses(3)
+    client.write(request(LIST_GROUPS, 0, undefined, 4))
+    await responses(1)
+
+    client.write(request(LIST_GROUPS, 0, undefined, 5))
+    await paused.promise
+    expect(listed).to.equal(1)
+    expect(pauseMs({ ...self, host: '192.0.2.1' })).to.equal(0)
+    expect(pauseMs({ ...self, peer: 'another' })).to.equal(0)
+    const [ids] = await Promise.all([responses(1), clock.advance(1_000)])
+    expect(ids).to.deep.equal([5])
   })
 
   it('stops its waits when the node stops', async () => {

@@ -80,7 +80,12 @@ class Churn implements Changing {
       async () => await this.#drainAndResume(other),
       async () => await this.#replace()
     ]
-    await this.#note(this.#dice.pick(changes))
+    await this.#note(async () => {
+      const change = await this.#dice.pick(changes)()
+      // the moves and copies that follow a change belong to it, not to the next one
+      await untilWhole(this, this.#signal)
+      return change
+    })
   }
 
   /** One node joins after the other, and then the oldest leave, the first one too. All is whole in between. */
@@ -99,7 +104,9 @@ class Churn implements Changing {
 
   async #note (change: () => Promise<Change>): Promise<void> {
     const fromMs = Date.now()
-    const [kind, detail] = await change()
+    const [planned, node, killed] = await change()
+    // a pause that a kill may have caused says nothing about the planned change
+    const [kind, detail] = killed == null ? [planned, node] : [`${planned}, with a kill`, `${node}; killed ${killed}`]
     this.past.push({ kind, detail, fromMs, toMs: Date.now() })
     say(`${kind}: ${detail}, ${((Date.now() - fromMs) / 1000).toFixed(1)} s`)
   }
@@ -125,23 +132,23 @@ class Churn implements Changing {
     return member
   }
 
-  /** A node that any other fault but this one leaves alone is killed, and started again after a moment. */
-  async #killBeside (other: Member | undefined, victim?: Member): Promise<string> {
+  /** Kills a node that the change doesn't concern, and restarts it after a moment. Returns its name. */
+  async #killBeside (other: Member | undefined, victim?: Member): Promise<string | undefined> {
     if (other == null || other === victim) {
-      return ''
+      return undefined
     }
     await other.process.kill('SIGKILL')
     await delay(this.#dice.between(500, 5_000))
     await other.process.restart()
 
-    return `, and ${other.name} killed meanwhile`
+    return other.name
   }
 
   async #join (other?: Member): Promise<Change> {
     const ticket = await this.#taken('a ticket', async () => await this.operator.cluster.ticket())
-    const [{ name }, beside] = await Promise.all([this.#start(['--join', ticket]), this.#killBeside(other)])
+    const [{ name }, killed] = await Promise.all([this.#start(['--join', ticket]), this.#killBeside(other)])
 
-    return ['join', name + beside]
+    return ['join', name, killed]
   }
 
   async #drainAndResume (other?: Member): Promise<Change> {
@@ -149,51 +156,50 @@ class Churn implements Changing {
     await this.#taken(`draining ${node.name}`, async () => {
       await this.operator.cluster.drain(node.peerId)
     })
-    const [beside] = await Promise.all([this.#killBeside(other, node), delay(this.#dice.between(1_000, 10_000))])
+    const [killed] = await Promise.all([this.#killBeside(other, node), delay(this.#dice.between(1_000, 10_000))])
     await this.#taken(`resuming ${node.name}`, async () => {
       await this.operator.cluster.resume(node.peerId)
     })
 
-    return ['drain and resume', node.name + beside]
+    return ['drain and resume', node.name, killed]
   }
 
   async #leave (node: Member, other?: Member): Promise<Change> {
     await this.#taken(`draining ${node.name}`, async () => {
       await this.operator.cluster.drain(node.peerId)
     })
-    const beside = await this.#killBeside(other, node)
+    const killed = await this.#killBeside(other, node)
     await this.#taken(`removing ${node.name}`, async () => {
       await this.operator.cluster.remove(node.peerId)
     })
     await node.process.exited
     await this.#forget(node)
 
-    return ['drain and remove', node.name + beside]
+    return ['drain and remove', node.name, killed]
   }
 
   async #lose (): Promise<Change> {
-    const node = await this.#killForGood()
+    const node = await this.#killPermanently()
     await this.#taken(`removing ${node.name} by force`, async () => {
       await this.operator.cluster.remove(node.peerId, { force: true })
     })
 
-    return ['kill for good', node.name]
+    return ['kill permanently', node.name]
   }
 
   async #replace (): Promise<Change> {
-    const node = await this.#killForGood()
+    const node = await this.#killPermanently()
     const ticket = await this.#taken(
       `replacing ${node.name}`,
       async () => await this.operator.cluster.replace(node.peerId)
     )
     const { name } = await this.#start(['--join', ticket])
 
-    return ['replace with an empty disk', `${node.name} by ${name}`]
+    return ['kill and replace', `${node.name} by ${name}`]
   }
 
-  /** Its disk is gone with it; all must be whole before. */
-  async #killForGood (): Promise<Member> {
-    await untilWhole(this, this.#signal)
+  /** Kills a node and deletes its data. */
+  async #killPermanently (): Promise<Member> {
     const node = this.#dice.pick(this.nodes)
     await node.process.kill('SIGKILL')
     await this.#forget(node)
@@ -216,7 +222,7 @@ class Churn implements Changing {
 }
 
 type Member = Watched & { readonly process: NodeProcess }
-type Change = [kind: string, detail: string]
+type Change = [kind: string, detail: string, killed?: string]
 
 const { options, interrupted } = startedInside()
 process.exitCode = await main()

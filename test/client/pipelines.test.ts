@@ -322,6 +322,8 @@ describe('a pipeline that is stopped, or can not write', () => {
           runs: 1,
           released: true,
           doubted: false,
+          erasedTo: 0,
+          openErasures: 0,
           ...claim
         }
         await own.append(await signNote(note, own.id, me.signer))
@@ -342,7 +344,9 @@ describe('a pipeline that is stopped, or can not write', () => {
         source: someId(1),
         target: someId(2),
         released: true,
-        doubted: false
+        doubted: false,
+        erasedTo: 0,
+        openErasures: 0
       },
       someId(4),
       me.signer

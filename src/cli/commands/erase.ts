@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import { StreamNotFoundError } from '../../base/errors.js'
 import { bytesEqual, fromText, isInternalStreamName } from '../../chain/index.js'
 import { lostErasures } from '../../backup/lost-erasures.js'
+import { BLOCKS_AT_ONCE } from '../../client/admin/erasures.js'
 import { derivedFrom } from '../../client/pipelines/derived.js'
 import { runsOf } from '../../groups/heights.js'
 import { numberOption, textOption } from '../arguments.js'
@@ -17,9 +18,6 @@ import type { Client, ErasureReport, Stream } from '../../client/index.js'
 import type { Height } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { Output, Terminal } from '../terminal.js'
-
-/** most blocks in one request, which may all be separate */
-const BLOCKS_AT_ONCE = 16_384
 
 interface EraseArguments {
   /** undefined with `again`: all streams */
@@ -252,9 +250,10 @@ async function derivedOf (client: Client, found: readonly Found[], signal: Abort
       const target = await client.openStream(id, { signal }).catch((err: unknown) => {
         throw new Error(`${name} can't be searched for copies: ${(err as Error).message}`, { cause: err })
       })
+      const pipelines = await target.pipelines({ signal })
       for (const { stream, blocks } of sources) {
         const ranges = runsOf(blocks.map(({ height }) => height))
-        const own = stream.id === id ? [] : await derivedFrom(stream.id, ranges, target, signal)
+        const own = stream.id === id ? [] : await derivedFrom({ source: stream.id, ranges, pipelines }, target, signal)
         const known = [...found, ...derived, ...next].filter(other => other.stream.id === id)
         const fresh = own.filter(({ height }) =>
           !known.some(other => other.blocks.some(known => known.height === height))

@@ -32,7 +32,7 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
           )
         )
         const reports = found.filter(report => report != null)
-        const table = makeTable(['pipeline', 'state', 'position', 'lag', 'runs', 'peer', 'last seen'])
+        const table = makeTable(['pipeline', 'state', 'position', 'lag', 'open erasures', 'runs', 'peer', 'last seen'])
         table.push(...reports.map(report => rowOf(report, output)))
         await output.result(reports, reports.length === 0 ? `no pipelines write to ${name}` : table.toString())
       }
@@ -75,7 +75,7 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
 })
 
 function rowOf (
-  { name, isRunning, upTo, end, runs, peer, notedAt }: PipelineReport,
+  { name, isRunning, upTo, end, openErasures, runs, peer, notedAt }: PipelineReport,
   output: Output
 ): Array<string | number> {
   return [
@@ -83,6 +83,7 @@ function rowOf (
     isRunning ? 'running' : 'stopped',
     upTo,
     end == null ? '?' : end - upTo,
+    openErasures,
     runs,
     peerInTable(peer, output),
     `${formatDuration(Math.max(0, Date.now() - notedAt / 1000))} ago`

@@ -27,6 +27,8 @@ import {
   TooLargeError,
   TrimmedError
 } from '../../base/errors.js'
+import { runsOf } from '../../groups/heights.js'
+import { ErasureForwarder } from '../pipelines/erasure-forwarder.js'
 import { noteOrigin, openOrCreate, openPipelineStream } from '../pipelines/own-stream.js'
 import { AppendQueue } from '../write/append-queue.js'
 import { bytesFor } from '../write/block-data.js'
@@ -103,8 +105,22 @@ export class DeadLetters {
     return new DeadLetters(options, target, name)
   }
 
-  /** Copies new dead letters until the signal aborts. Those that can't be copied stay in the group, and are retried. */
+  /** Copies new dead letters, and forwards the source's erasures to their copies, until the signal aborts. */
   async run (signal: AbortSignal): Promise<void> {
+    const { source, list, context: { options: { clock } } } = this.#options
+    const erasures = new ErasureForwarder({
+      source,
+      target: this.#target,
+      name: this.#name,
+      // the group keeps a dead letter until its copy is written
+      unwritten: async signal => runsOf((await list(signal)).map(({ height }) => height).sort((a, b) => a - b)),
+      clock
+    })
+    await Promise.all([this.#keepCopying(signal), erasures.run(signal)])
+  }
+
+  /** Copies dead letters as they come. Those that can't be copied stay in the group, and are retried. */
+  async #keepCopying (signal: AbortSignal): Promise<void> {
     const { clock } = this.#options.context.options
     for (let hasWarned = false; !signal.aborted;) {
       await this.copyAll(signal).catch((err: unknown) => {

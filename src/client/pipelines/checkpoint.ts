@@ -2,6 +2,7 @@ import { concat, fromHex, fromText, hashToId, idToHash, toHex, toSafeInteger } f
 import { InvalidArgumentError } from '../../base/errors.js'
 import { PipelineCheckpoint as PbCheckpoint } from './pb/pipeline.pb.js'
 import type { Height, Sequence, Signer, StreamId, VerifySignature } from '../../chain/index.js'
+import type { ForwardedErasures } from './erasure-forwarder.js'
 
 const DOMAIN = fromText('catenary/pipeline/1')
 
@@ -16,7 +17,7 @@ export interface PipelinePlace {
 }
 
 /** A checkpoint: a block of a pipeline's own stream. */
-export interface PipelineCheckpoint extends PipelinePlace {
+export interface PipelineCheckpoint extends PipelinePlace, ForwardedErasures {
   /** id of the instance, 32 hex digits */
   readonly run: string
   readonly peer: string
@@ -67,7 +68,7 @@ function signedBytes (note: PipelineCheckpoint, stream: StreamId): Uint8Array {
   return concat([DOMAIN, idToHash(stream), encodeNote({ ...note, signature: new Uint8Array(0) })])
 }
 
-function encodeNote ({ run, source, target, begun, upTo, last, targetEnd, ...rest }: SignedNote): Uint8Array {
+function encodeNote ({ run, source, target, begun, upTo, last, targetEnd, erasedTo, ...rest }: SignedNote): Uint8Array {
   return PbCheckpoint.encode({
     ...rest,
     run: fromHex(run),
@@ -76,14 +77,15 @@ function encodeNote ({ run, source, target, begun, upTo, last, targetEnd, ...res
     begun: BigInt(begun),
     upTo: BigInt(upTo),
     last: BigInt(last),
-    targetEnd: BigInt(targetEnd)
+    targetEnd: BigInt(targetEnd),
+    erasedTo: BigInt(erasedTo)
   })
 }
 
 /** @throws {InvalidArgumentError} if it isn't a checkpoint */
 export function decodeNote (bytes: Uint8Array): SignedNote {
   try {
-    const { run, source, target, begun, upTo, last, targetEnd, ...rest } = PbCheckpoint.decode(bytes)
+    const { run, source, target, begun, upTo, last, targetEnd, erasedTo, ...rest } = PbCheckpoint.decode(bytes)
 
     return {
       ...rest,
@@ -93,7 +95,8 @@ export function decodeNote (bytes: Uint8Array): SignedNote {
       begun: toSafeInteger(begun, 'beginning'),
       upTo: toSafeInteger(upTo, 'place'),
       last: toSafeInteger(last, 'sequence'),
-      targetEnd: toSafeInteger(targetEnd, 'height')
+      targetEnd: toSafeInteger(targetEnd, 'height'),
+      erasedTo: toSafeInteger(erasedTo, 'height of erasures')
     }
   } catch (err) {
     throw new InvalidArgumentError(`Not a block of a pipeline: ${(err as Error).message}`, { cause: err })

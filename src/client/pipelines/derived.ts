@@ -2,37 +2,38 @@
 import { BlockCursor, hashToId, pipelineProducerId, pipelineProducerName, toHex } from '../../chain/index.js'
 import { isIn } from '../../groups/heights.js'
 import type { Height, HeightRange, StreamId } from '../../chain/index.js'
-import type { VerifiedBatch } from '../read/block.js'
+import type { PipedStream } from './streams.js'
 
 /** A dead-letter stream has a series of producers, because the letters come in any order. */
 const PRODUCERS_MAX = 64
 
-interface DerivedStream {
-  readonly name: string
-  frames(options: { readonly signal?: AbortSignal | undefined }): AsyncIterable<VerifiedBatch>
-  pipelines(options: { readonly signal?: AbortSignal | undefined }): Promise<string[]>
+/** Blocks of a source, and the pipelines that may have made something of them. */
+interface Origin {
+  readonly source: StreamId
+  /** heights in the source, ascending */
+  readonly ranges: readonly HeightRange[]
+  readonly pipelines: readonly string[]
 }
 
-/**
- * Returns the blocks in `target` that were made of these blocks of the source. Reads all of the target if a pipeline
- * writes to it.
- *
- * @param ranges - heights in the source, ascending
- */
+export interface DerivedBlock {
+  readonly height: Height
+  readonly token: string
+}
+
+/** Returns the blocks in `target` that were made of these blocks. Reads all of the target, if there is a pipeline. */
 export async function derivedFrom (
-  source: StreamId,
-  ranges: readonly HeightRange[],
-  target: DerivedStream,
+  { source, ranges, pipelines }: Origin,
+  target: Pick<PipedStream, 'frames'>,
   signal?: AbortSignal
-): Promise<Array<{ readonly height: Height, readonly token: string }>> {
-  const producers = new Set((await target.pipelines({ signal })).flatMap(pipeline => {
+): Promise<DerivedBlock[]> {
+  const producers = new Set(pipelines.flatMap(pipeline => {
     const first = pipelineProducerName(pipeline, source)
     return Array.from(
       { length: PRODUCERS_MAX },
       (_, row) => toHex(pipelineProducerId(row === 0 ? first : `${first}\0${row}`))
     )
   }))
-  const blocks: Array<{ readonly height: Height, readonly token: string }> = []
+  const blocks: DerivedBlock[] = []
   for await (const { frames, segment } of producers.size === 0 ? [] : target.frames({ signal })) {
     for (const frame of frames) {
       // such a block's sequence is one more than the height that it was made of

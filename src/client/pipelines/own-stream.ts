@@ -75,7 +75,9 @@ export async function noteOrigin (
     targetEnd: 0,
     runs: 1,
     released: true,
-    doubted: false
+    doubted: false,
+    erasedTo: 0,
+    openErasures: 0
   }
   await own.append(await signNote(note, own.id, signer), { expectTail: 'empty', signal }).catch((err: unknown) => {
     if (!(err instanceof TailMismatchError)) {

@@ -29,6 +29,11 @@ export interface PipelineReport {
   readonly peer: string
   /** number of starts and changes of the instance */
   readonly runs: number
+  /**
+   * number of the source's due erasures that it hasn't requested in the target yet; more than 0 for long if it lacks
+   * the permission `erase` there
+   */
+  readonly openErasures: number
   /** microseconds since 1970 */
   readonly notedAt: Timestamp
 }
@@ -73,7 +78,7 @@ export class PipelineHandle {
     const { signal } = CALL_OPTIONS.info.of(options)
     const { clock } = this.#target
     const { note, notedAt } = await this.#last(signal)
-    const { source, upTo, peer, runs, released } = note
+    const { source, upTo, peer, runs, openErasures, released } = note
     const end = await this.#source(note, signal).then(async stream => (await stream.tail({ signal })).end).catch(
       (err: unknown) => {
         if (err instanceof CatenaryError) {
@@ -84,7 +89,17 @@ export class PipelineHandle {
     )
     const isRunning = !released && clock.nowMicros() - notedAt < SILENT_MS * 1000
 
-    return { name: this.name, source, upTo, ...end == null ? {} : { end }, isRunning, peer, runs, notedAt }
+    return {
+      name: this.name,
+      source,
+      upTo,
+      ...end == null ? {} : { end },
+      isRunning,
+      peer,
+      runs,
+      openErasures,
+      notedAt
+    }
   }
 
   /**

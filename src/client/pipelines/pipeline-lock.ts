@@ -8,6 +8,7 @@ import { InvalidArgumentError, PipelineStoppedError, StreamRemovedError, TailMis
 import { decodeNote, isNoteOf, signNote } from './checkpoint.js'
 import type { Height, Signer, StreamId, VerifySignature } from '../../chain/index.js'
 import type { PipelineCheckpoint, PipelinePlace } from './checkpoint.js'
+import type { ForwardedErasures } from './erasure-forwarder.js'
 import type { PipedStream } from './streams.js'
 
 /** maximum time between two checkpoints of the working instance, in ms */
@@ -93,7 +94,10 @@ export class PipelineLock {
           target,
           runs: place.runs + 1,
           released: false,
-          doubted
+          doubted,
+          // another peer's word could keep erased data in the target
+          erasedTo: place === last && !doubted ? last.erasedTo : 0,
+          openErasures: place === last ? last.openErasures : 0
         }
         try {
           return new PipelineLock(
@@ -126,7 +130,7 @@ export class PipelineLock {
    * Writes a checkpoint. @throws {HeldElsewhere} also if the pipeline was deleted meanwhile, so that it begins again
    */
   async write (
-    place: PipelinePlace,
+    place: PipelinePlace & Partial<ForwardedErasures>,
     { released = false, signal }: { readonly released?: boolean, readonly signal: AbortSignal }
   ): Promise<void> {
     // an instance that is stopped during a write writes its last checkpoint after it, because the first may still

@@ -22,13 +22,14 @@ import { place } from '../validators.js'
 import { isRetryable } from '../routing/attempts.js'
 import { bytesFor } from '../write/block-data.js'
 import { checkMapped, copyBetween } from './copied-data.js'
+import { ErasureForwarder } from './erasure-forwarder.js'
 import { HeldElsewhere, NOTE_EVERY_MS, PipelineLock } from './pipeline-lock.js'
 import { firstKept } from './lineage.js'
 import { heightBehind } from './checkpoint.js'
 import { IN_FLIGHT_BYTES, lastSequenceOf, IdempotentWriter, writingAs } from './idempotent-writer.js'
 import { openPipelineStream } from './own-stream.js'
 import type { OptionTable } from '../../base/options.js'
-import type { Height, Sequence } from '../../chain/index.js'
+import type { Height, HeightRange, Sequence } from '../../chain/index.js'
 import type { From } from '../validators.js'
 import type { StreamBlock } from '../read/block.js'
 import type { BlockData } from '../write/block-data.js'
@@ -177,7 +178,7 @@ export class Pipeline {
     signal: AbortSignal,
     closing: AbortSignal
   ): Promise<void> {
-    const { source, context: { options: { clock } } } = this.#options
+    const { source, target, name, context: { options: { clock } } } = this.#options
     const ending = new AnySignal(signal)
     let failure: Error | undefined
     const fail = (err: unknown): void => {
@@ -187,7 +188,10 @@ export class Pipeline {
       }
     }
     const writer = new IdempotentWriter(this.#writing, place, follows, fail)
-    const noting = this.#note(lock, writer, ending.signal).catch(fail)
+    const unwritten = (): HeightRange[] => [{ from: writer.place.upTo, to: Infinity }]
+    const erasures = new ErasureForwarder({ source, target, name, unwritten, clock }, lock.note)
+    const forwarding = erasures.run(ending.signal)
+    const noting = this.#note(lock, writer, erasures, ending.signal).catch(fail)
     let ended: { readonly by: unknown } | undefined
 
     try {
@@ -221,11 +225,12 @@ export class Pipeline {
       ).catch(() => {/* the next one finds out */})
     } finally {
       ending.abort(new Error('the pipeline has stopped'))
-      await noting
+      await Promise.all([noting, forwarding])
       writer.close()
     }
     const limit = new AnySignal(clock.timeout(DRAIN_MS), closing)
-    await unlessAborted(lock.write(writer.place, { released: true, signal: limit.signal }), limit.signal).catch(
+    const last = { ...writer.place, ...erasures.state }
+    await unlessAborted(lock.write(last, { released: true, signal: limit.signal }), limit.signal).catch(
       () => {/* others notice that it sends no heartbeats */}
     )
     limit.release()
@@ -365,7 +370,12 @@ export class Pipeline {
   }
 
   /** Writes a checkpoint when the position has changed, and regularly as a heartbeat. @throws {HeldElsewhere} */
-  async #note (lock: PipelineLock, writer: IdempotentWriter, signal: AbortSignal): Promise<void> {
+  async #note (
+    lock: PipelineLock,
+    writer: IdempotentWriter,
+    erasures: ErasureForwarder,
+    signal: AbortSignal
+  ): Promise<void> {
     const { onProgress, context: { options: { clock } } } = this.#options
     let looking: Promise<void> | undefined
     for (let [notedMs, pauses] = [clock.nowMs(), 1];; pauses++) {
@@ -379,7 +389,7 @@ export class Pipeline {
       }
       const { place } = writer
       if (place.upTo !== lock.note.upTo || clock.nowMs() - notedMs >= NOTE_EVERY_MS) {
-        await lock.write(place, { signal })
+        await lock.write({ ...place, ...erasures.state }, { signal })
         notedMs = clock.nowMs()
         onProgress?.(place)
       }

@@ -1,6 +1,8 @@
 /** What a pipeline needs from streams and their cluster. */
 import type { Height, Settings, StreamId } from '../../chain/index.js'
-import type { From } from '../validators.js'
+import type { Erasure } from '../../protocols/admin/service.js'
+import type { EraseOptions } from '../admin/erasures.js'
+import type { BlockToErase, From } from '../validators.js'
 import type { CallOptions, CreateStreamOptions, StreamSettings } from '../options.js'
 import type { StreamBlock, VerifiedBatch } from '../read/block.js'
 import type { LongPollOptions, ReadOptions, TailOptions } from '../read/read-options.js'
@@ -14,6 +16,8 @@ export interface PipedStream {
   readonly name: string
   readonly settings: Settings
   readonly ancestor: StreamId | undefined
+  readonly erasures: { list(options?: CallOptions): Promise<Erasure[]> }
+  erase(blocks: readonly BlockToErase[], options?: EraseOptions): Promise<Erasure>
   append(data: BlockData, options?: AppendOptions): Promise<AppendResult>
   heightOf(position: From, options?: CallOptions): Promise<Height>
   tail(options?: TailOptions): Promise<{ readonly end: Height, readonly token?: string }>

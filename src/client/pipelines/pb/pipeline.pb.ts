@@ -17,6 +17,8 @@ export interface PipelineCheckpoint {
   begun: bigint
   doubted: boolean
   signature: Uint8Array
+  erasedTo: bigint
+  openErasures: number
 }
 
 export namespace PipelineCheckpoint {
@@ -89,6 +91,16 @@ export namespace PipelineCheckpoint {
           w.bytes(obj.signature)
         }
 
+        if ((obj.erasedTo != null && obj.erasedTo !== 0n)) {
+          w.uint32(104)
+          obj.erasedTo < 0x100000000n ? w.uint64Number(Number(obj.erasedTo)) : w.uint64(obj.erasedTo)
+        }
+
+        if ((obj.openErasures != null && obj.openErasures !== 0)) {
+          w.uint32(112)
+          w.uint32(obj.openErasures)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -105,7 +117,9 @@ export namespace PipelineCheckpoint {
           target: NO_BYTES,
           begun: 0n,
           doubted: false,
-          signature: NO_BYTES
+          signature: NO_BYTES,
+          erasedTo: 0n,
+          openErasures: 0
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -160,6 +174,14 @@ export namespace PipelineCheckpoint {
             }
             case 12: {
               obj.signature = reader.bytes()
+              break
+            }
+            case 13: {
+              obj.erasedTo = reader.uint64()
+              break
+            }
+            case 14: {
+              obj.openErasures = reader.uint32()
               break
             }
             default: {

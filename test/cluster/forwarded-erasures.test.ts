@@ -1,0 +1,130 @@
+import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.js'
+import { NotAllowedError } from '../../src/base/errors.js'
+import { toText } from '../../src/chain/index.js'
+import { DELAY_MS } from '../../src/client/admin/erasures.js'
+import { ErasureForwarder } from '../../src/client/pipelines/erasure-forwarder.js'
+import { eventually, failureOf } from './eventually.js'
+import { LocalCluster } from './local-cluster.js'
+import type { HeightRange } from '../../src/chain/index.js'
+import type { Client, Stream } from '../../src/client/index.js'
+import type { ForwardedErasures } from '../../src/client/pipelines/erasure-forwarder.js'
+
+const NAMES = ['ada', 'alan', 'grace']
+const { signal } = new AbortController()
+
+describe('an erasure in the source of a pipeline', function () {
+  this.timeout(120_000)
+  let near: LocalCluster
+  let far: LocalCluster
+  let client: Client
+  let farClient: Client
+  let source: Stream
+  let target: Stream
+  let heights: number[]
+  let count = 0
+
+  before(async () => {
+    ;[near, far] = await Promise.all([LocalCluster.start(1), LocalCluster.start(1)])
+    ;[client, farClient] = await Promise.all([near.connect(), far.connect()])
+  })
+  after(async () => {
+    await Promise.all([near.stop(), far.stop()])
+  })
+  beforeEach(async () => {
+    source = await client.createStream(`people-${++count}`, { replication: 1, content: 'records' })
+    target = await farClient.createStream(`copies-${count}`, { replication: 1, content: 'records' })
+    await target.append({ value: 'of another writer' })
+    heights = []
+    for (const value of NAMES) {
+      heights.push((await source.append({ value })).height)
+    }
+  })
+
+  const valuesOf = async (stream: Stream): Promise<string[]> =>
+    (await stream.poll()).map(block => toText(block.record().value!))
+
+  /** Copies the source, and ends the pipeline. */
+  async function copy (): Promise<void> {
+    await source.lock()
+    await source.pipe(target, { name: 'copy' })
+  }
+
+  function forwarder (to = target, unwritten: HeightRange[] = [], state?: ForwardedErasures): ErasureForwarder {
+    return new ErasureForwarder(
+      { source, target: to, name: 'copy', unwritten: () => unwritten, clock: systemClock },
+      state
+    )
+  }
+
+  it('reaches the copies that a running pipeline wrote to another cluster, and those of dead letters', async () => {
+    const stop = new AbortController()
+    const working = Promise.all([
+      source.pipe(target, { name: 'copy', signal: stop.signal }),
+      source.group('workers', { from: 'start', maxDeliveries: 1, deadLetters: 'people.dead' }).consume(({ block }) => {
+        if (block.height === heights[1]) {
+          throw new Error('not this one')
+        }
+      }, { signal: stop.signal, onError: () => {} })
+    ])
+    try {
+      const dead = await eventually('the copies are written', async () => {
+        const dead = await client.openStream('people.dead').catch(() => undefined)
+        return dead != null && (await valuesOf(dead)).length === 1 && (await valuesOf(target)).length === 4 && dead
+      })
+      await source.erase([heights[1]!], { delayMs: 0 })
+
+      await eventually(
+        'the copies are erased',
+        async () => (await valuesOf(dead)).length === 0 && (await valuesOf(target)).length === 3,
+        60_000
+      )
+      expect(await valuesOf(target)).to.deep.equal(['of another writer', 'ada', 'grace'])
+    } finally {
+      stop.abort()
+      await working
+    }
+    expect(await target.pipeline('copy').info()).to.include({ openErasures: 0 })
+  })
+
+  it('is forwarded only once it is due, once all its copies are written, and once', async () => {
+    await copy()
+    await source.erase([heights[0]!])
+    const { height } = await source.erase([heights[2]!], { delayMs: 0 })
+    const unwritten = [{ from: heights[2]!, to: Infinity }]
+    const first = forwarder(target, unwritten)
+    await first.forward(signal)
+    expect(first.state).to.deep.equal({ erasedTo: 0, openErasures: 1 })
+    expect(await target.erasures.list()).to.deep.equal([])
+
+    unwritten.pop()
+    await first.forward(signal)
+    await forwarder().forward(signal)
+    expect(first.state).to.deep.equal({ erasedTo: height + 1, openErasures: 0 })
+    expect(await target.erasures.list()).to.have.length(1)
+    expect(await valuesOf(target)).to.deep.equal(['of another writer', 'ada', 'alan'])
+  })
+
+  it('stays open without the permission, and has the usual delay with `erase` alone', async () => {
+    await copy()
+    await source.erase([heights[0]!], { delayMs: 0 })
+    const other = await far.connect()
+    const stranger = forwarder(await other.openStream(target.name))
+    expect(await failureOf(stranger.forward(signal))).to.be.instanceOf(NotAllowedError)
+    expect(stranger.state).to.deep.equal({ erasedTo: 0, openErasures: 1 })
+
+    await (await far.operator()).access.grant({ subject: other.peerId, rights: ['erase'], streams: target.name })
+    await stranger.forward(signal)
+    const [erasure] = await target.erasures.list()
+    expect(erasure!.dueAt - erasure!.requestedAt).to.equal(DELAY_MS * 1000)
+    expect(erasure).to.include({ by: other.peerId, blocks: 1 })
+  })
+
+  it("is forwarded although the source's catalog has gone back behind the pipeline's checkpoint", async () => {
+    await copy()
+    await source.erase([heights[0]!], { delayMs: 0 })
+    await forwarder(target, [], { erasedTo: 1_000_000, openErasures: 0 }).forward(signal)
+
+    expect(await valuesOf(target)).to.deep.equal(['of another writer', 'alan', 'grace'])
+  })
+})

@@ -66,13 +66,13 @@ async function powercut (): Promise<number> {
       }
     })
     isFine = wrong.length === 0
-    const { acknowledged, found, pages, names, cuts } = sums
+    const { acknowledged, found, erased, pages, names, cuts } = sums
     process.stdout.write(
       args.json
         ? `${JSON.stringify({ seed, ...sums, wrong })}\n`
         : [
           `seed ${seed}, ${cuts} cuts, ${pages} pages and ${names} names undone`,
-          `acknowledged ${acknowledged}, found ${found}, wrong ${wrong.length}`,
+          `acknowledged ${acknowledged}, found ${found}, erased ${erased}, wrong ${wrong.length}`,
           ...wrong.map(line => `WRONG: ${line}`),
           ''
         ].join('\n')

@@ -12,6 +12,7 @@ import { readNotes } from '../nemesis/report.js'
 import { recovered } from '../nemesis/torment.js'
 import { victimsOf } from '../nemesis/victims.js'
 import { Watcher } from '../nemesis/watcher.js'
+import { Secrets } from './secrets.js'
 import { UnsyncedFolder } from './unsynced.js'
 import type { Testnet } from '../../src/cli/testnet.js'
 import type { Client } from '../../src/client/index.js'
@@ -27,7 +28,10 @@ const STREAMS = [
   ...Array.from({ length: 12 }, (_, index) => ({ name: `many-${index + 1}`, writers: 1, conditional: false }))
 ]
 const CALM_MS_MAX = 1_500
+/** about as long as nodes take to replace a file in which something was erased */
+const REWRITE_MS = 200
 const WHOLE_MS = 120_000
+const ERASED_MS = 180_000
 /** no node is disconnected here: one that doesn't answer is only slow */
 const REQUEST_TIMEOUT_MS = 20_000
 
@@ -48,6 +52,8 @@ export interface PowercutReport {
   readonly cuts: number
   readonly acknowledged: number
   readonly found: number
+  /** blocks whose data was erased meanwhile */
+  readonly erased: number
   /** pages and names that were taken back */
   readonly pages: number
   readonly names: number
@@ -105,6 +111,7 @@ async function withClient (
       await client.createStream(name, { replication: NODES, segmentBytes: SEGMENT_BYTES })
     )
   )
+  const secrets = await Secrets.create(client, NODES)
   const load = await LoadProcess.start(
     { cluster, peers, file, streams: STREAMS, requestTimeoutMs: REQUEST_TIMEOUT_MS },
     join(folder, 'writers.log')
@@ -116,11 +123,13 @@ async function withClient (
     return load.acked(stream)
   }
 
-  const report = { cuts: 0, acknowledged: 0, found: 0, pages: 0, names: 0 }
+  const report = { cuts: 0, acknowledged: 0, found: 0, erased: 0, pages: 0, names: 0 }
   try {
     for (; report.cuts < cuts; report.cuts++) {
       await recovered({ streams: STREAMS.map(({ name }) => name), acked, signal })
       await delay(dice.between(0, CALM_MS_MAX), undefined, { signal })
+      await secrets.eraseOne(signal)
+      await delay(dice.between(0, REWRITE_MS), undefined, { signal })
       const some = dice.next() < 0.5 ? victims : dice.shuffled(victims).slice(0, 2)
       const { pages, names } = await powerFails(some, folders, dice)
       say(
@@ -130,6 +139,9 @@ async function withClient (
       report.names += names
     }
     await load.stop()
+    say('waiting until all nodes state that the erased data is gone, and cutting their power once more')
+    await secrets.gone(AbortSignal.any([signal, AbortSignal.timeout(ERASED_MS)]))
+    await powerFails(victims, folders, dice)
   } catch (err) {
     // a node that doesn't start again, or writes that don't go on
     load.kill()
@@ -148,12 +160,13 @@ async function withClient (
       ...load.failure == null ? [] : [load.failure],
       ...notWhole == null ? [] : [`not whole after ${WHOLE_MS} ms: ${notWhole}`],
       ...wrong,
+      ...await secrets.wrong(victims.map(({ data }) => data)),
       ...await watcher.differing(),
       ...watcher.quarantined,
       ...victims.flatMap(({ deaths }) => deaths)
     ]
 
-    return { ...report, acknowledged, found, wrong: all }
+    return { ...report, acknowledged, found, erased: secrets.erased, wrong: all }
   } finally {
     await asking.close()
   }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
-import { readdir } from 'node:fs/promises'
+import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 
@@ -18,4 +18,19 @@ export async function dataFiles (data: string, stream: string, before: number): 
   }
 
   return hashes
+}
+
+/** Returns the paths of all files below a directory that contain a text. */
+export async function filesWith (directory: string, text: string): Promise<string[]> {
+  const files = (await readdir(directory, { recursive: true, withFileTypes: true })).filter(entry => entry.isFile())
+  const found: string[] = []
+  for (const { parentPath, name } of files) {
+    const path = join(parentPath, name)
+    // a file may be removed meanwhile
+    if ((await readFile(path).catch(() => Buffer.alloc(0))).includes(text)) {
+      found.push(path)
+    }
+  }
+
+  return found
 }

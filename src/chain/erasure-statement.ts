@@ -11,7 +11,7 @@ import type { Signer, VerifySignature } from './certificate.js'
 import type { StreamId } from './ids.js'
 import type { Height } from './numbers.js'
 
-/** most segments and files that a statement names */
+/** most segments and files, and most removed nodes, that a statement names */
 export const LEFT_MAX = 1024
 const DOMAIN = fromText('catenary/erased/1')
 
@@ -27,10 +27,12 @@ export interface ErasureStatement {
   readonly nonce: string
   /** segments and files that may still contain such data */
   readonly left: readonly string[]
+  /** peer ids of the last removed nodes for which no operator has confirmed that their directories were deleted */
+  readonly removed: readonly string[]
 }
 
 export async function signErasureStatement (
-  { cluster, incarnation, asOf, nonce, left }: Omit<ErasureStatement, 'peerId'>,
+  { cluster, incarnation, asOf, nonce, left, removed }: Omit<ErasureStatement, 'peerId'>,
   signer: Signer
 ): Promise<Uint8Array> {
   const statement = PbStatement.encode({
@@ -42,7 +44,8 @@ export async function signErasureStatement (
     // an entry without a stream counts for all of them
     left: left.length <= LEFT_MAX
       ? [...left]
-      : [...left.slice(0, LEFT_MAX - 1), 'more segments than a statement can name']
+      : [...left.slice(0, LEFT_MAX - 1), 'more segments than a statement can name'],
+    removed: removed.slice(0, LEFT_MAX)
   })
 
   return PbSigned.encode({ statement, signature: await signer.sign(concat([DOMAIN, statement])) })
@@ -58,8 +61,8 @@ export async function readErasureStatement (
   verify: VerifySignature
 ): Promise<ErasureStatement> {
   const { statement, signature } = decoded(() => PbSigned.decode(bytes))
-  const { cluster, peerId, incarnation, asOf, nonce, left } = decoded(() =>
-    PbStatement.decode(statement, { limits: { left: LEFT_MAX } })
+  const { cluster, peerId, incarnation, asOf, nonce, left, removed } = decoded(() =>
+    PbStatement.decode(statement, { limits: { left: LEFT_MAX, removed: LEFT_MAX } })
   )
   const read: ErasureStatement = {
     cluster: hashIdOf(cluster, 'cluster'),
@@ -67,7 +70,8 @@ export async function readErasureStatement (
     incarnation: toHex(incarnation),
     asOf: integer(asOf, 'as of'),
     nonce: toHex(nonce),
-    left
+    left,
+    removed
   }
   if (
     read.cluster !== (expected.cluster ?? read.cluster) || peerId !== (expected.peerId ?? peerId) ||

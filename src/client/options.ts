@@ -370,6 +370,7 @@ export const CLUSTER_OPTIONS = {
   introduce: new Options('cluster.introduce', CALL_TABLE),
   drain: new Options('cluster.drain', CALL_TABLE),
   resume: new Options('cluster.resume', CALL_TABLE),
+  forget: new Options('cluster.forget', CALL_TABLE),
   needed: new Options('cluster.needed', CALL_TABLE),
   holdings: new Options('cluster.holdings', CALL_TABLE),
   stopObstacles: new Options('cluster.stopObstacles', CALL_TABLE),

@@ -219,6 +219,13 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
     return partOf(this.state, members).removed.get(peer)
   }
 
+  /** peer ids of the removed nodes whose data directories may still exist, the last one removed first */
+  get unforgotten (): string[] {
+    const { removed, forgotten } = partOf(this.state, members)
+
+    return [...removed].filter(([peerId]) => !forgotten.has(peerId)).sort(([, a], [, b]) => b - a).map(([id]) => id)
+  }
+
   /** Returns the result of a recent signed command. */
   outcomeOf (signed: NonNullable<CatalogCommand['signed']>): Outcome | undefined {
     return this.#outcomes.get(onceKey(signed))

@@ -130,6 +130,18 @@ describe('the members of a cluster, in its catalog', () => {
     expect(names()).to.deep.equal([NODE, ALICE].sort())
   })
 
+  it('are forgotten only after their removal, by an operator, and snapshots keep that', () => {
+    const forget = (by: typeof OPERATOR): ReturnType<typeof signed> => signed(by, { nodeForgotten: { peerId: ALICE } })
+    apply(state, ticket(2), admit(TICKET, ALICE))
+    expect(apply(state, forget(OPERATOR))[0]).to.be.instanceOf(InvalidArgumentError)
+    apply(state, remove(OPERATOR, ALICE, 0))
+    expect(apply(state, forget(STRANGER))[0]).to.be.instanceOf(NotAllowedError)
+    expect(apply(state, forget(OPERATOR))).to.deep.equal([undefined])
+
+    const { removed, forgotten } = members.decode(members.encode(partOf(state, members)))
+    expect([[...removed.keys()], [...forgotten]]).to.deep.equal([[ALICE], [ALICE]])
+  })
+
   it('leave after a drain that nobody took back, and no ticket admits them again', () => {
     expect(apply(state, drain(OPERATOR, NODE))[0]).to.be.instanceOf(InvalidArgumentError).with.property('message').that
       .includes('no other node')

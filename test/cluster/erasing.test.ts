@@ -1,9 +1,10 @@
-import { readdir, readFile } from 'node:fs/promises'
+import { cp, open, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { ErasedError, ErasureDueError, NotAllowedError, NotErasableError } from '../../src/base/errors.js'
 import { encodeProof, verifyProofFile } from '../../src/chain/index.js'
 import { verifySignature } from '../../src/transport/signatures.js'
+import { filesWith } from './data-files.js'
 import { eventually, failureOf } from './eventually.js'
 import { writeLines } from './lines.js'
 import { ProcessCluster } from './process-cluster.js'
@@ -12,17 +13,7 @@ import type { TestnetNode } from '../../src/cli/testnet.js'
 
 const MARKER = 'Ada Lovelace, 12 St James Square'
 
-/** The files in a node's directory that contain the marker. */
-async function found ({ data }: TestnetNode): Promise<string[]> {
-  const files = (await readdir(data, { recursive: true, withFileTypes: true })).filter(entry => entry.isFile())
-  const contents = await Promise.all(files.map(async ({ parentPath, name }) => {
-    const path = join(parentPath, name)
-    // a file may be removed meanwhile
-    return (await readFile(path).catch(() => Buffer.alloc(0))).includes(MARKER) ? [path] : []
-  }))
-
-  return contents.flat()
-}
+const found = async ({ data }: TestnetNode): Promise<string[]> => await filesWith(data, MARKER)
 
 describe('erased data', () => {
   let cluster: ProcessCluster
@@ -45,6 +36,10 @@ describe('erased data', () => {
     secrets.push(await stream.append(Buffer.from(`${MARKER} 2`), { ack: 'all' }))
     await writeLines(writer, 1600, 1610)
     await writer.flush()
+    // the disk of a node as it was before anything was erased
+    await cluster.nodes[2]!.kill('SIGTERM')
+    await cp(cluster.nodes[2]!.data, `${cluster.nodes[2]!.data}.old`, { recursive: true })
+    await cluster.nodes[2]!.restart()
     blocks = (await stream.verify()).blocks.data
     proof = encodeProof(await stream.prove(secrets[0]!.token))
   })
@@ -65,7 +60,15 @@ describe('erased data', () => {
     expect(await failureOf(other.erase([1]))).to.be.instanceOf(NotAllowedError).with.property('right', 'erase')
   })
 
-  it('is served by no node, and gone from all their files, although one was away and the master was killed', async () => {
+  it('is served by no node, and gone from all their files, although one was away, one repaired its copy, and the master was killed', async () => {
+    const damaged = cluster.nodes[0]!
+    const [sealed] = (await found(damaged)).filter(path => path.endsWith('.data')).sort()
+    const file = await open(sealed!, 'r+')
+    await file.write('X', (await readFile(sealed!)).indexOf(MARKER) + MARKER.length)
+    await file.close()
+    await (await cluster.connectOperator()).scrub()
+    expect((await found(damaged)).some(path => path.includes('quarantined'))).to.equal(true)
+
     const away = cluster.nodes.find(({ peerId }) => peerId !== cluster.nodes[0]!.peerId)!
     await away.kill('SIGKILL')
     const master = await cluster.masterOf(client, stream)
@@ -100,5 +103,46 @@ describe('erased data', () => {
       secrets[1]!.height
     )
     expect(await stream.poll({ after: secrets[0]!.token, limit: 3 })).to.have.length(3)
+  })
+
+  it('is not served by a node that was restored from an old volume, which is listed until it has a new directory', async () => {
+    const node = cluster.nodes[2]!
+    await node.kill('SIGTERM')
+    await rm(node.data, { recursive: true })
+    await rename(`${node.data}.old`, node.data)
+    expect(await found(node)).not.to.deep.equal([])
+    await node.restart()
+
+    for await (const { data } of stream.stream({ node: node.peerId })) {
+      expect(Buffer.from(data).toString()).not.to.include(MARKER)
+    }
+    expect((await stream.erasures.report()).missing.map(({ peerId }) => peerId)).to.include(node.peerId)
+
+    await node.kill('SIGTERM')
+    for (const name of (await readdir(node.data)).filter(name => name !== 'key')) {
+      await rm(join(node.data, name), { recursive: true })
+    }
+    await node.restart()
+    await eventually(
+      "it has copied the first secret's segment",
+      async () =>
+        (await readdir(join(node.data, 'streams', stream.id)).catch((): string[] => []))
+          .some(name => name.startsWith('0000000001') && name.endsWith('.index'))
+    )
+    await eventually('all nodes state it', async () => (await stream.erasures.report()).missing.length === 0)
+    expect(await found(node)).to.deep.equal([])
+  })
+
+  it('may be left on a removed node, which statements name until an operator confirms its deletion', async () => {
+    const operator = await cluster.connectOperator()
+    const { peerId } = cluster.nodes[2]!
+    await operator.cluster.remove(peerId, { force: true })
+    await eventually('statements name it', async () => (await stream.erasures.report()).removed.includes(peerId))
+
+    await operator.cluster.forget(peerId)
+    await eventually('no statement names it', async () => {
+      const { statements, removed } = await stream.erasures.report()
+      return statements.length === 2 && removed.length === 0
+    })
   })
 })

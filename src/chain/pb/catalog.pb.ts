@@ -252,6 +252,7 @@ export interface Command {
   ticketIssued?: TicketIssued
   nodeLost?: NodeLost
   ticketWithdrawn?: TicketWithdrawn
+  nodeForgotten?: NodeForgotten
   erasureRequested?: ErasureRequested
   erasureCanceled?: ErasureCanceled
   erasuresDue?: ErasuresDue
@@ -360,6 +361,11 @@ export namespace Command {
         if (obj.ticketWithdrawn != null) {
           w.uint32(298)
           TicketWithdrawn.codec().encode(obj.ticketWithdrawn, w)
+        }
+
+        if (obj.nodeForgotten != null) {
+          w.uint32(306)
+          NodeForgotten.codec().encode(obj.nodeForgotten, w)
         }
 
         if (obj.erasureRequested != null) {
@@ -498,6 +504,12 @@ export namespace Command {
             case 37: {
               obj.ticketWithdrawn = TicketWithdrawn.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.ticketWithdrawn
+              })
+              break
+            }
+            case 38: {
+              obj.nodeForgotten = NodeForgotten.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.nodeForgotten
               })
               break
             }
@@ -1840,6 +1852,66 @@ export namespace NodeRemoved {
   }
 }
 
+export interface NodeForgotten {
+  peerId: string
+}
+
+export namespace NodeForgotten {
+  let _codec: Codec<NodeForgotten>
+
+  export const codec = (): Codec<NodeForgotten> => {
+    if (_codec == null) {
+      _codec = message<NodeForgotten>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if ((obj.peerId != null && obj.peerId !== '')) {
+          w.uint32(10)
+          w.string(obj.peerId)
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          peerId: ''
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              obj.peerId = reader.string()
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, () => { throw new Error('No streaming decoder') })
+    }
+
+    return _codec
+  }
+
+  export function encode (obj: Partial<NodeForgotten>): Uint8Array {
+    return encodeMessage(obj, NodeForgotten.codec())
+  }
+
+  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<NodeForgotten>): NodeForgotten {
+    return decodeMessage(buf, NodeForgotten.codec(), opts)
+  }
+}
+
 export interface NodeLost {
   peerId: string
 }
@@ -2170,6 +2242,7 @@ export interface ErasureStatement {
   asOf: bigint
   nonce: Uint8Array
   left: string[]
+  removed: string[]
 }
 
 export namespace ErasureStatement {
@@ -2214,6 +2287,13 @@ export namespace ErasureStatement {
           }
         }
 
+        if (obj.removed != null && obj.removed.length > 0) {
+          for (const value of obj.removed) {
+            w.uint32(58)
+            w.string(value)
+          }
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -2224,7 +2304,8 @@ export namespace ErasureStatement {
           incarnation: NO_BYTES,
           asOf: 0n,
           nonce: NO_BYTES,
-          left: []
+          left: [],
+          removed: []
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -2259,6 +2340,14 @@ export namespace ErasureStatement {
               }
 
               obj.left.push(reader.string())
+              break
+            }
+            case 7: {
+              if (opts.limits?.removed != null && obj.removed.length === opts.limits.removed) {
+                throw new MaxLengthError('Decode error - repeated field "removed" had too many elements')
+              }
+
+              obj.removed.push(reader.string())
               break
             }
             default: {
@@ -3966,6 +4055,7 @@ export interface MembersPart {
   tickets: TicketRecord[]
   changedAt: bigint
   removedAt: bigint[]
+  forgotten: string[]
 }
 
 export namespace MembersPart {
@@ -4011,6 +4101,13 @@ export namespace MembersPart {
           }
         }
 
+        if (obj.forgotten != null && obj.forgotten.length > 0) {
+          for (const value of obj.forgotten) {
+            w.uint32(50)
+            w.string(value)
+          }
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -4020,7 +4117,8 @@ export namespace MembersPart {
           removed: [],
           tickets: [],
           changedAt: 0n,
-          removedAt: []
+          removedAt: [],
+          forgotten: []
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -4067,6 +4165,14 @@ export namespace MembersPart {
               }
 
               obj.removedAt.push(reader.uint64())
+              break
+            }
+            case 6: {
+              if (opts.limits?.forgotten != null && obj.forgotten.length === opts.limits.forgotten) {
+                throw new MaxLengthError('Decode error - repeated field "forgotten" had too many elements')
+              }
+
+              obj.forgotten.push(reader.string())
               break
             }
             default: {

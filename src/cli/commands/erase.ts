@@ -307,7 +307,10 @@ async function showErasures (
     ...(isDue
       ? [
         `${formatCount(report.statements.length, 'node')} stated that all due data is destroyed`,
-        ...report.missing.map(({ peerId, reason }) => `missing: ${peerId}: ${reason}`)
+        ...report.missing.map(({ peerId, reason }) => `missing: ${peerId}: ${reason}`),
+        ...report.removed.map(peerId =>
+          `removed: ${peerId} may still have the data. Delete its data directory, then run: catenary node forget ${peerId}`
+        )
       ]
       : [])
   ]
@@ -318,7 +321,8 @@ async function showErasures (
         ...told,
         signed: Buffer.from(signed).toString('base64')
       })),
-      missing: report.missing
+      missing: report.missing,
+      removed: report.removed
     },
     lines.join('\n')
   )

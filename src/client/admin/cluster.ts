@@ -336,6 +336,15 @@ export class Cluster {
     await this.#catalog.command({ nodeRemoved: { peerId, draining: BigInt(force ? 0 : draining!) } }, signal)
   }
 
+  /**
+   * Confirms that the data directory of a removed node was deleted. Until then, statements about erased data name it.
+   *
+   * @throws {InvalidArgumentError} if the node wasn't removed; {@link NotAllowedError}
+   */
+  async forget (peerId: string, options: CallOptions = {}): Promise<void> {
+    await this.#catalog.command({ nodeForgotten: { peerId } }, CLUSTER_OPTIONS.forget.of(options).signal)
+  }
+
   async #checkWithout (peerId: string, { force, acceptLoss, signal }: RemoveOptions): Promise<void> {
     const { needed } = await this.#holdings(peerId, { isSigned: true, signal })
     const lost = needed.filter(({ isLost }) => isLost)

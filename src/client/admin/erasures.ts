@@ -62,6 +62,11 @@ export interface ErasureReport {
   readonly statements: ReadonlyArray<ErasureStatement & { readonly signed: Uint8Array }>
   /** nodes without such a statement, and why */
   readonly missing: ReadonlyArray<{ readonly peerId: string, readonly reason: string }>
+  /**
+   * peer ids of removed nodes, which keep their data directories and erase nothing. Delete these, and confirm it with
+   * `cluster.forget`
+   */
+  readonly removed: readonly string[]
 }
 
 type ErasureContext = ReaderContext & ClientContext & {
@@ -201,7 +206,7 @@ export class StreamErasures {
       }
     }))
 
-    return { statements, missing }
+    return { statements, missing, removed: [...new Set(statements.flatMap(({ removed }) => removed))] }
   }
 
   /**

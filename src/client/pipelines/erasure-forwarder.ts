@@ -65,7 +65,9 @@ export class ErasureForwarder {
         if (!signal.aborted && !isRetryable(err)) {
           pauseMs = REFUSED_MS
           warn(
-            `could not erase in ${target.name} what was erased in ${source.name}, will retry: ${(err as Error).message}`,
+            `could not erase in ${target.name} what was erased in ${source.name}, will retry: ${
+              (err as Error).message
+            }`,
             'CATENARY_ERASURE_NOT_FORWARDED'
           )
         }
@@ -113,7 +115,10 @@ export class ErasureForwarder {
   async #request (blocks: readonly DerivedBlock[], of: readonly Erasure[], signal: AbortSignal): Promise<void> {
     const { source, target } = this.#options
     const reference = `${source.id.slice(0, 16)}/${of.at(-1)!.height}`
-    const delayMs = of.reduce((least, { dueAt, requestedAt }) => Math.min(least, (dueAt - requestedAt) / 1000), DELAY_MS)
+    const delayMs = of.reduce(
+      (least, { dueAt, requestedAt }) => Math.min(least, (dueAt - requestedAt) / 1000),
+      DELAY_MS
+    )
     try {
       await target.erase(blocks, { reference, delayMs, signal })
     } catch (err) {

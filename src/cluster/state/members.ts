@@ -61,6 +61,8 @@ export interface MembersState {
   readonly members: Map<string, MemberRecord>
   /** heights of removals, by peer id */
   readonly removed: Map<string, Height>
+  /** removed nodes whose data directories were deleted, as an operator has confirmed */
+  readonly forgotten: Set<string>
   /** by the peer id of their key */
   readonly tickets: Map<string, Ticket>
   /** height after the last command that changed the assignment of segments */
@@ -85,6 +87,7 @@ export const members: CatalogModule<MembersState> = {
       })
     ),
     removed: new Map(),
+    forgotten: new Set(),
     tickets: new Map(founding?.joinKey == null ? [] : [[founding.joinKey, { key: founding.joinKey, ...JOIN_SECRET }]]),
     changedAt: 0
   }),
@@ -115,6 +118,7 @@ export const members: CatalogModule<MembersState> = {
         part.members.set(peerId, { ...described, height: standing.height })
         part.changedAt = standing.height + 1
         part.removed.delete(peerId)
+        part.forgotten.delete(peerId)
         if (ticket != null) {
           part.tickets.set(ticket.key, { ...ticket, uses: ticket.uses - 1 })
         }
@@ -235,6 +239,21 @@ export const members: CatalogModule<MembersState> = {
       }
     },
 
+    nodeForgotten: (part, { peerId }, standing) => {
+      const wrong = checkOperator(standing)
+      if (wrong != null || !part.removed.has(peerId)) {
+        return wrong ?? new InvalidArgumentError(
+          part.members.has(peerId)
+            ? `${peerId} is still a node of the cluster: remove it first`
+            : `${peerId} was never a node of this cluster`
+        )
+      }
+
+      return () => {
+        part.forgotten.add(peerId)
+      }
+    },
+
     ticketIssued: (part, { key, uses, until, replaces }, standing) => {
       const wrong = checkOperator(standing)
       if (wrong != null) {
@@ -280,7 +299,7 @@ export const members: CatalogModule<MembersState> = {
     }
   },
 
-  encode: ({ members, removed, tickets, changedAt }) => PbMembersPart.encode({
+  encode: ({ members, removed, forgotten, tickets, changedAt }) => PbMembersPart.encode({
     members: sorted([...members].map(([peerId, member]) => [peerId, {
       ...member,
       incarnation: fromHex(member.incarnation),
@@ -291,12 +310,13 @@ export const members: CatalogModule<MembersState> = {
     }])),
     removed: [...removed.keys()].sort(),
     removedAt: [...removed].sort(([a], [b]) => a < b ? -1 : 1).map(([, height]) => BigInt(height)),
+    forgotten: [...forgotten].sort(),
     tickets: sorted(tickets).map(({ until, ...ticket }) => ({ ...ticket, until: BigInt(until) })),
     changedAt: BigInt(changedAt)
   }),
 
   decode: bytes => {
-    const { members, removed, removedAt, tickets, changedAt } = PbMembersPart.decode(bytes)
+    const { members, removed, removedAt, forgotten, tickets, changedAt } = PbMembersPart.decode(bytes)
 
     return {
       members: new Map(members.map(({ incarnation, height, draining, lost, ...member }) => [member.peerId, {
@@ -307,6 +327,7 @@ export const members: CatalogModule<MembersState> = {
         ...(lost == null ? {} : { lost: toSafeInteger(lost, 'lost') })
       }])),
       removed: new Map(removed.map((peerId, index) => [peerId, toSafeInteger(removedAt[index] ?? 0n, 'removed at')])),
+      forgotten: new Set(forgotten),
       tickets: new Map(
         tickets.map(({ until, ...ticket }) => [ticket.key, { ...ticket, until: toSafeInteger(until, 'until') }])
       ),

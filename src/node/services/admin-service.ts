@@ -361,9 +361,10 @@ export class NodeAdminService implements AdminService {
   }
 
   async stateErased (nonce: string): Promise<Uint8Array> {
-    const { eraser, storage: { incarnation }, cluster, signer } = this.#options
+    const { eraser, storage: { incarnation }, catalog, cluster, signer } = this.#options
+    const state = await eraser.state()
 
-    return await signErasureStatement({ cluster, incarnation, nonce, ...await eraser.state() }, signer)
+    return await signErasureStatement({ cluster, incarnation, nonce, ...state, removed: catalog.unforgotten }, signer)
   }
 
   async askHeld (asked: AskHeld): Promise<HeldSegment[]> {

@@ -174,6 +174,7 @@ function wordsOf (change: AnyCatalogChange, name: string): string | undefined {
     nodeDraining,
     nodeResumed,
     nodeRemoved,
+    nodeForgotten,
     nodeLost,
     ticketIssued,
     ticketWithdrawn
@@ -204,6 +205,8 @@ function wordsOf (change: AnyCatalogChange, name: string): string | undefined {
     ? `cancelled the drain of node ${nodeResumed.peerId}`
     : nodeRemoved != null
     ? `removed node ${nodeRemoved.peerId}`
+    : nodeForgotten != null
+    ? `confirmed that the data of node ${nodeForgotten.peerId} was deleted`
     : nodeLost != null
     ? `declared node ${nodeLost.peerId} lost`
     : ticketIssued != null

@@ -28,9 +28,9 @@ function leftOpen (): string[] {
 function sockets (): string {
   const { _getActiveHandles: handles } = process as unknown as { _getActiveHandles: () => unknown[] }
 
-  return handles().filter(handle => handle instanceof Socket && handle.remotePort != null)
+  return handles().filter(handle => handle instanceof Socket && handle.localPort != null)
     .map(handle => handle as Socket).map(({ localPort, remotePort, readyState }) =>
-      `${localPort} to ${remotePort} (${readyState})`
+      `${localPort} to ${remotePort ?? 'a peer that is gone'} (${readyState})`
     ).join(', ')
 }
 

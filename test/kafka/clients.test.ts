@@ -1,10 +1,12 @@
 import { spawn } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import { createRequire } from 'node:module'
+import { connect } from 'node:net'
 import { expect } from 'chai'
 import { toText } from '../../src/chain/index.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import type { Socket } from 'node:net'
 
 const LINES = Array.from({ length: 500 }, (_, index) => `line ${index} of a text that is worth compressing`)
 
@@ -99,6 +101,17 @@ describe('Kafka clients', function () {
   let cluster: LocalCluster
   let brokers: string
   let hasKcat: boolean
+  /** kafkajs doesn't close every socket when it disconnects while it is looking for a node */
+  const sockets = new Set<Socket>()
+  const kafkaJsOptions = (): object => ({
+    brokers: brokers.split(','),
+    logLevel: 0,
+    socketFactory: ({ host, port, onConnect }: { host: string, port: number, onConnect: () => void }) => {
+      const socket = connect(port, host, onConnect)
+      sockets.add(socket)
+      return socket
+    }
+  })
 
   before(async () => {
     const kafkaPorts = await freePorts(3)
@@ -108,6 +121,7 @@ describe('Kafka clients', function () {
   })
   after(async () => {
     await cluster.stop()
+    sockets.forEach(socket => socket.destroy())
   })
 
   for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd']) {
@@ -193,7 +207,7 @@ describe('Kafka clients', function () {
     if (module == null) {
       this.skip()
     }
-    const kafka = new module.Kafka({ brokers: brokers.split(','), logLevel: 0 })
+    const kafka = new module.Kafka(kafkaJsOptions())
     const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 5 })
     await producer.connect()
     try {
@@ -226,7 +240,7 @@ describe('Kafka clients', function () {
     }
     await write(0)
 
-    const kafka = new module.Kafka({ brokers: brokers.split(','), logLevel: 0 })
+    const kafka = new module.Kafka(kafkaJsOptions())
     const got: string[] = []
     const members = [kafka.consumer({ groupId: 'team' }), kafka.consumer({ groupId: 'team' })]
     const arrived = async (count: number): Promise<void> => {
@@ -260,7 +274,7 @@ describe('Kafka clients', function () {
     if (module == null) {
       this.skip()
     }
-    const admin = new module.Kafka({ brokers: brokers.split(','), logLevel: 0, retry: { retries: 0 } }).admin()
+    const admin = new module.Kafka({ ...kafkaJsOptions(), retry: { retries: 0 } }).admin()
     await admin.connect()
     try {
       const configEntries = [{ name: 'retention.ms', value: '3600000' }, { name: 'flush.ms', value: '1' }]
@@ -329,7 +343,7 @@ describe('Kafka clients', function () {
     this.timeout(40_000) // with its defaults, kafkajs alone takes about 50 s to look for the next one
     const client = await cluster.connect()
     const stream = await client.createStream('lines', { content: 'records' })
-    const consumer = new module.Kafka({ brokers: brokers.split(','), logLevel: 0 }).consumer({ groupId: 'readers' })
+    const consumer = new module.Kafka(kafkaJsOptions()).consumer({ groupId: 'readers' })
     const got = new EventEmitter()
     await consumer.connect()
     try {

@@ -89,6 +89,7 @@ const NOTICED_WITH: Partial<Record<BrokenNode, Partial<Profile>>> = {
     pauseMs: 20
   },
   'same-boot': BLACKOUTS,
+  'unread-journal': { ...BLACKOUTS, journal: true, machines: 3, streams: ['sync', 'sync'], faultEveryMs: 200 },
   'guessed-end': RESTARTS,
   'blind-scrubber': {
     ...MOVES,

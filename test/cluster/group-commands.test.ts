@@ -220,7 +220,7 @@ describe('the commands of groups and pipelines', () => {
       /pipeline echo stopped.* height \d+/
     )
     expect((await catenary(['read', 'to'])).stdout).to.equal('one\ntwo\n')
-    expect((await catenary(['pipeline', 'list', 'to'])).stdout).to.match(/echo +stopped +\d+ +0 +1 /)
+    expect((await catenary(['pipeline', 'list', 'to'])).stdout).to.match(/echo +stopped +\d+ +0 +0 +1 /)
     expect((await catenary(['pipeline', 'verify', 'to', 'echo'])).stdout).to.contain('verified 2 blocks of to')
     const { stdout, stderr } = await catenary(['stream', 'verify', 'to', '--lineage'])
     expect(stdout).to.match(/verified to: [^]*verified 2 blocks of to: /)

@@ -32,8 +32,8 @@
 #define HASHED_BYTES 112
 /* The blocks before each multiple of this height are the leaves of the tree that shards sign. */
 #define LEAF_EVERY 16
-/* the arrays that `linkLater` is given */
-#define LATER_ARRAYS 4
+/* the arrays that `linkLater` is given, the last one optional */
+#define LATER_ARRAYS 5
 
 static bool is_zero(const uint8_t *bytes, size_t length) {
   uint8_t any = 0;
@@ -315,6 +315,7 @@ typedef struct {
   frame in;
   bool pairs;
   uint32_t *prefixes;
+  uint8_t *hashes;
   uint8_t *leaves;
   uint8_t *last;
   bool linked;
@@ -326,7 +327,7 @@ typedef struct {
 static void link_later(napi_env env, void *data) {
   (void) env;
   later *in = data;
-  in->linked = link_frame(&in->in, in->pairs, in->prefixes, NULL, in->leaves, in->last);
+  in->linked = link_frame(&in->in, in->pairs, in->prefixes, in->hashes, in->leaves, in->last);
 }
 
 /* Back on the main thread, or there still if the work couldn't be queued: then the caller has to do it. */
@@ -345,7 +346,7 @@ static void settle_later(napi_env env, napi_status status, void *data) {
 }
 
 /*
- * linkLater(frame: Uint8Array, last: Uint8Array, prefixes: Uint32Array, leaves: Uint8Array): Promise<boolean>
+ * linkLater(frame: Uint8Array, last: Uint8Array, prefixes: Uint32Array, leaves: Uint8Array, hashes?: Uint8Array): Promise<boolean>
  *
  * The header was read before, on the main thread, and what follows it is checked as it is read: nothing is accessed outside
  * of the arrays, even if somebody writes to the frame meanwhile.
@@ -357,6 +358,7 @@ static napi_value link_later_call(napi_env env, napi_callback_info info) {
   array last;
   array prefixes;
   array leaves;
+  array hashes;
   void *pairs = NULL;
   napi_value promise = NULL;
   napi_value name = NULL;
@@ -366,6 +368,7 @@ static napi_value link_later_call(napi_env env, napi_callback_info info) {
       !read_array(env, arguments[1], napi_uint8_array, &last) || last.length < HASH_BYTES ||
       !read_array(env, arguments[2], napi_uint32_array, &prefixes) || prefixes.length < (size_t) PREFIX_WORDS * in->in.count ||
       !read_array(env, arguments[3], napi_uint8_array, &leaves) || leaves.length < leaf_bytes(&in->in) ||
+      !read_optional_array(env, arguments[4], napi_uint8_array, (size_t) HASH_BYTES * in->in.count, &hashes) ||
       napi_create_promise(env, &in->promised, &promise) != napi_ok) {
     free(in);
     napi_throw_type_error(env, NULL, "This is no frame, or the other arrays are too small for its hashes");
@@ -376,8 +379,9 @@ static napi_value link_later_call(napi_env env, napi_callback_info info) {
   in->last = last.bytes;
   in->prefixes = (uint32_t *) (void *) prefixes.bytes;
   in->leaves = leaves.length == 0 ? NULL : leaves.bytes;
+  in->hashes = hashes.bytes;
   napi_status status = napi_create_string_utf8(env, "catenary:link", NAPI_AUTO_LENGTH, &name);
-  for (int at = 0; at < LATER_ARRAYS && status == napi_ok; at++) {
+  for (int at = 0; at < (in->hashes == NULL ? LATER_ARRAYS - 1 : LATER_ARRAYS) && status == napi_ok; at++) {
     status = napi_create_reference(env, arguments[at], 1, &in->kept[at]);
   }
   if (status == napi_ok) {

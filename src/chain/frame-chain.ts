@@ -70,6 +70,7 @@ export async function verifyAhead (frame: Frame): Promise<void> {
   if (links != null && bytesEqual(frame.lastHash, links.lastHash)) {
     frame.prefixes = links.prefixes
     frame.leaves = links.leaves
+    frame.hashes = links.hashes
   }
 }
 

@@ -17,6 +17,19 @@ export interface Links {
 }
 
 const NO_LEAVES = new Uint8Array(0)
+/** number of frames whose whole hashes `linksLater` keeps after those of one were used: more than a read has in flight */
+export const KEPT_FRAMES = 16
+
+/**
+ * Keeping whole hashes slows down readers that never use them by a sixth, and computing them again doubles the hashing
+ * of those that use all, such as publishers. So they are kept for as long as the process uses them.
+ */
+let framesToKeep = 0
+
+/** Records that the whole hashes of a frame are used. */
+export function noteHashesUsed (): void {
+  framesToKeep = KEPT_FRAMES
+}
 
 /** Computes the chain from the frame's own header. */
 export function linksOf (frame: Uint8Array, height: Height, count: number): Links {
@@ -26,11 +39,21 @@ export function linksOf (frame: Uint8Array, height: Height, count: number): Link
   return links
 }
 
-/** Like `linksOf`, in another thread. Returns undefined if the platform has none, or the frame isn't valid. */
-export async function linksLater (frame: Uint8Array, height: Height, count: number): Promise<Links | undefined> {
-  const links = newLinks(height, count)
+/**
+ * Like `linksOf`, in another thread, and with the whole hashes if they will probably be used. Returns undefined if the
+ * platform has no threads, or the frame isn't valid.
+ */
+export async function linksLater (
+  frame: Uint8Array,
+  height: Height,
+  count: number
+): Promise<(Links & { readonly hashes: Uint8Array | undefined }) | undefined> {
+  const { lastHash, prefixes, leaves } = newLinks(height, count)
+  const hashes = framesToKeep > 0 ? allocate(count * HASH_BYTES) : undefined
+  framesToKeep = Math.max(0, framesToKeep - 1)
+  const isLinked = await frameChain.linkLater?.(frame, lastHash, prefixes, leaves, hashes)
 
-  return await frameChain.linkLater?.(frame, links.lastHash, links.prefixes, links.leaves) === true ? links : undefined
+  return isLinked === true ? { lastHash, prefixes, leaves, hashes } : undefined
 }
 
 function newLinks (height: Height, count: number): Links {

@@ -5,7 +5,7 @@
  */
 import { InvariantError } from '../base/errors.js'
 import { bytesEqual, isZero } from './bytes.js'
-import { hashesOf } from './frame-hashes.js'
+import { hashesOf, noteHashesUsed } from './frame-hashes.js'
 import {
   AT,
   FLAG_ERASED,
@@ -67,7 +67,8 @@ export class Frame {
   prefixes: Uint32Array | undefined
   /** the hashes of its blocks before each multiple of 16 in height, side by side; known with `prefixes` */
   leaves: Uint8Array | undefined
-  #hashes: Uint8Array | undefined
+  /** the whole hashes of its blocks, side by side, once they were computed; read them with `hashesOf` */
+  hashes: Uint8Array | undefined
 
   /** Doesn't check `bytes`: use `parseFrame` for untrusted bytes. */
   constructor (bytes: Uint8Array) {
@@ -145,9 +146,10 @@ export class Frame {
   /** Like `hashOf`, for the blocks `[from, to)`: their hashes, side by side. */
   hashesOf (from: number, to: number): Uint8Array {
     this.#checkKnown()
-    this.#hashes ??= this.#wholeHashes()
+    noteHashesUsed()
+    this.hashes ??= this.#wholeHashes()
 
-    return this.#hashes.subarray(from * HASH_BYTES, to * HASH_BYTES)
+    return this.hashes.subarray(from * HASH_BYTES, to * HASH_BYTES)
   }
 
   /**

@@ -30,7 +30,8 @@ export interface FrameChain {
     frame: Uint8Array,
     lastHash: Uint8Array,
     prefixes: Uint32Array,
-    leaves: Uint8Array
+    leaves: Uint8Array,
+    hashes?: Uint8Array
   ) => Promise<boolean>
   /** Writes the key hash of each block, 0 for none. Also returns false if a block isn't a record. */
   keys(frame: Uint8Array, keys: Int32Array): boolean

@@ -71,10 +71,12 @@ describe('the chain in another thread', () => {
       const lastHash = Buffer.alloc(32)
       const prefixes = new Uint32Array(count * PREFIX_WORDS)
       const leaves = Buffer.alloc((Math.floor((height + count) / 16) - Math.floor(height / 16)) * 32)
-      expect(await linkLater!(bytes, lastHash, prefixes, leaves)).to.equal(true)
-      expect({ lastHash: hex(lastHash), prefixes: prefixes.join(), leaves: hex(leaves) }).to.deep.include(
-        (({ lastHash, prefixes }) => ({ lastHash, prefixes }))(linked(pureChain, bytes, count)!)
+      const hashes = Buffer.alloc(count * 32)
+      expect(await linkLater!(bytes, lastHash, prefixes, leaves, hashes)).to.equal(true)
+      expect({ lastHash: hex(lastHash), prefixes: prefixes.join(), hashes: hex(hashes) }).to.deep.include(
+        (({ lastHash, prefixes, hashes }) => ({ lastHash, prefixes, hashes }))(linked(pureChain, bytes, count)!)
       )
+      expect(await linkLater!(bytes, lastHash, prefixes, leaves), 'without whole hashes').to.equal(true)
     }
   })
 

@@ -28,7 +28,8 @@ export class Secrets {
   async eraseOne (signal: AbortSignal): Promise<void> {
     const [secret] = await Promise.all(Array.from(
       { length: RECORDS_PER_ROUND },
-      async (_, index) => await this.#stream.append(Buffer.from((index === 0 ? ERASED : KEPT).padEnd(RECORD_BYTES, '.')))
+      async (_, index) =>
+        await this.#stream.append(Buffer.from((index === 0 ? ERASED : KEPT).padEnd(RECORD_BYTES, '.')))
     ))
     await untilTaken('erasing', async () => await this.#stream.erase([secret!], { delayMs: 0 }), signal)
     this.erased++

@@ -188,7 +188,7 @@ export class Access {
       throw new NotAllowedError(peer, 'use', `a credential ${wrong}`)
     }
     // by name: permissions of everyone need no credential
-    const isGranted = (): boolean => this.#isSomebody(issuer, true)
+    const isGranted = (): boolean => this.#hasAnyRight(issuer, true)
     if (!isGranted()) {
       await catalogStream.recheck().catch(() => {})
     }
@@ -345,7 +345,7 @@ export class Access {
   }
 
   /** Returns true if the peer has any permission at all. */
-  #isSomebody (peer: string, byName = false): boolean {
+  #hasAnyRight (peer: string, byName = false): boolean {
     const { catalog, clock } = this.#options
     this.#subjects ??= subjectsOf(catalog.rules, clock.nowMicros())
 
@@ -390,7 +390,7 @@ export class Access {
     if (stream == null && name == null) {
       return right === 'maintain' || right === 'observe'
         ? may(granted[0]!, ALL)
-        : this.#isSomebody(peer) || (shown != null && this.#isSomebody(shown.issuer))
+        : this.#hasAnyRight(peer) || (shown != null && this.#hasAnyRight(shown.issuer))
     }
     // an unknown stream requires the permission on all streams
     const pattern = sourceOfGroupStream(name ?? now.lists.get(stream!)?.name ?? ALL)

@@ -67,7 +67,7 @@ export interface ShardPeers extends RoomPeers {
 }
 
 /** Settings of a node's background maintenance. */
-export interface UpkeepOptions {
+export interface MaintenanceOptions {
   /** period in which every sealed segment is verified once, in ms; 0: only on request @default one week */
   readonly scrubPeriodMs?: number
   /** how long a shard may be unreachable before its segment continues without it, in ms @default 30_000 */

@@ -30,7 +30,7 @@ export interface Loaded {
   readonly problem?: string
 }
 
-/** The first addon of these files that is there; an empty one where there is none, or it doesn't fit this Node. */
+/** Loads the first of these files that exists. Returns an empty addon if none does, or if it doesn't fit this Node. */
 export function loadAddon (files: readonly string[]): Loaded {
   const file = files.find(existsSync)
   if (file == null) {

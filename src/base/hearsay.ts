@@ -3,7 +3,7 @@
  * reports the highest number there is would leave no number for anybody after it. `docs/security.md` lists what is bounded, and how.
  */
 
-/** how much one node's word may add to a number at once: more than honest nodes get ahead of one that was away */
+/** largest step by which one node's message may raise a number: honest nodes never get further ahead of one that was away */
 export const LEAP_MAX = 2 ** 20
 /** how much of that comes back each second: elections need less */
 const LEAP_PER_SECOND = 10

@@ -1,7 +1,7 @@
 import { BoundedMap } from './bounded-map.js'
 import type { Clock } from './clock.js'
 
-export interface AllowanceOptions {
+export interface RateLimiterOptions {
   readonly clock: Pick<Clock, 'nowMs'>
   /** units refilled per second */
   readonly perSecond: number
@@ -20,7 +20,7 @@ export class RateLimiter {
   readonly #most: number
   readonly #used: BoundedMap<string, { readonly used: number, readonly atMs: number }>
 
-  constructor ({ clock, perSecond, most, keysMax = 4096 }: AllowanceOptions) {
+  constructor ({ clock, perSecond, most, keysMax = 4096 }: RateLimiterOptions) {
     this.#clock = clock
     this.#perMs = perSecond / 1000
     this.#most = most

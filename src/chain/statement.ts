@@ -72,7 +72,7 @@ export async function readStatement (
     segments: segments.map(id => hashIdOf(id, 'segment'))
   }
   if (read.cluster !== expected.cluster || peerId !== expected.peerId || read.nonce !== expected.nonce) {
-    throw new InvalidCertificateError(`a statement of ${peerId} is for somebody else, or was made before`)
+    throw new InvalidCertificateError(`a statement of ${peerId} is for another request`)
   }
   if (!await verify(peerId, concat([DOMAIN, statement]), signature)) {
     throw new InvalidCertificateError(`a statement is not signed by ${peerId}`)

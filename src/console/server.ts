@@ -5,7 +5,7 @@ import { ConsoleSite } from './site.js'
 import type { Client } from '../client/index.js'
 
 export interface ConsoleServer {
-  /** address of the page. It contains a secret: whoever has it can read what the user may read */
+  /** address of the page. It contains a secret: anyone who has it can read what the user may read */
   readonly url: string
   stop(): Promise<void>
 }

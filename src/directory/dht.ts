@@ -56,7 +56,7 @@ export class TailRules {
   /** @throws {InvalidRecordError} if the record must not be stored or used under this key */
   readonly validate = async (key: Uint8Array, record: Uint8Array): Promise<void> => {
     if (this.#check == null) {
-      throw new InvalidRecordError('nobody is there yet to judge it')
+      throw new InvalidRecordError('the node has not started yet')
     }
 
     const { standing, reason, tail } = await this.#check(record)

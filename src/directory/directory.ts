@@ -106,7 +106,7 @@ export class Directory {
       limit: DHT_WAITING_MAX,
       attempts: DHT_ATTEMPTS,
       onError: (err, key) => {
-        this.#onError(err, `telling the DHT of ${key}`)
+        this.#onError(err, `could not announce ${key} in the DHT`)
       }
     })
   }

@@ -94,7 +94,7 @@ export class Lookup {
     }
 
     await this.#askConnected(0, CONNECTED_MAX)
-    if (!this.#isNobodys) {
+    if (!this.#isDeniedByAll) {
       await this.#askDht()
       await this.#walkFromKey()
       await this.#askOthers()
@@ -107,8 +107,8 @@ export class Lookup {
     }
 
     const name = this.#stream ?? nameOfKey(this.#request.key)
-    const somebodyAnswered = this.#failed.size < this.#tried.size
-    if (this.#best == null && (this.#isOfUnknown ? this.#isNobodys : somebodyAnswered || this.#tried.size === 0)) {
+    const hasAnswer = this.#failed.size < this.#tried.size
+    if (this.#best == null && (this.#isOfUnknown ? this.#isDeniedByAll : hasAnswer || this.#tried.size === 0)) {
       throw new StreamNotFoundError(name)
     }
     throw new StreamUnavailableError(name, [...this.#tried])
@@ -124,7 +124,7 @@ export class Lookup {
   }
 
   /** Returns true if the segment doesn't exist. Only its holders know its stream, so every node has to deny it. */
-  get #isNobodys (): boolean {
+  get #isDeniedByAll (): boolean {
     return this.#isOfUnknown && this.#failed.size === 0 && this.#ports.dialer.areAllUp() &&
       this.#connected().every(peer => this.#tried.has(peer))
   }

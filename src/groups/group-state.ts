@@ -558,7 +558,7 @@ export class GroupState {
 
   #lease (span: Span, session: string, lease: number): Span {
     const { from, to, isLeased } = span
-    invariant(!isLeased, () => `block ${from} is leased to two at once`)
+    invariant(!isLeased, () => `block ${from} is leased to two members`)
     const member = this.sessions.get(session) ??
       { credit: 0, held: 0, heardMs: this.nowMs, isAttached: false, hasEnded: false }
     this.sessions.set(session, member)

@@ -84,7 +84,7 @@ export class KeyIndex {
       const ofKey = this.#keys.get(key)!
       invariant(
         ofKey.held === 0 || ofKey.session === session,
-        () => `blocks of one key are leased to two at once, at ${from}`
+        () => `blocks of one key are leased to two members, at ${from}`
       )
       ofKey.session = session
       ofKey.held += to - from

@@ -178,11 +178,11 @@ function hear (state: GroupState, id: string): Session {
 
 function setCredit (
   state: GroupState,
-  { session: id, blocks, isAnew }: Omit<Extract<GroupEvent, { type: 'credit' }>, 'type'>
+  { session: id, blocks, isFirst }: Omit<Extract<GroupEvent, { type: 'credit' }>, 'type'>
 ): void {
   const session = hear(state, id)
   session.credit = Math.min(blocks, state.settings.order === 'any' ? CREDIT_MAX : ORDERED_CREDIT_MAX)
-  if (isAnew === true) {
+  if (isFirst === true) {
     session.hasEnded = false
     session.toldPause = state.pause // its coordinator has just reported that
   }

@@ -139,7 +139,7 @@ export interface KeyedDeadLetter {
   readonly height: Height
   /** 0 for none */
   readonly key: number
-  /** of the block, empty if it can't be read any more */
+  /** of the block, empty if it can't be read any longer */
   readonly token: string
   /** when it became a dead letter: distinguishes it from an earlier one of the same block */
   readonly timestamp: Timestamp
@@ -218,8 +218,8 @@ export type GroupEvent =
   | { readonly type: 'end' }
   /** the source now begins at a later position */
   | { readonly type: 'trim', readonly to: SourcePosition }
-  /** a heartbeat of a member that may hold up to `blocks` blocks; `isAnew`: it has received nothing yet */
-  | { readonly type: 'credit', readonly session: string, readonly blocks: number, readonly isAnew?: boolean }
+  /** a heartbeat of a member that may hold up to `blocks` blocks; `isFirst`: it has received nothing yet */
+  | { readonly type: 'credit', readonly session: string, readonly blocks: number, readonly isFirst?: boolean }
   /** a member left, or its connection ended without that */
   | { readonly type: 'gone', readonly session: string, readonly hasLeft: boolean }
   /** all leases that one message of a member settles, and its new credit @default unchanged */

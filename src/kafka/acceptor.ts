@@ -21,7 +21,7 @@ const HANDSHAKE = 22
 export interface AcceptorOptions {
   readonly listener: Listener
   readonly certificate: CertificateFiles | undefined
-  /** @param isPrivate - nobody else can read what is sent */
+  /** @param isPrivate - no third party can read what is sent */
   readonly onConnection: (socket: Socket, isPrivate: boolean) => void
   /** returns false if there are too many connections */
   readonly mayConnect: () => boolean

@@ -43,7 +43,7 @@ export interface ConnectionOptions {
   /** returns how long the client has to wait for its quota before this request is processed, in ms */
   readonly delayMs: (api: string, request: ReturnType<typeof decodeRequest>, session: Session) => number
   /** returns true if the peer has any permission */
-  readonly isSomebody: (peer: string) => boolean
+  readonly hasAnyRight: (peer: string) => boolean
   readonly memory: RequestMemory
   readonly budget: RequestBudget
   readonly onResponse: (api: string, errors: readonly number[]) => void
@@ -151,11 +151,11 @@ export class Connection {
 
   /** Processes all requests that have arrived completely. */
   #receive (): void {
-    const { socket, memory, budget, isSomebody, clock } = this.#options
+    const { socket, memory, budget, hasAnyRight, clock } = this.#options
     try {
       while (this.#bytes >= 4 && !this.#isWaiting && !this.#end.signal.aborted) {
         const length = this.#peek(4).readInt32BE()
-        if (length < HEADER_BYTES_MIN || length > (isSomebody(this.#peer) ? REQUEST_BYTES_MAX : STRANGER_BYTES_MAX)) {
+        if (length < HEADER_BYTES_MIN || length > (hasAnyRight(this.#peer) ? REQUEST_BYTES_MAX : STRANGER_BYTES_MAX)) {
           throw new ProtocolError(`A request has ${length} bytes`)
         }
         if (this.#bytes < 4 + length) {

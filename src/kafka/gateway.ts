@@ -175,7 +175,7 @@ export class KafkaGateway {
       peer: ANONYMOUS,
       handlers: this.#handlers,
       delayMs: (api, request, session) => api === 'Produce' ? this.#produce.delayMs(request, session) : 0,
-      isSomebody: peer => access.may(peer, 'describe'),
+      hasAnyRight: peer => access.may(peer, 'describe'),
       memory: this.#memory,
       budget: this.#budget,
       onResponse: (api, errors) => {

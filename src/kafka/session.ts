@@ -11,7 +11,7 @@ export interface Session {
   readonly listener: number
   /** address of the client */
   readonly host: string
-  /** true if nobody else can read what is sent: the connection uses TLS, or doesn't leave this machine */
+  /** true if no third party can read what is sent: the connection uses TLS, or doesn't leave this machine */
   readonly isPrivate: boolean
   /** Makes the connection that of a peer, until it has to log in again. */
   readonly logIn: (peer: string, lifetimeMs: number) => void

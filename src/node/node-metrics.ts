@@ -65,7 +65,7 @@ export function registerMetrics (
   )
   meter.gauge(
     'catenary_masterless_shards',
-    'Open shards whose segment has no master with a majority, so that nobody can write to it',
+    'Open shards whose segment has no master with a majority, so that it accepts no writes',
     () => [...shards.owners].filter(({ isServed }) => !isServed).length
   )
   meter.gauge(

@@ -1,5 +1,5 @@
 /** The environment of a node: real components, or the simulator's. */
-import type { UpkeepOptions } from '../actors/ports.js'
+import type { MaintenanceOptions } from '../actors/ports.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Meter } from '../base/meter.js'
@@ -46,7 +46,7 @@ export interface NodeParts {
   readonly clock: Clock
   readonly network: Network
   readonly host: HostPorts
-  readonly upkeep?: UpkeepOptions
+  readonly maintenance?: MaintenanceOptions
   /** silence after which a node is declared lost and its segments are copied elsewhere, in ms @default one hour */
   readonly lostAfterMs?: number
   /** returns a logger with this name */

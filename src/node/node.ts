@@ -244,7 +244,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
           await noteLockHolder(log, data)
         }
       },
-      upkeep: { lowerEpochs, scrubPeriodMs, repairDelayMs, repairBytesPerSecond, trimDelayMs },
+      maintenance: { lowerEpochs, scrubPeriodMs, repairDelayMs, repairBytesPerSecond, trimDelayMs },
       lostAfterMs,
       logger,
       recentLines,

@@ -21,7 +21,7 @@ import { Events } from '../base/events.js'
 import { NO_METER } from '../base/meter.js'
 import { Placement } from '../placement/placement.js'
 import type { StorageQuota } from '../actors/lifecycle/shard-manager.js'
-import type { CertificateVerifier, ShardCatalog, ShardPeers, UpkeepOptions } from '../actors/ports.js'
+import type { CertificateVerifier, ShardCatalog, ShardPeers, MaintenanceOptions } from '../actors/ports.js'
 import type { Job } from '../actors/runtime/job.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
@@ -39,7 +39,7 @@ export interface ShardParts {
   readonly log: Logger
   /** @default no metrics */
   readonly meter?: Meter
-  readonly upkeep?: UpkeepOptions
+  readonly maintenance?: MaintenanceOptions
 }
 
 export abstract class ShardRuntime {
@@ -57,7 +57,7 @@ export abstract class ShardRuntime {
   readonly verify: VerifySignature
   readonly log: Logger
   readonly meter: Meter
-  readonly upkeep: UpkeepOptions
+  readonly maintenance: MaintenanceOptions
   readonly events = new Events<NodeEvents>()
 
   /** for statements about this node's own clock */
@@ -81,14 +81,14 @@ export abstract class ShardRuntime {
   readonly eraser: Eraser
   readonly #jobs: readonly Job[]
 
-  constructor ({ storage, signer, verify, clock, log, meter = NO_METER, upkeep = {} }: ShardParts) {
+  constructor ({ storage, signer, verify, clock, log, meter = NO_METER, maintenance = {} }: ShardParts) {
     this.self = signer.peerId
     this.storage = storage
     this.signer = signer
     this.verify = verify
     this.log = log
     this.meter = meter
-    this.upkeep = upkeep
+    this.maintenance = maintenance
     this.machineClock = clock
     this.clockCheck = new ClockCheck(this)
     this.clock = this.clockCheck.clock

@@ -23,7 +23,7 @@ const MEMBER_TAG_VALUE = 50
  * connect
  */
 const SECOND_DELAY_MS = 200
-/** pauses between attempts. A node that comes back dials by itself, so more attempts gain nothing */
+/** pauses between attempts. A node that comes back dials the others, so more attempts gain nothing */
 const RETRY = { firstMs: 250, maxMs: 5_000 }
 const DIAL_TIMEOUT_MS = 5_000
 

@@ -48,7 +48,7 @@ function gated ({ registrar, connectionManager }: Needed, members: Members): Reg
         if (other !== connection && other.status === 'open') {
           other.abort(
             new ClosedError(
-              'Another connection to this member was lost, with streams that can only begin anew without any'
+              'Another connection to this member was lost, with streams that can only restart once it has no connection'
             )
           )
         }

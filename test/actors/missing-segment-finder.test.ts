@@ -22,7 +22,7 @@ import type { ShardPeers } from '../../src/actors/ports.js'
 describe('a shard that was left behind', () => {
   it('learns that it is sealed, and gets the missing blocks, though all others of its segment have left', async () => {
     const clock = new ManualClock()
-    const world = await ShardWorld.start(5, { repairDelayMs: 300, censusClock: clock })
+    const world = await ShardWorld.start(5, { repairDelayMs: 300, finderClock: clock })
     const inTime = async (what: string, look: () => boolean): Promise<void> => {
       await eventually(what, async () => {
         await clock.advance(500)
@@ -77,7 +77,7 @@ describe('a node that has just started', () => {
     own = systemClock
     world = await ShardWorld.start(3, {
       repairDelayMs: 300,
-      censusClock: clock,
+      finderClock: clock,
       clockOf: index => index === 2 ? own : systemClock
     })
     node = world.nodes[2]!
@@ -153,7 +153,7 @@ describe('a segment that belongs on a node that never heard of it', () => {
   /** Two segments on the first three nodes; then the stream moves off the third, which comes back with nothing. */
   beforeEach(async () => {
     clock = new ManualClock()
-    world = await ShardWorld.start(4, { repairDelayMs: 300, censusClock: clock })
+    world = await ShardWorld.start(4, { repairDelayMs: 300, finderClock: clock })
     nodes = world.nodes as unknown as typeof nodes
     stream = await world.createStream('orders', 3)
     await world.fill(stream, 1, nodes.slice(0, 3))
@@ -363,7 +363,7 @@ describe('a segment that belongs on a node that never heard of it', () => {
 describe('a segment that a node holds in place of a leaving one', () => {
   it('is found though the others had not heard yet of the departure when they were asked', async () => {
     const clock = new ManualClock()
-    const world = await ShardWorld.start(5, { repairDelayMs: 300, censusClock: clock })
+    const world = await ShardWorld.start(5, { repairDelayMs: 300, finderClock: clock })
     const nodes = world.nodes
     try {
       const stream = await world.createStream('orders', 3)

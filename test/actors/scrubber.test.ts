@@ -117,7 +117,7 @@ describe('a scrubber', () => {
       clock,
       log,
       events: new Events(),
-      upkeep: { scrubPeriodMs: PERIOD_MS }
+      maintenance: { scrubPeriodMs: PERIOD_MS }
     })
     scrubber.start()
     await turn()
@@ -145,7 +145,7 @@ describe('a scrubber', () => {
       clock,
       log,
       events: new Events(),
-      upkeep: { scrubPeriodMs: PERIOD_MS }
+      maintenance: { scrubPeriodMs: PERIOD_MS }
     })
     scrubber.start()
     for (let rounds = 0; rounds < 3;) {

@@ -36,7 +36,7 @@ export interface WorldOptions extends MemoryStorageOptions {
   /** the same for one node, by its index */
   readonly clockOf?: (index: number) => Clock
   /** what the nodes' finder waits by @default `patientClock` */
-  readonly censusClock?: Clock
+  readonly finderClock?: Clock
 }
 
 export class WorldNode {
@@ -79,7 +79,7 @@ export class WorldNode {
       clock,
       log,
       catalog: { genesisOf: stream => world.geneses.get(stream) },
-      upkeep: { scrubPeriodMs: 0, lowerEpochs, ...world.options }
+      maintenance: { scrubPeriodMs: 0, lowerEpochs, ...world.options }
     })
     const { self, segments, peers, certificateVerifier, sealHistory, shards, repairer, events } = this.runtime
     this.finder = new MissingSegmentFinder({
@@ -93,7 +93,7 @@ export class WorldNode {
       events,
       log,
       catalogStream: { isRead: false },
-      clock: world.options.censusClock ?? patientClock
+      clock: world.options.finderClock ?? patientClock
     })
     await this.runtime.startShards()
     this.finder.start()

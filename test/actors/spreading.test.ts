@@ -133,7 +133,7 @@ describe('masterships that a node with disk space for small segments could take'
       },
       clock: systemClock,
       log: memoryLog(),
-      upkeep: { balanceEveryMs: 10 }
+      maintenance: { balanceEveryMs: 10 }
     } as unknown as MasterBalancerOptions)
     masterBalancer.start()
     try {

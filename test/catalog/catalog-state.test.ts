@@ -959,7 +959,7 @@ describe('grants in the catalog', () => {
     const wrong: Array<[CatalogCommand, string]> = [
       [grant(OPERATOR, 'alice', 'read', 'a'), 'invalid subject alice'],
       [grant(OPERATOR, '@nobody', 'read', 'a'), 'invalid subject @nobody'],
-      [grant(OPERATOR, ALICE, 'write', 'a'), 'write is none of create, append'],
+      [grant(OPERATOR, ALICE, 'write', 'a'), 'Invalid permission write: expected one of create, append'],
       [grant(OPERATOR, ALICE, 'read', 'a*b'), '"a*b" is neither a stream\'s name'],
       [signed(OPERATOR, { granted: { subject: ALICE, rights: [], pattern: 'a' } }), 'No right'],
       [signed(OPERATOR, { granted: { subject: ALICE, rights: ['read'], pattern: 'a', until: 5n } }), 'has ended'],

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { expect } from 'chai'
 import { PipelineStoppedError, ProducerForgottenError, StreamLockedError } from '../../src/base/errors.js'
 import { PipelineLock } from '../../src/client/pipelines/pipeline-lock.js'
-import { decodeNote, signNote } from '../../src/client/pipelines/checkpoint.js'
+import { decodePipelineCheckpoint, signPipelineCheckpoint } from '../../src/client/pipelines/checkpoint.js'
 import { pipelineStreamName } from '../../src/chain/index.js'
 import { verifySignature } from '../chain/examples.js'
 import { fakePeerId, fakeSigner } from './fake-keys.js'
@@ -246,7 +246,7 @@ describe('a pipeline that is stopped, or can not write', () => {
     await eventually('it has seen more', async () => {
       await appendNumbers(source, 1, 2)
       const { token } = await own.tail()
-      return decodeNote((await own.fetch(token!)).data).targetEnd >= end
+      return decodePipelineCheckpoint((await own.fetch(token!)).data).targetEnd >= end
     })
     ending.abort()
     await piping
@@ -297,7 +297,7 @@ describe('a pipeline that is stopped, or can not write', () => {
     await hold.write({ upTo: 2, last: 2, targetEnd: 2 }, { released: true, signal: never })
 
     const { token } = await log.tail()
-    expect(decodeNote((await log.fetch(token!)).data)).to.include({ upTo: 2, released: true })
+    expect(decodePipelineCheckpoint((await log.fetch(token!)).data)).to.include({ upTo: 2, released: true })
   })
 
   for (const [what, claim] of Object.entries({
@@ -326,7 +326,7 @@ describe('a pipeline that is stopped, or can not write', () => {
           openErasures: 0,
           ...claim
         }
-        await own.append(await signNote(note, own.id, me.signer))
+        await own.append(await signPipelineCheckpoint(note, own.id, me.signer))
         await source.pipe(target, { name: 'p' })
 
         expect(written()).to.deep.equal(numbers(0, 20))
@@ -336,7 +336,7 @@ describe('a pipeline that is stopped, or can not write', () => {
 
   it('does not start again in a recovered stream, which has its blocks without their sequences', async () => {
     const place = { upTo: 5, last: 5, targetEnd: 5, begun: 0, runs: 1 }
-    const note = await signNote(
+    const note = await signPipelineCheckpoint(
       {
         ...place,
         run: '00'.repeat(16),

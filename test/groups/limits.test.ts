@@ -439,6 +439,6 @@ describe('a group at its limits', () => {
     })
     expect(told({ type: 'end' })).to.deep.equal(['ended'])
     expect(told({ type: 'credit', session: A, blocks: 1 })).to.deep.equal([])
-    expect(told({ type: 'credit', session: A, blocks: 1, isAnew: true })).to.deep.equal(['ended'])
+    expect(told({ type: 'credit', session: A, blocks: 1, isFirst: true })).to.deep.equal(['ended'])
   })
 })

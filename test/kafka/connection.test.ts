@@ -38,7 +38,7 @@ describe("a Kafka client's connection", () => {
   const handlers = new Map<string, Handler>()
   let clock: ManualClock
   let budget: RequestBudget
-  let isSomebody: boolean
+  let hasAnyRight: boolean
   let server: ReturnType<typeof createServer>
   let connections: Connection[]
   let client: Socket
@@ -46,7 +46,7 @@ describe("a Kafka client's connection", () => {
   beforeEach(async () => {
     clock = new ManualClock()
     budget = new RequestBudget(clock)
-    isSomebody = true
+    hasAnyRight = true
     connections = []
     handlers.clear()
     handlers.set('ApiVersions', () => ({ apis: versionsOf(handlers) }))
@@ -58,7 +58,7 @@ describe("a Kafka client's connection", () => {
         peer: 'nobody',
         handlers,
         delayMs: () => 0,
-        isSomebody: () => isSomebody,
+        hasAnyRight: () => hasAnyRight,
         memory: new RequestMemory(REQUEST_BYTES_MAX),
         budget,
         onResponse: () => {},
@@ -112,7 +112,7 @@ describe("a Kafka client's connection", () => {
     await clock.advance(10_000)
     await closed
 
-    isSomebody = false
+    hasAnyRight = false
     client = connect((server.address() as AddressInfo).port, '127.0.0.1').resume()
     client.on('error', () => {})
     const large = Buffer.alloc(4)

@@ -89,7 +89,7 @@ describe('a power cut', () => {
       return
     }
 
-    expect(code, stderr).to.equal(0)
+    expect(code, stdout + stderr).to.equal(0)
     const { cuts, acknowledged, found, pages, wrong } = JSON.parse(stdout) as Record<string, unknown>
     expect({ cuts, wrong }).to.deep.equal({ cuts: 1, wrong: [] })
     expect(acknowledged).to.be.greaterThan(0)

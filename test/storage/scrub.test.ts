@@ -12,7 +12,7 @@ describe('verifying a sealed segment', () => {
   let storage: MemoryStorage
   let store: SegmentStore
 
-  async function readAnew (): Promise<Verified[]> {
+  async function verifyAgain (): Promise<Verified[]> {
     const all: Verified[] = []
     for await (const verified of store.verify()) {
       all.push(verified)
@@ -22,7 +22,7 @@ describe('verifying a sealed segment', () => {
   }
 
   async function fault (): Promise<unknown> {
-    return await readAnew().then(() => undefined, (err: unknown) => err)
+    return await verifyAgain().then(() => undefined, (err: unknown) => err)
   }
 
   function file (kind: 'data' | 'index'): Buffer {
@@ -43,7 +43,7 @@ describe('verifying a sealed segment', () => {
   })
 
   it('succeeds as long as it is intact', async () => {
-    const all = await readAnew()
+    const all = await verifyAgain()
 
     expect(all.at(-1)?.end).to.equal(store.end)
     expect(all.reduce((sum, { bytes }) => sum + bytes, 0)).to.equal(PAGE_BYTES + store.usedBytes)
@@ -82,14 +82,14 @@ describe('verifying a sealed segment', () => {
     const whole = Buffer.from(file('index'))
     for (let at = 0; at < whole.length; at += 7) {
       file('index')[at]! ^= 1 << (at % 8)
-      expect((await readAnew()).at(-1)).to.include({ indexMade: true })
+      expect((await verifyAgain()).at(-1)).to.include({ indexMade: true })
       expect(file('index').equals(whole), `byte ${at}`).to.equal(true)
     }
 
     await storage.memory.remove(storage.memory.paths.find(path => path.endsWith('.index'))!)
-    expect((await readAnew()).at(-1)).to.include({ indexMade: true })
+    expect((await verifyAgain()).at(-1)).to.include({ indexMade: true })
     expect(texts(store)).to.have.length(4)
-    expect((await readAnew()).some(({ indexMade }) => indexMade)).to.equal(false)
+    expect((await verifyAgain()).some(({ indexMade }) => indexMade)).to.equal(false)
   })
 
   it('also checks the links of what is read, if the reader relies on them', async () => {

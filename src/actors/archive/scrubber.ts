@@ -9,7 +9,7 @@ import type { SegmentId } from '../../chain/index.js'
 import type { ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Logger } from '../../base/log.js'
 import type { SealedSegments } from './sealed-segments.js'
-import type { UpkeepOptions } from '../ports.js'
+import type { MaintenanceOptions } from '../ports.js'
 import type { Events } from '../../base/events.js'
 
 /** one week */
@@ -29,7 +29,7 @@ export interface ScrubberOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly events: Events<{ 'segment:copied': ShardRecord }>
-  readonly upkeep?: Pick<UpkeepOptions, 'scrubPeriodMs'>
+  readonly maintenance?: Pick<MaintenanceOptions, 'scrubPeriodMs'>
 }
 
 /** Results of a run so far. */
@@ -62,7 +62,7 @@ export class Scrubber extends Job {
   constructor (options: ScrubberOptions) {
     super('scrubbing', IDLE_MS, options)
     this.#options = options
-    this.#periodMs = options.upkeep?.scrubPeriodMs ?? SCRUB_PERIOD_MS
+    this.#periodMs = options.maintenance?.scrubPeriodMs ?? SCRUB_PERIOD_MS
     options.events.on('segment:copied', ({ segment }) => {
       this.#saw(segment)
     })

@@ -183,7 +183,7 @@ export class GroupCoordinator {
   async #tell (event: Parameters<GroupCoordinator['tell']>[0]): Promise<void> {
     this.#checkOpen()
     if (event.type === 'credit' && !this.#sessions.isConnected(event.session)) {
-      throw new BusyError(`session ${event.session} is not connected to this coordinator`) // who has left isn't to begin anew
+      throw new BusyError(`session ${event.session} is not connected to this coordinator`) // a member that has left must not rejoin
     }
     if (event.type === 'gone') {
       this.#sessions.remove(event.session)

@@ -119,7 +119,7 @@ export class MemberSessions {
     this.#owner.tellLeases(session, tell)
     const listener: Subscriber = { peer, tell, isCut: false }
     this.#members.set(session, listener)
-    this.#owner.happen({ type: 'credit', session, blocks, isAnew: true })
+    this.#owner.happen({ type: 'credit', session, blocks, isFirst: true })
     let unheard = 0
     onSaid?.(({ id, ...said }) => {
       const size = said.leases.reduce((sum, { runs }) => sum + runs.length, 1)

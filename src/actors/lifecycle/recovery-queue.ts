@@ -10,7 +10,7 @@ const AT_ONCE = 32
 const AT_ONCE_BESIDE = 4
 const BESIDE_MS = 3_000
 
-export interface ShardStartsOptions {
+export interface RecoveryQueueOptions {
   readonly clock: Clock
   /** no more shards are opened after it aborts */
   readonly signal: AbortSignal
@@ -19,11 +19,11 @@ export interface ShardStartsOptions {
 }
 
 export class RecoveryQueue {
-  readonly #options: ShardStartsOptions
+  readonly #options: RecoveryQueueOptions
   readonly #left = new Set<SegmentId>()
   readonly #running = new Map<SegmentId, Promise<void>>()
 
-  constructor (options: ShardStartsOptions) {
+  constructor (options: RecoveryQueueOptions) {
     this.#options = options
   }
 

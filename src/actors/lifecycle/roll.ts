@@ -1,6 +1,6 @@
 /**
  * Ends a segment and begins the next one, starting at the certified seal: `Roll.follow` has a line for each step in
- * `docs/architecture.md`. The supervisor knows which shards exist.
+ * `docs/architecture.md`. The `ShardManager` knows which shards exist.
  */
 import { Backoff } from '../../base/backoff.js'
 import { withTimeout } from '../../base/deadline.js'

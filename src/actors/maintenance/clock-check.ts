@@ -5,7 +5,7 @@
 import { majority } from '../../chain/index.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
-import type { ShardPeers, UpkeepOptions } from '../ports.js'
+import type { ShardPeers, MaintenanceOptions } from '../ports.js'
 import type { Timestamp } from '../../chain/index.js'
 
 const TIMEOUT_MS = 2_000
@@ -25,7 +25,7 @@ export interface ClockCheckOptions {
   /** this node's own clock */
   readonly machineClock: Clock
   readonly log: Logger
-  readonly upkeep?: Pick<UpkeepOptions, 'clockApartMaxMs'>
+  readonly maintenance?: Pick<MaintenanceOptions, 'clockApartMaxMs'>
 }
 
 export class ClockCheck {
@@ -41,7 +41,7 @@ export class ClockCheck {
 
   constructor (options: ClockCheckOptions) {
     this.#options = options
-    this.#apartMaxMs = options.upkeep?.clockApartMaxMs ?? APART_MAX_MS
+    this.#apartMaxMs = options.maintenance?.clockApartMaxMs ?? APART_MAX_MS
     const { machineClock: clock } = options
     this.clock = {
       nowMs: () => clock.nowMs(),

@@ -15,7 +15,7 @@ import type { Scrubber } from '../archive/scrubber.js'
 import type { SealedSegments } from '../archive/sealed-segments.js'
 import type { SegmentList } from '../archive/segment-list.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
-import type { ShardCatalog, UpkeepOptions } from '../ports.js'
+import type { ShardCatalog, MaintenanceOptions } from '../ports.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ClockCheck } from './clock-check.js'
 
@@ -38,7 +38,7 @@ export interface EraserOptions {
   readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'unopened'>
   readonly catalog: Pick<ShardCatalog, 'dueErasures' | 'end'>
   readonly clockCheck: Pick<ClockCheck, 'confirm'>
-  readonly upkeep?: Pick<UpkeepOptions, 'repairBytesPerSecond'>
+  readonly maintenance?: Pick<MaintenanceOptions, 'repairBytesPerSecond'>
   readonly clock: Clock
   readonly log: Logger
   /** `erasure:due`: the height in the catalog at which data became due */
@@ -149,8 +149,8 @@ export class Eraser extends Job {
 
   /** Replaces the files of sealed segments. It counts once nothing of the data is left on the disk. */
   async #destroy (concerned: readonly Concerned[], erasedTo: Height, signal: AbortSignal): Promise<void> {
-    const { storage, sealedSegments, scrubber, clock, log, upkeep = {} } = this.#options
-    const { repairBytesPerSecond = REPAIR_BYTES_PER_SECOND } = upkeep
+    const { storage, sealedSegments, scrubber, clock, log, maintenance = {} } = this.#options
+    const { repairBytesPerSecond = REPAIR_BYTES_PER_SECOND } = maintenance
     const done: ShardRecord[] = []
     /** Leaves the disk to writers and readers. */
     const pace = async (bytes: number): Promise<void> => {

@@ -8,7 +8,7 @@ import { activeMembers } from '../../placement/holders.js'
 import { Job } from '../runtime/job.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
-import type { ShardPeers, UpkeepOptions } from '../ports.js'
+import type { ShardPeers, MaintenanceOptions } from '../ports.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
 
@@ -32,7 +32,7 @@ export interface MasterBalancerOptions {
   readonly peers: Pick<ShardPeers, 'members' | 'isUp' | 'room'>
   readonly clock: Clock
   readonly log: Logger
-  readonly upkeep?: Pick<UpkeepOptions, 'balanceEveryMs'>
+  readonly maintenance?: Pick<MaintenanceOptions, 'balanceEveryMs'>
 }
 
 interface Count {
@@ -46,7 +46,7 @@ export class MasterBalancer extends Job {
   readonly #options: MasterBalancerOptions
 
   constructor (options: MasterBalancerOptions) {
-    super('spreading masterships', options.upkeep?.balanceEveryMs ?? BALANCE_EVERY_MS, options)
+    super('balancing masterships', options.maintenance?.balanceEveryMs ?? BALANCE_EVERY_MS, options)
     this.#options = options
   }
 

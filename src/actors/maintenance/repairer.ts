@@ -26,7 +26,7 @@ import type { Descriptor, SegmentId, StreamId } from '../../chain/index.js'
 import type { CopyEvent } from '../../protocols/copy/service.js'
 import type { SegmentHeader, SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Logger } from '../../base/log.js'
-import type { CertificateVerifier, ShardCatalog, ShardPeers, UpkeepOptions } from '../ports.js'
+import type { CertificateVerifier, ShardCatalog, ShardPeers, MaintenanceOptions } from '../ports.js'
 import type { SealedSegments } from '../archive/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../archive/segment-list.js'
 import type { SealHistory } from '../archive/seal-history.js'
@@ -71,7 +71,7 @@ export interface RepairerOptions {
     'shard:opened': StreamId,
     'shard:quarantined': ShardRecord
   }>
-  readonly upkeep?: Pick<UpkeepOptions, 'repairBytesPerSecond'>
+  readonly maintenance?: Pick<MaintenanceOptions, 'repairBytesPerSecond'>
 }
 
 interface Trouble {
@@ -92,7 +92,7 @@ export class Repairer extends Job {
   constructor (options: RepairerOptions) {
     super('repair', RETRY.firstMs, options)
     this.#options = options
-    const perSecond = options.upkeep?.repairBytesPerSecond ?? REPAIR_BYTES_PER_SECOND
+    const perSecond = options.maintenance?.repairBytesPerSecond ?? REPAIR_BYTES_PER_SECOND
     this.#limiter = new RateLimiter({ clock: options.clock, perSecond, most: perSecond * BURST_S })
     options.events.on('members:changed', () => {
       this.wake()
@@ -248,7 +248,7 @@ export class Repairer extends Job {
       }
     }
 
-    return await this.#readAnew(listed.segment) ? undefined : failure
+    return await this.#verifyAgain(listed.segment) ? undefined : failure
   }
 
   async #isFileThere (segment: SegmentId): Promise<boolean> {
@@ -267,7 +267,7 @@ export class Repairer extends Job {
    * Reads a quarantined segment again, which no other node has: its failure may have been a temporary problem of the
    * disk. If it is complete up to its certified seal, it is served again, and the other nodes copy it.
    */
-  async #readAnew (segment: SegmentId): Promise<boolean> {
+  async #verifyAgain (segment: SegmentId): Promise<boolean> {
     const { sealedSegments, storage, clock, log } = this.#options
     const record = sealedSegments.record(segment)
     const before = this.#readInVain.get(segment)

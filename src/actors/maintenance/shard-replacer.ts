@@ -14,7 +14,7 @@ import type { Clock } from '../../base/clock.js'
 import type { SegmentId } from '../../chain/index.js'
 import type { ShardIndex } from '../../replication/types.js'
 import type { Logger } from '../../base/log.js'
-import type { ShardPeers, UpkeepOptions } from '../ports.js'
+import type { ShardPeers, MaintenanceOptions } from '../ports.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
 import type { Events } from '../../base/events.js'
@@ -41,7 +41,7 @@ export interface ShardReplacerOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly events: Events<{ 'peer:up': string }>
-  readonly upkeep?: Pick<UpkeepOptions, 'repairDelayMs'>
+  readonly maintenance?: Pick<MaintenanceOptions, 'repairDelayMs'>
 }
 
 /** The last progress of a shard. */
@@ -72,9 +72,9 @@ export class ShardReplacer extends Job {
   #lookedMs = 0
 
   constructor (options: ShardReplacerOptions) {
-    super('moving', LOOK_EVERY_MS, options)
+    super('replacing shards', LOOK_EVERY_MS, options)
     this.#options = options
-    this.#repairDelayMs = options.upkeep?.repairDelayMs ?? REPAIR_DELAY_MS
+    this.#repairDelayMs = options.maintenance?.repairDelayMs ?? REPAIR_DELAY_MS
     options.events.on('peer:up', () => {
       this.#retryAtMs.clear()
     })

@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { SegmentId, Statement } from '../../chain/index.js'
 import type { Storage } from '../../storage/segment-store.js'
-import type { ShardPeers, UpkeepOptions } from '../ports.js'
+import type { ShardPeers, MaintenanceOptions } from '../ports.js'
 import type { SealedSegments } from '../archive/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../archive/segment-list.js'
 
@@ -36,7 +36,7 @@ export interface SurplusCopyCollectorOptions {
   readonly peers: Pick<ShardPeers, 'members' | 'membersAsOf' | 'incarnationOf' | 'isUp' | 'attest' | 'room'>
   readonly clock: Clock
   readonly log: Logger
-  readonly upkeep?: Pick<UpkeepOptions, 'dropEveryMs'>
+  readonly maintenance?: Pick<MaintenanceOptions, 'dropEveryMs'>
 }
 
 /** A node that has answered, and the time of the request. */
@@ -51,7 +51,7 @@ export class SurplusCopyCollector extends Job {
   readonly #left = new Set<SegmentId>()
 
   constructor (options: SurplusCopyCollectorOptions) {
-    super('dropping', options.upkeep?.dropEveryMs ?? DROP_EVERY_MS, options)
+    super('dropping', options.maintenance?.dropEveryMs ?? DROP_EVERY_MS, options)
     this.#options = options
   }
 

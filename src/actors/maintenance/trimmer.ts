@@ -22,7 +22,7 @@ import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ClockCheck } from './clock-check.js'
 import type { Aging } from './retention.js'
 import type { SealHistory } from '../archive/seal-history.js'
-import type { UpkeepOptions } from '../ports.js'
+import type { MaintenanceOptions } from '../ports.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
 
 /** interval between checks, in ms */
@@ -45,7 +45,7 @@ export interface TrimmerOptions {
   readonly clockCheck: ClockCheck
   readonly clock: Clock
   readonly log: Logger
-  readonly upkeep?: Pick<UpkeepOptions, 'trimDelayMs'>
+  readonly maintenance?: Pick<MaintenanceOptions, 'trimDelayMs'>
 }
 
 export class Trimmer extends Job {
@@ -61,7 +61,7 @@ export class Trimmer extends Job {
   readonly #removing = new SerialQueue()
 
   constructor (options: TrimmerOptions) {
-    const { trimDelayMs = TRIM_DELAY_MS } = options.upkeep ?? {}
+    const { trimDelayMs = TRIM_DELAY_MS } = options.maintenance ?? {}
     super('trimming', Math.min(LOOK_EVERY_MS, Math.max(1, trimDelayMs)), options)
     this.#options = options
     this.#trimDelayMs = trimDelayMs

@@ -35,7 +35,7 @@ export interface ParkedAppend {
 }
 
 /** A caller that waits for a seal. */
-interface Wish {
+interface SealWaiter {
   readonly reason: SealReason
   readonly reply: Reply<undefined>
   readonly change: SealChange
@@ -73,7 +73,7 @@ export class Sealing<A extends ParkedAppend> {
   #reason: SealReason | undefined
   #firstKept: SealChange['firstKept']
   #parked: A[] = []
-  #wishes: Wish[] = []
+  #waiters: SealWaiter[] = []
   /** peer id of the next segment's master, once this segment is sealed and this node has no shard of the next one */
   #movedTo: string | undefined
   #reserving = false
@@ -107,7 +107,7 @@ export class Sealing<A extends ParkedAppend> {
       return
     }
     if (reply != null) {
-      this.#wishes.push({ reason, reply, change })
+      this.#waiters.push({ reason, reply, change })
     }
     this.#firstKept = change.firstKept ?? this.#firstKept
     // a quota rejects writes, but never a seal that moves a segment to safe copies, ends a stream or shortens its
@@ -235,7 +235,7 @@ export class Sealing<A extends ParkedAppend> {
 
   /** Records that the seal is certified. */
   done (): void {
-    for (const { reply } of this.#wishes.splice(0)) {
+    for (const { reply } of this.#waiters.splice(0)) {
       reply.resolve(undefined)
     }
   }
@@ -250,7 +250,7 @@ export class Sealing<A extends ParkedAppend> {
     for (const { reply } of this.takeParked()) {
       reply.reject(new NotMasterError(this.#stream, master()))
     }
-    for (const { reply } of this.#wishes.splice(0)) {
+    for (const { reply } of this.#waiters.splice(0)) {
       reply.reject(new NotMasterError(this.#stream, master()))
     }
     this.#planner.release().catch((err: unknown) => {
@@ -269,11 +269,11 @@ export class Sealing<A extends ParkedAppend> {
   /** Rejects settings that the stream can't have, and continues with the other requests. */
   #refuse (err: QuotaError): void {
     this.#reason = undefined
-    const refused = this.#wishes.find(({ reason }) => reason === SealReason.settings)
-    this.#wishes = this.#wishes.filter(wish => wish !== refused)
+    const refused = this.#waiters.find(({ reason }) => reason === SealReason.settings)
+    this.#waiters = this.#waiters.filter(waiter => waiter !== refused)
     refused?.reply.reject(err)
 
-    const [next] = this.#wishes
+    const [next] = this.#waiters
     if (next != null) {
       this.start(next.reason, undefined, next.change)
     } else if (this.#isFull) {
@@ -326,7 +326,7 @@ export class Sealing<A extends ParkedAppend> {
 
     while (isWanted()) {
       // requests that arrive from now on are part of the next attempt: they may free the missing space
-      const wishes = new Set(this.#wishes)
+      const waiters = new Set(this.#waiters)
       try {
         // the segments that this seal trims may contain the only free space
         const firstKept = this.#firstKept ?? keptAfter(reason, change.settings)
@@ -350,14 +350,14 @@ export class Sealing<A extends ParkedAppend> {
           return
         }
         this.#instead = err instanceof QuotaError ? OVER_QUOTA : WITHOUT_ROOM
-        const wish = this.#wishes.find(({ reason, change }) => this.#instead.includes(reason) && this.#fits(change))
-        if (wish != null) {
-          this.start(wish.reason, undefined, wish.change)
+        const waiter = this.#waiters.find(({ reason, change }) => this.#instead.includes(reason) && this.#fits(change))
+        if (waiter != null) {
+          this.start(waiter.reason, undefined, waiter.change)
           return
         }
         if (clock.nowMs() - startedAtMs > RESERVE_PATIENCE_MS) {
-          const refused = this.#wishes.filter(wish => wishes.has(wish))
-          this.#wishes = this.#wishes.filter(wish => !wishes.has(wish))
+          const refused = this.#waiters.filter(waiter => waiters.has(waiter))
+          this.#waiters = this.#waiters.filter(waiter => !waiters.has(waiter))
           for (const { reply } of [...this.takeParked(), ...refused]) {
             reply.reject(err)
           }

@@ -36,7 +36,7 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
       throw new UsageError('--input requires --demo')
     }
     if (console && demo) {
-      throw new UsageError("--console and --demo can't be combined: the demo ends by itself")
+      throw new UsageError("--console and --demo can't be combined: the demo stops its nodes when it is done")
     }
     if (kafka && demo) {
       throw new UsageError("--kafka and --demo can't be combined")

@@ -226,7 +226,7 @@ export class ClusterAccess {
       signal,
       async signal =>
         await router.call(
-          { anyNodeTo: 'say who may do what' },
+          { anyNodeTo: 'list the permissions' },
           async (peer, signal) => await connector.askAccess(peer, asked, signal),
           { signal }
         )

@@ -54,7 +54,7 @@ export function readTicket (text: string): TicketText {
   }
   const checkpoint = number == null
     ? undefined
-    : readCheckpoint({ number, segment }, 'The ticket is none: its checkpoint')
+    : readCheckpoint({ number, segment }, 'Invalid ticket: its checkpoint')
 
   return {
     cluster,

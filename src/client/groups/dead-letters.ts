@@ -29,7 +29,7 @@ import {
 } from '../../base/errors.js'
 import { runsOf } from '../../groups/heights.js'
 import { ErasureForwarder } from '../pipelines/erasure-forwarder.js'
-import { noteOrigin, openOrCreate, openPipelineStream } from '../pipelines/own-stream.js'
+import { recordOrigin, openOrCreate, openPipelineStream } from '../pipelines/own-stream.js'
 import { AppendQueue } from '../write/append-queue.js'
 import { bytesFor } from '../write/block-data.js'
 import { ANSWER_TIMEOUT_MS, DEADLINE_MS } from '../write/write-options.js'
@@ -94,7 +94,7 @@ export class DeadLetters {
       )
     }
     const name = `${source.name}.${group}`
-    await noteOrigin(
+    await recordOrigin(
       await openPipelineStream({ target, name, streams }, signal),
       source.id,
       target.id,

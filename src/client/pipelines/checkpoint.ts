@@ -37,7 +37,7 @@ export interface PipelineCheckpoint extends PipelinePlace, ForwardedErasures {
 }
 
 /** A decoded checkpoint with its signature. */
-export interface SignedNote extends PipelineCheckpoint {
+export interface SignedCheckpoint extends PipelineCheckpoint {
   readonly signature: Uint8Array
 }
 
@@ -47,28 +47,28 @@ export function heightBehind (sequence: Sequence): Height {
 }
 
 /** Encodes a checkpoint and signs it as the peer that works. */
-export async function signNote (note: PipelineCheckpoint, stream: StreamId, signer: Signer): Promise<Uint8Array> {
-  return encodeNote({ ...note, signature: await signer.sign(signedBytes(note, stream)) })
+export async function signPipelineCheckpoint (checkpoint: PipelineCheckpoint, stream: StreamId, signer: Signer): Promise<Uint8Array> {
+  return encodeCheckpoint({ ...checkpoint, signature: await signer.sign(signedBytes(checkpoint, stream)) })
 }
 
 /**
  * Returns true if that peer wrote the checkpoint for this stream: any client that may append to the stream can write
  * one.
  */
-export async function isNoteOf (
+export async function isCheckpointOf (
   peer: string,
-  { signature, ...note }: SignedNote,
+  { signature, ...checkpoint }: SignedCheckpoint,
   stream: StreamId,
   verify: VerifySignature
 ): Promise<boolean> {
-  return note.peer === peer && signature.length > 0 && await verify(peer, signedBytes(note, stream), signature)
+  return checkpoint.peer === peer && signature.length > 0 && await verify(peer, signedBytes(checkpoint, stream), signature)
 }
 
-function signedBytes (note: PipelineCheckpoint, stream: StreamId): Uint8Array {
-  return concat([DOMAIN, idToHash(stream), encodeNote({ ...note, signature: new Uint8Array(0) })])
+function signedBytes (checkpoint: PipelineCheckpoint, stream: StreamId): Uint8Array {
+  return concat([DOMAIN, idToHash(stream), encodeCheckpoint({ ...checkpoint, signature: new Uint8Array(0) })])
 }
 
-function encodeNote ({ run, source, target, begun, upTo, last, targetEnd, erasedTo, ...rest }: SignedNote): Uint8Array {
+function encodeCheckpoint ({ run, source, target, begun, upTo, last, targetEnd, erasedTo, ...rest }: SignedCheckpoint): Uint8Array {
   return PbCheckpoint.encode({
     ...rest,
     run: fromHex(run),
@@ -83,7 +83,7 @@ function encodeNote ({ run, source, target, begun, upTo, last, targetEnd, erased
 }
 
 /** @throws {InvalidArgumentError} if it isn't a checkpoint */
-export function decodeNote (bytes: Uint8Array): SignedNote {
+export function decodePipelineCheckpoint (bytes: Uint8Array): SignedCheckpoint {
   try {
     const { run, source, target, begun, upTo, last, targetEnd, erasedTo, ...rest } = PbCheckpoint.decode(bytes)
 

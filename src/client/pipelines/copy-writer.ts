@@ -1,7 +1,7 @@
 import { unlessAborted } from '../../base/abort.js'
 import { heightBehind } from './checkpoint.js'
 import { IN_FLIGHT_BYTES, IdempotentWriter, lastSequenceOf, writingAs } from './idempotent-writer.js'
-import { noteOrigin, openPipelineStream } from './own-stream.js'
+import { recordOrigin, openPipelineStream } from './own-stream.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { TargetContext } from './idempotent-writer.js'
 import type { PipedStream, StreamsOfCluster } from './streams.js'
@@ -34,7 +34,7 @@ export class CopyWriter {
     signal: AbortSignal
   ): Promise<CopyWriter> {
     const own = await openPipelineStream({ target, name, streams }, signal)
-    await noteOrigin(own, source, target.id, context.connector.signer, signal)
+    await recordOrigin(own, source, target.id, context.connector.signer, signal)
     const options = writingAs(name, source, target, context)
     const last = await lastSequenceOf(options)
 

@@ -90,7 +90,7 @@ export async function checkLineage (
           const block = await originals.peek()
           if (block?.height !== height) {
             throw new BrokenChainError(
-              `pipeline ${name} has made it of a block at height ${height}, and there is none`,
+              `pipeline ${name} wrote it for height ${height}, where the source has no block`,
               at
             )
           }

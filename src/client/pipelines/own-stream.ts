@@ -1,6 +1,6 @@
 import { pipelineStreamName } from '../../chain/index.js'
 import { StreamNotFoundError, TailMismatchError } from '../../base/errors.js'
-import { signNote } from './checkpoint.js'
+import { signPipelineCheckpoint } from './checkpoint.js'
 import type { Signer, StreamId } from '../../chain/index.js'
 import type { StreamSettings } from '../options.js'
 import type { PipedStream, StreamsOfCluster } from './streams.js'
@@ -54,7 +54,7 @@ export async function openOrCreate (
 }
 
 /** Writes the origin of the copies in the form of a pipeline's checkpoint, which `pipeline verify` uses. */
-export async function noteOrigin (
+export async function recordOrigin (
   own: PipedStream,
   source: StreamId,
   target: StreamId,
@@ -64,7 +64,7 @@ export async function noteOrigin (
   if ((await own.tail({ signal })).token != null) {
     return
   }
-  const note = {
+  const checkpoint = {
     run: '00'.repeat(16),
     peer: signer.peerId,
     source,
@@ -79,7 +79,7 @@ export async function noteOrigin (
     erasedTo: 0,
     openErasures: 0
   }
-  await own.append(await signNote(note, own.id, signer), { expectTail: 'empty', signal }).catch((err: unknown) => {
+  await own.append(await signPipelineCheckpoint(checkpoint, own.id, signer), { expectTail: 'empty', signal }).catch((err: unknown) => {
     if (!(err instanceof TailMismatchError)) {
       throw err
     }

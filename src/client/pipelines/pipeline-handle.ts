@@ -4,7 +4,7 @@ import { idToHash, pipelineStreamName } from '../../chain/index.js'
 import { CALL_OPTIONS } from '../options.js'
 import { SILENT_MS } from './pipeline-lock.js'
 import { checkLineage } from './lineage.js'
-import { decodeNote } from './checkpoint.js'
+import { decodePipelineCheckpoint } from './checkpoint.js'
 import type { Clock } from '../../base/clock.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height, CatalogChange, StreamId, Timestamp } from '../../chain/index.js'
@@ -77,9 +77,9 @@ export class PipelineHandle {
   async info (options?: CallOptions): Promise<PipelineReport> {
     const { signal } = CALL_OPTIONS.info.of(options)
     const { clock } = this.#target
-    const { note, notedAt } = await this.#last(signal)
-    const { source, upTo, peer, runs, openErasures, released } = note
-    const end = await this.#source(note, signal).then(async stream => (await stream.tail({ signal })).end).catch(
+    const { checkpoint, notedAt } = await this.#last(signal)
+    const { source, upTo, peer, runs, openErasures, released } = checkpoint
+    const end = await this.#source(checkpoint, signal).then(async stream => (await stream.tail({ signal })).end).catch(
       (err: unknown) => {
         if (err instanceof CatenaryError) {
           return undefined
@@ -110,15 +110,15 @@ export class PipelineHandle {
    */
   async verify (options?: VerifyPipelineOptions): Promise<LineageReport> {
     const { source, map, signal } = VERIFY_OPTIONS.of(options)
-    const { note } = await this.#last(signal)
+    const { checkpoint } = await this.#last(signal)
 
     return await checkLineage({
-      source: source ?? await this.#source(note, signal),
+      source: source ?? await this.#source(checkpoint, signal),
       target: this.#target.target,
       name: this.name,
       map,
-      begun: note.begun,
-      upTo: note.upTo,
+      begun: checkpoint.begun,
+      upTo: checkpoint.upTo,
       signal
     })
   }
@@ -157,7 +157,7 @@ export class PipelineHandle {
 
   async #last (
     signal: AbortSignal | undefined
-  ): Promise<{ readonly note: PipelineCheckpoint, readonly notedAt: Timestamp }> {
+  ): Promise<{ readonly checkpoint: PipelineCheckpoint, readonly notedAt: Timestamp }> {
     const own = await this.#own(signal)
     const { token } = await own.tail({ signal })
     if (token == null) {
@@ -165,6 +165,6 @@ export class PipelineHandle {
     }
     const { data, timestamp } = await own.fetch(token, { signal })
 
-    return { note: decodeNote(data), notedAt: timestamp }
+    return { checkpoint: decodePipelineCheckpoint(data), notedAt: timestamp }
   }
 }

@@ -5,14 +5,14 @@
  */
 import { unlessAborted } from '../../base/abort.js'
 import { InvalidArgumentError, PipelineStoppedError, StreamRemovedError, TailMismatchError } from '../../base/errors.js'
-import { decodeNote, isNoteOf, signNote } from './checkpoint.js'
+import { decodePipelineCheckpoint, isCheckpointOf, signPipelineCheckpoint } from './checkpoint.js'
 import type { Height, Signer, StreamId, VerifySignature } from '../../chain/index.js'
 import type { PipelineCheckpoint, PipelinePlace } from './checkpoint.js'
 import type { ForwardedErasures } from './erasure-forwarder.js'
 import type { PipedStream } from './streams.js'
 
 /** maximum time between two checkpoints of the working instance, in ms */
-export const NOTE_EVERY_MS = 5_000
+export const CHECKPOINT_EVERY_MS = 5_000
 /** time without a checkpoint after which another instance takes over, in ms */
 export const SILENT_MS = 15_000
 
@@ -35,15 +35,15 @@ export class HeldElsewhere extends Error {}
 export class PipelineLock {
   readonly #log: PipedStream
   readonly #signer: Signer
-  #note: PipelineCheckpoint
+  #checkpoint: PipelineCheckpoint
   #token: string
   /** settles when the last checkpoint is written or has failed */
   #writing: Promise<void> = Promise.resolve()
 
-  private constructor (log: PipedStream, signer: Signer, note: PipelineCheckpoint, token: string) {
+  private constructor (log: PipedStream, signer: Signer, checkpoint: PipelineCheckpoint, token: string) {
     this.#log = log
     this.#signer = signer
-    this.#note = note
+    this.#checkpoint = checkpoint
     this.#token = token
   }
 
@@ -64,7 +64,7 @@ export class PipelineLock {
     const peer = signer.peerId
     for (let isSilent = false;;) {
       const { token } = await log.tail({ signal })
-      const last = token == null ? undefined : decodeNote((await log.fetch(token, { signal })).data)
+      const last = token == null ? undefined : decodePipelineCheckpoint((await log.fetch(token, { signal })).data)
       if (last != null && last.source !== source) {
         throw new InvalidArgumentError(`${log.name} is of a pipeline that reads ${last.source}, not ${source}`)
       }
@@ -81,9 +81,9 @@ export class PipelineLock {
         const place = last?.target === target
           ? last
           : await start().then(begin => ({ ...begin, upTo: begin.begun, last: 0, runs: 0 }))
-        const doubted = place === last && (last.doubted || !await isNoteOf(peer, last, log.id, verify))
+        const doubted = place === last && (last.doubted || !await isCheckpointOf(peer, last, log.id, verify))
         const { begun, upTo, targetEnd } = place
-        const note = {
+        const checkpoint = {
           begun,
           upTo,
           last: place.last,
@@ -103,8 +103,8 @@ export class PipelineLock {
           return new PipelineLock(
             log,
             signer,
-            note,
-            (await log.append(await signNote(note, log.id, signer), { expectTail: token ?? 'empty', signal })).token
+            checkpoint,
+            (await log.append(await signPipelineCheckpoint(checkpoint, log.id, signer), { expectTail: token ?? 'empty', signal })).token
           )
         } catch (err) {
           if (!(err instanceof TailMismatchError)) {
@@ -117,13 +117,13 @@ export class PipelineLock {
     }
   }
 
-  get note (): PipelineCheckpoint {
-    return this.#note
+  get checkpoint (): PipelineCheckpoint {
+    return this.#checkpoint
   }
 
   /** Corrects where the pipeline began. The next checkpoint is then marked as compared with the target. */
   endDoubt (begun: Height): void {
-    this.#note = { ...this.#note, begun, doubted: false }
+    this.#checkpoint = { ...this.#checkpoint, begun, doubted: false }
   }
 
   /**
@@ -136,10 +136,10 @@ export class PipelineLock {
     // an instance that is stopped during a write writes its last checkpoint after it, because the first may still
     // succeed
     const writing = this.#writing.then(async () => {
-      const note = { ...this.#note, ...place, released }
+      const checkpoint = { ...this.#checkpoint, ...place, released }
       this.#token =
-        (await this.#log.append(await signNote(note, this.#log.id, this.#signer), { expectTail: this.#token })).token
-      this.#note = note
+        (await this.#log.append(await signPipelineCheckpoint(checkpoint, this.#log.id, this.#signer), { expectTail: this.#token })).token
+      this.#checkpoint = checkpoint
     })
     this.#writing = writing.catch(() => {/* thrown below, if a caller still waits */})
     try {

@@ -23,7 +23,7 @@ import { isRetryable } from '../routing/attempts.js'
 import { bytesFor } from '../write/block-data.js'
 import { checkMapped, copyBetween } from './copied-data.js'
 import { ErasureForwarder } from './erasure-forwarder.js'
-import { HeldElsewhere, NOTE_EVERY_MS, PipelineLock } from './pipeline-lock.js'
+import { HeldElsewhere, CHECKPOINT_EVERY_MS, PipelineLock } from './pipeline-lock.js'
 import { firstKept } from './lineage.js'
 import { heightBehind } from './checkpoint.js'
 import { IN_FLIGHT_BYTES, lastSequenceOf, IdempotentWriter, writingAs } from './idempotent-writer.js'
@@ -75,7 +75,7 @@ export interface PipelineOptions extends Omit<ReturnType<typeof PIPE_OPTIONS.of>
 }
 
 /** minimum time between two checkpoints, in ms */
-const NOTE_PAUSE_MS = 1_000
+const CHECKPOINT_PAUSE_MS = 1_000
 /**
  * number of these pauses between two scans of other writers' blocks in the target: once they are trimmed, it can't be
  * checked that none of them was the pipeline's
@@ -154,9 +154,9 @@ export class Pipeline {
     for (let isStart = true;; isStart = false) {
       try {
         const lock = await PipelineLock.take(await openPipelineStream(this.#options, signal), instance, isStart, signal)
-        const found = lock.note.doubted
+        const found = lock.checkpoint.doubted
           ? await this.#compare(lock, (await start()).begun, signal)
-          : await this.#placeOf(lock.note, signal)
+          : await this.#placeOf(lock.checkpoint, signal)
         await this.#work(lock, found, signal, closing)
         return
       } catch (err) {
@@ -189,9 +189,9 @@ export class Pipeline {
     }
     const writer = new IdempotentWriter(this.#writing, place, follows, fail)
     const unwritten = (): HeightRange[] => [{ from: writer.place.upTo, to: Infinity }]
-    const erasures = new ErasureForwarder({ source, target, name, unwritten, clock }, lock.note)
+    const erasures = new ErasureForwarder({ source, target, name, unwritten, clock }, lock.checkpoint)
     const forwarding = erasures.run(ending.signal)
-    const noting = this.#note(lock, writer, erasures, ending.signal).catch(fail)
+    const checkpointing = this.#keepCheckpointing(lock, writer, erasures, ending.signal).catch(fail)
     let ended: { readonly by: unknown } | undefined
 
     try {
@@ -225,7 +225,7 @@ export class Pipeline {
       ).catch(() => {/* the next one finds out */})
     } finally {
       ending.abort(new Error('the pipeline has stopped'))
-      await Promise.all([noting, forwarding])
+      await Promise.all([checkpointing, forwarding])
       writer.close()
     }
     const limit = new AnySignal(clock.timeout(DRAIN_MS), closing)
@@ -248,31 +248,31 @@ export class Pipeline {
    */
   async #compare (lock: PipelineLock, begun: Height, signal: AbortSignal): Promise<FoundPlace> {
     const { source, target, name } = this.#options
-    const { note } = lock
+    const { checkpoint } = lock
     const { end } = await target.tail({ fresh: true, signal })
     const follows = await unlessAborted(lastSequenceOf(this.#writing), signal)
     const { last, targetEnd } = follows === 0
       ? await this.#lastIn({ upTo: 0, last: 0, targetEnd: 0 }, signal)
       : { last: follows, targetEnd: end }
-    if (last === 0 && note.last > 0 && await firstKept(target, signal) > 0) {
+    if (last === 0 && checkpoint.last > 0 && await firstKept(target, signal) > 0) {
       throw new PipelineStoppedError(name, '', `${target.name} has lost what would say how far it was`)
     }
-    const first = Math.min(note.begun, begun)
+    const first = Math.min(checkpoint.begun, begun)
     // for trimmed blocks the checkpoint is the only information
-    const upTo = Math.max(heightBehind(last), first, Math.min(note.upTo, await firstKept(source, signal)))
+    const upTo = Math.max(heightBehind(last), first, Math.min(checkpoint.upTo, await firstKept(source, signal)))
     lock.endDoubt(first)
 
     return { place: { upTo, last, targetEnd }, follows }
   }
 
-  async #placeOf (note: PipelineCheckpoint, signal: AbortSignal): Promise<FoundPlace> {
+  async #placeOf (checkpoint: PipelineCheckpoint, signal: AbortSignal): Promise<FoundPlace> {
     const follows = await unlessAborted(lastSequenceOf(this.#writing), signal)
     // a new pipeline has written nothing; any other may have written after its last checkpoint
-    const { last, targetEnd } = follows === 0 && note.runs > 1
-      ? await this.#lastIn(note, signal)
-      : { last: follows, targetEnd: note.targetEnd }
+    const { last, targetEnd } = follows === 0 && checkpoint.runs > 1
+      ? await this.#lastIn(checkpoint, signal)
+      : { last: follows, targetEnd: checkpoint.targetEnd }
     // process blocks again that were left out after a block which is no longer in the target
-    const upTo = last >= note.last ? Math.max(heightBehind(last), note.upTo) : heightBehind(last)
+    const upTo = last >= checkpoint.last ? Math.max(heightBehind(last), checkpoint.upTo) : heightBehind(last)
 
     return { place: { upTo, last, targetEnd }, follows }
   }
@@ -370,7 +370,7 @@ export class Pipeline {
   }
 
   /** Writes a checkpoint when the position has changed, and regularly as a heartbeat. @throws {HeldElsewhere} */
-  async #note (
+  async #keepCheckpointing (
     lock: PipelineLock,
     writer: IdempotentWriter,
     erasures: ErasureForwarder,
@@ -378,8 +378,8 @@ export class Pipeline {
   ): Promise<void> {
     const { onProgress, context: { options: { clock } } } = this.#options
     let looking: Promise<void> | undefined
-    for (let [notedMs, pauses] = [clock.nowMs(), 1];; pauses++) {
-      await pause(clock, NOTE_PAUSE_MS, signal)
+    for (let [checkpointedMs, pauses] = [clock.nowMs(), 1];; pauses++) {
+      await pause(clock, CHECKPOINT_PAUSE_MS, signal)
       writer.flush() // the next batch of the source may take long
       if (pauses % LOOK_PAUSES === 0) {
         // in parallel: there may be much to read, and an instance without heartbeats loses its lock
@@ -388,9 +388,9 @@ export class Pipeline {
         })
       }
       const { place } = writer
-      if (place.upTo !== lock.note.upTo || clock.nowMs() - notedMs >= NOTE_EVERY_MS) {
+      if (place.upTo !== lock.checkpoint.upTo || clock.nowMs() - checkpointedMs >= CHECKPOINT_EVERY_MS) {
         await lock.write({ ...place, ...erasures.state }, { signal })
-        notedMs = clock.nowMs()
+        checkpointedMs = clock.nowMs()
         onProgress?.(place)
       }
     }

@@ -50,7 +50,7 @@ export class CopySelector {
   }
 
   /** true if every node has answered, and none has the segment */
-  get isHeldByNobody (): boolean {
+  get isUnknownToAll (): boolean {
     return this.#failed.size > 0 && [...this.#failed.values()].every(err => err instanceof UnknownSegmentError)
   }
 

@@ -8,7 +8,7 @@ import { joined, without } from '../../groups/heights.js'
 import type { HeightRange, Shard } from '../../chain/index.js'
 import type { ReaderContext } from './read-plan.js'
 
-/** Heights to ask for at once: the answers for a stretch of the stream serve all of its frames. */
+/** number of heights in one request: the answers for a stretch of the stream serve all of its frames. */
 const ASKED_HEIGHTS = 1_000_000
 
 type CheckContext = Pick<ReaderContext, 'connector' | 'metadata' | 'options' | 'stream'>

@@ -58,7 +58,7 @@ export class Failover {
   }
 
   /** Restarts the time limit for progress. */
-  waitAnew (): void {
+  restartTimeLimit (): void {
     this.#consistency.progressed()
     this.#giveUpAt = this.#context.options.clock.nowMs() + this.#patienceMs
   }
@@ -69,7 +69,7 @@ export class Failover {
     this.#context.metadata.nodeHealth.answered(node)
     this.#copies.progressed()
     this.#attempts.succeeded()
-    this.waitAnew()
+    this.restartTimeLimit()
   }
 
   /** Moves to the next node, though the current one hasn't failed. */
@@ -159,7 +159,7 @@ export class Failover {
   /** @throws {BlockNotFoundError} if all nodes report that the segment of a token doesn't exist */
   async #demandSegment ({ segment, isOfToken }: WantedSegment): Promise<void> {
     if (
-      isOfToken && segment != null && this.#copies.isHeldByNobody &&
+      isOfToken && segment != null && this.#copies.isUnknownToAll &&
       await this.#context.metadata.isNowhere(segment, this.#signal)
     ) {
       throw new BlockNotFoundError('the token given')

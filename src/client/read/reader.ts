@@ -104,7 +104,7 @@ export class Reader {
    * @throws {NotKnownYetError} after all known blocks, if until the deadline no node knew whether there are more
    */
   async *batches (): AsyncGenerator<VerifiedBatch, void, undefined> {
-    this.#failover.waitAnew()
+    this.#failover.restartTimeLimit()
 
     while (!this.#isDone) {
       this.#signal.throwIfAborted()
@@ -145,7 +145,7 @@ export class Reader {
             }
             if (batch != null && batch.from < batch.to) {
               yield batch
-              this.#failover.waitAnew() // the consumer's own pace doesn't count
+              this.#failover.restartTimeLimit() // the consumer's own pace doesn't count
             }
             if (error != null) {
               throw error
@@ -325,7 +325,7 @@ export class Reader {
   #onTail (isIdle: boolean): void {
     if (this.#clock.nowMs() < this.#waitUntil) {
       if (isIdle) {
-        this.#beginAnew()
+        this.#startOver()
         this.#failover.rotate()
       }
       return
@@ -337,7 +337,7 @@ export class Reader {
         this.isEndConfirmed = this.#consistency.isAsked
         break
       case 'rotate':
-        this.#beginAnew()
+        this.#startOver()
         this.#failover.rotate()
         break
       case 'behind':
@@ -345,13 +345,13 @@ export class Reader {
           `its commit position beyond height ${this.#verifier.end ?? this.#from ?? 0} is not known yet`
         )
       case 'confirm':
-        this.#beginAnew()
+        this.#startOver()
         this.#failover.restart()
     }
   }
 
   /** Starts again with the next node, whose own position may be in a later segment, if no block was read yet. */
-  #beginAnew (): void {
+  #startOver (): void {
     if (this.#verifier.end == null) {
       this.#verifier.forget()
       this.#startPosition.reset()
@@ -365,7 +365,7 @@ export class Reader {
     if (isSoughtOn) {
       this.#verifier.forget()
     } else {
-      this.#beginAnew()
+      this.#startOver()
     }
   }
 

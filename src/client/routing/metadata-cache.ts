@@ -383,7 +383,7 @@ export class MetadataCache {
       signal?.throwIfAborted()
       return answer
     } finally {
-      limit.abort(new DeadlineError('another node has told it'))
+      limit.abort(new DeadlineError('another node has answered'))
     }
   }
 

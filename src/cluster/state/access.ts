@@ -254,11 +254,11 @@ function checkGranted (
 ): CatenaryError | undefined {
   const { author, cluster, timestamp } = standing
   const isMissing = subject !== ALL && !isPeerId(subject) && !part.groups.has(subject)
-  const nobody = isMissing
+  const missing = isMissing
     ? new InvalidArgumentError(`invalid subject ${subject}: expected a peer id, an existing key group, or ${ALL}`)
     : undefined
   if (isMissing && !isGroupName(subject)) {
-    return nobody
+    return missing
   }
   if (until != null && until > BigInt(Number.MAX_SAFE_INTEGER)) {
     return new InvalidArgumentError(`invalid time ${until}: expected microseconds since 1970`)
@@ -281,7 +281,7 @@ function checkGranted (
     }
     return subject === ALL || pattern !== ALL
       ? new InvalidArgumentError(`operate is of the whole cluster, ${ALL}, and for keys by name`)
-      : nobody ?? checkUntil(part, until, 'operate', { pattern }, standing)
+      : missing ?? checkUntil(part, until, 'operate', { pattern }, standing)
   }
   if (rights.includes('erase') && subject === ALL) {
     return new InvalidArgumentError(
@@ -290,7 +290,7 @@ function checkGranted (
   }
   const stream = holderOf(pattern, standing)
   // only peers that may grant permissions may learn which groups exist
-  const refused = checkMayGrant(part, { pattern, stream }, standing) ?? nobody ??
+  const refused = checkMayGrant(part, { pattern, stream }, standing) ?? missing ??
     checkUntil(part, until, 'admin', { pattern, stream }, standing)
 
   return refused ?? (rights.includes('create') && !isByRule(part, pattern, standing, Number(until ?? Infinity))
@@ -398,7 +398,7 @@ function checkPattern (pattern: string): CatenaryError | undefined {
 function checkRights (rights: readonly string[]): CatenaryError | undefined {
   const wrong = rights.find(right => !(GRANTED_RIGHTS as readonly string[]).includes(right))
 
-  return wrong == null ? undefined : new InvalidArgumentError(`${wrong} is none of ${GRANTED_RIGHTS.join(', ')}`)
+  return wrong == null ? undefined : new InvalidArgumentError(`Invalid permission ${wrong}: expected one of ${GRANTED_RIGHTS.join(', ')}`)
 }
 
 /** Rejects a quota for permissions that aren't part of the grant. */

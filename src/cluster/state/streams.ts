@@ -36,7 +36,7 @@ import type { CatalogModule, ApplyContext } from './catalog-module.js'
 /** maximum number of streams, including those that can be restored, and of purged ids */
 export const STREAMS_MAX = 65_536
 export const PURGED_MAX = 1_048_576
-/** maximum number of a stream's consumer groups, whoever pays for them */
+/** maximum number of a stream's consumer groups, whichever quota they count against */
 export const GROUPS_OF_STREAM_MAX = 1_024
 /** extra storage for a growing stream under a quota, as a fraction of the requested amount */
 const GROWTH = 0.25

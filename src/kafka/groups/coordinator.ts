@@ -241,7 +241,7 @@ export class Coordinator {
       })
   }
 
-  /** Deletes offsets that nobody needs any longer, and groups that have neither members nor offsets. */
+  /** Deletes offsets that are no longer needed, and groups that have neither members nor offsets. */
   #clean (): void {
     const nowMs = this.#clock.nowMicros() / 1000
     const changes: Change[] = []

@@ -31,7 +31,7 @@ const TRANSACTION = 1
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'client' | 'clock' | 'logger' | 'shards'>
 
 interface Loaded {
-  /** the master's epoch, in which nobody else can have written */
+  /** the master's epoch, in which no other node can have written */
   epoch: number
   readonly coordinator: Promise<Coordinator>
   /** undefined while it is loading */

@@ -316,7 +316,7 @@ export class NodeGroupService implements GroupService {
         if (gone != null) {
           coordinator.end(gone)
         }
-      }, () => {/* whoever asked was told */})
+      }, () => {/* the caller gets the error */})
     }
   }
 
@@ -379,7 +379,7 @@ export class NodeGroupService implements GroupService {
     for (const starting of this.#coordinators.values()) {
       await starting.then(coordinator => {
         coordinator.end()
-      }, () => {/* whoever asked was told */})
+      }, () => {/* the caller gets the error */})
     }
   }
 
@@ -392,7 +392,7 @@ export class NodeGroupService implements GroupService {
     if (!isMaster) {
       this.#coordinators.get(stream)?.then(coordinator => {
         coordinator.end(new NotMasterError(stream))
-      }, () => {/* whoever asked was told */})
+      }, () => {/* the caller gets the error */})
     }
 
     return isMaster

@@ -154,7 +154,7 @@ export class RepeatedAppends {
       return next.height
     }
 
-    // many producers may resend at once: a search for one is the start of the search for the next
+    // many producers may resend concurrently: a search for one is the start of the search for the next
     const isBelow = mark != null && first <= mark.sequence
     let lowest = isBelow ? mark.sequence : first
     let turnedMs = startedMs
@@ -320,14 +320,14 @@ function placesIn (frames: Iterable<Frame>, frame: Frame, until: Sequence): Appe
     let from = -1
     let to = -1
     let salts = new SaltCollector()
-    let isSaltedAnew = false
+    let hasOtherSalts = false
     const note = (): void => {
       if (from !== -1) {
-        places.push({ ...placeOf(there, from, to), ...isSaltedAnew ? { stored: salts.finish() } : {} })
-        saltBytes += isSaltedAnew ? salts.bytes : 0
+        places.push({ ...placeOf(there, from, to), ...hasOtherSalts ? { stored: salts.finish() } : {} })
+        saltBytes += hasOtherSalts ? salts.bytes : 0
       }
       salts = new SaltCollector()
-      isSaltedAnew = false
+      hasOtherSalts = false
     }
     for (
       const cursor = there.cursor();
@@ -346,7 +346,7 @@ function placesIn (frames: Iterable<Frame>, frame: Frame, until: Sequence): Appe
       }
       to = cursor.index + 1
       salts.add(cursor)
-      isSaltedAnew ||= !bytesEqual(cursor.salt, wanted.salt)
+      hasOtherSalts ||= !bytesEqual(cursor.salt, wanted.salt)
       isMore = wanted.next()
     }
     note()

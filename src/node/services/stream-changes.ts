@@ -32,7 +32,7 @@ export async function changeSettings (owner: SegmentOwner, change: SettingsChang
   const settings = changed(descriptor.settings, change)
   checkChange(descriptor, settings)
   if (Buffer.compare(encodeDescriptor({ ...descriptor, settings }), encodeDescriptor(descriptor)) === 0) {
-    await owner.confirm(CONFIRM_TIMEOUT_MS) // who was replaced doesn't know what the settings are now
+    await owner.confirm(CONFIRM_TIMEOUT_MS) // a replaced master doesn't know the current settings
     return owner.store.header.descriptorBytes
   }
 

@@ -380,7 +380,7 @@ export class Channel {
     this.#messages.push(message)
     this.#unreadBytes += message.length
     if (this.#messages.length > 1 && this.#unreadBytes > this.#unreadBytesMax) {
-      throw new ProtocolError(`${this.#unreadBytes} bytes came on ${this.stream.protocol} that nobody asked for`)
+      throw new ProtocolError(`${this.#unreadBytes} unrequested bytes arrived on ${this.stream.protocol}`)
     }
   }
 

@@ -61,7 +61,7 @@ export function hexField (bytes: Uint8Array, name: string): string {
 export function choiceField<T extends string> (choices: readonly T[], value: string, name: string): T {
   const choice = choices.find(choice => choice === value)
   if (choice == null) {
-    throw new ProtocolError(`${name} ${JSON.stringify(value)} is none of ${choices.join(', ')}`)
+    throw new ProtocolError(`Invalid ${name} ${JSON.stringify(value)}: expected one of ${choices.join(', ')}`)
   }
 
   return choice

@@ -4,7 +4,7 @@
  * Invariants: one group is written at a time, in the order of staging; one datasync runs at a time, and covers what was
  * written before it began, while more is written; `sync` resolves only after one; the bytes after the last frame of the
  * file are zero, because they were never written or because a cut zeroed them before anything else is written there;
- * after a failure nothing is written or synced any more.
+ * after a failure nothing is written or synced again.
  */
 import { ClosedError } from '../../base/errors.js'
 import { failure, zeroPieces } from '../disk/disk.js'

@@ -210,7 +210,7 @@ export class Machine implements SimMachine {
         },
         stop: async () => {}
       },
-      upkeep: {
+      maintenance: {
         scrubPeriodMs: this.#world.broken.has('blind-scrubber') ? 0 : this.#world.profile.scrubPeriodMs,
         trimDelayMs: TRIM_DELAY_MS,
         ...(this.isLiar || this.#world.broken.has('trusted-clock') ? { clockApartMaxMs: Infinity } : {}),

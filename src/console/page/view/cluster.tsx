@@ -241,7 +241,7 @@ function WriteRate (
   )
 }
 
-/** What the cluster is doing by itself. */
+/** Lists the operations that the cluster runs automatically. */
 function Ongoing (
   { nodes, streams }: { readonly nodes: readonly NodeRow[], readonly streams: readonly StreamRow[] }
 ): JSX.Element {

@@ -269,7 +269,7 @@ function wordsOf ({ where, name, message, command }: NonNullable<State['failed']
   const what = where === 'connection' ? 'Could not connect to the cluster' : `Could not read ${name}`
 
   return `${what}: ${message}${
-    command == null ? '' : '. Ask an operator to grant it. This page then continues by itself:'
+    command == null ? '' : '. Ask an operator to grant it. This page then continues automatically:'
   }`
 }
 

@@ -265,7 +265,7 @@ function Blocks (
 ): JSX.Element {
   const { search, skipped, content } = stream
   const isRecord = content === 'records'
-  /** the rows that were shown when the pointer reached them: nobody can click what moves */
+  /** the rows that were shown when the pointer reached them: moving rows can't be clicked */
   const [held, setHeld] = useState<readonly BlockRow[]>()
   const isHeld = place.search == null && held != null
   const newest = new Map(stream.rows.map(row => [row.height, row]))

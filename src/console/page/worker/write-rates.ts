@@ -1,4 +1,4 @@
-/** Adds up the histories of all nodes: who is master of a stream changes. */
+/** Adds up the histories of all nodes, because a stream's master changes. */
 import type { WriteHistory } from '../../../protocols/observe/service.js'
 
 /** number of intervals that are shown */

@@ -6,8 +6,8 @@ import type { Client, Stream } from '../../src/client/index.js'
 
 const SEGMENT_BYTES = 64 * 1024
 /** of each record: those of one round fill more than a segment, so that the first is in a sealed one */
-const RECORD_BYTES = 14_000
-const RECORDS_PER_ROUND = 6
+const RECORD_BYTES = 8_000
+const RECORDS_PER_ROUND = 10
 const ERASED = 'to be erased'
 const KEPT = 'to be kept'
 

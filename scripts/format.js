@@ -43,7 +43,10 @@ const isCheck = args.includes('--check')
 const given = args.filter(arg => !arg.startsWith('--'))
 const files = given.length > 0
   ? given
-  : execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', '*.ts', '*.tsx', '*.js', '*.cjs'], { cwd: root, encoding: 'utf8' }).trim().split(
+  : execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', '*.ts', '*.tsx', '*.js', '*.cjs'], {
+    cwd: root,
+    encoding: 'utf8'
+  }).trim().split(
     '\n'
   )
 for (const filePath of files.filter(file => !GENERATED.test(file))) {

@@ -47,7 +47,11 @@ export function heightBehind (sequence: Sequence): Height {
 }
 
 /** Encodes a checkpoint and signs it as the peer that works. */
-export async function signPipelineCheckpoint (checkpoint: PipelineCheckpoint, stream: StreamId, signer: Signer): Promise<Uint8Array> {
+export async function signPipelineCheckpoint (
+  checkpoint: PipelineCheckpoint,
+  stream: StreamId,
+  signer: Signer
+): Promise<Uint8Array> {
   return encodeCheckpoint({ ...checkpoint, signature: await signer.sign(signedBytes(checkpoint, stream)) })
 }
 
@@ -61,14 +65,17 @@ export async function isCheckpointOf (
   stream: StreamId,
   verify: VerifySignature
 ): Promise<boolean> {
-  return checkpoint.peer === peer && signature.length > 0 && await verify(peer, signedBytes(checkpoint, stream), signature)
+  return checkpoint.peer === peer && signature.length > 0 &&
+    await verify(peer, signedBytes(checkpoint, stream), signature)
 }
 
 function signedBytes (checkpoint: PipelineCheckpoint, stream: StreamId): Uint8Array {
   return concat([DOMAIN, idToHash(stream), encodeCheckpoint({ ...checkpoint, signature: new Uint8Array(0) })])
 }
 
-function encodeCheckpoint ({ run, source, target, begun, upTo, last, targetEnd, erasedTo, ...rest }: SignedCheckpoint): Uint8Array {
+function encodeCheckpoint (
+  { run, source, target, begun, upTo, last, targetEnd, erasedTo, ...rest }: SignedCheckpoint
+): Uint8Array {
   return PbCheckpoint.encode({
     ...rest,
     run: fromHex(run),

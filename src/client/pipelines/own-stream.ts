@@ -79,9 +79,11 @@ export async function recordOrigin (
     erasedTo: 0,
     openErasures: 0
   }
-  await own.append(await signPipelineCheckpoint(checkpoint, own.id, signer), { expectTail: 'empty', signal }).catch((err: unknown) => {
-    if (!(err instanceof TailMismatchError)) {
-      throw err
+  await own.append(await signPipelineCheckpoint(checkpoint, own.id, signer), { expectTail: 'empty', signal }).catch(
+    (err: unknown) => {
+      if (!(err instanceof TailMismatchError)) {
+        throw err
+      }
     }
-  })
+  )
 }

@@ -104,7 +104,10 @@ export class PipelineLock {
             log,
             signer,
             checkpoint,
-            (await log.append(await signPipelineCheckpoint(checkpoint, log.id, signer), { expectTail: token ?? 'empty', signal })).token
+            (await log.append(await signPipelineCheckpoint(checkpoint, log.id, signer), {
+              expectTail: token ?? 'empty',
+              signal
+            })).token
           )
         } catch (err) {
           if (!(err instanceof TailMismatchError)) {
@@ -138,7 +141,9 @@ export class PipelineLock {
     const writing = this.#writing.then(async () => {
       const checkpoint = { ...this.#checkpoint, ...place, released }
       this.#token =
-        (await this.#log.append(await signPipelineCheckpoint(checkpoint, this.#log.id, this.#signer), { expectTail: this.#token })).token
+        (await this.#log.append(await signPipelineCheckpoint(checkpoint, this.#log.id, this.#signer), {
+          expectTail: this.#token
+        })).token
       this.#checkpoint = checkpoint
     })
     this.#writing = writing.catch(() => {/* thrown below, if a caller still waits */})

@@ -398,7 +398,9 @@ function checkPattern (pattern: string): CatenaryError | undefined {
 function checkRights (rights: readonly string[]): CatenaryError | undefined {
   const wrong = rights.find(right => !(GRANTED_RIGHTS as readonly string[]).includes(right))
 
-  return wrong == null ? undefined : new InvalidArgumentError(`Invalid permission ${wrong}: expected one of ${GRANTED_RIGHTS.join(', ')}`)
+  return wrong == null
+    ? undefined
+    : new InvalidArgumentError(`Invalid permission ${wrong}: expected one of ${GRANTED_RIGHTS.join(', ')}`)
 }
 
 /** Rejects a quota for permissions that aren't part of the grant. */

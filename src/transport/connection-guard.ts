@@ -46,6 +46,14 @@ const STREAMS_OVER = 512
 export const SILENT_STREAMS_MAX = 1_024
 /** the same for all peers that aren't members together: the oldest stream of the address with the most is reset */
 const ALL_SILENT_STREAMS_MAX = 2_048
+/**
+ * A stream that has ended without a protocol counts as so many new streams. Otherwise a peer could fill its limit of
+ * silent streams again and again.
+ */
+const ABANDONED_STREAM_COST = 20
+/** streams of one connection that are reset for their rate or their silence before it is closed, and more per second */
+export const REFUSED_STREAMS_MAX = 256
+const REFUSED_STREAMS_PER_SECOND = 10
 /** how often to check which streams have a protocol, in ms */
 const SILENT_LOOK_MS = 50
 /** new streams of a connection that are handled before the node does other work: each takes some 50 µs of CPU */
@@ -61,7 +69,7 @@ export const UNREAD_TIMEOUT_MS = 10_000
 export const OFFENCES_MAX = 24
 const OFFENCES_PER_SECOND = 0.1
 
-export interface DoorOptions {
+export interface ConnectionGuardOptions {
   /** @default none */
   readonly members?: Members
   readonly refusals?: RejectionLog
@@ -101,6 +109,7 @@ interface FrameHeader {
 const WINDOW_UPDATE = 1
 const SYN = 1
 const RESET = 8
+const TOO_MANY_STREAMS = 'streams of peers that have too many'
 
 export class ConnectionGuard {
   readonly refusals: RejectionLog
@@ -122,6 +131,7 @@ export class ConnectionGuard {
   readonly #arrivals: RateLimiter
   readonly #offences: RateLimiter
   readonly #streams: RateLimiter
+  readonly #refusedStreams: RateLimiter
   readonly #pings: RateLimiter
   readonly #silent = new FairBoundedSet<Stream>(ALL_SILENT_STREAMS_MAX, 'newest')
   #silentLookedMs = -Infinity
@@ -132,7 +142,9 @@ export class ConnectionGuard {
   /** muxers by peer, for peers that aren't members */
   readonly #muxers = new Map<string, Set<Muxer>>()
 
-  constructor ({ members, clock = systemClock, refusals = new RejectionLog({ clock }), ...most }: DoorOptions = {}) {
+  constructor (
+    { members, clock = systemClock, refusals = new RejectionLog({ clock }), ...most }: ConnectionGuardOptions = {}
+  ) {
     this.#members = members
     this.#clock = clock
     this.refusals = refusals
@@ -142,6 +154,7 @@ export class ConnectionGuard {
     this.#arrivals = new RateLimiter({ clock, perSecond: ARRIVALS_PER_SECOND, most: 2 * ARRIVALS_PER_SECOND })
     this.#offences = new RateLimiter({ clock, perSecond: OFFENCES_PER_SECOND, most: OFFENCES_MAX })
     this.#streams = new RateLimiter({ clock, perSecond: STREAMS_PER_SECOND, most: STREAMS_BURST })
+    this.#refusedStreams = new RateLimiter({ clock, perSecond: REFUSED_STREAMS_PER_SECOND, most: REFUSED_STREAMS_MAX })
     this.#pings = new RateLimiter({ clock, perSecond: PINGS_PER_SECOND, most: PINGS_BURST })
   }
 
@@ -294,10 +307,17 @@ export class ConnectionGuard {
     const incomingStream = muxer.incomingStream.bind(muxer)
     muxer.incomingStream = id => {
       opened++
+      if (isCutOff) {
+        return
+      }
       const why = this.#whyNoStream(who, own, reading)
       if (why != null) {
         this.refusals.count(why, peer)
         muxer.sendFrame({ type: WINDOW_UPDATE, flag: RESET, streamID: id, length: 0 })
+        // programs that share a key may have too many streams without any of them being at fault
+        if (why !== TOO_MANY_STREAMS && this.#refusedStreams.use(`${peer} ${connection.id}`) < 0) {
+          cutOff(new BusyError(`Turned away: ${why}`), 'peers that open streams without end')
+        }
         return
       }
       incomingStream(id)
@@ -320,7 +340,7 @@ export class ConnectionGuard {
       return 'streams that came too fast'
     }
     if ([...own].reduce((sum, { streams }) => sum + streams.length, 0) >= PEER_STREAMS_MAX) {
-      return 'streams of peers that have too many'
+      return TOO_MANY_STREAMS
     }
     if (this.#silent.sizeOf(who) >= SILENT_STREAMS_MAX || this.#silent.size >= ALL_SILENT_STREAMS_MAX) {
       this.#forgetNamed()
@@ -340,6 +360,9 @@ export class ConnectionGuard {
     }
     this.#silentLookedMs = nowMs
     for (const stream of [...this.#silent]) {
+      if (stream.protocol === '' && stream.status !== 'open') {
+        this.#streams.use(this.#silent.groupOf(stream)!, ABANDONED_STREAM_COST)
+      }
       if (stream.protocol !== '' || stream.status !== 'open') {
         this.#silent.delete(stream)
       }

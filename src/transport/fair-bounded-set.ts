@@ -22,6 +22,10 @@ export class FairBoundedSet<T> {
     return this.#groups.get(group)?.size ?? 0
   }
 
+  groupOf (member: T): string | undefined {
+    return this.#groupOf.get(member)
+  }
+
   [Symbol.iterator] (): IterableIterator<T> {
     return this.#groupOf.keys()
   }

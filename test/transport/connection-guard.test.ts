@@ -8,6 +8,7 @@ import { RejectionLog } from '../../src/base/rejection-log.js'
 import { FairBoundedSet } from '../../src/transport/fair-bounded-set.js'
 import {
   ConnectionGuard,
+  REFUSED_STREAMS_MAX,
   SILENT_STREAMS_MAX,
   STREAMS_BURST,
   UNREAD_TIMEOUT_MS
@@ -20,7 +21,7 @@ import { startLibp2p, until } from '../protocols/world.js'
 import type { Socket } from 'node:net'
 import type { Connection, Libp2p, MultiaddrConnection } from '@libp2p/interface'
 import type { Members } from '../../src/base/members.js'
-import type { DoorOptions } from '../../src/transport/connection-guard.js'
+import type { ConnectionGuardOptions } from '../../src/transport/connection-guard.js'
 
 const ECHO = '/test/echo/1'
 
@@ -74,7 +75,7 @@ describe('the connection guard', () => {
     refusals.close()
   })
 
-  async function node (options: DoorOptions = {}): Promise<Libp2p> {
+  async function node (options: ConnectionGuardOptions = {}): Promise<Libp2p> {
     refusals = new RejectionLog({ report: () => {} })
     const door = new ConnectionGuard({ refusals, ...options })
     const libp2p = await createLibp2p({
@@ -199,7 +200,7 @@ describe('the connection guard', () => {
     await answers(await (await peer()).dial(libp2p.getMultiaddrs()))
   })
 
-  it("doesn't read who opens streams without end until his time has come", async () => {
+  it('stops reading from a peer that opens and abandons streams, until its rate allows more', async () => {
     const clock = new ManualClock()
     const libp2p = await node({ clock })
     const connection = await (await peer()).dial(libp2p.getMultiaddrs())
@@ -210,7 +211,7 @@ describe('the connection guard', () => {
       rawMuxer(connection).sendFrame({ type: 1, flag: 8, streamID: id, length: 0 })
     }
     await until(() => there.readStatus === 'paused')
-    await clock.advance(1_000)
+    await clock.advance(15_000)
 
     expect(there.readStatus).to.equal('readable')
     await answers(connection)
@@ -257,6 +258,7 @@ describe('the connection guard', () => {
     }
     const streams: OpenStream[] = []
     let resets = 0
+    let closed = 0
     const connect = (peerId: string, host = '192.0.2.1'): (id: number) => void => {
       const own: OpenStream[] = []
       const muxer = {
@@ -284,6 +286,7 @@ describe('the connection guard', () => {
         detail: Object.assign(new EventTarget(), {
           direction: 'inbound',
           id: peerId,
+          abort: () => closed++,
           remotePeer: peerId,
           remoteAddr: multiaddr(`/ip4/${host}/tcp/1`),
           muxer
@@ -303,9 +306,9 @@ describe('the connection guard', () => {
       await clock.advance(1_000)
     }
     expect(silent()).to.equal(SILENT_STREAMS_MAX)
-    expect(streams.length + resets).to.equal(40 * 1_024)
+    expect([closed, resets]).to.deep.equal([39, 39 * (REFUSED_STREAMS_MAX + 1)])
 
-    // whoever names its protocol makes way for others
+    // streams that name their protocol make way for others
     streams.forEach(stream => {
       stream.protocol = ECHO
     })
@@ -321,9 +324,24 @@ describe('the connection guard', () => {
       }
     }
     expect(silent()).to.be.at.most(2 * SILENT_STREAMS_MAX)
+
+    // an address can't fill its budget again by abandoning its streams
+    const fill = async (peerId: string): Promise<number> => {
+      streams.splice(0).forEach(stream => {
+        stream.abort()
+      })
+      await clock.advance(1_000)
+      const incoming = connect(peerId, '203.0.113.1')
+      for (let id = 1; id <= SILENT_STREAMS_MAX; id++) {
+        incoming(id)
+      }
+      return streams.length
+    }
+    expect(await fill('first')).to.equal(SILENT_STREAMS_MAX)
+    expect(await fill('second')).to.be.at.most(1)
   })
 
-  it("doesn't read who doesn't read its answers, and cuts him off after a while", async () => {
+  it('stops reading from a peer that reads no responses, and closes its connection after a while', async () => {
     const clock = new ManualClock()
     const libp2p = await node({ clock })
     const connection = await (await peer()).dial(libp2p.getMultiaddrs())

@@ -40,11 +40,18 @@ import type { Events } from '../../base/events.js'
 const COPIES_MAX = 2
 /** maximum bytes per second that a node copies, to leave disk and network to writers and readers */
 export const REPAIR_BYTES_PER_SECOND = 64 * 1024 * 1024
+/**
+ * maximum number of segments per second that a node copies. Verifying and syncing a small segment costs far more than
+ * its bytes, and hundreds of them in a row would delay the writers.
+ */
+const COPIES_PER_SECOND = 16
 /** interval between checks of the list of segments, in ms, in addition to those after changes */
 const LOOK_EVERY_MS = 30_000
+/** the same while segments are being copied */
+const LOOK_AGAIN_MS = 1_000
 const RETRY = { firstMs: 500, maxMs: 60_000 }
 /** pauses before a quarantined segment without other copies is read again */
-const READ_ANEW = { firstMs: 1_000, maxMs: 60 * 60_000 }
+const READ_AGAIN = { firstMs: 1_000, maxMs: 60 * 60_000 }
 /** maximum burst of a copy, in seconds of the allowed rate */
 const BURST_S = 0.1
 /** maximum pause before an unsealed segment is tried again, in ms, because it will be sealed soon */
@@ -83,6 +90,7 @@ export class Repairer extends Job {
   readonly #options: RepairerOptions
   readonly #copies = new Set<SegmentId>()
   readonly #limiter: RateLimiter
+  readonly #copyLimiter: RateLimiter
   readonly #troubles = new Map<SegmentId, Trouble & { readonly sinceMs: number }>()
   /** quarantined segments that were read again without success, with growing pauses */
   readonly #readInVain = new Map<SegmentId, Trouble>()
@@ -94,6 +102,7 @@ export class Repairer extends Job {
     this.#options = options
     const perSecond = options.maintenance?.repairBytesPerSecond ?? REPAIR_BYTES_PER_SECOND
     this.#limiter = new RateLimiter({ clock: options.clock, perSecond, most: perSecond * BURST_S })
+    this.#copyLimiter = new RateLimiter({ clock: options.clock, perSecond: COPIES_PER_SECOND, most: COPIES_MAX })
     options.events.on('members:changed', () => {
       this.wake()
     })
@@ -198,6 +207,9 @@ export class Repairer extends Job {
     let failure: unknown
 
     try {
+      if (this.#copyLimiter.use('') < 0) {
+        await clock.delay(this.#copyLimiter.backInMs(''), this.signal)
+      }
       failure = await this.#copy(listed)
     } catch (err) {
       failure = err
@@ -205,7 +217,11 @@ export class Repairer extends Job {
     this.#copies.delete(segment)
     if (failure == null) {
       this.#troubles.delete(segment)
-      this.wake()
+      // checking all segments after each copy would take time that grows with the square of their number
+      this.#wanted = this.#copies.size === 0 || clock.nowMs() - this.#lookedMs >= LOOK_AGAIN_MS
+        ? undefined
+        : this.#wanted?.filter(other => other.segment !== segment)
+      super.wake()
     } else if (!this.signal.aborted) {
       const nowMs = clock.nowMs()
       const { backoff, sinceMs: firstMs } = this.#troubles.get(segment) ??
@@ -287,7 +303,7 @@ export class Repairer extends Job {
       log('segment %s, which no other node has, is complete', segment)
       return true
     } catch (err) {
-      const backoff = before?.backoff ?? new Backoff(READ_ANEW)
+      const backoff = before?.backoff ?? new Backoff(READ_AGAIN)
       this.#readInVain.set(segment, { backoff, untilMs: clock.nowMs() + backoff.next() })
       log('discarding unusable local copy of segment %s: %e', segment, err)
       await store?.close()

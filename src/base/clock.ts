@@ -118,6 +118,13 @@ let randomUsed = randomPool.length
 /** browsers lack `setImmediate` */
 const soon = globalThis.setImmediate ?? ((call: () => void) => setTimeout(call, 0))
 
+/** Resolves once the other work of this turn of the event loop has run. Long computations await it between steps. */
+export async function nextTurn (clock: Pick<Clock, 'defer'>): Promise<void> {
+  await new Promise<void>(resolve => {
+    clock.defer(resolve)
+  })
+}
+
 interface Deferred {
   /** undefined once cancelled */
   call: (() => void) | undefined

@@ -98,10 +98,19 @@ export async function verifySealCertificate (
   if (certificate.stream !== sealed.stream || certificate.segment !== sealed.segment) {
     throw new InvalidCertificateError(`it is of segment ${certificate.segment}, not of ${sealed.segment}`)
   }
+  checkCertifiedFrame(frame, certificate)
+  await verifyCertificate(certificate, sealed.descriptor.shards, verify)
+}
+
+/**
+ * Checks that a certificate names the end of this seal. It doesn't verify the signatures.
+ *
+ * @throws {InvalidCertificateError} if it names another position
+ */
+export function checkCertifiedFrame (frame: Frame, certificate: Certificate): void {
   if (certificate.end !== frame.end || !bytesEqual(certificate.hash, frame.lastHash)) {
     throw new InvalidCertificateError(`it speaks of height ${certificate.end}, not of the seal at ${frame.height}`)
   }
-  await verifyCertificate(certificate, sealed.descriptor.shards, verify)
 }
 
 /**

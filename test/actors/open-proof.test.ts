@@ -5,8 +5,7 @@ import {
   CatenaryError,
   InvalidCertificateError,
   NotAdmittedError,
-  StreamRemovedError,
-  UnknownSegmentError
+  StreamRemovedError
 } from '../../src/base/errors.js'
 import { encodeOpenProof } from '../../src/protocols/open/codec.js'
 import { MemoryStorage } from '../../src/storage/memory-storage.js'
@@ -48,11 +47,10 @@ describe('a node that is to open a segment', () => {
     stream = new SignedStream()
     stream.append(['one'])
     const seal = await stream.seal([1, 2, 3])
-    const [first, second] = stream.segments
+    const [, second] = stream.segments
     request = {
       segment: second!.segment,
-      openProof: { sealFrame: seal.frameBytes, certificate: seal.certificate, producersFrames: [] },
-      segments: [{ stream: stream.stream, segment: first!.segment, number: 0, descriptorBytes: first!.descriptorBytes }]
+      openProof: { sealFrame: seal.frameBytes, certificate: seal.certificate, producersFrames: [] }
     }
   })
 
@@ -170,7 +168,7 @@ describe('a node that is to open a segment', () => {
 
     stream.append(['two'])
     const later = await stream.seal([1, 2, 3])
-    expect(await refusal({ certificate: later.certificate })).to.be.instanceOf(UnknownSegmentError)
+    expect(await refusal({ certificate: later.certificate })).to.be.instanceOf(InvalidCertificateError)
     expect(await forged({ end: 1, hash: stream.frames[0]!.lastHash })).to.match(/speaks of height 1/)
     expect((await refusal({ sealFrame: later.frameBytes })).message).to.match(/follows on segment|speaks of height/)
     expect(await refusal({}, { segment: stream.stream })).to.be.instanceOf(BrokenChainError)
@@ -231,13 +229,7 @@ describe('a node that is to open a segment', () => {
     const [, before, next] = madeUp.segments
     const err = await runtime.shards.open({
       segment: next!.segment,
-      openProof: { sealFrame: seal.frameBytes, certificate: seal.certificate, producersFrames: [] },
-      segments: [{
-        stream: stream.stream,
-        segment: before!.segment,
-        number: 1,
-        descriptorBytes: before!.descriptorBytes
-      }]
+      openProof: { sealFrame: seal.frameBytes, certificate: seal.certificate, producersFrames: [] }
     }).then(() => undefined, (err: unknown) => err)
 
     expect(err).to.be.instanceOf(InvalidCertificateError).with.property('message').that.includes(
@@ -251,17 +243,11 @@ describe('a node that is to open a segment', () => {
     const elsewhere = new SignedStream()
     elsewhere.append(['one'])
     const seal = await elsewhere.seal([2, 3, 4])
-    const [first, second] = elsewhere.segments
+    const [, second] = elsewhere.segments
     const err = await refusal(
       { sealFrame: seal.frameBytes, certificate: seal.certificate },
       {
-        segment: second!.segment,
-        segments: [{
-          stream: elsewhere.stream,
-          segment: first!.segment,
-          number: 0,
-          descriptorBytes: first!.descriptorBytes
-        }]
+        segment: second!.segment
       }
     )
 

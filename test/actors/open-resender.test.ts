@@ -45,7 +45,7 @@ describe('a shard whose node does not know the segment', () => {
         posted.push(event)
       }
     } as unknown as SegmentOwner
-    resender = new OpenResender({ peers, clock, log, segments: { lastBefore: async () => [] } })
+    resender = new OpenResender({ peers, clock, log })
   })
 
   const resend = async (): Promise<void> => {
@@ -56,7 +56,7 @@ describe('a shard whose node does not know the segment', () => {
   it('gets an Open, one at a time, and messages after it has opened', async () => {
     await resend()
     await resend()
-    expect(opens).to.deep.equal([{ peer: other, request: { segment: 'a segment', openProof: OPENING, segments: [] } }])
+    expect(opens).to.deep.equal([{ peer: other, request: { segment: 'a segment', openProof: OPENING } }])
     expect(posted).to.deep.equal([])
 
     opened.resolve()

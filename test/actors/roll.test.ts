@@ -104,8 +104,7 @@ describe('an Open of the next segment', () => {
       self: own?.shard.peerId ?? 'somebody else',
       peers: { ...noPeers, ...peers },
       clock,
-      log: memoryLog(),
-      segments: { lastBefore: async () => [] }
+      log: memoryLog()
     }, {
       signal: new AbortController().signal,
       open: own?.open ?? (async () => {}),

@@ -116,7 +116,7 @@ describe('the newest segment, found by the seals', () => {
     await sealHistory.fill(ours.stream, 3, signal)
     expect(await sealHistory.list(ours.stream, 0, 9)).to.have.length(3)
     storage.values.set(`trimmed/${ours.stream}/${'0'.repeat(16)}`, Buffer.from('damaged'))
-    expect(await sealHistory.entries(ours.stream, 0, 3).catch((err: unknown) => err)).to.be.instanceOf(
+    expect(await sealHistory.addToList(ours.stream, 0, 3).catch((err: unknown) => err)).to.be.instanceOf(
       StreamUnavailableError
     )
     await sealHistory.fill(ours.stream, 3, signal)
@@ -129,7 +129,8 @@ describe('the newest segment, found by the seals', () => {
     expect(await again.list(ours.stream, 0, 9)).to.have.length(0)
     await again.fill(ours.stream, 3, signal)
     expect(await again.list(ours.stream, 0, 9)).to.have.length(3)
-    expect((await again.entries(ours.stream, 0, 3)).map(({ segment }) => segment)).to.deep.equal(
+    await again.addToList(ours.stream, 0, 3)
+    expect((await storage.segmentEntries(ours.stream, 0, 9)).map(({ segment }) => segment)).to.deep.equal(
       ours.segments.slice(0, 3).map(({ segment }) => segment)
     )
   })

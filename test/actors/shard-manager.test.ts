@@ -78,7 +78,7 @@ describe('a shard manager', () => {
     }
     genesisBytes = encodeGenesis({ ...genesis, descriptor })
     stream = streamIdOf(genesisBytes)
-    await shards.open({ segment: stream, openProof: { genesisBytes, producersFrames: [] }, segments: [] })
+    await shards.open({ segment: stream, openProof: { genesisBytes, producersFrames: [] } })
   })
 
   afterEach(async () => {
@@ -131,7 +131,7 @@ describe('a shard manager', () => {
     }
     await start()
 
-    await shards.open({ segment: stream, openProof: { genesisBytes, producersFrames: [] }, segments: [] })
+    await shards.open({ segment: stream, openProof: { genesisBytes, producersFrames: [] } })
     expect((await storage.shard(stream))?.hardState).to.deep.equal(promised)
     storage.open = open
     await until(() => (shards.owner(stream)?.epoch ?? 0) >= promised.epoch)
@@ -160,7 +160,7 @@ describe('a shard manager', () => {
       throw new NoRoomError(1, 0)
     }
     expect(
-      await shards.open({ segment, openProof: { genesisBytes: another, producersFrames: [] }, segments: [] }).then(
+      await shards.open({ segment, openProof: { genesisBytes: another, producersFrames: [] } }).then(
         () => undefined,
         (err: unknown) => err
       )
@@ -182,8 +182,7 @@ describe('a shard manager', () => {
       others.push(streamIdOf(another))
       await shards.open({
         segment: others[index]!,
-        openProof: { genesisBytes: another, producersFrames: [] },
-        segments: []
+        openProof: { genesisBytes: another, producersFrames: [] }
       })
     }
     await runtime.stopShards()
@@ -223,7 +222,7 @@ describe('a shard manager', () => {
     const [failing, slow] = await Promise.all(['ab', 'cd'].map(async nonce => {
       const bytes = encodeGenesis({ ...genesis, descriptor: lazy, nonce: nonce.repeat(16) })
       const segment = streamIdOf(bytes)
-      await shards.open({ segment, openProof: { genesisBytes: bytes, producersFrames: [] }, segments: [] })
+      await shards.open({ segment, openProof: { genesisBytes: bytes, producersFrames: [] } })
       await until(() => shards.tail(segment)?.role === 'master')
       const frame = unplacedFrame([Buffer.from('block')], { producer, sequence: 1 })
       await shards.tail(segment)!.append({

@@ -309,8 +309,7 @@ export class ShardWorld {
       this.nodes.slice(0, replication).map(async node => {
         await node.runtime.shards.open({
           segment: stream,
-          openProof: { genesisBytes, producersFrames: [] },
-          segments: []
+          openProof: { genesisBytes, producersFrames: [] }
         })
       })
     )

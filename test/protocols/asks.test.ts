@@ -14,7 +14,7 @@ import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { LISTED_MAX } from '../../src/protocols/admin/status-codec.js'
 import { DIRECTORY, LOOKUP_SEGMENTS_MAX } from '../../src/protocols/directory/calls.js'
 import { LookupAnswer as PbLookupAnswer } from '../../src/protocols/directory/directory.pb.js'
-import { OPEN, OPEN_SEGMENTS_MAX } from '../../src/protocols/open/calls.js'
+import { OPEN } from '../../src/protocols/open/calls.js'
 import { decodeOpenProof, encodeOpenProof } from '../../src/protocols/open/codec.js'
 import { RESERVE } from '../../src/protocols/reserve/calls.js'
 import {
@@ -517,8 +517,7 @@ describe('unary calls', () => {
     it('opens a segment with all that it needs', async () => {
       const request: OpenRequest = {
         segment: someId(2),
-        openProof,
-        segments: [{ stream: someId(1), segment: someId(1), number: 0, descriptorBytes: Buffer.from('descriptor') }]
+        openProof
       }
       let got: OpenRequest | undefined
       await serveCalls(node.gate, OPEN, {
@@ -542,32 +541,11 @@ describe('unary calls', () => {
         await rejection(
           dialCalls(peer.network, OPEN).open(
             node.where,
-            { segment: someId(2), openProof, segments: [] },
+            { segment: someId(2), openProof },
             giveUpSignal()
           )
         )
       ).to.be.instanceOf(NoRoomError).with.property('availableBytes', 5)
-    })
-
-    it('sends the last part of a long list of segments, whatever its size', () => {
-      for (const [descriptorBytes, most] of [[500, OPEN_SEGMENTS_MAX], [60 * 1024, 17]] as const) {
-        const segments = Array.from({ length: 1000 }, (_, number) => ({
-          stream: someId(1),
-          segment: someId(2),
-          number,
-          descriptorBytes: new Uint8Array(descriptorBytes)
-        }))
-        const bytes = encodeQuestion(OPEN, 'open', {
-          segment: someId(3),
-          openProof: { ...openProof, sealFrame: new Uint8Array(MiB) },
-          segments
-        })
-        const got = (decodeQuestion(OPEN, bytes).request as OpenRequest).segments
-
-        expect(bytes.length).to.be.below(OPEN.requestBytesMax)
-        expect(got.length).to.equal(most)
-        expect(got.at(-1)?.number).to.equal(999)
-      }
     })
 
     it('stores the data of an Open unchanged', () => {
@@ -589,7 +567,7 @@ describe('unary calls', () => {
         await rejection(
           dialCalls(peer.network, OPEN).open(
             node.where,
-            { segment: someId(2), openProof, segments: [] },
+            { segment: someId(2), openProof },
             giveUpSignal()
           )
         )
@@ -608,7 +586,7 @@ describe('unary calls', () => {
       const open = async (): Promise<void> => {
         await dialCalls(peer.network, OPEN).open(
           node.where,
-          { segment: someId(2), openProof, segments: [] },
+          { segment: someId(2), openProof },
           giveUpSignal()
         )
       }
@@ -623,7 +601,7 @@ describe('unary calls', () => {
       expect(() =>
         decodeQuestion(
           OPEN,
-          encodeQuestion(OPEN, 'open', { segment: someId(2), openProof, segments: [] }).subarray(0, 34)
+          encodeQuestion(OPEN, 'open', { segment: someId(2), openProof }).subarray(0, 34)
         )
       ).to.throw(ProtocolError, 'nothing')
     })
@@ -631,7 +609,7 @@ describe('unary calls', () => {
     it('has the same bytes as before', () => {
       const genesis: OpenProof = { genesisBytes: Buffer.from('genesis'), producersFrames: [] }
       expect(
-        Buffer.from(encodeQuestion(OPEN, 'open', { segment: someId(2), openProof: genesis, segments: [] })).toString(
+        Buffer.from(encodeQuestion(OPEN, 'open', { segment: someId(2), openProof: genesis })).toString(
           'hex'
         )
       )

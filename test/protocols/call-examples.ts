@@ -223,8 +223,7 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
       open: {
         request: {
           segment: someId(2),
-          openProof,
-          segments: [{ stream: someId(1), segment: someId(1), number: 0, descriptorBytes: Buffer.from('descriptor') }]
+          openProof
         }
       }
     },

@@ -8,7 +8,8 @@ import { firstSegment, namedBySeal, verifySeal } from '../../chain/index.js'
 import { StreamUnavailableError } from '../../base/errors.js'
 import { withTimeout } from '../../base/deadline.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
-import { SealWalk } from '../../protocols/directory/seal-walk.js'
+import { SEALS_PER_TURN, SealWalk } from '../../protocols/directory/seal-walk.js'
+import { nextTurn } from '../../base/clock.js'
 import type { Clock } from '../../base/clock.js'
 import type {
   CertifiedSeal,
@@ -131,6 +132,8 @@ export class SealHistory {
       if (fresh.length === PAGE_SEALS || number === before) {
         await storage.keepSeals(stream, number - fresh.length, fresh)
         fresh = []
+      } else if (fresh.length % SEALS_PER_TURN === 0) {
+        await nextTurn(this.#options.clock)
       }
     }
   }
@@ -144,18 +147,20 @@ export class SealHistory {
     return await this.#segmentAt(stream, number)
   }
 
-  /** Returns the segments in a range of numbers, from the seals on this node. */
-  async entries (stream: StreamId, from: number, before: number): Promise<SegmentEntry[]> {
-    const all = await Promise.all(
-      Array.from({ length: before - from }, async (_, index) => await this.#segmentAt(stream, from + index))
-    )
-
-    return all.map(({ segment, descriptor: { number }, descriptorBytes }) => ({
-      stream,
-      segment,
-      number,
-      descriptorBytes
-    }))
+  /**
+   * Adds the segments in a range of numbers to the segment list, from the seals on this node.
+   *
+   * @throws {StreamUnavailableError} if one of these seals is missing or damaged
+   */
+  async addToList (stream: StreamId, from: number, before: number): Promise<void> {
+    const entries: SegmentEntry[] = []
+    for (let number = from; number < before; number++) {
+      const { segment, descriptorBytes } = await this.#segmentAt(stream, number)
+      if (entries.push({ stream, segment, number, descriptorBytes }) % SEALS_PER_TURN === 0) {
+        await nextTurn(this.#options.clock)
+      }
+    }
+    await this.#options.segments.learn(entries)
   }
 
   /**

@@ -12,9 +12,6 @@ import type {
 } from '../../chain/index.js'
 import type { Storage } from '../../storage/segment-store.js'
 
-/** maximum number of entries of a stream's segment list in an Open */
-export const OPEN_SEGMENTS_MAX = 256
-
 /** A segment's position in its stream, as every shard of the stream knows it. */
 export interface ListedSegment {
   readonly stream: StreamId
@@ -78,15 +75,6 @@ export class SegmentList {
 
   constructor (storage: Storage) {
     this.#storage = storage
-  }
-
-  /** Returns the last segments of a stream before a number, in the form that an Open contains. */
-  async lastBefore (stream: StreamId, number: number): Promise<SegmentEntry[]> {
-    return await this.#storage.segmentEntries(
-      stream,
-      Math.max(0, number - OPEN_SEGMENTS_MAX),
-      Math.min(number, OPEN_SEGMENTS_MAX)
-    )
   }
 
   /** @throws {StorageError} naming the segment whose entry is damaged */

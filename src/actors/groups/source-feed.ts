@@ -3,6 +3,7 @@ import { onAbort } from '../../base/abort.js'
 import { CatenaryError, StreamNotFoundError, TrimmedError } from '../../base/errors.js'
 import { idToHash, toHex } from '../../chain/index.js'
 import { neededKeys, needsSource } from '../../groups/step.js'
+import { nextTurn } from '../../base/clock.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { Height, StreamId } from '../../chain/index.js'
@@ -136,9 +137,7 @@ export class SourceFeed {
       }
       this.#owner.happen({ type: 'source', blocks, hasMore })
       // reads from this node's own disk don't pause by themselves: let other work run
-      await new Promise<void>(resolve => {
-        this.#options.clock.defer(resolve)
-      })
+      await nextTurn(this.#options.clock)
       while (!needsSource(this.#owner.state) && !signal.aborted) {
         const hungry = Promise.withResolvers<void>()
         this.#hungry = hungry.resolve
@@ -170,9 +169,7 @@ export class SourceFeed {
         }
       }
       // reads from this node's own disk don't pause by themselves: let other work run
-      await new Promise<void>(resolve => {
-        clock.defer(resolve)
-      })
+      await nextTurn(clock)
     }
   }
 

@@ -74,7 +74,7 @@ export async function copiedHead (
   }
 
   const { openProof, descriptorBytes, certificate } = first.value
-  const header = await verifyOpenProof({ segment, openProof, segments: [] }, context)
+  const header = await verifyOpenProof({ segment, openProof }, context)
   if (header.stream !== stream || !bytesEqual(header.descriptorBytes, descriptorBytes)) {
     throw new InvalidDescriptorError(`${peer} has another descriptor of segment ${segment} than its open proof`)
   }

@@ -2,6 +2,7 @@
 import {
   BlockKind,
   bytesEqual,
+  checkCertifiedFrame,
   decodeGenesis,
   decodeProducers,
   decodeSeal,
@@ -73,7 +74,7 @@ async function verifySealed (
     throw new InvalidCertificateError(`segment ${segment} can't be opened without a certified seal`)
   }
 
-  const before = await descriptorOf(certificate.segment) ?? await provenBefore(request, certificate, provenAt)
+  const before = await descriptorOf(certificate.segment) ?? await provenBefore(sealFrame, certificate, provenAt)
   const sealed = { stream: certificate.stream, segment: certificate.segment, descriptor: before }
   if ((before.streamId ?? certificate.segment) !== certificate.stream) {
     throw new InvalidCertificateError(
@@ -96,20 +97,27 @@ async function verifySealed (
   return next
 }
 
-/** Returns the proven descriptor of the previous segment. Only its number is taken from the sender. */
+/** Returns the proven descriptor of the previous segment. Only its number is taken from the sender's seal. */
 async function provenBefore (
-  { segments }: OpenRequest,
-  { stream, segment }: Certificate,
+  sealFrame: Uint8Array,
+  certificate: Certificate,
   provenAt: OpenProofContext['provenAt']
 ): Promise<Descriptor> {
-  const listed = segments.find(entry => entry.segment === segment)
-  if (listed == null || provenAt == null) {
+  const { stream, segment } = certificate
+  if (provenAt == null) {
     throw new UnknownSegmentError(segment)
   }
-  const proven = await provenAt(stream, listed.number)
+  const frame = soleFrame(sealFrame, BlockKind.seal)
+  checkCertifiedFrame(frame, certificate) // before other nodes are asked for the history
+  const { successor } = decodeSeal([...frame.data()][0]!)
+  if (successor == null || successor.number === 0) {
+    throw new InvalidDescriptorError('the seal has no successor')
+  }
+  const number = successor.number - 1
+  const proven = await provenAt(stream, number)
   if (proven.segment !== segment) {
     throw new InvalidCertificateError(
-      `segment ${listed.number} of stream ${stream} is ${proven.segment}, not ${segment}`
+      `segment ${number} of stream ${stream} is ${proven.segment}, not ${segment}`
     )
   }
 

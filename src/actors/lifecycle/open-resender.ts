@@ -3,7 +3,6 @@ import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { ShardPeers } from '../ports.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
-import type { SegmentList } from '../archive/segment-list.js'
 
 const OPEN_TIMEOUT_MS = 10_000
 /** pauses before an Open is repeated to a shard that could not open */
@@ -19,7 +18,6 @@ export interface OpenResenderOptions {
   readonly peers: ShardPeers
   readonly clock: Clock
   readonly log: Logger
-  readonly segments: Pick<SegmentList, 'lastBefore'>
 }
 
 /**
@@ -67,13 +65,9 @@ export class OpenResender {
   }
 
   async #open (peer: string, owner: SegmentOwner): Promise<void> {
-    const { peers, clock, segments } = this.#options
-    const { segment, openProof, stream, descriptor } = owner
-    await peers.open(
-      peer,
-      { segment, openProof, segments: await segments.lastBefore(stream, descriptor.number) },
-      clock.timeout(OPEN_TIMEOUT_MS)
-    )
+    const { peers, clock } = this.#options
+    const { segment, openProof } = owner
+    await peers.open(peer, { segment, openProof }, clock.timeout(OPEN_TIMEOUT_MS))
     owner.post({ type: 'connected', from: owner.shardIndexOf(peer) })
   }
 }

@@ -15,7 +15,6 @@ import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-s
 import type { Logger } from '../../base/log.js'
 import type { ShardPeers } from '../ports.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
-import type { SegmentList } from '../archive/segment-list.js'
 
 /** delay before a node that is neither the successor's master nor the sealer sends Open messages, in ms */
 const HANDOVER_DELAY_MS = 3_000
@@ -41,7 +40,6 @@ export interface RollOptions {
   readonly storage: Storage
   /** peer id of this node */
   readonly self: string
-  readonly segments: Pick<SegmentList, 'lastBefore'>
   readonly peers: ShardPeers
   readonly clock: Clock
   readonly log: Logger
@@ -104,7 +102,7 @@ export class Roll {
     isSealer: boolean,
     onMoved?: (master: string) => void
   ): Promise<void> {
-    const { self, storage, peers, clock, segments } = this.#options
+    const { self, storage, peers, clock } = this.#options
     const manager = this.#manager
     const { signal } = manager
     const { stream } = store.header
@@ -119,11 +117,7 @@ export class Roll {
     }
 
     const { segment, successor } = next
-    const request: OpenRequest = {
-      segment,
-      openProof: next.openProof,
-      segments: await segments.lastBefore(stream, successor.number)
-    }
+    const request: OpenRequest = { segment, openProof: next.openProof }
     const master = successor.shards[successor.master]!.peerId
     const isHere = successor.shards.some(shard => shard.peerId === self && shard.incarnation === storage.incarnation)
     // the other nodes open their shards at the same time as this one, because writers wait for a majority

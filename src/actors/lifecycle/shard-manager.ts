@@ -376,7 +376,7 @@ export class ShardManager {
       return
     }
     const open = async (): Promise<void> => {
-      await this.open({ segment: stream, openProof: { genesisBytes, producersFrames: [] }, segments: [] }).catch(
+      await this.open({ segment: stream, openProof: { genesisBytes, producersFrames: [] } }).catch(
         (err: unknown) => {
           if (!(err instanceof StreamRemovedError || err instanceof TrimmedError)) {
             throw err
@@ -414,13 +414,11 @@ export class ShardManager {
    * Failures are made up for with the next segment.
    */
   async #holdSeals ({ stream, number }: ShardRecord): Promise<void> {
-    const { log } = this.#options
+    const { sealHistory, segments, log } = this.#options
     try {
-      await this.#options.sealHistory.fill(stream, number, this.#stop.signal)
-      if (!this.#options.segments.isWhole(stream)) {
-        await this.#options.segments.learn(
-          await this.#options.sealHistory.entries(stream, this.#options.segments.firstKept(stream)?.number ?? 0, number)
-        )
+      await sealHistory.fill(stream, number, this.#stop.signal)
+      if (!segments.isWhole(stream)) {
+        await sealHistory.addToList(stream, segments.firstKept(stream)?.number ?? 0, number)
       }
     } catch (err) {
       if (!this.#stop.signal.aborted) {

@@ -8,14 +8,16 @@ import type { CertificateVerifier, ShardCatalog } from '../ports.js'
 import type { SegmentList } from '../archive/segment-list.js'
 import type { Events } from '../../base/events.js'
 import type { SealHistory } from '../archive/seal-history.js'
-import { OPEN_SEGMENTS_MAX } from '../archive/segment-list.js'
+
+/** number of earlier segments that a node lists before it opens its first shard of a stream; the others follow later */
+const LISTED_FIRST_MAX = 256
 
 export interface ShardOpenerOptions {
   readonly storage: Storage
   readonly signer: Signer
   readonly certificateVerifier: CertificateVerifier
   readonly segments: SegmentList
-  readonly sealHistory: Pick<SealHistory, 'segment' | 'entries'>
+  readonly sealHistory: Pick<SealHistory, 'segment' | 'addToList'>
   readonly catalog: Pick<ShardCatalog, 'authorise' | 'isPurged'>
   readonly trimmer: {
     /** Deletes trimmed segments if no other disk space is free. */
@@ -89,13 +91,8 @@ export class ShardOpener {
     try {
       if (isNewHere) {
         const { number, firstKept } = descriptor
-        await segments.learn(
-          await sealHistory.entries(
-            stream,
-            Math.max(0, (firstKept?.number ?? 0) - 1, number - OPEN_SEGMENTS_MAX),
-            number
-          )
-        )
+        const from = Math.max(0, (firstKept?.number ?? 0) - 1, number - LISTED_FIRST_MAX)
+        await sealHistory.addToList(stream, from, number)
       }
       return await this.#create(header, request)
     } catch (err) {

@@ -140,10 +140,9 @@ export class PipelineLock {
     // succeed
     const writing = this.#writing.then(async () => {
       const checkpoint = { ...this.#checkpoint, ...place, released }
-      this.#token =
-        (await this.#log.append(await signPipelineCheckpoint(checkpoint, this.#log.id, this.#signer), {
-          expectTail: this.#token
-        })).token
+      this.#token = (await this.#log.append(await signPipelineCheckpoint(checkpoint, this.#log.id, this.#signer), {
+        expectTail: this.#token
+      })).token
       this.#checkpoint = checkpoint
     })
     this.#writing = writing.catch(() => {/* thrown below, if a caller still waits */})

@@ -38,6 +38,7 @@ import { quotaOwnerOf } from '../../cluster/state/streams.js'
 import { checkErasable, listedErasures } from './erasures.js'
 import { heldBy } from './held-segments.js'
 import { JUDGED_AT_ONCE, judged, NodeStatusReader } from './node-status.js'
+import { nextTurn } from '../../base/clock.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type {
   Descriptor,
@@ -252,9 +253,7 @@ export class NodeAdminService implements AdminService {
         picked.push(one)
       }
       if (at % JUDGED_AT_ONCE === 0) {
-        await new Promise<void>(resolve => {
-          clock.defer(resolve)
-        })
+        await nextTurn(clock)
       }
     }
 
@@ -523,7 +522,7 @@ export class NodeAdminService implements AdminService {
   /** Waits until a majority of the shards is open. Each of them opens the segment itself when it reads the catalog. */
   async #openMajority (stream: StreamId, genesisBytes: Uint8Array, shards: readonly Shard[]): Promise<void> {
     const { self, shards: manager, peers, clock } = this.#options
-    const request = { segment: stream, openProof: { genesisBytes, producersFrames: [] }, segments: [] }
+    const request = { segment: stream, openProof: { genesisBytes, producersFrames: [] } }
     const failures: Error[] = []
     let opened = 0
 

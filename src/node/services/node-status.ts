@@ -1,6 +1,7 @@
 /** Reads the status of a node, as far as a caller may see it. */
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { members as membersFamily, validTickets } from '../../cluster/state/members.js'
+import { nextTurn } from '../../base/clock.js'
 import type { Access } from '../../access/access.js'
 import type { SealedSegments } from '../../actors/archive/sealed-segments.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
@@ -167,9 +168,7 @@ export async function judged<T> (
   const told: T[] = []
   for (const [at, one] of all.entries()) {
     if (at > 0 && at % JUDGED_AT_ONCE === 0) {
-      await new Promise<void>(resolve => {
-        clock.defer(resolve)
-      })
+      await nextTurn(clock)
     }
     if (mayBeTold(one)) {
       told.push(one)

@@ -12,6 +12,7 @@ import { SerialQueue } from '../../base/serial-queue.js'
 import { copyOf } from '../../actors/lifecycle/copy-of.js'
 import { holdersOf } from '../../placement/holders.js'
 import { PLACES_MAX, STORED_SALTS_BYTES_MAX } from '../../protocols/append/service.js'
+import { nextTurn } from '../../base/clock.js'
 import type { Certificate, Frame, Height, SegmentId, Sequence, StreamId } from '../../chain/index.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { ShardPeers } from '../../actors/ports.js'
@@ -168,9 +169,7 @@ export class RepeatedAppends {
         )
       }
       if (clock.nowMs() - turnedMs > TURN_MS) {
-        await new Promise<void>(resolve => {
-          clock.defer(resolve)
-        })
+        await nextTurn(clock)
         turnedMs = clock.nowMs()
       }
       const [frame] = (await this.#framesAt(stream, at, 1)).frames

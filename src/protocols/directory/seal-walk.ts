@@ -5,12 +5,15 @@
 import { namedBySeal, verifySeal } from '../../chain/index.js'
 import { HistoryMismatchError, StreamUnavailableError } from '../../base/errors.js'
 import { firstAnswer } from '../../base/first-answer.js'
+import { nextTurn } from '../../base/clock.js'
 import type { Clock } from '../../base/clock.js'
 import type { CertifiedSeal, Checkpoint, DescribedSegment, StreamId, VerifySignature } from '../../chain/index.js'
 import type { SealsRequest } from './service.js'
 
 /** seals per request */
 const PAGE_SEALS = 256
+/** number of seals that are processed before other work gets a turn; a whole page would delay it by 100 ms or more */
+export const SEALS_PER_TURN = 16
 /** how long a peer may be silent before the next one is asked as well, in ms: a healthy one answers sooner */
 const NEXT_AFTER_MS = 100
 
@@ -28,7 +31,7 @@ export interface SealWalkOptions {
   readonly peers: () => readonly string[]
   readonly ask: (peerId: string, request: SealsRequest, signal: AbortSignal) => Promise<CertifiedSeal[]>
   readonly verify: VerifySignature
-  readonly clock: Pick<Clock, 'delay'>
+  readonly clock: Pick<Clock, 'delay' | 'defer'>
 }
 
 export class SealWalk {
@@ -100,7 +103,7 @@ export class SealWalk {
 
   /** Returns a peer's seals, up to the end of the stream. @throws the errors of `verifySeal` */
   async #page (peerId: string, from: KnownSegment, signal: AbortSignal): Promise<CheckedSeal[]> {
-    const { ask, verify } = this.#options
+    const { ask, verify, clock } = this.#options
     const seals = await ask(peerId, { stream: from.stream, from: from.descriptor.number, limit: PAGE_SEALS }, signal)
     const page: CheckedSeal[] = []
     for (let [at, index]: [KnownSegment | undefined, number] = [from, 0]; at != null && index < seals.length; index++) {
@@ -108,6 +111,9 @@ export class SealWalk {
       const next: DescribedSegment | undefined = await verifySeal(at, seal, verify)
       page.push({ seal, next })
       at = next
+      if (page.length % SEALS_PER_TURN === 0) {
+        await nextTurn(clock)
+      }
     }
 
     return page

@@ -7,7 +7,6 @@ const NO_BYTES = new Uint8Array(0)
 export interface OpenRequest {
   segmentId: Uint8Array
   openProof?: OpenProof
-  segments: SegmentEntry[]
 }
 
 export namespace OpenRequest {
@@ -30,20 +29,12 @@ export namespace OpenRequest {
           OpenProof.codec().encode(obj.openProof, w)
         }
 
-        if (obj.segments != null && obj.segments.length > 0) {
-          for (const value of obj.segments) {
-            w.uint32(26)
-            SegmentEntry.codec().encode(value, w)
-          }
-        }
-
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
       }, (reader, length, opts = {}) => {
         const obj: any = {
-          segmentId: NO_BYTES,
-          segments: []
+          segmentId: NO_BYTES
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -60,16 +51,6 @@ export namespace OpenRequest {
               obj.openProof = OpenProof.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.openProof
               })
-              break
-            }
-            case 3: {
-              if (opts.limits?.segments != null && obj.segments.length === opts.limits.segments) {
-                throw new MaxLengthError('Decode error - repeated field "segments" had too many elements')
-              }
-
-              obj.segments.push(SegmentEntry.codec().decode(reader, reader.uint32(), {
-                limits: opts.limits?.segments$
-              }))
               break
             }
             default: {
@@ -213,99 +194,6 @@ export namespace OpenProof {
 
   export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<OpenProof>): OpenProof {
     return decodeMessage(buf, OpenProof.codec(), opts)
-  }
-}
-
-export interface SegmentEntry {
-  streamId: Uint8Array
-  segmentId: Uint8Array
-  number: bigint
-  descriptor: Uint8Array
-}
-
-export namespace SegmentEntry {
-  let _codec: Codec<SegmentEntry>
-
-  export const codec = (): Codec<SegmentEntry> => {
-    if (_codec == null) {
-      _codec = message<SegmentEntry>((obj, w, opts = {}) => {
-        if (opts.lengthDelimited !== false) {
-          w.fork()
-        }
-
-        if ((obj.streamId != null && obj.streamId.byteLength > 0)) {
-          w.uint32(10)
-          w.bytes(obj.streamId)
-        }
-
-        if ((obj.segmentId != null && obj.segmentId.byteLength > 0)) {
-          w.uint32(18)
-          w.bytes(obj.segmentId)
-        }
-
-        if ((obj.number != null && obj.number !== 0n)) {
-          w.uint32(24)
-          obj.number < 0x100000000n ? w.uint64Number(Number(obj.number)) : w.uint64(obj.number)
-        }
-
-        if ((obj.descriptor != null && obj.descriptor.byteLength > 0)) {
-          w.uint32(34)
-          w.bytes(obj.descriptor)
-        }
-
-        if (opts.lengthDelimited !== false) {
-          w.ldelim()
-        }
-      }, (reader, length, opts = {}) => {
-        const obj: any = {
-          streamId: NO_BYTES,
-          segmentId: NO_BYTES,
-          number: 0n,
-          descriptor: NO_BYTES
-        }
-
-        const end = length == null ? reader.len : reader.pos + length
-
-        while (reader.pos < end) {
-          const tag = reader.uint32()
-
-          switch (tag >>> 3) {
-            case 1: {
-              obj.streamId = reader.bytes()
-              break
-            }
-            case 2: {
-              obj.segmentId = reader.bytes()
-              break
-            }
-            case 3: {
-              obj.number = reader.uint64()
-              break
-            }
-            case 4: {
-              obj.descriptor = reader.bytes()
-              break
-            }
-            default: {
-              reader.skipType(tag & 7)
-              break
-            }
-          }
-        }
-
-        return obj
-      }, () => { throw new Error('No streaming decoder') })
-    }
-
-    return _codec
-  }
-
-  export function encode (obj: Partial<SegmentEntry>): Uint8Array {
-    return encodeMessage(obj, SegmentEntry.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<SegmentEntry>): SegmentEntry {
-    return decodeMessage(buf, SegmentEntry.codec(), opts)
   }
 }
 

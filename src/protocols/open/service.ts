@@ -1,4 +1,4 @@
-import type { Certificate, SegmentEntry, SegmentId } from '../../chain/index.js'
+import type { Certificate, SegmentId } from '../../chain/index.js'
 
 /** The data with which a segment is opened. The shard stores it, for its own recovery and to open the next segment. */
 export interface OpenProof {
@@ -19,6 +19,4 @@ export interface OpenProof {
 export interface OpenRequest {
   readonly segment: SegmentId
   readonly openProof: OpenProof
-  /** the list of the stream's segments before the new one; only the last part if it is long */
-  readonly segments: readonly SegmentEntry[]
 }

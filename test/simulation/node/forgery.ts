@@ -59,8 +59,7 @@ export async function forgeSegment (stream: StreamId, like: Descriptor, liar: Sh
   return {
     request: {
       segment: hashToId(frame.lastHash),
-      openProof: { sealFrame: Uint8Array.from(frame.bytes), certificate, producersFrames: [] },
-      segments: [{ stream, segment, number: NUMBER, descriptorBytes }]
+      openProof: { sealFrame: Uint8Array.from(frame.bytes), certificate, producersFrames: [] }
     },
     before: { stream, segment, descriptor: madeUp, descriptorBytes }
   }

@@ -51,7 +51,7 @@ export function misjudge (
   broken: ReadonlySet<BrokenNode>,
   madeUp: ReadonlyMap<SegmentId, DescribedSegment>
 ): () => void {
-  const { segment, entries } = Object.getOwnPropertyDescriptors(SealHistory.prototype)
+  const { segment, addToList } = Object.getOwnPropertyDescriptors(SealHistory.prototype)
   if (broken.has('trusted-sender')) {
     SealHistory.prototype.segment = async (stream, number) => {
       const made = [...madeUp.values()].find(made => made.stream === stream && made.descriptor.number === number)
@@ -60,7 +60,7 @@ export function misjudge (
       }
       return made
     }
-    SealHistory.prototype.entries = async () => []
+    SealHistory.prototype.addToList = async () => {}
   }
   const { hold } = Object.getOwnPropertyDescriptors(SealedSegments.prototype)
   if (broken.has('copied-back')) {
@@ -87,7 +87,7 @@ export function misjudge (
   })
 
   return () => {
-    Object.defineProperties(SealHistory.prototype, { segment, entries })
+    Object.defineProperties(SealHistory.prototype, { segment, addToList })
     Object.defineProperties(SealedSegments.prototype, { hold })
     Object.defineProperties(Eraser.prototype, { state })
     made.forEach(({ commands, right }) => {

@@ -106,13 +106,17 @@ export const systemClock: Clock = {
       globalThis.crypto.getRandomValues(randomPool)
       randomUsed = 0
     }
-    target.set(randomPool.subarray(randomUsed, randomUsed + bytes), from)
-    randomPool.fill(0, randomUsed, randomUsed += bytes) // each byte is given out once, and isn't kept
+    // for the 16 bytes of a salt, a loop is faster than creating a view for `set`
+    for (let at = from, source = randomUsed; at < to; at++, source++) {
+      target[at] = randomPool[source]!
+      randomPool[source] = 0 // each byte is given out once, and isn't kept
+    }
+    randomUsed += bytes
   }
 }
 
 /** random bytes for later calls: a system call for each salt would cost more than hashing the block */
-const randomPool = new Uint8Array(4096)
+const randomPool = new Uint8Array(32_768)
 let randomUsed = randomPool.length
 
 /** browsers lack `setImmediate` */

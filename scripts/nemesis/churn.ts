@@ -28,6 +28,8 @@ const SHRUNK = 3
 const PATIENT = { requestTimeoutMs: 15_000, deadlineMs: 120_000 }
 /** of all changes, those in which another node is killed and started again */
 const TWICE = 0.3
+/** time between changes, so that a pause that begins with the last moment of one isn't prolonged by the next */
+const REST_MS = 500
 const SETTINGS = ['--repair-delay', '5']
 
 class Churn implements Changing {
@@ -250,6 +252,7 @@ async function run (churn: Churn): Promise<number> {
     }
     for (const endsAtMs = Date.now() + options.minutes * 60_000; Date.now() < endsAtMs;) {
       await churn.change()
+      await delay(REST_MS)
       await recovered()
     }
   })

@@ -66,7 +66,9 @@ export class ShardReplacer extends Job {
   /** cleared when a node connects, because it may have disk space */
   readonly #retryAtMs = new Map<SegmentId, number>()
   readonly #moving = new Set<SegmentId>()
-  /** when a shard of a segment was first found on a node that has left the cluster */
+  /** segments that wait for their turn to move */
+  readonly #queued = new Set<SegmentId>()
+  /** time of a segment's first attempt to move away from a node that has left the cluster */
   readonly #leftAtMs = new Map<SegmentId, number>()
   readonly #plannedMoves = new SerialQueue()
   #lookedMs = 0
@@ -112,24 +114,18 @@ export class ShardReplacer extends Job {
       }
       mastered.add(owner.segment)
       this.#see(owner, nowMs)
-      if (this.#isLeft(owner) && !this.#leftAtMs.has(owner.segment)) {
-        this.#leftAtMs.set(owner.segment, nowMs)
-      }
       if (
-        !this.#moving.has(owner.segment) && (this.#retryAtMs.get(owner.segment) ?? 0) <= nowMs &&
-        this.#mayBeBetter(owner, takers)
+        this.#moving.has(owner.segment) || (this.#retryAtMs.get(owner.segment) ?? 0) > nowMs ||
+        !this.#mayBeBetter(owner, takers)
       ) {
-        this.#retryAtMs.set(owner.segment, nowMs + RETRY_MS)
-        this.#moving.add(owner.segment)
-        this.beside(
-          (this.#isConnected(owner) ? this.#moveInTurn(owner) : this.#move(owner))
-            .catch((err: unknown) => {
-              this.#options.log('could not replace shards of segment %s: %e', owner.segment, err)
-            })
-            .finally(() => {
-              this.#moving.delete(owner.segment)
-            })
-        )
+        continue
+      }
+      if (!this.#isConnected(owner)) {
+        this.#queued.delete(owner.segment) // it can't wait for its turn
+        this.beside(this.#attempt(owner))
+      } else if (!this.#queued.has(owner.segment)) {
+        this.#queued.add(owner.segment)
+        this.beside(this.#plannedMoves.run(async () => await this.#takeTurn(owner)))
       }
     }
     for (const segment of this.#seen.keys()) {
@@ -205,17 +201,31 @@ export class ShardReplacer extends Job {
     return lost.size === 0 && shards.every(({ peerId }) => peerId === self || peers.isUp(peerId))
   }
 
-  /** Moves a segment after the earlier ones have handed their writers over to their successors. */
-  async #moveInTurn (owner: SegmentOwner): Promise<void> {
-    const { moved } = await this.#plannedMoves.run(async () => {
-      const moved = this.#move(owner)
-      const handedOver = moved.then(async () => owner.certificate == null ? undefined : await owner.done)
-      await withTimeout(this.#options.clock, TURN_MS, this.signal, async signal => {
-        await unlessAborted(handedOver, signal)
-      }).catch(() => {/* the next segment has its turn; the caller gets this one's error below */})
-      return { moved }
-    })
-    await moved
+  /** Starts a planned move. Resolves once its writers are handed over to the successor, or its turn is over. */
+  async #takeTurn (owner: SegmentOwner): Promise<void> {
+    if (!this.#queued.delete(owner.segment)) {
+      return
+    }
+    const moved = this.#attempt(owner)
+    this.beside(moved)
+    const handedOver = moved.then(async () => owner.certificate == null ? undefined : await owner.done)
+    await withTimeout(this.#options.clock, TURN_MS, this.signal, async signal => {
+      await unlessAborted(handedOver, signal)
+    }).catch(() => {/* the next segment has its turn */})
+  }
+
+  /** Tries to move a segment, and logs a failure. */
+  async #attempt (owner: SegmentOwner): Promise<void> {
+    const { clock, log } = this.#options
+    this.#retryAtMs.set(owner.segment, clock.nowMs() + RETRY_MS)
+    this.#moving.add(owner.segment)
+    try {
+      await this.#move(owner)
+    } catch (err) {
+      log('could not replace shards of segment %s: %e', owner.segment, err)
+    } finally {
+      this.#moving.delete(owner.segment)
+    }
   }
 
   async #move (owner: SegmentOwner): Promise<void> {
@@ -224,6 +234,9 @@ export class ShardReplacer extends Job {
     }
     const promised = await owner.sealing.prepare()
     const now = this.shortage(owner)
+    if (now != null && this.#isLeft(owner) && !this.#leftAtMs.has(owner.segment)) {
+      this.#leftAtMs.set(owner.segment, this.#options.clock.nowMs())
+    }
     if (now == null || !this.#isBetter(promised, now, owner)) {
       await owner.sealing.release()
       return

@@ -238,13 +238,15 @@ export class ConnectionGuard {
     const own = this.#muxers.get(peer) ?? new Set()
     this.#muxers.set(peer, own.add(muxer))
     let isCutOff = false
-    const cutOff = (err: Error, why: string): void => {
+    const cutOff = (err: Error, why: string, isOffence = true): void => {
       if (isCutOff) {
         return // data that arrived with it no longer matters
       }
       isCutOff = true
       this.refusals.count(why, peer)
-      this.offended(connection)
+      if (isOffence) {
+        this.offended(connection)
+      }
       connection.abort(err)
     }
     const reading = new ReadThrottle(muxer.maConn, this.#clock, () => {
@@ -316,7 +318,8 @@ export class ConnectionGuard {
         muxer.sendFrame({ type: WINDOW_UPDATE, flag: RESET, streamID: id, length: 0 })
         // programs that share a key may have too many streams without any of them being at fault
         if (why !== TOO_MANY_STREAMS && this.#refusedStreams.use(`${peer} ${connection.id}`) < 0) {
-          cutOff(new BusyError(`Turned away: ${why}`), 'peers that open streams without end')
+          // not an offence: others at the same address may have used up the rate
+          cutOff(new BusyError(`Turned away: ${why}`), 'peers that open streams without end', false)
         }
         return
       }

@@ -42,6 +42,14 @@ export function unpack (codec: number, bytes: Uint8Array): Uint8Array {
   return unpacked
 }
 
+/**
+ * Returns the work of decompressing valid data that its size doesn't show, as the number of decompressed bytes that take
+ * about as long. Only zstd has such work: a small block can move a large window.
+ */
+export function windowWork (codec: number, bytes: Uint8Array): number {
+  return CODECS[codec] === zstd ? checkZstd(bytes) / ZSTD_MOVED_BYTES_MAX * UNPACKED_BYTES_MAX : 0
+}
+
 function tooLarge (): KafkaError {
   return new KafkaError(
     KAFKA.messageTooLarge,
@@ -72,9 +80,9 @@ function zstd (bytes: Uint8Array): Uint8Array {
 
 /**
  * Walks through the frames and their blocks, without decoding them: the decoder allocates whatever a frame announces, and
- * moves the frame's window with each block.
+ * moves the frame's window with each block. Returns the number of bytes that it would move.
  */
-function checkZstd (bytes: Uint8Array): void {
+function checkZstd (bytes: Uint8Array): number {
   let moved = 0
   let at = 0
   while (at < bytes.length) {
@@ -103,6 +111,8 @@ function checkZstd (bytes: Uint8Array): void {
     }
     at += (flags & 4) !== 0 ? 4 : 0
   }
+
+  return moved
 }
 
 function snappy (bytes: Uint8Array): Uint8Array {

@@ -4,7 +4,8 @@ import { BoundedMap } from '../base/bounded-map.js'
 import { withDeadline } from '../base/deadline.js'
 import { BusyError, DeadlineError, NotMasterError, StreamLockedError } from '../base/errors.js'
 import { parseBatch, toFrames } from './batch.js'
-import { UNPACKED_BYTES_MAX } from './codecs.js'
+import { BatchTurns } from './batch-turns.js'
+import { UNPACKED_BYTES_MAX, windowWork } from './codecs.js'
 import { KAFKA, KafkaError, produceCode } from './errors.js'
 import { partitionsOf } from './topics.js'
 import type { AppendRequest } from '../protocols/append/service.js'
@@ -27,8 +28,8 @@ const EPOCH_MAX = 32_767
 const SEQUENCES = 2 ** 31
 /** limit for requests without one, in ms */
 const TIMEOUT_MS_MAX = 600_000
-/** a request's further compressed batches are rejected once so many bytes were decompressed; its client resends them */
-const REQUEST_UNPACKED_BYTES_MAX = 2 * UNPACKED_BYTES_MAX
+/** work for zstd's window that is free: that of two blocks with the largest window, which any batch may need */
+const FREE_WINDOW_WORK = 256 * 1024
 
 const ACKS: ReadonlyMap<number, Ack> = new Map([[-1, 'quorum'], [0, 'none'], [1, 'master']])
 
@@ -39,7 +40,7 @@ type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'clock'> &
 export interface ProduceOptions {
   /** counts records that were written */
   readonly written: Counter
-  readonly budget: Pick<RequestBudget, 'charge'>
+  readonly budget: Pick<RequestBudget, 'charge' | 'pauseMs'>
   /** called with errors that clients can do nothing about */
   readonly onError: (err: Error, topic: string) => void
 }
@@ -61,8 +62,7 @@ interface Writing {
   readonly ack: Ack
   readonly timeoutMs: number
   readonly session: Session
-  /** the bytes that were decompressed so far */
-  readonly unpacked: { bytes: number }
+  readonly turns: BatchTurns
 }
 
 interface InitRequest {
@@ -81,6 +81,8 @@ export class Produce {
   readonly #options: ProduceOptions
   /** highest epoch seen, by producer id */
   readonly #epochs = new BoundedMap<number, number>(PRODUCERS_MAX)
+  /** by the signal of a connection */
+  readonly #turns = new WeakMap<AbortSignal, BatchTurns>()
 
   constructor (runtime: Runtime, options: ProduceOptions) {
     this.#runtime = runtime
@@ -107,13 +109,14 @@ export class Produce {
     return { producer: Number.parseInt(this.#runtime.clock.randomHex(PRODUCER_ID_BYTES), 16), epoch: 0 }
   }
 
-  // no await before the frames of all partitions are placed, so that records are written in the order of the requests
+  // no await before all batches have taken their place in the connection's turns, so that records are written in the order of the requests
   async #produce (
     { transaction, acks, timeoutMs, topics }: ProduceRequest,
     session: Session
   ): Promise<Message | undefined> {
     const ack = ACKS.get(acks)
-    const unpacked = { bytes: 0 }
+    const turns = this.#turns.get(session.signal) ?? new BatchTurns(this.#runtime.clock, this.#options.budget)
+    this.#turns.set(session.signal, turns)
     const results = topics.map(({ name, partitions }) => ({
       name,
       partitions: partitions.map(async ({ partition, records }) => {
@@ -127,10 +130,15 @@ export class Produce {
           if (ack == null) {
             throw new KafkaError(KAFKA.invalidRequiredAcks, `acks is ${acks}, not 0, 1 or all`)
           }
-          const named = partitionsOf(this.#runtime.catalog, name)[partition]
-          const offset = await this.#write(named, records, { ack, timeoutMs, session, unpacked })
+          const offset = await turns.run(session, async () => {
+            const named = partitionsOf(this.#runtime.catalog, name)[partition]
+            return await this.#write(named, records, { ack, timeoutMs, session, turns })
+          })
           return { partition, offset }
         } catch (err) {
+          if (session.signal.aborted && err === session.signal.reason) {
+            return { partition, error: KAFKA.requestTimedOut, offset: -1 }
+          }
           return { partition, ...this.#failure(err as Error, name), offset: -1 }
         }
       })
@@ -197,7 +205,12 @@ export class Produce {
           ackTimeoutMs: timeoutMs
         }, peer)
       )
-    )
+    ).catch((err: unknown) => {
+      if (batch.codec !== 0 && !(err instanceof NotMasterError)) {
+        this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch
+      }
+      throw err
+    })
     const late = (): Error => new DeadlineError(`The records were not committed within ${timeoutMs} ms`)
     const [first] = await withDeadline(clock, Math.min(timeoutMs, TIMEOUT_MS_MAX), { late }, async () => await writing)
     this.#options.written.add(batch.count)
@@ -205,25 +218,25 @@ export class Produce {
     return first!
   }
 
-  /** Converts a batch, unless its request has caused too much decompression: the node does nothing else meanwhile. */
-  #toFrames (batch: Batch, { session, unpacked }: Writing, options: FramesOptions): Frame[] {
+  /** Converts a batch, and counts the work of its decompression. */
+  #toFrames (batch: Batch, { session, turns }: Writing, options: FramesOptions): Frame[] {
     if (batch.codec === 0) {
       return toFrames(batch, options)
-    }
-    if (unpacked.bytes >= REQUEST_UNPACKED_BYTES_MAX) {
-      throw new KafkaError(
-        KAFKA.requestTimedOut,
-        `The batches before this one have more than ${REQUEST_UNPACKED_BYTES_MAX} bytes when decompressed. Send it again`
-      )
     }
 
     try {
       const frames = toFrames(batch, options)
-      unpacked.bytes += frames.reduce((sum, { length }) => sum + length, 0)
+      const bytes = frames.reduce((sum, { length }) => sum + length, 0)
+      const work = Math.max(bytes, windowWork(batch.codec, batch.records))
+      turns.count(work)
+      // quotas count only the bytes that are written
+      if (work > bytes + FREE_WINDOW_WORK) {
+        this.#options.budget.charge(session, work - bytes)
+      }
       return frames
     } catch (err) {
       // the decoder may have run up to its limit, and no quota counts a rejected batch
-      unpacked.bytes += UNPACKED_BYTES_MAX
+      turns.count(UNPACKED_BYTES_MAX)
       this.#options.budget.charge(session, UNPACKED_BYTES_MAX)
       throw err
     }

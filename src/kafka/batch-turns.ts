@@ -1,0 +1,66 @@
+/**
+ * Processes the batches of one connection in their order, and lets the node do other work between those that take long to
+ * decompress. Rejecting them instead would make some clients send the whole request again, without end.
+ */
+import { nextTurn } from '../base/clock.js'
+import { pause } from '../base/deadline.js'
+import type { Clock } from '../base/clock.js'
+import type { RequestBudget } from './request-budget.js'
+import type { Session } from './session.js'
+
+/** decompressed bytes after which other work gets a turn */
+const TURN_BYTES = 2 * 1024 * 1024
+
+export class BatchTurns {
+  readonly #clock: Clock
+  readonly #budget: Pick<RequestBudget, 'pauseMs'>
+  #bytes = 0
+  #waiting = 0
+  /** settles when the last waiting batch has begun */
+  #last: Promise<unknown> = Promise.resolve()
+
+  constructor (clock: Clock, budget: Pick<RequestBudget, 'pauseMs'>) {
+    this.#clock = clock
+    this.#budget = budget
+  }
+
+  /** Counts the work of a decompression, in bytes. */
+  count (bytes: number): void {
+    this.#bytes += bytes
+  }
+
+  /**
+   * Calls `write` after the calls for earlier batches: immediately, unless the turn is used up.
+   *
+   * @throws the signal's reason if the connection closes while its client waits for its budget
+   */
+  async run<T> (session: Session, write: () => Promise<T>): Promise<T> {
+    if (this.#waiting === 0 && this.#bytes < TURN_BYTES) {
+      return await write()
+    }
+
+    this.#waiting++
+    const begun = this.#last.then(async () => {
+      try {
+        await this.#untilTurn(session)
+      } finally {
+        this.#waiting--
+      }
+      return { result: write() }
+    })
+    this.#last = begun.catch(() => {/* reported below */})
+
+    return await (await begun).result
+  }
+
+  async #untilTurn (session: Session): Promise<void> {
+    if (this.#bytes < TURN_BYTES) {
+      return
+    }
+    for (let ms = this.#budget.pauseMs(session); ms > 0; ms = this.#budget.pauseMs(session)) {
+      await pause(this.#clock, ms, session.signal)
+    }
+    await nextTurn(this.#clock)
+    this.#bytes = 0
+  }
+}

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
-import { NotAllowedError } from '../../src/base/errors.js'
+import { NotAllowedError, NotErasableError } from '../../src/base/errors.js'
 import { toText } from '../../src/chain/index.js'
-import { DELAY_MS } from '../../src/client/admin/erasures.js'
+import { commonStart, DELAY_MS } from '../../src/client/admin/erasures.js'
 import { ErasureForwarder } from '../../src/client/pipelines/erasure-forwarder.js'
 import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
@@ -118,6 +118,58 @@ describe('an erasure in the source of a pipeline', function () {
     const [erasure] = await target.erasures.list()
     expect(erasure!.dueAt - erasure!.requestedAt).to.equal(DELAY_MS * 1000)
     expect(erasure).to.include({ by: other.peerId, blocks: 1 })
+  })
+
+  it('is forwarded by a pipeline that ends at once, because its source is locked and copied', async () => {
+    await copy()
+    await source.erase([heights[1]!], { delayMs: 0 })
+    await source.pipe(target, { name: 'copy' })
+
+    expect(await valuesOf(target)).to.deep.equal(['of another writer', 'ada', 'grace'])
+  })
+
+  it("isn't requested again after it was canceled in the target", async () => {
+    await copy()
+    await source.erase([heights[0]!], { delayMs: 0 })
+    const other = await far.connect()
+    await (await far.operator()).access.grant({ subject: other.peerId, rights: ['erase'], streams: target.name })
+    await forwarder(await other.openStream(target.name)).forward(signal)
+    await target.erasures.cancel((await target.erasures.list())[0]!.height)
+    await forwarder().forward(signal)
+
+    expect(await target.erasures.list()).to.have.length(1)
+    expect(await valuesOf(target)).to.have.length(4)
+  })
+
+  it('is forwarded although an earlier one is refused, which stays open', async () => {
+    await copy()
+    await source.erase([heights[0]!], { delayMs: 0 })
+    await source.erase([heights[1]!], { delayMs: 0 })
+    const refusal = new NotErasableError(1, 'its segment is not erasable')
+    const erase = target.erase.bind(target)
+    target.erase = async () => {
+      target.erase = erase
+      throw refusal
+    }
+    const first = forwarder()
+
+    expect(await failureOf(first.forward(signal))).to.equal(refusal)
+    expect(first.state).to.deep.equal({ erasedTo: 0, openErasures: 1 })
+    expect(await valuesOf(target)).to.deep.equal(['of another writer', 'ada', 'grace'])
+  })
+
+  it("isn't taken from a single node that invents, changes or hides one", async () => {
+    await copy()
+    await source.erase([heights[0]!], { delayMs: 0 })
+    const [real] = await source.erasures.list()
+    const invented = { ...real!, height: 999, due: 999, ranges: [{ from: heights[1]!, to: heights[1]! + 1 }] }
+    expect(commonStart([[real!, invented], [real!], [real!]], 2)).to.deep.equal([real])
+    expect(commonStart([[{ ...real!, dueAt: 0 }], [real!], []], 2)).to.deep.equal([])
+    expect(commonStart([[invented], [real!, invented], []], 2)).to.deep.equal([])
+
+    source.erasures.list = async () => [real!, invented]
+    await forwarder().forward(signal)
+    expect(await valuesOf(target)).to.deep.equal(['of another writer', 'alan', 'grace'])
   })
 
   it("is forwarded although the source's catalog has gone back behind the pipeline's checkpoint", async () => {

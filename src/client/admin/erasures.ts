@@ -1,8 +1,8 @@
 /** Requests to destroy the data of blocks, and the nodes' signed statements that they have done so. */
-import { pause } from '../../base/deadline.js'
-import { CatenaryError, ErasedError, InvalidArgumentError, NotErasableError } from '../../base/errors.js'
+import { pause, withTimeout } from '../../base/deadline.js'
+import { BusyError, CatenaryError, ErasedError, InvalidArgumentError, NotErasableError } from '../../base/errors.js'
 import { abortSignal, listOf, Options, text, whole } from '../../base/options.js'
-import { idToHash, NONCE_BYTES, parseToken, readErasureStatement } from '../../chain/index.js'
+import { idToHash, majority, NONCE_BYTES, parseToken, readErasureStatement } from '../../chain/index.js'
 import { runsOf } from '../../groups/heights.js'
 import { encodeRuns } from '../../groups/run-codec.js'
 import { hashAt } from '../read/hash-at.js'
@@ -12,6 +12,7 @@ import { NodeReports } from './node-reports.js'
 import type { OptionTable } from '../../base/options.js'
 import type { CatalogChange, ErasureStatement, Height } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
+import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { CallOptions } from '../options.js'
 import type { VerifiedBatch } from '../read/block.js'
@@ -29,6 +30,8 @@ export const BLOCKS_AT_ONCE = 16_384
 const REFERENCE_LENGTH_MAX = 64
 /** pause between two requests for statements, in ms */
 const ASK_EVERY_MS = 1_000
+/** time for all pages of one node's list, in ms: a malicious node's list may have no end */
+const LIST_TIMEOUT_MS = 30_000
 
 export interface EraseOptions extends CallOptions {
   /**
@@ -158,12 +161,39 @@ export class StreamErasures {
   /** Lists all erasures in the order of their requests, including canceled ones. */
   async list (options: CallOptions = {}): Promise<Erasure[]> {
     const { signal } = SIGNAL_OPTIONS.erasures.of(options)
-    const all: Erasure[] = []
-    for (let page = await this.#page(0, signal); page.length > 0; page = await this.#page(all.at(-1)!.height, signal)) {
-      all.push(...page)
+
+    return await allPages(async after => await this.#page(after, signal))
+  }
+
+  /**
+   * Returns the erasures that are due, in the order in which they became due, as far as enough nodes list them alike: a
+   * majority of the stream's copies. A single malicious node could invent an erasure.
+   *
+   * @throws {BusyError} if too few nodes answer @internal
+   */
+  async confirmedDue (replication: number, signal: AbortSignal): Promise<Erasure[]> {
+    const { connector, metadata, options: { clock, requestTimeoutMs }, stream } = this.#context
+    const peers = [...metadata.peers]
+    const listAt = async (peer: PeerAddresses, signal: AbortSignal): Promise<Erasure[]> =>
+      await allPages(async after =>
+        await metadata.nodeHealth.ask(
+          peer,
+          requestTimeoutMs,
+          signal,
+          async signal => connector.listErasures(peer, { stream, after }, signal)
+        )
+      )
+    const answers = await Promise.allSettled(
+      peers.map(async peer => await withTimeout(clock, LIST_TIMEOUT_MS, signal, async signal => listAt(peer, signal)))
+    )
+    signal.throwIfAborted()
+    const lists = answers.flatMap(answer => answer.status === 'fulfilled' ? [dueOf(answer.value)] : [])
+    const needed = majority(Math.max(1, Math.min(replication, peers.length)))
+    if (lists.length < needed) {
+      throw new BusyError(`${lists.length} nodes list the erasures of stream ${stream}. It takes ${needed}`)
     }
 
-    return all
+    return commonStart(lists, needed)
   }
 
   /** Asks every node for a signed statement that it has destroyed all data that is due. */
@@ -257,4 +287,36 @@ export class StreamErasures {
         { signal }
       ))
   }
+}
+
+/** Returns the erasures that are due, in the order in which they became due. */
+export function dueOf (erasures: readonly Erasure[]): Erasure[] {
+  return erasures.filter(erasure => erasure.due != null).sort((a, b) => a.due! - b.due!)
+}
+
+/** Returns the longest beginning that `needed` of the lists have in common. */
+export function commonStart (lists: ReadonlyArray<readonly Erasure[]>, needed: number): Erasure[] {
+  const common: Erasure[] = []
+  for (let agreeing = lists;;) {
+    const alike = new Map<string, Array<readonly Erasure[]>>()
+    for (const list of agreeing.filter(({ length }) => length > common.length)) {
+      const key = JSON.stringify(list[common.length])
+      alike.set(key, [...alike.get(key) ?? [], list])
+    }
+    const most = [...alike.values()].sort((a, b) => b.length - a.length)[0]
+    if (most == null || most.length < needed) {
+      return common
+    }
+    common.push(most[0]![common.length]!)
+    agreeing = most
+  }
+}
+
+async function allPages (pageAfter: (height: Height) => Promise<Erasure[]>): Promise<Erasure[]> {
+  const all: Erasure[] = []
+  for (let page = await pageAfter(0); page.length > 0; page = await pageAfter(all.at(-1)!.height)) {
+    all.push(...page)
+  }
+
+  return all
 }

@@ -174,9 +174,10 @@ export class DeadLetters {
   }
 
   async #copy (letter: DeadLetter, signal: AbortSignal): Promise<void> {
-    const data = await this.#dataOf(letter, signal)
     const first = pipelineProducerName(this.#name, this.#options.source.id)
     for (let row = 0;; row++) {
+      // read for each attempt: another member may have copied the letter after its data was erased
+      const data = await this.#dataOf(letter, signal)
       try {
         await this.#append(row === 0 ? first : `${first}\0${row}`, letter.height + 1, data, signal)
         return

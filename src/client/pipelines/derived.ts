@@ -18,6 +18,8 @@ interface Origin {
 export interface DerivedBlock {
   readonly height: Height
   readonly token: string
+  /** height of the block in the source that it was made of */
+  readonly sourceHeight: Height
 }
 
 /** Returns the blocks in `target` that were made of these blocks. Reads all of the target, if there is a pipeline. */
@@ -34,12 +36,13 @@ export async function derivedFrom (
     )
   }))
   const blocks: DerivedBlock[] = []
-  for await (const { frames, segment } of producers.size === 0 ? [] : target.frames({ signal })) {
+  for await (const { frames, segment } of producers.size === 0 ? [] : target.frames({ fresh: true, signal })) {
     for (const frame of frames) {
       // such a block's sequence is one more than the height that it was made of
       for (const cursor = new BlockCursor(frame); producers.has(toHex(frame.producer)) && cursor.next();) {
         if (!cursor.isErased && isIn(ranges, cursor.sequence - 1)) {
-          blocks.push({ height: cursor.height, token: `${segment}.${hashToId(frame.hashOf(cursor.index))}` })
+          const token = `${segment}.${hashToId(frame.hashOf(cursor.index))}`
+          blocks.push({ height: cursor.height, token, sourceHeight: cursor.sequence - 1 })
         }
       }
     }

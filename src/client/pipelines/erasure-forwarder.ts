@@ -4,9 +4,10 @@
  */
 import { pause } from '../../base/deadline.js'
 import { NotAllowedError } from '../../base/errors.js'
+import { SerialQueue } from '../../base/serial-queue.js'
 import { warn } from '../../base/warn.js'
 import { countOf, isIn, joined, without } from '../../groups/heights.js'
-import { BLOCKS_AT_ONCE, DELAY_MS } from '../admin/erasures.js'
+import { DELAY_MS, dueOf } from '../admin/erasures.js'
 import { isRetryable } from '../routing/attempts.js'
 import { derivedFrom } from './derived.js'
 import type { Clock } from '../../base/clock.js'
@@ -19,6 +20,8 @@ import type { PipedStream } from './streams.js'
 export const LOOK_EVERY_MS = 10_000
 /** pause after a failure that an operator has to mend, in ms: the next attempt reads the whole target again */
 const REFUSED_MS = 10 * 60_000
+/** most blocks in one request: well below the 10,000 per day that the permission `erase` allows */
+const BLOCKS_AT_ONCE = 2_048
 
 /** How far the erasures of a source were forwarded. */
 export interface ForwardedErasures {
@@ -29,7 +32,7 @@ export interface ForwardedErasures {
 }
 
 export interface ErasureForwarderOptions {
-  readonly source: Pick<PipedStream, 'id' | 'name' | 'erasures'>
+  readonly source: Pick<PipedStream, 'id' | 'name' | 'settings' | 'erasures'>
   readonly target: Pick<PipedStream, 'name' | 'frames' | 'erase' | 'erasures'>
   /** name of the pipeline that writes the copies */
   readonly name: string
@@ -40,6 +43,7 @@ export interface ErasureForwarderOptions {
 
 export class ErasureForwarder {
   readonly #options: ErasureForwarderOptions
+  readonly #passes = new SerialQueue()
   #erasedTo: Height
   #openErasures: number
 
@@ -53,41 +57,41 @@ export class ErasureForwarder {
     return { erasedTo: this.#erasedTo, openErasures: this.#openErasures }
   }
 
-  /** Forwards erasures until the signal aborts. Reports failures as warnings, and tries again. */
+  /** Forwards erasures now, and again and again until the signal aborts. */
   async run (signal: AbortSignal): Promise<void> {
-    const { source, target, clock } = this.#options
-    for (let pauseMs = LOOK_EVERY_MS; !signal.aborted;) {
-      try {
-        await pause(clock, pauseMs, signal)
-        pauseMs = LOOK_EVERY_MS
-        await this.forward(signal)
-      } catch (err) {
-        if (!signal.aborted && !isRetryable(err)) {
-          pauseMs = REFUSED_MS
-          warn(
-            `could not erase in ${target.name} what was erased in ${source.name}, will retry: ${
-              (err as Error).message
-            }`,
-            'CATENARY_ERASURE_NOT_FORWARDED'
-          )
-        }
-      }
+    while (!signal.aborted) {
+      const isRefused = !await this.forwardOrWarn(signal)
+      await pause(this.#options.clock, isRefused ? REFUSED_MS : LOOK_EVERY_MS, signal).catch(() => {/* it ends */})
     }
   }
 
+  /** Like `forward`, but doesn't throw. Warns and returns false after a failure that an operator has to mend. */
+  async forwardOrWarn (signal: AbortSignal): Promise<boolean> {
+    const { source, target } = this.#options
+    try {
+      await this.#passes.run(async () => await this.forward(signal))
+    } catch (err) {
+      if (!signal.aborted && !isRetryable(err)) {
+        warn(
+          `could not erase in ${target.name} what was erased in ${source.name}, will retry: ${(err as Error).message}`,
+          'CATENARY_ERASURE_NOT_FORWARDED'
+        )
+        return false
+      }
+    }
+
+    return true
+  }
+
   /**
-   * Forwards the due erasures whose copies are all written.
+   * Forwards the due erasures whose copies are all written. If one is refused, the others are still forwarded.
    *
    * @throws {NotAllowedError} without the permissions `read` and `erase` on the target
    * @throws {NotErasableError} if the target wasn't erasable when a copy was written
    */
   async forward (signal: AbortSignal): Promise<void> {
     const { source, target, name, unwritten } = this.#options
-    const due = (await source.erasures.list({ signal })).filter(erasure => erasure.due != null)
-    if (this.#erasedTo > 0 && !due.some(erasure => erasure.due === this.#erasedTo - 1)) {
-      this.#erasedTo = 0 // the source's nodes were restored from older disks, and its catalog uses the heights again
-    }
-    const open = due.filter(erasure => erasure.due! >= this.#erasedTo).sort((a, b) => a.due! - b.due!)
+    const open = await this.#open(signal)
     this.#openErasures = open.length
     if (open.length === 0) {
       return
@@ -102,30 +106,62 @@ export class ErasureForwarder {
     }
 
     const copies = await derivedFrom({ source: source.id, ranges: rangesOf(ready), pipelines: [name] }, target, signal)
-    const requested = rangesOf(await target.erasures.list({ signal }))
+    const requests = await target.erasures.list({ signal })
+    const requested = rangesOf(requests)
+    const canceled = new Set(requests.flatMap(request => request.canceled == null ? [] : [request.reference]))
     const left = copies.filter(({ height }) => !isIn(requested, height))
-    for (let at = 0; at < left.length; at += BLOCKS_AT_ONCE) {
-      await this.#request(left.slice(at, at + BLOCKS_AT_ONCE), ready, signal)
+    let failure: { readonly err: unknown } | undefined
+    for (const erasure of ready) {
+      try {
+        if (!canceled.has(this.#referenceOf(erasure))) {
+          await this.#request(left.filter(({ sourceHeight }) => isIn(erasure.ranges, sourceHeight)), erasure, signal)
+        }
+        this.#openErasures--
+        this.#erasedTo = failure == null ? erasure.due! + 1 : this.#erasedTo
+      } catch (err) {
+        signal.throwIfAborted()
+        failure ??= { err }
+      }
     }
-    this.#erasedTo = ready.at(-1)!.due! + 1
-    this.#openErasures -= ready.length
+    if (failure != null) {
+      throw failure.err
+    }
+  }
+
+  /** Returns the due erasures that aren't forwarded yet. One node's answer is enough only to find that there is none. */
+  async #open (signal: AbortSignal): Promise<Erasure[]> {
+    const { source } = this.#options
+    if ((dueOf(await source.erasures.list({ signal })).at(-1)?.due ?? -1) === this.#erasedTo - 1) {
+      return []
+    }
+    const due = await source.erasures.confirmedDue(source.settings.replication, signal)
+    if (!due.some(erasure => erasure.due === this.#erasedTo - 1)) {
+      this.#erasedTo = 0 // the source's nodes were restored from older disks, and its catalog uses the heights again
+    }
+
+    return due.filter(erasure => erasure.due! >= this.#erasedTo)
+  }
+
+  #referenceOf ({ height }: Erasure): string {
+    return `${this.#options.source.id.slice(0, 16)}/${height}`
   }
 
   /** Requests an erasure with the delay of the source's, or with the usual one if a shorter one isn't permitted. */
-  async #request (blocks: readonly DerivedBlock[], of: readonly Erasure[], signal: AbortSignal): Promise<void> {
-    const { source, target } = this.#options
-    const reference = `${source.id.slice(0, 16)}/${of.at(-1)!.height}`
-    const delayMs = of.reduce(
-      (least, { dueAt, requestedAt }) => Math.min(least, (dueAt - requestedAt) / 1000),
-      DELAY_MS
-    )
-    try {
-      await target.erase(blocks, { reference, delayMs, signal })
-    } catch (err) {
-      if (!(err instanceof NotAllowedError) || delayMs === DELAY_MS) {
-        throw err
+  async #request (copies: readonly DerivedBlock[], erasure: Erasure, signal: AbortSignal): Promise<void> {
+    const { target } = this.#options
+    const reference = this.#referenceOf(erasure)
+    let delayMs = Math.min(DELAY_MS, (erasure.dueAt - erasure.requestedAt) / 1000)
+    for (let at = 0; at < copies.length;) {
+      const blocks = copies.slice(at, at + BLOCKS_AT_ONCE).map(({ height, token }) => ({ height, token }))
+      try {
+        await target.erase(blocks, { reference, delayMs, signal })
+        at += blocks.length
+      } catch (err) {
+        if (!(err instanceof NotAllowedError) || delayMs === DELAY_MS) {
+          throw err
+        }
+        delayMs = DELAY_MS
       }
-      await target.erase(blocks, { reference, signal })
     }
   }
 }

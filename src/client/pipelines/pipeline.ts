@@ -211,6 +211,7 @@ export class Pipeline {
         await unlessAborted(writer.drained(IN_FLIGHT_BYTES), ending.signal)
       }
       await unlessAborted(writer.drained(), ending.signal)
+      await erasures.forwardOrWarn(ending.signal) // the source has ended, so nothing else would
     } catch (err) {
       ended = signal.aborted ? undefined : { by: failure ?? err }
       // the blocks that were already mapped may be written, whatever the reason of the end

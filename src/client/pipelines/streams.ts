@@ -16,7 +16,10 @@ export interface PipedStream {
   readonly name: string
   readonly settings: Settings
   readonly ancestor: StreamId | undefined
-  readonly erasures: { list(options?: CallOptions): Promise<Erasure[]> }
+  readonly erasures: {
+    list(options?: CallOptions): Promise<Erasure[]>,
+    confirmedDue(replication: number, signal: AbortSignal): Promise<Erasure[]>
+  }
   erase(blocks: readonly BlockToErase[], options?: EraseOptions): Promise<Erasure>
   append(data: BlockData, options?: AppendOptions): Promise<AppendResult>
   heightOf(position: From, options?: CallOptions): Promise<Height>

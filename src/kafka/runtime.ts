@@ -2,7 +2,7 @@
 import type { Access } from '../access/access.js'
 import type { ShardManager } from '../actors/lifecycle/shard-manager.js'
 import type { SegmentList } from '../actors/archive/segment-list.js'
-import type { AppendResult } from '../actors/shard/segment-owner.js'
+import type { ShardAppendResult } from '../actors/shard/segment-owner.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Members } from '../base/members.js'
@@ -36,7 +36,7 @@ export interface GatewayRuntime {
        * Appends a frame of `peer` like `append`, but reports blocks that were written before without comparing them. The
        * segment's owner has the frame before anything is awaited.
        */
-      place(request: AppendRequest, peer: string): Promise<AppendResult>
+      place(request: AppendRequest, peer: string): Promise<ShardAppendResult>
     },
     readonly read: ReadService,
     readonly admin: Pick<AdminService, 'createStream'>

@@ -1,7 +1,7 @@
 /** Handles the certificate of the segment's seal: the segment has ended, so there are no more elections. */
 import { BlockKind, bytesEqual, follows, verifyFrame } from '../chain/index.js'
 import { advance } from './commit.js'
-import { appendFrame, cutLog, decide } from './outbox.js'
+import { appendFrame, cutLog, raiseCommitEnd } from './outbox.js'
 import { enterEpoch } from './role.js'
 import { settleProofs } from './proving.js'
 import { holdsSealed } from './shard-state.js'
@@ -38,7 +38,7 @@ export function takeCertified (state: ShardState, certificate: Certificate): boo
   if (state.log.end > certificate.end) {
     cutLog(state, certificate.end)
   }
-  decide(state, certificate.end)
+  raiseCommitEnd(state, certificate.end)
   state.certificateWaiting = certificate
   settleReached(state, state.log.base)
   settleProofs(state, certificate)

@@ -1,20 +1,20 @@
 /**
  * Determines which blocks are committed, and what follows: settles calls, confirms mastership and certifies the seal.
  */
-import { decide, isPromised } from './outbox.js'
+import { isPromised, raiseCommitEnd } from './outbox.js'
 import { askOwnSignature, finishClaim } from './proving.js'
 import { hasAdopted, isBroken } from './shard-state.js'
 import { settleReached } from './settling.js'
 import type { Height } from '../chain/index.js'
 import type { Confirm, ShardState } from './shard-state.js'
 
-/** Call this after every change of how far this disk, a follower's disk or the committed blocks reach. */
+/** Advances the commit position and settles what depends on it. Call it when a `durableEnd` or `commitEnd` changes. */
 export function advance (state: ShardState): void {
   if (state.role === 'master') {
     const ends = durableEnds(state)
     const allEnd = Math.min(...ends)
     ends.sort((a, b) => b - a)
-    decide(state, ends[state.settings.majority - 1] as Height)
+    raiseCommitEnd(state, ends[state.settings.majority - 1] as Height)
     askOwnSignature(state)
     finishClaim(state)
     settleReached(state, allEnd)
@@ -23,7 +23,7 @@ export function advance (state: ShardState): void {
   takeCertificate(state)
 }
 
-/** Returns up to which height each shard's disk counts. A shard that hasn't adopted this epoch doesn't count. */
+/** Returns each shard's durable end. A shard that hasn't adopted this epoch counts as having no blocks. */
 function durableEnds (state: ShardState): Height[] {
   const { log, settings, progress } = state
   const own = isBroken(state, 'ack-before-sync') ? log.end : state.durableEnd
@@ -69,7 +69,7 @@ function settleConfirms (state: ShardState): void {
   }
 }
 
-/** The log holds all certified blocks: reports the certificate to the driver once they are on disk. */
+/** Reports a waiting certificate to the driver once all blocks that it covers are on disk. */
 function takeCertificate (state: ShardState): void {
   const { certificateWaiting: certificate } = state
   if (certificate != null && state.syncedEnd >= certificate.end) {

@@ -49,7 +49,7 @@ export function createShard (init: ShardInit): ShardState {
     producers,
     durableEnd: log.end,
     syncedEnd: log.end,
-    commitEnd: log.boundary(Math.max(0, log.floor(init.decidedEnd ?? 0))),
+    commitEnd: log.boundary(Math.max(0, log.floor(init.markedCommitEnd ?? 0))),
     writeId: 0,
     writtenId: 0,
     syncedId: 0,

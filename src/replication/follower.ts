@@ -1,9 +1,9 @@
-/** A follower's side of replication: matching, adopting, answering (rules 2, 3 and 5). */
+/** A follower's side of replication: matching, adopting, answering (rules 2, 3 and 5 of `docs/replication.md`). */
 import { CatenaryError } from '../base/errors.js'
 import { BlockKind, bytesEqual, follows, readSealFrame, verifyFrame } from '../chain/index.js'
 import { takeCertified } from './certificate.js'
 import { mayAdopt, ownDoubt } from './doubt.js'
-import { adoptWhenDurable, appendFrame, cutLog, decide, sendPromise } from './outbox.js'
+import { adoptWhenDurable, appendFrame, cutLog, raiseCommitEnd, sendPromise } from './outbox.js'
 import { claimToSign } from './proving.js'
 import { hearMaster } from './role.js'
 import { hasAdopted, isBroken } from './shard-state.js'
@@ -139,7 +139,7 @@ function adopt (state: ShardState, start: Height): void {
  */
 export function followCommit (state: ShardState): void {
   if (state.role === 'follower' && hasAdopted(state)) {
-    decide(state, Math.max(state.commitEnd, Math.min(state.masterCommitEnd, state.matched)))
+    raiseCommitEnd(state, Math.max(state.commitEnd, Math.min(state.masterCommitEnd, state.matched)))
   }
 }
 
@@ -157,9 +157,9 @@ export function answerMaster (state: ShardState): void {
 }
 
 /**
- * Returns up to where this shard may acknowledge its log: as far as the log agrees with the master's and is durable.
- * Until the shard has adopted the epoch, durable means on disk, even with durability `interval`: after a restart the
- * shard might adopt the epoch at an earlier Append, and cut blocks that it had acknowledged.
+ * Builds the answer to the master. It acknowledges the part of the log that matches the master's and is durable. Until
+ * the shard has adopted the epoch, durable means on disk, even with durability `interval`: after a restart the shard
+ * might adopt the epoch at an earlier Append, and cut blocks that it had acknowledged.
  */
 export function answerNow (state: ShardState): AppendAnswer {
   const { log, hard } = state

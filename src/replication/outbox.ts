@@ -18,7 +18,7 @@ export function send (state: ShardState, to: ShardIndex, message: OutboundMessag
   state.out.now.push({ to, message })
 }
 
-/** Sends a message that promises something: it leaves only once the present hard state is on disk. */
+/** Sends a message that relies on the hard state: it is held back until the current hard state is on disk. */
 export function sendPromise (state: ShardState, to: ShardIndex, message: OutboundMessage): void {
   state.out.promises.push({ to, message })
 }
@@ -146,8 +146,8 @@ export function isPromised (state: ShardState): boolean {
 }
 
 /** Raises `commitEnd`, which never falls. */
-export function decide (state: ShardState, end: Height): void {
-  invariant(end <= state.log.end, () => `blocks up to ${end} are to be decided in a log that ends at ${state.log.end}`)
+export function raiseCommitEnd (state: ShardState, end: Height): void {
+  invariant(end <= state.log.end, () => `blocks up to ${end} can't be committed in a log that ends at ${state.log.end}`)
   state.commitEnd = Math.max(state.commitEnd, end)
 }
 

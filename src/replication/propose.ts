@@ -37,7 +37,7 @@ export function propose (state: ShardState, event: Propose): void {
   const timestamp = Math.max(event.now, log.lastTimestamp)
   fillFrame(frame, { height: log.end, timestamp, prevHash: log.hashTo(log.rows) })
   appendFrame(state, frame)
-  // a shard may be away for long: calls that wait for it must not keep the frame's memory
+  // with ack `all`, an unreachable shard can delay the call for long: copy the hashes, so that the frame can be freed
   const own = (hash: Uint8Array): Uint8Array => event.ack === 'all' ? new Uint8Array(hash) : hash
   settle(state, event, frame.end, {
     id,
@@ -46,7 +46,7 @@ export function propose (state: ShardState, event: Propose): void {
 }
 
 /**
- * Settles once the requested level is reached, with a receipt if requested. Blocks of an earlier segment need none:
+ * Settles once the ack level is reached, with a receipt if requested. Blocks of an earlier segment need no receipt:
  * that segment's certificate proves them.
  */
 function settle (state: ShardState, { ack, proof }: Propose, end: Height, settlement: ProvableSettlement): void {
@@ -70,7 +70,7 @@ function check (state: ShardState, { frame, ack, proof }: Propose): Refusal | un
     return {
       reason: 'invalid',
       message: frame.kind === BlockKind.data
-        ? 'the frame has a place already'
+        ? 'the frame already has a position in a chain'
         : `blocks of kind ${frame.kind} are not for producers`
     }
   }
@@ -79,7 +79,7 @@ function check (state: ShardState, { frame, ack, proof }: Propose): Refusal | un
   }
 
   if (proof === true && (ack === 'none' || ack === 'master')) {
-    return { reason: 'invalid', message: `a majority proves what ack ${ack} doesn't wait for` }
+    return { reason: 'invalid', message: `a receipt needs a majority, which ack ${ack} doesn't wait for` }
   }
 
   return undefined

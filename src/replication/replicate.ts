@@ -179,8 +179,8 @@ export function receiveAppendAnswer (state: ShardState, from: ShardIndex, answer
 }
 
 /**
- * Records a follower's doubt. A follower in doubt since this epoch stays so for the whole epoch: an older answer that
- * arrives late doesn't change that.
+ * Records whether a follower is in doubt (`doubt.ts`). Doubt that began in this epoch lasts for the whole epoch, even
+ * if an older answer arrives late.
  */
 function takeDoubt (state: ShardState, progress: Progress, doubt: Epoch | undefined): void {
   const { epoch } = state.hard
@@ -197,7 +197,7 @@ function takeDoubt (state: ShardState, progress: Progress, doubt: Epoch | undefi
   }
 }
 
-/** The logs agree at most up to `conflict`: tries there, and further back after each failure. */
+/** Probes the follower's log at `conflict`, the highest possible match, and further back after each failure. */
 function backOff (state: ShardState, progress: Progress, conflict: Height): void {
   if (conflict >= progress.next) {
     return
@@ -210,7 +210,8 @@ function backOff (state: ShardState, progress: Progress, conflict: Height): void
 }
 
 /**
- * Records that its node is alive and the same process. That counts for the follower if it has answered in this epoch.
+ * Records a heartbeat of a follower's node, which is still the same process. It counts only if the follower has
+ * answered in this epoch.
  */
 export function hearFollower (state: ShardState, from: ShardIndex): void {
   const progress = state.progress[from]

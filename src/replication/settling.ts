@@ -1,6 +1,6 @@
 /**
- * Settles calls once blocks are on enough disks. Each level has its own queue, so calls of the same level are settled
- * in the order of their arrival.
+ * Settles (answers) calls once their blocks are on enough disks. Each ack level has its own queue, so calls of the same
+ * level are settled in the order of their arrival.
  */
 import type { Height } from '../chain/index.js'
 import type { ShardState, PendingSettlement } from './shard-state.js'

@@ -222,6 +222,7 @@ export function isSealAppended (state: ShardState): boolean {
   return state.log.lastKind === BlockKind.seal
 }
 
+/** Returns true if the simulator breaks this rule on purpose. Always false in production. */
 export function isBroken (state: ShardState, rule: BrokenRule): boolean {
   return state.settings.faults.has(rule)
 }

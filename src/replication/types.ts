@@ -118,8 +118,8 @@ export interface AppendAnswer {
 export interface SignedClaim extends Omit<SignRequest, 'epoch'> {
   readonly signature: Uint8Array
   /**
-   * what the signature covers besides, which the core only passes on: set by the driver that has verified the signature
-   * with its own value
+   * the root of the tree over the block hashes, which the signature also covers. The driver sets it after verifying the
+   * signature against its own root; the core only passes it on
    */
   readonly root?: Uint8Array
 }
@@ -407,7 +407,7 @@ export interface ShardInit {
   /** the frames on disk, in order; all of them synced */
   readonly frames: Iterable<Frame>
   /** a commit position of the log on disk, from when it was last synced; may lag */
-  readonly decidedEnd?: Height
+  readonly markedCommitEnd?: Height
   /** bytes for frames: the capacity less the file's header */
   readonly roomBytes: number
   /** the producers that the previous segment handed over */

@@ -174,7 +174,7 @@ export class DiskStorage implements Storage, SegmentContext {
     this.#mark(this.#decided, segment, end)
   }
 
-  async decidedEnd (segment: SegmentId): Promise<Height | undefined> {
+  async markedCommitEnd (segment: SegmentId): Promise<Height | undefined> {
     return this.#decided.get(segment) ?? await this.#marking.then(async () => await this.#state.decided(segment))
   }
 

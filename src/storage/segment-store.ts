@@ -233,7 +233,7 @@ export interface Storage {
    * Returns the last height passed to `markDecided`, or an earlier one; undefined if it is unknown, or the segment is
    * sealed.
    */
-  decidedEnd(segment: SegmentId): Promise<Height | undefined>
+  markedCommitEnd(segment: SegmentId): Promise<Height | undefined>
 
   putSegmentEntries(entries: readonly SegmentEntry[]): Promise<void>
   /** Returns at most `limit` of a stream's segments, in order, starting at `number`. */

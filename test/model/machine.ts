@@ -193,13 +193,13 @@ export class Machine implements Shared {
   crashes (local: Local): { readonly text: string, readonly outcome: Outcome }[] {
     const { disk, slot, of, core } = local
     const { logWrites, hardWrites } = disk
-    const decidedEnd = Math.min(core.commitEnd, core.syncedEnd)
+    const markedCommitEnd = Math.min(core.commitEnd, core.syncedEnd)
     const ways: { readonly text: string, readonly outcome: Outcome }[] = []
     const marks = this.#marks == null
       ? [undefined]
-      : this.#marks === 'always' || decidedEnd === of.opening.descriptor.baseHeight
-      ? [decidedEnd]
-      : [undefined, decidedEnd]
+      : this.#marks === 'always' || markedCommitEnd === of.opening.descriptor.baseHeight
+      ? [markedCommitEnd]
+      : [undefined, markedCommitEnd]
     const restart = (text: string, left: Disk, log: BlockId): void => {
       for (const mark of marks) {
         const batch = new Batch(this, slot, {
@@ -266,7 +266,7 @@ export class Machine implements Shared {
     disk: Disk,
     log: BlockId,
     justOpened: boolean,
-    decidedEnd?: Height
+    markedCommitEnd?: Height
   ): ShardState {
     const { opening } = of
     const faults = new Set([...this.broken].filter((rule): rule is BrokenRule => !DRIVERS_RULES.has(rule)))
@@ -278,7 +278,7 @@ export class Machine implements Shared {
       frames: this.blocks.frames(log, opening.descriptor.baseHeight),
       roomBytes: ROOM_BYTES,
       justOpened,
-      decidedEnd,
+      markedCommitEnd,
       certificate: disk.certificate,
       seed: 0,
       nowMs: 0,

@@ -18,7 +18,7 @@ export class ScriptShard {
   frames: Frame[] = []
   #hard: HardState
   #certificate?: Certificate
-  #decidedEnd?: number
+  #markedCommitEnd?: number
   #durable: Frame[] = []
   #staged: Ready[] = []
   /** with the operating system, not on disk: their hard states and certificates are */
@@ -101,7 +101,7 @@ export class ScriptShard {
 
   /** What it knows to be decided and on disk is in its database from now on. */
   mark (): void {
-    this.#decidedEnd = Math.min(this.core.commitEnd, this.core.syncedEnd)
+    this.#markedCommitEnd = Math.min(this.core.commitEnd, this.core.syncedEnd)
   }
 
   restart (nowMs: number): void {
@@ -115,7 +115,7 @@ export class ScriptShard {
       self: this.self,
       hardState: this.#hard,
       frames: this.frames,
-      decidedEnd: this.#decidedEnd,
+      markedCommitEnd: this.#markedCommitEnd,
       justOpened,
       certificate: this.#certificate,
       seed: this.self,

@@ -213,18 +213,18 @@ export function storageContract (make: (clock: Clock) => Promise<Bench>): void {
       append(store, 'a')
       append(store, 'b')
       await store.sync()
-      expect(await bench.storage.decidedEnd(header.segment)).to.equal(undefined)
+      expect(await bench.storage.markedCommitEnd(header.segment)).to.equal(undefined)
       bench.storage.markDecided(header.segment, 1)
-      expect(await bench.storage.decidedEnd(header.segment)).to.equal(1)
+      expect(await bench.storage.markedCommitEnd(header.segment)).to.equal(1)
       store = await reopened()
-      expect(await bench.storage.decidedEnd(header.segment)).to.equal(1)
+      expect(await bench.storage.markedCommitEnd(header.segment)).to.equal(1)
 
       appendSeal(store)
       await store.sync()
       bench.storage.markDecided(header.segment, 3)
       await store.seal()
       await reopened()
-      expect(await bench.storage.decidedEnd(header.segment)).to.equal(undefined)
+      expect(await bench.storage.markedCommitEnd(header.segment)).to.equal(undefined)
     })
 
     it('runs overlapping syncs, each for everything staged before it', async () => {

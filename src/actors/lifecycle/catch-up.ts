@@ -31,7 +31,7 @@ const RETRY = { firstMs: 200, maxMs: 5_000 }
 export interface CatchUpOptions {
   readonly store: SegmentStore
   /** this shard's blocks below it are committed, so all shards have the same ones */
-  readonly decidedEnd: Height
+  readonly markedCommitEnd: Height
   /** certificate of the segment's seal, verified */
   readonly certificate: Certificate
   /** returns the nodes to copy from, which are tried in this order repeatedly */
@@ -57,15 +57,15 @@ export async function bringToSeal (options: CatchUpOptions): Promise<boolean> {
     throw new UnknownSegmentError(certificate.segment)
   }
 
-  if (certificate.end < options.decidedEnd) {
-    throw new CommittedBlocksLostError(certificate.segment, certificate.end, options.decidedEnd)
+  if (certificate.end < options.markedCommitEnd) {
+    throw new CommittedBlocksLostError(certificate.segment, certificate.end, options.markedCommitEnd)
   }
 
   const backoff = new Backoff(RETRY)
   while (!signal.aborted) {
     for (const peer of from()) {
       try {
-        store.cut(options.decidedEnd)
+        store.cut(options.markedCommitEnd)
         await copyFrom(peer, options)
         return true
       } catch (err) {

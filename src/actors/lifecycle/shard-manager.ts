@@ -480,7 +480,7 @@ export class ShardManager {
       return this.#startOwner({
         store,
         record: await afterRestart(storage, record),
-        decidedEnd: await storage.decidedEnd(segment)
+        markedCommitEnd: await storage.markedCommitEnd(segment)
       }, false)
     } catch (err) {
       if (!isFinal(err)) {
@@ -491,7 +491,7 @@ export class ShardManager {
     }
   }
 
-  #startOwner ({ store, record: told, decidedEnd }: Opened, justOpened: boolean): SegmentOwner {
+  #startOwner ({ store, record: told, markedCommitEnd }: Opened, justOpened: boolean): SegmentOwner {
     const {
       storage,
       signer,
@@ -517,7 +517,7 @@ export class ShardManager {
       openProof,
       producers: producersOf(openProof),
       justOpened,
-      decidedEnd,
+      markedCommitEnd,
       signer,
       certificateVerifier,
       peers,
@@ -608,11 +608,11 @@ export class ShardManager {
 
   async #catchUp (owner: SegmentOwner, certificate: Certificate): Promise<void> {
     const { peers, catalog, clock, log, signer } = this.#options
-    const decidedEnd = owner.commitEnd
+    const markedCommitEnd = owner.commitEnd
     await owner.stop()
     const whole = await this.#bringToSeal(owner, {
       store: owner.store,
-      decidedEnd,
+      markedCommitEnd,
       certificate,
       // if its shards have left, other members have it
       from: () =>

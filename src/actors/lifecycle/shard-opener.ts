@@ -32,7 +32,7 @@ export interface Opened {
   readonly store: SegmentStore
   readonly record: ShardRecord
   /** known commit end of its log */
-  readonly decidedEnd?: Height
+  readonly markedCommitEnd?: Height
 }
 
 /** Creates the shards that other nodes ask this node to open, after verifying the requests. */

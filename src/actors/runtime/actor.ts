@@ -28,7 +28,7 @@ export interface ActorOptions {
 
 /**
  * Owns a resource and is the only component that changes it. Messages that arrive in one turn of the event loop are
- * received together, in order, at the end of the turn. A failure in `receive` stops the actor and settles `failed`; its
+ * received together, in order, at the end of the turn. A failure in `receive` stops the actor and resolves `done`; its
  * supervisor decides what to do next.
  */
 export abstract class Actor<M> {

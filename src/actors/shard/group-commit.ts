@@ -1,11 +1,13 @@
 /**
- * Makes the output of a shard's Readies durable, in rounds that each cover everything staged before. Data that must be
- * durable before a message is sent waits for a round that begins after it was staged, never for one already running.
+ * Makes the output of a shard's Readies durable. It works in rounds, one at a time, and each round covers everything
+ * staged before it began. A message that depends on staged data waits for the next round, never for one that is already
+ * running.
  *
- * With durability `sync` every round is a sync. With `interval` a round passes the log to the operating system, which
- * the core treats as durable (`written`), and syncs run beside the rounds, so that no round waits for one: within
- * `SYNC_INTERVAL_MS`, or immediately if the core needs the disk itself. A sync covers the rounds that ended before it
- * began. Before anything unsynced counts, the record contains the machine's current boot id.
+ * With durability `sync`, every round is a sync. With `interval`, a round only passes the log to the operating system,
+ * which the core treats as durable (`written`). Syncs then run concurrently with the rounds: within `SYNC_INTERVAL_MS`,
+ * or immediately if the core requests one. A sync covers the rounds that ended before it began. Before unsynced data is
+ * acknowledged, the machine's boot id is stored in the shard's record, so that the shard can detect a reboot that may
+ * have lost this data.
  */
 import { NO_METER } from '../../base/meter.js'
 import type { SegmentId } from '../../chain/index.js'
@@ -18,10 +20,7 @@ import type { Histogram, Meter } from '../../base/meter.js'
 const SYNC_INTERVAL_MS = 50
 /** with durability `interval`: maximum bytes that rounds may be ahead of the syncs; rounds wait for a slower disk */
 const AHEAD_BYTES_MAX = 32 * 1024 * 1024
-/**
- * how long a log must be completely on disk before its record says so, in ms, because that costs a write to the
- * database
- */
+/** how long a log must be fully synced before its record is marked clean, in ms: marking costs a database write */
 const CLEAN_AFTER_MS = 5_000
 /** a boot id that no machine has: a failed sync may have lost acknowledged data */
 const FAILED_SYNC = 'a sync failed'
@@ -51,13 +50,13 @@ export class GroupCommit {
   #wantedWriteId = 0
   #durableWriteId = 0
   #syncedWriteId = 0
-  /** the next sync must cover this; and the one after it this, if that is more */
+  /** the write id that the next sync must cover; `#dueLater` is the one for the sync after it */
   #dueWriteId = 0
   #dueLater = 0
   #stopTimer: (() => void) | undefined
   #stopCleaning: (() => void) | undefined
   #round: Promise<void> | undefined
-  /** with durability `interval`: the sync that runs beside the rounds */
+  /** with durability `interval`: the sync that runs concurrently with the rounds */
   #sync: Promise<void> | undefined
   /** the last write to the database */
   #put: Promise<void> | undefined
@@ -93,7 +92,7 @@ export class GroupCommit {
     return Math.max(0, this.#options.store.usedBytes - this.#durableBytes)
   }
 
-  /** Writes a Ready's output. It is readable immediately; `start` makes it durable. */
+  /** Stages a Ready's output in memory. The store can return it immediately; `start` makes it durable. */
   stage (ready: Ready): void {
     const { store, storage } = this.#options
     if (ready.cut != null) {
@@ -251,7 +250,7 @@ export class GroupCommit {
     return this.#lazy && this.#durableBytes - this.#syncedBytes > AHEAD_BYTES_MAX
   }
 
-  /** Requests a sync of everything staged now: the next one, unless that is already due for less. */
+  /** Requests a sync of everything staged so far. If an earlier request is pending, this one is served after it. */
   #wantSync (): void {
     this.#dueLater = this.#wantedWriteId
     if (this.#dueWriteId <= this.#syncedWriteId) {
@@ -292,7 +291,7 @@ export class GroupCommit {
       this.#options.onError(
         new AggregateError(
           [failure, err],
-          `${this.#segment} can't even be marked as in doubt: ${(err as Error).message}`
+          `Could not record that segment ${this.#segment} may have lost writes: ${(err as Error).message}`
         )
       )
     }

@@ -8,7 +8,7 @@ import type { AppendCounts } from './append-counts.js'
 import type { RefusingShard } from './refusal.js'
 
 /** The position and segment of an appended frame. */
-export interface AppendResult {
+export interface ShardAppendResult {
   readonly segment: SegmentId
   readonly placed?: Placed
   /** the frame, or its first blocks, had been appended before, possibly to an earlier segment */
@@ -20,7 +20,7 @@ export interface AppendResult {
 export interface AppendMessage {
   readonly type: 'append'
   readonly request: AppendRequest
-  readonly reply: Reply<AppendResult>
+  readonly reply: Reply<ShardAppendResult>
 }
 
 export class PendingAppends {

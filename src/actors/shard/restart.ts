@@ -12,13 +12,13 @@ export interface RestoredShard {
   readonly producers: readonly ProducerEntry[]
   readonly justOpened: boolean
   /** known commit end of the log */
-  readonly decidedEnd?: Height
+  readonly markedCommitEnd?: Height
   readonly seed: number
 }
 
 /** Creates the replication core of a shard from its files and its record. */
 export function restoredCore (
-  { store, record, openProof, producers, justOpened, decidedEnd, seed }: RestoredShard,
+  { store, record, openProof, producers, justOpened, markedCommitEnd, seed }: RestoredShard,
   self: ShardIndex,
   nowMs: number
 ): ShardState {
@@ -35,7 +35,7 @@ export function restoredCore (
     certificate,
     producers,
     justOpened,
-    decidedEnd,
+    markedCommitEnd,
     seed,
     nowMs,
     frames: store.frames(),

@@ -1,11 +1,10 @@
 /**
- * One shard of an open segment. This folder doesn't depend on what happens to the segment after its seal.
+ * The actor that drives one shard of an open segment. It passes events to the core (the state machine in
+ * `replication/`), and executes each resulting `Ready` in the order of its fields.
  *
- * The owner passes events to the replication core, and executes the resulting Ready in its order.
- *
- * - A batch of messages is processed in one turn of the event loop: written (staged), sent, and only then synced. While
- * a sync runs, the next batches are accepted and share the sync after it: that is the group commit.
- * - Nothing is awaited between a step and the execution of its Ready, so the core's state is never seen half done.
+ * - A batch of messages is processed in one turn of the event loop: its frames are staged in memory, sent to the
+ *   followers, and only then synced. Batches that arrive during a sync share the next one (group commit).
+ * - Nothing is awaited between a step and the execution of its Ready, so no other code sees a half-executed step.
  */
 import { encodeDescriptor, majority, SealReason } from '../../chain/index.js'
 import { AckTimeoutError, BusyError, ClosedError, StreamLockedError } from '../../base/errors.js'
@@ -37,7 +36,7 @@ import type { CertificateVerifier, ShardPeers } from '../ports.js'
 import type { Heartbeat } from './quiescence.js'
 import type { SealChange } from './sealing.js'
 import type { Made } from './group-commit.js'
-import type { AppendMessage, AppendResult } from './pending-appends.js'
+import type { AppendMessage, ShardAppendResult } from './pending-appends.js'
 
 /** maximum number of waiting messages: more mean that the disk or the event loop is too slow */
 const MAILBOX_MAX = 65_536
@@ -47,7 +46,7 @@ const UNSYNCED_BYTES_MAX = 64 * 1024 * 1024
 const CERTIFY_EVERY_MS = 1_000
 const CERTIFY_TIMEOUT_MS = 5_000
 
-export type { AppendResult } from './pending-appends.js'
+export type { ShardAppendResult } from './pending-appends.js'
 
 export interface SegmentOwnerOptions {
   readonly storage: Storage
@@ -59,7 +58,7 @@ export interface SegmentOwnerOptions {
   /** created in this run of the process: the named master may append immediately */
   readonly justOpened: boolean
   /** known commit end of the log */
-  readonly decidedEnd?: Height
+  readonly markedCommitEnd?: Height
   readonly signer: Signer
   readonly certificateVerifier: CertificateVerifier
   readonly peers: ShardPeers
@@ -71,13 +70,11 @@ export interface SegmentOwnerOptions {
   /** @default no metrics */
   readonly meter?: Meter
   readonly seed: number
-  /**
-   * returns the first part of the stream to keep if this master seals the segment now; undefined if that doesn't change
-   */
+  /** returns where the stream starts after retention if this master seals the segment now; undefined if unchanged */
   readonly keptAfter: (owner: SegmentOwner, reason: SealReason, settings: Settings) => SealChange['firstKept']
   /**
-   * Returns true once another stream has replaced this one: the shard is retired, and everything that it has can be
-   * read. @default never
+   * Returns true once another stream has replaced this one: the shard is retired, and all its blocks can be read.
+   * @default never
    */
   readonly isOver?: () => boolean
   /** Returns true once the stream has a later segment. @default never */
@@ -87,13 +84,13 @@ export interface SegmentOwnerOptions {
   /** called when the owner is no longer quiesced */
   readonly onAwake: (owner: SegmentOwner) => void
   /**
-   * Resolves if the stream may have another segment, after trimming those before `keptFrom`, and with other settings.
-   * @throws {QuotaError}
+   * Checks that the stream's quota allows another segment, assuming that the segments before `keptFrom` are trimmed and
+   * that `settings` apply. @throws {QuotaError}
    */
   readonly mayGrow: (owner: SegmentOwner, keptFrom: number | undefined, settings: Settings | undefined) => Promise<void>
   /** called when the owner becomes master, in a new epoch or segment */
   readonly onMaster: (owner: SegmentOwner) => void
-  /** called when the number of masterships changes: by one more or one less */
+  /** called with 1 when the owner becomes master, and with -1 when it no longer is */
   readonly onMasterships: (by: 1 | -1) => void
   /** called when the seal is committed, so that the successor can be opened. The owner continues until it is stopped */
   readonly onSealed: (owner: SegmentOwner, certificate: Certificate) => void
@@ -135,7 +132,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   #certifying: Promise<void> | undefined
   #certificate: Certificate | undefined
   #lastCommitted: Height = 0
-  readonly #decidedMark: CommitMark
+  readonly #commitMark: CommitMark
   #wasEndKnown = false
   #wasMaster = false
   #stopNews: (() => void) | undefined
@@ -156,7 +153,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     this.self = self
     this.openProof = options.openProof
     this.#certificate = record.certificate
-    this.#decidedMark = new CommitMark(storage, record.segment, options.decidedEnd)
+    this.#commitMark = new CommitMark(storage, record.segment, options.markedCommitEnd)
     const onError = (err: Error): void => {
       this.fail(err)
     }
@@ -303,7 +300,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   /** Handles a message of another shard. Verifies its proofs first, and drops it if they are invalid. */
   deliver (from: ShardIndex, message: InboundMessage): void {
     const micros = message.type === 'append' ? message.frames.at(-1)?.timestamp ?? 0 : 0
-    // a stream whose time is already ahead, because its only node's clock was once wrong, continues
+    // only a timestamp that advances is checked, so a stream that is already ahead (a clock was once wrong) continues
     if (
       micros > Math.max(this.lastTimestamp, this.descriptor.baseTimestamp) &&
       !isPlausible(micros, this.#options.clock.nowMicros())
@@ -314,7 +311,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       return
     }
     if (message.epoch > this.epoch + LEAP_MAX) {
-      // the core can't jump to an epoch on one node's word
+      // the core limits how far one message can raise the epoch
       this.#disbelieve(from, `epoch ${message.epoch}, and this one is in ${this.epoch}`)
     }
     Promise.resolve(checkedMessage(from, message, {
@@ -362,7 +359,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
    * @throws {NotMasterError} and other errors that `refusalError` creates from the core's refusals; {@link BusyError};
    * for `ack: 'all'` {@link AckTimeoutError}
    */
-  async append (request: AppendRequest): Promise<AppendResult> {
+  async append (request: AppendRequest): Promise<ShardAppendResult> {
     if (this.#groupCommit.unsyncedBytes > UNSYNCED_BYTES_MAX) {
       this.#counts.busy.add()
       throw new BusyError(`Segment ${this.segment} has ${UNSYNCED_BYTES_MAX} bytes waiting for the disk`)
@@ -408,14 +405,16 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     }
   }
 
-  /** Seals the segment; resolves once a seal is certified, which may be another one that was in progress. */
+  /**
+   * Seals the segment, and resolves once the seal is certified. If a seal is already in progress, waits for that one.
+   */
   async seal (reason: SealReason, timeoutMs: number, change?: SealChange): Promise<void> {
     await this.ask<undefined>(reply => ({ type: 'seal', reason, change, reply }), { timeoutMs })
   }
 
   /** Removes and returns the appends that didn't fit into the segment, in order, for the successor's owner. */
   takeParked (): AppendMessage[] {
-    this.receiveNow() // what still waits came before all that the successor's owner gets from now on
+    this.receiveNow() // appends in the mailbox must precede those that the successor's owner receives later
     const parked = this.sealing.takeParked()
     parked.forEach(({ reply }) => {
       this.disown(reply)
@@ -430,9 +429,9 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     }
   }
 
-  async #append (request: AppendRequest): Promise<AppendResult> {
+  async #append (request: AppendRequest): Promise<ShardAppendResult> {
     let message: AppendMessage | undefined
-    const appended = this.ask<AppendResult>(reply => (message = { type: 'append', request, reply }))
+    const appended = this.ask<ShardAppendResult>(reply => (message = { type: 'append', request, reply }))
     if (request.ack !== 'all') {
       return await appended
     }
@@ -594,7 +593,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     }
     this.#step({ type: made, writeId })
     this.#options.storage.markSynced(this.segment, this.core.syncedEnd)
-    this.#decidedMark.follow(this.core)
+    this.#commitMark.follow(this.core)
     this.#flush()
   }
 
@@ -649,7 +648,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       this.#options.onBehind(this, ready.behind)
     }
     if (moved) {
-      this.#decidedMark.follow(this.core)
+      this.#commitMark.follow(this.core)
     }
     if (moved || learned || isMaster !== wasMaster || ready.certificate != null) {
       this.tellWaiting()

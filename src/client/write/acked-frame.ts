@@ -50,7 +50,7 @@ export class AckedFrame {
     const frame = ack.stored == null ? sent : withStoredSalts(sent, ack.stored)
     fillFrame(frame, ack)
     if (!bytesEqual(frame.lastHash, ack.lastHash)) {
-      throw new BrokenChainError(`${node} acknowledged a chain that is not of the blocks sent`, ack.height)
+      throw new BrokenChainError(`${node} acknowledged a hash that doesn't match the blocks that were sent`, ack.height)
     }
 
     const { receipt } = ack

@@ -1,7 +1,7 @@
 /**
- * Sends one producer's frames to the stream's master, wherever that is: pipelined over the node's append session and,
- * when the master moves or fails, again from the oldest unacknowledged frame. Frames have sequence numbers, so a frame
- * that is sent twice is written once.
+ * Sends one producer's frames to the stream's master, pipelined over an append session. When the master moves or fails,
+ * the queue resends them, starting at the oldest unacknowledged frame. Frames have sequence numbers, so a frame that is
+ * sent twice is written once.
  *
  * Invariants: frames are sent in the order of their sequences. While frames sent to one session are unsettled, none is
  * sent to another, unless the session is abandoned. Outcomes are reported in the same order. The queue modifies a
@@ -46,10 +46,13 @@ export interface AppendQueueOptions {
   readonly backoff: BackoffOptions
   readonly clock: Clock
   /**
-   * When the queue continues after the master has forgotten the producer. `always` is for a name that was never used
-   * before. `afterNewBlock` is for a name of an earlier run, which may have written the same blocks: the queue
-   * continues once the master has acknowledged a block that wasn't written before @default never: the error ends the
-   * queue
+   * Whether the queue continues after the master has forgotten the producer.
+   *
+   * - `always`: for a new producer name, whose blocks no earlier run can have written.
+   * - `afterNewBlock`: for a reused name. The queue continues only if the master has already acknowledged a block that
+   *   wasn't a repeat.
+   *
+   * @default never: the error ends the queue
    */
   readonly resumes?: 'always' | 'afterNewBlock'
 }
@@ -64,7 +67,7 @@ export interface AppendContext {
 }
 
 export interface QueuedAppend {
-  /** a frame without a position; the queue takes ownership */
+  /** a frame whose height, time and previous hash aren't set yet; the queue takes ownership */
   readonly frame: Frame
   readonly follows: Sequence
   readonly ack: Ack
@@ -106,7 +109,7 @@ interface Link {
   readonly master: Master
   readonly session: AppendSession
   inFlight: number
-  /** the error because of which the session gets no more frames */
+  /** the error that failed this session: no further frames are sent to it */
   trouble?: unknown
   /** resend all unacknowledged frames once nothing is in flight, because an earlier frame was only partly written */
   isResending: boolean
@@ -432,7 +435,7 @@ export class AppendQueue {
         err instanceof AckTimeoutError || (err instanceof TailMismatchError && entry.expectTail != null) ||
         (err instanceof ProducerForgottenError && entry.isWritten === true)
       ) {
-        // the block stays, or was never written and has no successor: the queue continues
+        // these errors leave no gap in the sequence, so only this frame fails and the queue continues
         this.#settle(entry, () => {
           entry.reject(err)
         })

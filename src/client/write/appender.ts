@@ -13,8 +13,8 @@ import type { Writer } from './writer.js'
 type CheckedOptions = ReturnType<typeof APPEND_OPTIONS.of>
 
 /**
- * Writes single appends in the order of the calls, through one writer, so that they have sequence numbers too. After a
- * failure the next call gets a new writer with another name.
+ * Implements `Stream.append`. It sends all calls, in order, through one writer, so that they get sequence numbers and
+ * are safe to retry. After a failure, the next call gets a new writer with another producer name.
  */
 export class Appender {
   readonly #makeWriter: () => Writer

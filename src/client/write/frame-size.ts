@@ -1,4 +1,4 @@
-/** How large frames become, and the blocks in them. */
+/** Size limits for frames and their blocks. */
 import { FRAME_HEADER_BYTES } from '../../chain/index.js'
 import { whole } from '../../base/options.js'
 import { WINDOW_BYTES } from '../../protocols/wire/window.js'
@@ -9,8 +9,8 @@ import { WINDOW_BYTES } from '../../protocols/wire/window.js'
  */
 export const PROMPT_FRAME_BYTES = 256 * 1024
 /**
- * A writer is backlogged while this much of it is unacknowledged. It has then used up the node's window, so another frame
- * would only wait for credit, and can grow meanwhile.
+ * A writer is backlogged while this many bytes are unacknowledged. It has then used up the node's window: a finished
+ * frame would only wait for credit, so the open frame keeps growing.
  */
 export const BACKLOG_BYTES = WINDOW_BYTES
 /** maximum overhead of a block that fills a frame: length, sequence (a pipeline copies each block with its own) and salt */
@@ -18,7 +18,7 @@ const BLOCK_OVERHEAD_BYTES = 28
 
 const frameSize = whole(FRAME_HEADER_BYTES).needed
 
-/** Returns the maximum data size of a block, which is a frame of one block. */
+/** Returns the maximum data size of a block: the size at which it fills a frame alone. */
 export function blockBytesMax (frameBytesMax: number): number {
   frameSize.check(frameBytesMax, 'blockBytesMax: frameBytesMax')
 

@@ -46,7 +46,7 @@ interface OpenFrame {
   span?: Span
   readonly ticket: Promise<PendingAppend>
   queued(ticket: PendingAppend): void
-  /** cancels the scheduled end of the frame */
+  /** cancels the timer that finishes the frame */
   cancel?: () => void
   /** the frame has waited long enough, and is finished as soon as the writer isn't backlogged */
   isDue: boolean
@@ -82,7 +82,10 @@ export class Writer {
   /** size of the last finished frame, in bytes */
   #frameLength = 0
 
-  /** @param frameBytesMax - of the stream, as is `toBytes` */
+  /**
+   * @param frameBytesMax - the stream's limit for the size of a frame
+   * @param toBytes - encodes a block's data for the stream's content type
+   */
   constructor (
     context: AppendContext,
     frameBytesMax: number,
@@ -156,8 +159,10 @@ export class Writer {
   }
 
   /**
-   * Resolves when the writer accepts more blocks. @throws the error that ended the writer, and {ClosedError} as soon as
-   * it is being closed
+   * Resolves when the writer accepts more blocks.
+   *
+   * @throws the error that ended the writer
+   * @throws {ClosedError} as soon as the writer is being closed
    */
   async drained (options?: CallOptions): Promise<void> {
     const { signal } = CALL_OPTIONS.drained.of(options)
@@ -339,7 +344,7 @@ export class Writer {
     source: AsyncIterable<BlockData | readonly BlockData[]> | Iterable<BlockData | readonly BlockData[]>
   ): Promise<void> => {
     if (typeof source === 'string' || ArrayBuffer.isView(source)) {
-      throw new InvalidArgumentError(`sink: the source is ${shown(source)}, not something that gives blocks`)
+      throw new InvalidArgumentError(`sink: the source is ${shown(source)}, not an iterable of blocks`)
     }
     const written = this.#writeAll(source)
     // the source may not yield anything for hours
@@ -375,7 +380,7 @@ export class Writer {
   }
 
   #tell (err: unknown): unknown {
-    this.#told.add(Object(err)) // a signal's reason may be no object
+    this.#told.add(Object(err)) // a signal's reason may be a primitive
 
     return err
   }
@@ -541,7 +546,7 @@ export class Writer {
     }
 
     const { ack, ackTimeoutMs } = this.#options
-    // follows on itself: a master that has forgotten the producer rejects it instead of accepting it as a first frame
+    // `follows` is never 0 here, so a master that has forgotten the producer rejects the frame and can't write it twice
     const { acked } = this.#queue.push({
       frame,
       follows: frame.lastSequence,
@@ -583,7 +588,7 @@ export class Writer {
   }
 }
 
-/** Returns the weakest acknowledgement that allows a proof: a majority. */
+/** Raises an ack level to at least `quorum`, because a proof needs a majority. */
 function provable (ack: Ack): Ack {
   return ack === 'all' ? 'all' : 'quorum'
 }

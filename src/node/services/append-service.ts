@@ -23,7 +23,7 @@ import {
 import { RepeatedAppends } from './repeated-appends.js'
 import type { Access } from '../../access/access.js'
 import type { Frame, Settings, StreamId } from '../../chain/index.js'
-import type { AppendResult } from '../../actors/shard/segment-owner.js'
+import type { ShardAppendResult } from '../../actors/shard/segment-owner.js'
 import type { AppendAck, AppendRequest, AppendService } from '../../protocols/append/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { RepeatedAppendsOptions } from './repeated-appends.js'
@@ -48,7 +48,7 @@ export interface NodeAppendServiceOptions extends RepeatedAppendsOptions {
   readonly findMaster: (stream: StreamId, peer: string) => Promise<PeerAddresses | undefined>
 }
 
-/** Appends to the streams that this node is master of; for other streams it returns the master. */
+/** Appends to the streams that this node masters. For other streams it throws `NotMasterError`, naming the master. */
 export class NodeAppendService implements AppendService {
   readonly #options: NodeAppendServiceOptions
   readonly #repeats: RepeatedAppends
@@ -65,14 +65,14 @@ export class NodeAppendService implements AppendService {
   }
 
   /** Appends a frame like `append`, but reports blocks that were written before without comparing them. */
-  async place (request: AppendRequest, peer: string): Promise<AppendResult> {
+  async place (request: AppendRequest, peer: string): Promise<ShardAppendResult> {
     return await this.#append(request, peer, result => result)
   }
 
   async #append<T> (
     request: AppendRequest,
     peer: string,
-    answer: (result: AppendResult) => T | Promise<T>
+    answer: (result: ShardAppendResult) => T | Promise<T>
   ): Promise<T> {
     const { shards, access } = this.#options
     const pipeline = pipelineOfProducer(request.producerName)
@@ -160,7 +160,7 @@ export class NodeAppendService implements AppendService {
     return id
   }
 
-  async #ack (request: AppendRequest, { segment, placed, repeated, receipt }: AppendResult): Promise<AppendAck> {
+  async #ack (request: AppendRequest, { segment, placed, repeated, receipt }: ShardAppendResult): Promise<AppendAck> {
     if (repeated == null) {
       return { segment, ...placed!, receipt }
     }

@@ -53,7 +53,7 @@ export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: 
   }
   const frame = parseFrame(pb.frame)
   if (frame.length !== pb.frame.length) {
-    throw new ProtocolError(`${pb.frame.length - frame.length} bytes behind the frame`)
+    throw new ProtocolError(`${pb.frame.length - frame.length} unexpected bytes after the frame`)
   }
 
   return {

@@ -12,12 +12,12 @@ import type { AppendAck, AppendRequest, AppendSession } from './service.js'
 /** how long a session may take to close gracefully, in ms */
 const CLOSE_TIMEOUT_MS = 1_000
 /**
- * most bytes of appends that wait for every shard: an unreachable shard delays their answers, and the rest of the
- * window is for other appends
+ * maximum bytes in flight with `ack: 'all'`. An unreachable shard delays their answers, so they must not use up the
+ * window that other appends need
  */
 const FOR_ALL_BYTES_MAX = WINDOW_BYTES * 3 / 4
 
-/** Opens a long-lived append stream to a node. @throws {ClosedError} if it can't be reached */
+/** Opens a long-lived libp2p stream for appends to a node. @throws {ClosedError} if it can't be reached */
 export async function dialAppend (network: Network, peer: PeerAddresses, signal: AbortSignal): Promise<AppendSession> {
   return new WireAppendSession(await network.open(peer, APPEND_PROTOCOL, APPEND_ANSWER_BYTES_MAX, signal), peer.peerId)
 }
@@ -25,7 +25,7 @@ export async function dialAppend (network: Network, peer: PeerAddresses, signal:
 interface Pending {
   resolve: (ack: AppendAck) => void
   reject: (err: Error) => void
-  /** size of its frame, if it waits for every shard */
+  /** size of its frame with `ack: 'all'`, otherwise 0 */
   readonly forAllBytes: number
 }
 
@@ -36,7 +36,7 @@ class WireAppendSession implements AppendSession {
   readonly #pending = new Map<number, Pending>()
   /** the last queued request of each stream, after which the next one of that stream is sent */
   readonly #waiting = new Map<StreamId, Promise<void>>()
-  /** bytes in flight that wait for every shard, and callers that wait until there are fewer */
+  /** bytes in flight with `ack: 'all'`, and the callers that wait for that number to drop */
   #forAllBytes = 0
   #onLess: Array<() => void> = []
   #nextId = 1

@@ -1,6 +1,7 @@
 /**
- * This folder handles appends: one long-lived stream per client carries many concurrent requests, which are answered in
- * order. It doesn't know which node is master.
+ * The server of the append protocol. One long-lived libp2p stream per client carries concurrent requests for many
+ * Catenary streams, and the requests of each Catenary stream are answered in order. The `AppendService` checks whether
+ * this node is master.
  */
 import { BusyError, ProtocolError } from '../../base/errors.js'
 import { ReceiveWindow, WINDOW_BYTES } from '../wire/window.js'
@@ -11,13 +12,13 @@ import type { Gate } from '../wire/gate.js'
 import type { AppendAnswer } from './codec.js'
 import type { AppendService } from './service.js'
 
-/** a client uses one for all its streams, and a second one while the first is closing */
+/** maximum libp2p streams per peer: a client uses one for all appends, and a second while the first is closing */
 const STREAMS_MAX = 8
-/** most bytes of frames being appended for one peer, over all its sessions: sixteen busy clients that share a key */
+/** maximum bytes being appended for one peer, over all its sessions: enough for 16 busy clients that share a key */
 export const PEER_IN_FLIGHT_BYTES_MAX = 32 * 1024 * 1024
-/** when a peer that exceeds this may retry, in ms */
+/** how long a peer over that limit should wait before it retries, in ms */
 const BUSY_MS = 50
-/** most bytes of acks waiting to be written: some thousands, which a client that reads has received long before */
+/** maximum bytes of unsent acks, which is several thousand: only a client that doesn't read them reaches this */
 const UNREAD_ACKS_BYTES_MAX = 1024 * 1024
 
 /**
@@ -51,7 +52,7 @@ class AppendServer {
   readonly #peer: string
   readonly #service: AppendService
   readonly #window = new ReceiveWindow()
-  /** the same for all sessions of each peer */
+  /** bytes being appended, by peer; all sessions share this map */
   readonly #inFlight: Map<string, number>
   /** the last ack of each stream, for which the next one waits */
   readonly #last = new Map<StreamId, Promise<void>>()
@@ -76,7 +77,7 @@ class AppendServer {
     const bytes = request.frame.length
     this.#inFlightBytes += bytes
     if (this.#inFlightBytes > WINDOW_BYTES + APPEND_REQUEST_BYTES_MAX) {
-      throw new ProtocolError(`${this.#peer} has ${this.#inFlightBytes} bytes on the way, which it was not granted`)
+      throw new ProtocolError(`${this.#peer} has ${this.#inFlightBytes} bytes in flight, more than its credit`)
     }
     if (this.#channel.queuedBytes > UNREAD_ACKS_BYTES_MAX) {
       throw new ProtocolError(`${this.#peer} appends but does not read its acknowledgements`)

@@ -10,18 +10,16 @@ import type {
 } from '../../chain/index.js'
 import type { Ack } from '../../replication/types.js'
 
-/** most characters of a producer's name */
+/** maximum length of a producer's name, in characters */
 export const PRODUCER_NAME_MAX = 255
-/** most positions in an ack: about 100 bytes each, and an answer has 16 KiB */
+/** maximum number of positions in an ack: each takes about 100 bytes of the 16 KiB that an answer has besides salts */
 export const PLACES_MAX = 64
-/** most bytes of salts in an ack: those of 4,000 blocks, after which the producer sends the rest again */
+/** maximum bytes of salts in an ack, enough for 4,000 blocks. The producer resends the blocks beyond that */
 export const STORED_SALTS_BYTES_MAX = 64 * 1024
 
 export interface AppendRequest {
   readonly stream: StreamId
-  /**
-   * parsed, without a position in the chain; the receiver of the request may write the position into the frame's memory
-   */
+  /** a parsed frame whose height, time and previous hash aren't set yet; the receiver may write them into its memory */
   readonly frame: Frame
   /**
    * bytes of this frame and of those that the caller places right after it, in this process: if the segment can't hold
@@ -39,7 +37,7 @@ export interface AppendRequest {
   readonly ackTimeoutMs: number
   /** include a receipt in the ack; with `quorum` and `all` */
   readonly proof?: boolean
-  /** the trace span that the append belongs to, as W3C Trace Context has it */
+  /** the trace span that the append belongs to, in W3C Trace Context format */
   readonly traceparent?: string
 }
 
@@ -51,7 +49,7 @@ export interface AppendPlace {
   readonly lastHash: Uint8Array
   /** number of blocks @default all of the frame */
   readonly count?: number
-  /** of blocks that were written before, with other salts than in the request */
+  /** the stored salts of repeated blocks, if they differ from the salts in the request */
   readonly stored?: StoredSalts
 }
 

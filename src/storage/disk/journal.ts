@@ -1,7 +1,7 @@
 /**
- * A single file for small durable writes to many other files: concurrent writes form one batch, with one round trip to
- * the disk. Each writer also writes to its own file, without waiting for the disk. The journal has two halves, one of
- * which is being written; once that is full, the journal syncs all files that it has writes of, and empties it.
+ * A write-ahead journal for small durable writes to many files: concurrent writes form one batch, with one round trip
+ * to the disk. Each writer also writes to its own file, without waiting for the disk. The journal has two halves, and
+ * writes to one at a time. When a half is full, the journal syncs the files that have writes in it, and empties it.
  *
  * Invariants: a batch follows the previous one, or starts the other half; a half is emptied only after the files of its
  * writes are synced or removed, and never before the half that was filled earlier; before data in the journal is

@@ -1,10 +1,13 @@
 /**
- * Stages frames for one data file and writes them to the disk.
+ * Stages frames for one data file and writes them to the disk, in groups.
  *
- * Invariants: one group is written at a time, in the order of staging; one datasync runs at a time, and covers what was
- * written before it began, while more is written; `sync` resolves only after one; the bytes after the last frame of the
- * file are zero, because they were never written or because a cut zeroed them before anything else is written there;
- * after a failure nothing is written or synced again.
+ * Invariants:
+ * - One group is written at a time, in the order of staging.
+ * - One datasync runs at a time. It covers what was written before it began, and writes continue during it.
+ * - `sync` resolves only after a datasync, or after a write that is itself durable (`writeDurably`).
+ * - The bytes after the file's last frame are zero: they were never written, or a cut (truncation) zeroed them before
+ *   anything else is written there.
+ * - After a failure, nothing is written or synced again.
  */
 import { ClosedError } from '../../base/errors.js'
 import { failure, zeroPieces } from '../disk/disk.js'
@@ -34,9 +37,9 @@ export interface SegmentWriterOptions {
   /** offset and height of the next frame; everything before is durable, everything after is zero */
   readonly offset: number
   readonly end: Height
-  /** writers don't wait for the disk: no write may wait behind one that does */
+  /** true with durability `interval`: never use `writeDurably`, because later writes would wait for the disk too */
   readonly lazy: boolean
-  /** Called before a cut is written. Resolves when it is durable that the file may end here. */
+  /** Called before a cut is written. Resolves once it is durably recorded that the log may end at `height`. */
   beforeCut(height: Height): Promise<void>
 }
 
@@ -54,7 +57,7 @@ export class SegmentWriter {
   /** height after everything staged */
   #end: Height
   #durableEnd: Height
-  /** height up to which the file will be written after the current group, less later cuts; the next two are similar */
+  /** height up to which the file will be written after the current group. A cut lowers this and the next two */
   #flightEnd: Height
   /** height up to which it is written */
   #writtenEnd: Height
@@ -248,7 +251,7 @@ export class SegmentWriter {
       await this.#file.write(zeroPieces(zeroTo - zeroFrom), zeroFrom)
     }
     const zeros = await this.#room.behind(to)
-    // nothing else waits for a datasync, and what is written needs none
+    // one durable write replaces write and datasync if no earlier write is unsynced
     const durably = !this.#options.lazy && group.synced != null && frames.length > 0 && zeroTo === 0 &&
       !this.#unsynced && this.#syncLoop == null
     if (durably) {
@@ -333,7 +336,7 @@ export class SegmentWriter {
   }
 }
 
-/** Returns the writer of a segment whose log ends there. */
+/** Creates the writer of a segment whose log ends at the given offset and height. */
 export function writerOf (
   context: SegmentContext,
   files: SegmentFiles,

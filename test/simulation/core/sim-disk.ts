@@ -24,7 +24,7 @@ export class SimDisk {
   hard: HardState
   certificate?: Certificate
   /** below it the shard knew what is on disk to be decided; lags by chance */
-  decidedEnd: Height | undefined
+  markedCommitEnd: Height | undefined
   /** what a machine's death leaves for certain */
   durableFrames: Frame[] = []
   #ops: Op[] = []

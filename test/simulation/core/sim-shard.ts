@@ -74,7 +74,7 @@ export class SimShard implements Watched {
       descriptorBytes: opening.descriptorBytes,
       hardState: disk.hard,
       frames: disk.frames,
-      decidedEnd: disk.decidedEnd,
+      markedCommitEnd: disk.markedCommitEnd,
       roomBytes: sealBytes(opening.descriptorBytes.length, PRODUCERS, world.profile.producersPerBlock) +
         world.profile.dataBytes,
       producers: opening.producers,
@@ -271,7 +271,7 @@ export class SimShard implements Watched {
   #markDecided (): void {
     const { world } = this.host
     if (random(world.random) < MARKS) {
-      this.disk.decidedEnd = Math.min(this.core.commitEnd, this.core.syncedEnd)
+      this.disk.markedCommitEnd = Math.min(this.core.commitEnd, this.core.syncedEnd)
     }
   }
 

@@ -1,7 +1,7 @@
 /** Judges tail records for this node, whether they come from gossip, the DHT or other nodes' answers. */
 import { decodeCertificate, verifyCertificate } from '../chain/index.js'
 import { CatenaryError, InvalidRecordError } from '../base/errors.js'
-import { isPlausible } from '../base/hearsay.js'
+import { isPlausible } from '../base/peer-claims.js'
 import { compareTails, openTailRecord } from './tail-record.js'
 import type { Certificate, StreamId, Timestamp, VerifySignature } from '../chain/index.js'
 import type { TailCheck, TailStanding, ShardsOf } from './ports.js'

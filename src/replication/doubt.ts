@@ -45,7 +45,7 @@ export function carries ({ settings }: ShardState, votes: Ballots): boolean {
  * Returns true if a follower is in doubt, which only an election ends, and enough shards respond for this master to win
  * one.
  */
-export function shouldRaise (state: ShardState): boolean {
+export function shouldRaiseEpoch (state: ShardState): boolean {
   const { hard, progress, nowMs, electionTimeoutMs } = state
   if (holdsSealed(state) || !progress.some(follower => follower?.doubt === hard.epoch)) {
     return false

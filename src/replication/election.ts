@@ -1,6 +1,6 @@
 /** Elections: PreVote, which changes nothing at its receiver, then Vote. */
-import { leap } from '../base/hearsay.js'
-import { carries, ownBallot, ownDoubt, shouldRaise, takeBallot } from './doubt.js'
+import { leap } from '../base/peer-claims.js'
+import { carries, ownBallot, ownDoubt, shouldRaiseEpoch, takeBallot } from './doubt.js'
 import { becomeMaster } from './replicate.js'
 import { isPromised, send, sendPromise, writeHardState } from './outbox.js'
 import {
@@ -69,7 +69,7 @@ function startVote (state: ShardState): void {
 
 /** Requests a higher epoch on behalf of a shard in doubt, which can count again in that epoch (rule 10). */
 export function raiseForDoubter (state: ShardState): void {
-  if (state.role === 'master' && hasAdopted(state) && shouldRaise(state)) {
+  if (state.role === 'master' && hasAdopted(state) && shouldRaiseEpoch(state)) {
     dropMastership(state)
     startVote(state)
   }

@@ -2,7 +2,7 @@
 export { isLastEpoch, withLowerEpochs } from './lower-epochs.js'
 export { cloneShard, createShard } from './create.js'
 export { isCurrent, isEndKnown, isServed } from './knowledge.js'
-export { hasNews } from './replicate.js'
+export { hasCommitNotice } from './replicate.js'
 export { readSeal } from './sealing.js'
 export { dataEnd, needsSeal, shardStatus } from './status.js'
 export { step } from './step.js'

@@ -23,7 +23,7 @@ export function propose (state: ShardState, event: Propose): void {
     state.out.settled.push({ id, refused: refusal })
     return
   }
-  if (isSettledByProducer(state, event) || isLostToTail(state, event)) {
+  if (isSettledByProducer(state, event) || rejectsForTail(state, event)) {
     return
   }
   // an empty segment takes what fits of a batch: the next one wouldn't have more room
@@ -167,7 +167,7 @@ function placeOf (
 }
 
 /** Handles a frame that expects a different tail: returns true, and settles once the actual tail is committed. */
-function isLostToTail (state: ShardState, { id, expectTail }: Propose): boolean {
+function rejectsForTail (state: ShardState, { id, expectTail }: Propose): boolean {
   if (expectTail == null) {
     return false
   }

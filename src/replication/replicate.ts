@@ -33,23 +33,23 @@ export function becomeMaster (state: ShardState): void {
 }
 
 /**
- * Sends followers the frames that they lack, within their limits. With `holdNews` it sends no Append that would only
+ * Sends followers the frames that they lack, within their limits. With `deferCommitNotice` it sends no Append that would only
  * carry the commit position.
  */
-export function replicate (state: ShardState, holdNews: boolean): void {
+export function replicate (state: ShardState, deferCommitNotice: boolean): void {
   if (!hasAdopted(state)) {
     return
   }
 
   state.progress.forEach((progress, to) => {
     if (progress != null) {
-      replicateTo(state, to, progress, holdNews)
+      replicateTo(state, to, progress, deferCommitNotice)
     }
   })
 }
 
 /** Returns true if a `flush` now would notify a follower of newly committed blocks that no other message reports. */
-export function hasNews (state: ShardState): boolean {
+export function hasCommitNotice (state: ShardState): boolean {
   return state.role === 'master' && hasAdopted(state) &&
     state.progress.some(progress => progress != null && isNews(state, progress))
 }
@@ -58,7 +58,7 @@ function isNews ({ commitEnd }: ShardState, { probing, inFlight, toldCommit }: P
   return !probing && inFlight.length === 0 && toldCommit < commitEnd
 }
 
-function replicateTo (state: ShardState, to: ShardIndex, progress: Progress, holdNews: boolean): void {
+function replicateTo (state: ShardState, to: ShardIndex, progress: Progress, deferCommitNotice: boolean): void {
   const { log, settings: { limits } } = state
 
   if (progress.probing) {
@@ -89,7 +89,7 @@ function replicateTo (state: ShardState, to: ShardIndex, progress: Progress, hol
     !progress.toldCertificate
   if (progress.due || isCertificateDue || isAsked(state, to, progress)) {
     sendAppend(state, to, progress, progress.next)
-  } else if (!holdNews && isNews(state, progress)) {
+  } else if (!deferCommitNotice && isNews(state, progress)) {
     tellCommit(state, to, progress)
   }
 }

@@ -131,7 +131,7 @@ export interface ShardState {
   /** logEpoch becomes `epoch` once the Ready `id` is durable */
   adopting?: { readonly epoch: Epoch, readonly id: number }
 
-  /** when other shards may again raise the epoch by the full limit (`base/hearsay.ts`) */
+  /** when other shards may again raise the epoch by the full limit (`base/peer-claims.ts`) */
   epochsRestedMs: number
 
   /** the master of `hard.epoch`, as far as this shard knows */

@@ -72,7 +72,7 @@ export function step (state: ShardState, event: ShardEvent): Ready {
       certify(state, event.id, event.height)
       break
     case 'flush':
-      flush(state, event.holdNews ?? false)
+      flush(state, event.deferCommitNotice ?? false)
       break
     case 'synced':
       durable(state, event.writeId, markSynced)
@@ -128,11 +128,11 @@ function confirm (state: ShardState, id: number): void {
   advance(state)
 }
 
-function flush (state: ShardState, holdNews: boolean): void {
+function flush (state: ShardState, deferCommitNotice: boolean): void {
   raiseForDoubter(state)
   if (state.role === 'master') {
     openClaim(state)
-    replicate(state, holdNews)
+    replicate(state, deferCommitNotice)
   } else {
     answerMaster(state)
   }

@@ -5,7 +5,7 @@ import type { Heartbeat } from '../../src/actors/shard/quiescence.js'
 describe('a shard of an idle segment', () => {
   let nowMs: number
   let heartbeats: Map<number, Heartbeat>
-  let minded: number[] | undefined
+  let watchedShards: number[] | undefined
   /** shards that take part no more though their nodes live */
   let lost: Set<number>
   let quiescence: Quiescence
@@ -13,13 +13,13 @@ describe('a shard of an idle segment', () => {
   beforeEach(() => {
     nowMs = 10_000
     heartbeats = new Map()
-    minded = [1, 2]
+    watchedShards = [1, 2]
     lost = new Set()
     quiescence = new Quiescence({
       nowMs: () => nowMs,
       heartbeatOf: shard => lost.has(shard) ? undefined : heartbeats.get(shard),
       heardAtMs: shard => heartbeats.get(shard)?.atMs ?? 0,
-      minded: () => minded
+      watchedShards: () => watchedShards
     })
   })
 
@@ -81,7 +81,7 @@ describe('a shard of an idle segment', () => {
   })
 
   it('is not quiesced as long as it has work to do', () => {
-    minded = undefined
+    watchedShards = undefined
 
     expect(live(10_000, 1, 2)).to.equal(200)
   })

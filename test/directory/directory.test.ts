@@ -8,7 +8,7 @@ import {
   TAIL_FRESH_MS
 } from '../../src/directory/directory.js'
 import { StreamNotFoundError } from '../../src/base/errors.js'
-import { AHEAD_MAX_MS } from '../../src/base/hearsay.js'
+import { AHEAD_MAX_MS } from '../../src/base/peer-claims.js'
 import { readTailRecord } from '../../src/directory/tail-record.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { ManualClock } from '../manual-clock.js'

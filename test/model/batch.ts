@@ -1,6 +1,6 @@
 /** A batch of events for one shard: steps, writes that are staged, what is said now and what waits for a sync. */
 import { InvariantError } from '../../src/base/errors.js'
-import { cloneShard, hasNews, shardStatus, step } from '../../src/replication/index.js'
+import { cloneShard, hasCommitNotice, shardStatus, step } from '../../src/replication/index.js'
 import { FAKE_ROOT, fakeSignature } from '../replication/fixtures.js'
 import { UNTOLD } from '../simulation/core/checker.js'
 import { openingAfter } from '../simulation/core/opening.js'
@@ -94,7 +94,7 @@ export class Batch {
         this.#step(event)
       })
       this.#step({ type: 'flush' })
-      violation = hasNews(this.#core) ? UNTOLD : undefined
+      violation = hasCommitNotice(this.#core) ? UNTOLD : undefined
     } catch (err) {
       if (!(err instanceof InvariantError)) {
         throw err

@@ -10,7 +10,7 @@ import {
   sha256
 } from '../../src/chain/index.js'
 import { CommittedBlocksLostError } from '../../src/base/errors.js'
-import { LEAP_MAX } from '../../src/base/hearsay.js'
+import { LEAP_MAX } from '../../src/base/peer-claims.js'
 import { createShard, shardStatus, step } from '../../src/replication/index.js'
 import { genesisOf } from './fixtures.js'
 import type { Certificate, Frame } from '../../src/chain/index.js'

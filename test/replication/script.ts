@@ -3,7 +3,7 @@
  * synced. Each command returns the trace of what it led to. `help` lists the commands.
  */
 import { FrameBuilder, parseFrame } from '../../src/chain/index.js'
-import { hasNews, isEndKnown, readSeal, shardStatus } from '../../src/replication/index.js'
+import { hasCommitNotice, isEndKnown, readSeal, shardStatus } from '../../src/replication/index.js'
 import { sealBytes } from '../../src/replication/sealing.js'
 import { FAKE_ROOT, fakeSignature, genesisOf, shardOf } from './fixtures.js'
 import { NumberedSalts } from '../salts.js'
@@ -250,7 +250,7 @@ export class Script {
       this.#lines.push(`  decided below ${shard.core.commitEnd}`)
     }
     this.#take(index, ready)
-    if (event.type === 'flush' && hasNews(shard.core)) {
+    if (event.type === 'flush' && hasCommitNotice(shard.core)) {
       this.#lines.push(`  ${UNTOLD}`)
     }
   }

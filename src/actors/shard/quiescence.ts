@@ -41,7 +41,7 @@ export interface RestOptions {
    * returns the shards to watch: the master for a follower, the followers for a master; undefined if the shard is
    * active
    */
-  readonly minded: () => readonly ShardIndex[] | undefined
+  readonly watchedShards: () => readonly ShardIndex[] | undefined
   readonly nowMs: () => number
 }
 
@@ -76,7 +76,7 @@ export class Quiescence {
     }
     this.#lookAtMs = nowMs + LOOK_EVERY_MS
     // the watched shards don't change while the segment is idle
-    const shards = this.#heard?.keys() ?? this.#options.minded()
+    const shards = this.#heard?.keys() ?? this.#options.watchedShards()
     if (shards == null) {
       return false
     }

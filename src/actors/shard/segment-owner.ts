@@ -8,8 +8,8 @@
  */
 import { encodeDescriptor, majority, SealReason } from '../../chain/index.js'
 import { AckTimeoutError, BusyError, ClosedError, StreamLockedError } from '../../base/errors.js'
-import { isPlausible, LEAP_MAX } from '../../base/hearsay.js'
-import { hasNews, needsSeal, step } from '../../replication/index.js'
+import { isPlausible, LEAP_MAX } from '../../base/peer-claims.js'
+import { hasCommitNotice, needsSeal, step } from '../../replication/index.js'
 import { AppendCounts } from './append-counts.js'
 import { checkCertificate, checkedMessage } from './checked-message.js'
 import { PendingAppends } from './pending-appends.js'
@@ -117,7 +117,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   /** retired shards and the reasons: their files failed, or their node has another data directory */
   readonly lost = new Map<ShardIndex, string>()
   /** shards that have sent implausible data; logged once for each */
-  readonly #disbelieved = new Set<ShardIndex>()
+  readonly #implausibleShards = new Set<ShardIndex>()
   /** the process that last acted as this segment's master: its node's heartbeats must come from it */
   masterStartId: string | undefined
 
@@ -135,7 +135,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   readonly #commitMark: CommitMark
   #wasEndKnown = false
   #wasMaster = false
-  #stopNews: (() => void) | undefined
+  #cancelCommitNotice: (() => void) | undefined
 
   constructor (options: SegmentOwnerOptions) {
     const { record, store, signer, storage, peers, placement, clock, time, log } = options
@@ -208,7 +208,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     })
     this.#quiescence = new Quiescence({
       nowMs: () => time.now(),
-      minded: () => this.#minded(),
+      watchedShards: () => this.#watchedShards(),
       heartbeatOf: shard => this.#heartbeatOf(shard),
       heardAtMs: shard => options.heartbeatOf(this.descriptor.shards[shard]!.peerId)?.atMs ?? 0
     })
@@ -306,13 +306,13 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       !isPlausible(micros, this.#options.clock.nowMicros())
     ) {
       // all later blocks would get at least this time. Other shards can become master
-      this.#disbelieve(from, `blocks of ${new Date(micros / 1000).toISOString()}`)
+      this.#reportImplausible(from, `blocks of ${new Date(micros / 1000).toISOString()}`)
       this.post({ type: 'disconnected', from })
       return
     }
     if (message.epoch > this.epoch + LEAP_MAX) {
       // the core limits how far one message can raise the epoch
-      this.#disbelieve(from, `epoch ${message.epoch}, and this one is in ${this.epoch}`)
+      this.#reportImplausible(from, `epoch ${message.epoch}, and this one is in ${this.epoch}`)
     }
     Promise.resolve(checkedMessage(from, message, {
       ...this,
@@ -327,9 +327,9 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       })
   }
 
-  #disbelieve (from: ShardIndex, what: string): void {
-    if (!this.#disbelieved.has(from)) {
-      this.#disbelieved.add(from)
+  #reportImplausible (from: ShardIndex, what: string): void {
+    if (!this.#implausibleShards.has(from)) {
+      this.#implausibleShards.add(from)
       this.log.error(
         '%s: the shard of %s reports impossible values: %s. Check that node, and the clock of this one',
         this.name,
@@ -485,7 +485,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   protected override onEnd (err?: Error): void {
     this.#groupCommit.stop()
     this.#noteRole(false)
-    this.#stopNews?.()
+    this.#cancelCommitNotice?.()
     this.sealing.stop(new ClosedError(`${this.name} has stopped`, { cause: err }))
     this.tellWaiting()
   }
@@ -494,7 +494,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
    * Returns the shards whose heartbeats this shard must watch while quiesced; undefined if it is active. Leaves out
    * unreachable nodes, which wake it when they reconnect.
    */
-  #minded (): ShardIndex[] | undefined {
+  #watchedShards (): ShardIndex[] | undefined {
     const master = this.core.master
     if (this.#certificate != null || this.sealing.isOn || this.#pending.size > 0 || master == null) {
       return undefined
@@ -503,12 +503,12 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     if (this.role !== 'master') {
       return this.role === 'follower' ? [master] : undefined
     }
-    const there = [...this.descriptor.shards.keys()].filter(shard => shard !== this.self && this.#isThere(shard))
+    const there = [...this.descriptor.shards.keys()].filter(shard => shard !== this.self && this.#isReachable(shard))
 
     return there.length + 1 >= majority(this.descriptor.shards.length) ? there : undefined
   }
 
-  #isThere (shard: ShardIndex): boolean {
+  #isReachable (shard: ShardIndex): boolean {
     return !this.lost.has(shard) && this.#options.peers.isUp(this.descriptor.shards[shard]!.peerId)
   }
 
@@ -544,7 +544,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   #step (event: ShardEvent): void {
     const ready = step(this.core, event)
     if (
-      ready.writeId !== 0 || ready.sendNow.some(({ to }) => this.#isThere(to)) || ready.settled.length > 0 ||
+      ready.writeId !== 0 || ready.sendNow.some(({ to }) => this.#isReachable(to)) || ready.settled.length > 0 ||
       ready.sign != null || ready.committed !== this.#lastCommitted
     ) {
       this.#quiescence.active()
@@ -561,9 +561,9 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
 
   /** Ends a batch: sends the core's combined output, and starts the sync that the batch shares. */
   #flush (): void {
-    this.#step({ type: 'flush', holdNews: true })
+    this.#step({ type: 'flush', deferCommitNotice: true })
     this.#groupCommit.start()
-    if (hasNews(this.core)) {
+    if (hasCommitNotice(this.core)) {
       this.#tellSoon()
     }
     if (this.role === 'master' && this.#certificate == null) {
@@ -576,8 +576,8 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
 
   /** Sends the new commit end to the followers, unless frames in the mailbox will carry it. */
   #tellSoon (): void {
-    this.#stopNews ??= this.#options.clock.defer(() => {
-      this.#stopNews = undefined
+    this.#cancelCommitNotice ??= this.#options.clock.defer(() => {
+      this.#cancelCommitNotice = undefined
       this.post({ type: 'flush' })
     })
   }

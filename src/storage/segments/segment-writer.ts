@@ -141,7 +141,7 @@ export class SegmentWriter {
   /** @throws {StorageError} if what is staged now, or anything before it, may not be on disk */
   async sync (): Promise<void> {
     this.#check()
-    const group = this.#onItsWay()
+    const group = this.#lastUnwritten()
     if (group != null) {
       group.synced ??= Promise.withResolvers()
       await group.synced.promise
@@ -160,7 +160,7 @@ export class SegmentWriter {
    */
   async write (): Promise<void> {
     this.#check()
-    const group = this.#onItsWay()
+    const group = this.#lastUnwritten()
     if (group != null) {
       group.written ??= Promise.withResolvers()
       await group.written.promise
@@ -190,7 +190,7 @@ export class SegmentWriter {
   }
 
   /** Returns the last group that isn't written, which includes what is staged now, if anything is. */
-  #onItsWay (): Group | undefined {
+  #lastUnwritten (): Group | undefined {
     return this.#next ?? (this.#staged.length > 0 || this.#zeroTo > 0 ? this.#begin() : this.#running)
   }
 

@@ -1,6 +1,6 @@
 /** Drives one shard's core as an actor would: batches, writes, syncs that overlap, promises held back until they are true. */
 import { InvariantError } from '../../../src/base/errors.js'
-import { createShard, hasNews, shardStatus, step } from '../../../src/replication/index.js'
+import { createShard, hasCommitNotice, shardStatus, step } from '../../../src/replication/index.js'
 import { sealBytes } from '../../../src/replication/sealing.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { FAKE_ROOT, fakeSignature } from '../../replication/fixtures.js'
@@ -132,7 +132,7 @@ export class SimShard implements Watched {
     const events = this.#mailbox
     this.#mailbox = []
     const readies = [...events, { type: 'flush' } as const].map(event => this.#step(event))
-    must(!hasNews(this.core), () => `${this.name}: ${UNTOLD}`)
+    must(!hasCommitNotice(this.core), () => `${this.name}: ${UNTOLD}`)
     this.#makeDurable(readies)
     this.#driveSeal()
   }

@@ -12,7 +12,7 @@ import {
   SequenceGapError,
   TrimmedError
 } from '../../../src/base/errors.js'
-import { isPlausible } from '../../../src/base/hearsay.js'
+import { isPlausible } from '../../../src/base/peer-claims.js'
 import { decodeSeal, hashToId } from '../../../src/chain/index.js'
 import { clusterOf } from '../../../src/node/cluster-file.js'
 import { holdersOf } from '../../../src/placement/holders.js'

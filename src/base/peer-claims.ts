@@ -1,6 +1,6 @@
 /**
- * Limits for what only grows, or never goes back, and what one other node reports: epochs, rounds, times. Without them a node that
- * reports the highest number there is would leave no number for anybody after it. `docs/security.md` lists what is bounded, and how.
+ * Limits how far one peer can raise a number that never decreases, such as an epoch, a round or a time. Otherwise a node
+ * could report the highest possible number, and leave none for others. `docs/security.md` lists the limits.
  */
 
 /** largest step by which one node's message may raise a number: honest nodes never get further ahead of one that was away */

@@ -5,27 +5,27 @@ import type { BrokenNode } from './world.js'
 
 /** A seed that notices each mistake within a second, as things are: a search from there proves as much as one from 0. */
 export const SOONEST: Readonly<Record<BrokenNode, number>> = {
-  'same-boot': 40,
-  'same-incarnation': 10,
-  'blind-scrubber': 18,
-  'lying-disk': 69,
-  'unread-journal': 72,
-  'guessed-end': 15,
-  'undecided-trim': 2,
+  'same-boot': 1,
+  'same-incarnation': 1,
+  'blind-scrubber': 0,
+  'lying-disk': 4,
+  'unread-journal': 0,
+  'guessed-end': 54,
+  'undecided-trim': 3,
   'unstated-drop': 0,
-  'trusted-clock': 0,
-  'new-name': 7,
-  'trusted-folder': 52,
-  'wanted-drainer': 2,
-  'counted-leaver': 0,
-  'forgotten-catalog': 2,
-  'trusted-sender': 6,
-  'forged-ticket': 3,
-  'trusted-author': 8,
-  'purged-at-once': 0,
+  'trusted-clock': 5,
+  'new-name': 0,
+  'trusted-folder': 97,
+  'wanted-drainer': 0,
+  'counted-leaver': 2,
+  'forgotten-catalog': 3,
+  'trusted-sender': 1,
+  'forged-ticket': 0,
+  'trusted-author': 6,
+  'purged-at-once': 1,
   'undecided-erasure': 0,
-  'stated-early': 24,
-  'copied-back': 8
+  'stated-early': 0,
+  'copied-back': 0
 }
 
 export const BROKEN_NODES = Object.keys(SOONEST) as BrokenNode[]

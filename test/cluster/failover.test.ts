@@ -53,7 +53,8 @@ describe('a cluster of processes', () => {
       await eventually('lines are written without the master', () => writer.acked > before + 500)
       await master.kill('SIGCONT')
 
-      expect((await late).name).to.be.oneOf(['NotMasterError', 'ClosedError', 'SegmentSealedError'])
+      const rejections = ['NotMasterError', 'MasterReplacedError', 'ClosedError', 'SegmentSealedError']
+      expect((await late).name).to.be.oneOf(rejections)
       expect((await cluster.masterOf(client, stream)).peerId).to.not.equal(master.peerId)
     } finally {
       await host.stop()

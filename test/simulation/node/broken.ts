@@ -22,7 +22,7 @@ export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'trusted-sender': 1,
   'forged-ticket': 0,
   'trusted-author': 6,
-  'purged-at-once': 1,
+  'purged-at-once': 2,
   'undecided-erasure': 0,
   'stated-early': 0,
   'copied-back': 0

@@ -19,7 +19,7 @@ export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'wanted-drainer': 0,
   'counted-leaver': 2,
   'forgotten-catalog': 3,
-  'trusted-sender': 1,
+  'trusted-sender': 11,
   'forged-ticket': 0,
   'trusted-author': 6,
   'purged-at-once': 2,

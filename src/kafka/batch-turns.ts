@@ -4,6 +4,7 @@
  */
 import { nextTurn } from '../base/clock.js'
 import { pause } from '../base/deadline.js'
+import { SerialQueue } from '../base/serial-queue.js'
 import type { Clock } from '../base/clock.js'
 import type { RequestBudget } from './request-budget.js'
 import type { Session } from './session.js'
@@ -15,9 +16,7 @@ export class BatchTurns {
   readonly #clock: Clock
   readonly #budget: Pick<RequestBudget, 'pauseMs'>
   #bytes = 0
-  #waiting = 0
-  /** settles when the last waiting batch has begun */
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #waiting = new SerialQueue()
 
   constructor (clock: Clock, budget: Pick<RequestBudget, 'pauseMs'>) {
     this.#clock = clock
@@ -35,22 +34,17 @@ export class BatchTurns {
    * @throws the signal's reason if the connection closes while its client waits for its budget
    */
   async run<T> (session: Session, write: () => Promise<T>): Promise<T> {
-    if (this.#waiting === 0 && this.#bytes < TURN_BYTES) {
+    if (this.#waiting.count === 0 && this.#bytes < TURN_BYTES) {
       return await write()
     }
 
-    this.#waiting++
-    const begun = this.#last.then(async () => {
-      try {
-        await this.#untilTurn(session)
-      } finally {
-        this.#waiting--
-      }
+    // the next batch waits only until this one has begun
+    const { result } = await this.#waiting.run(async () => {
+      await this.#untilTurn(session)
       return { result: write() }
     })
-    this.#last = begun.catch(() => {/* reported below */})
 
-    return await (await begun).result
+    return await result
   }
 
   async #untilTurn (session: Session): Promise<void> {

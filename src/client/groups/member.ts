@@ -9,6 +9,7 @@ import { Credit } from './credit.js'
 import { Settlements } from './settlements.js'
 import { SourceReader } from './source-reader.js'
 import { LeasedBlocks } from './leased-blocks.js'
+import { nextTurn } from '../../base/clock.js'
 import type { Height } from '../../chain/index.js'
 import type { GroupPause } from '../../groups/types.js'
 import type { GroupReport, Settlement } from '../../protocols/group/service.js'
@@ -325,9 +326,7 @@ export class Member implements Holder {
   }
 
   async #turn (): Promise<void> {
-    await new Promise<void>(resolve => {
-      this.#options.context.options.clock.defer(resolve)
-    })
+    await nextTurn(this.#options.context.options.clock)
     this.#turnedMs = this.nowMs()
   }
 

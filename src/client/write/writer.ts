@@ -17,6 +17,7 @@ import { AppendQueue } from './append-queue.js'
 import { bytesFor } from './block-data.js'
 import { BACKLOG_BYTES, blockBytesMax, PROMPT_FRAME_BYTES } from './frame-size.js'
 import { FLUSH_OPTIONS, resolveWriterOptions } from './write-options.js'
+import { nextTurn } from '../../base/clock.js'
 import type { Frame, Receipt, Sequence } from '../../chain/index.js'
 import type { Clock } from '../../base/clock.js'
 import type { Span } from '../../base/tracer.js'
@@ -351,9 +352,7 @@ export class Writer {
     await unlessAborted(written, this.#queue.ending).catch(async () => {
       // a caller that closes the writer together with its source has written everything: the source reports its end
       // within this turn
-      await new Promise<void>(resolve => {
-        this.#clock.defer(resolve)
-      })
+      await nextTurn(this.#clock)
       await unlessAborted(written, this.#queue.ending)
     }).catch((err: unknown) => {
       throw this.#tell(err)

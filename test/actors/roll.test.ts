@@ -100,8 +100,8 @@ describe('an Open of the next segment', () => {
       read: () => [frameBytes]
     } as unknown as SegmentStore
     const roll = new Roll({
-      storage: { incarnation: own?.shard.incarnation ?? 'of nobody' } as unknown as Storage,
-      self: own?.shard.peerId ?? 'somebody else',
+      storage: { incarnation: own?.shard.incarnation ?? 'unrelated' } as unknown as Storage,
+      self: own?.shard.peerId ?? 'another node',
       peers: { ...noPeers, ...peers },
       clock,
       log: memoryLog()

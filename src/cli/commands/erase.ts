@@ -4,7 +4,6 @@ import { resolve } from 'node:path'
 import { StreamNotFoundError } from '../../base/errors.js'
 import { bytesEqual, fromText, isInternalStreamName } from '../../chain/index.js'
 import { lostErasures } from '../../backup/lost-erasures.js'
-import { BLOCKS_AT_ONCE } from '../../client/admin/erasures.js'
 import { derivedFrom } from '../../client/pipelines/derived.js'
 import { runsOf } from '../../groups/heights.js'
 import { numberOption, textOption } from '../arguments.js'
@@ -18,6 +17,9 @@ import type { Client, ErasureReport, Stream } from '../../client/index.js'
 import type { Height } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { Output, Terminal } from '../terminal.js'
+
+/** most blocks in one request, if they may all be separate */
+const BLOCKS_AT_ONCE = 16_384
 
 interface EraseArguments {
   /** undefined with `again`: all streams */

@@ -25,8 +25,6 @@ import type { RequestedErasure } from './erasable.js'
 /** how long an erasure can be canceled, unless the caller chooses another time: 24 hours, in ms */
 export const DELAY_MS = 24 * 3_600_000
 const DELAY_MS_MAX = 365 * DELAY_MS
-/** most blocks in one request, if they may all be separate */
-export const BLOCKS_AT_ONCE = 16_384
 const REFERENCE_LENGTH_MAX = 64
 /** pause between two requests for statements, in ms */
 const ASK_EVERY_MS = 1_000

@@ -128,7 +128,7 @@ export class ErasureForwarder {
     }
   }
 
-  /** Returns the due erasures that aren't forwarded yet. One node's answer is enough only to find that there is none. */
+  /** Returns the due erasures that aren't forwarded yet. A majority confirms them if one node lists any. */
   async #open (signal: AbortSignal): Promise<Erasure[]> {
     const { source } = this.#options
     if ((dueOf(await source.erasures.list({ signal })).at(-1)?.due ?? -1) === this.#erasedTo - 1) {

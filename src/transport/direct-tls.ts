@@ -6,7 +6,7 @@
  */
 import { Socket } from 'node:net'
 import { connect, TLSSocket } from 'node:tls'
-import { serviceCapabilities, UnexpectedPeerError } from '@libp2p/interface'
+import { ConnectionClosedError, serviceCapabilities, UnexpectedPeerError } from '@libp2p/interface'
 import { tls } from '@libp2p/tls'
 import { generateCertificate, toMessageStream, verifyPeerCertificate } from '@libp2p/tls/utils'
 import { systemClock } from '../base/clock.js'
@@ -160,8 +160,18 @@ function isOnSocket (connection: MessageStream): connection is SocketConnection 
   return socket instanceof Socket && readBuffer != null
 }
 
-/** Returns the socket, after putting back data that libp2p has read but not used. */
+/**
+ * Returns the socket, after putting back data that libp2p has read but not used.
+ *
+ * @throws {ConnectionClosedError} if it has closed: TLS would wait for it to connect until the handshake times out
+ */
 function takeSocket ({ socket, readBuffer }: SocketConnection): Socket {
+  if (socket.destroyed) {
+    throw new ConnectionClosedError('The connection was closed before the TLS handshake')
+  }
+  // libp2p decides from this socket's state whether a reset is safe, but from now on only the TLS socket has that
+  // state. An unsafe reset leaks the file descriptor, and the process then hangs when it exits.
+  socket.resetAndDestroy = () => socket.destroy()
   socket.removeAllListeners('data')
   if (readBuffer.byteLength > 0) {
     socket.unshift(readBuffer.slice())

@@ -10,9 +10,11 @@ import { expect } from 'chai'
 import { createLibp2p } from 'libp2p'
 import { createHook } from 'node:async_hooks'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
+import { createServer, Socket } from 'node:net'
+import { mock } from 'node:test'
 import { directTls } from '../../src/transport/direct-tls.js'
-import type { Libp2p, Stream } from '@libp2p/interface'
+import { failureOf } from '../cluster/eventually.js'
+import type { Libp2p, MessageStream, Stream } from '@libp2p/interface'
 import type { TLSComponents } from '@libp2p/tls'
 
 const ECHO = '/catenary-test/echo/1'
@@ -153,6 +155,38 @@ describe('TLS on the socket', () => {
     }
   })
 
+  it('closes the socket instead of resetting it when libp2p aborts the connection below TLS', async () => {
+    const below: MessageStream[] = []
+    const noting = beforeHandshake(connection => {
+      below.push(connection)
+    })
+    const [from, to] = await pair(noting, noting)
+    await from.dialProtocol(to.getMultiaddrs(), ECHO)
+    const [one, other] = below as [MessageStream, MessageStream]
+
+    const closed = once(other as unknown as EventTarget, 'close')
+    const reset = mock.method(Socket.prototype, 'resetAndDestroy')
+    try {
+      one.abort(new Error('enough'))
+      expect(reset.mock.callCount()).to.equal(0)
+    } finally {
+      reset.mock.restore()
+    }
+    await closed
+  })
+
+  it('fails immediately if the socket has closed before the handshake', async () => {
+    const closing = beforeHandshake(connection => {
+      const { socket } = connection as unknown as { socket: Socket }
+      socket.destroy()
+    })
+    const [from, to] = await pair(closing, directTls)
+
+    const { message } = await failureOf(from.dial(to.getMultiaddrs()))
+
+    expect(message).to.include('closed before the TLS handshake')
+  })
+
   it('aborts a handshake that takes too long', async () => {
     const libp2p = await start(directTls)
     // agrees to speak TLS, and then says nothing more
@@ -192,6 +226,22 @@ describe('TLS on the socket', () => {
     inbound.abort(new Error('done'))
   })
 })
+
+/** Returns TLS on the socket that first passes each unencrypted connection to `act`. */
+function beforeHandshake (act: (connection: MessageStream) => void): typeof tls {
+  return () => components => {
+    const encrypter = directTls()(components)
+    for (const name of ['secureInbound', 'secureOutbound'] as const) {
+      const secure = encrypter[name].bind(encrypter)
+      encrypter[name] = async (connection, options) => {
+        act(connection)
+        return await secure(connection, options)
+      }
+    }
+
+    return encrypter
+  }
+}
 
 function echo (stream: Stream): void {
   stream.addEventListener('message', ({ data }) => {

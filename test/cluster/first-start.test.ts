@@ -169,7 +169,8 @@ describe('nodes that start with empty data directories', () => {
     client = await connect({ peers: [...nodes.values()].flatMap(({ addresses }) => addresses), privateKey: operator })
     expect(await client.cluster.introduce()).to.have.members([...nodes.values()].map(({ peerId }) => peerId))
     await (await client.openStream('orders')).append('fourth')
-    expect(await client.cluster.introduce()).to.deep.equal([])
+    // an append needs only a majority, so the last two nodes may still be connecting
+    await eventually('no node is left to introduce', async () => (await client!.cluster.introduce()).length === 0)
   })
 
   it('start together once all have the same operator, whatever one of them had before', async () => {

@@ -6,7 +6,7 @@ import type { BrokenNode } from './world.js'
 /** A seed that notices each mistake within a second, as things are: a search from there proves as much as one from 0. */
 export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'same-boot': 1,
-  'same-incarnation': 1,
+  'same-incarnation': 3,
   'blind-scrubber': 0,
   'lying-disk': 4,
   'unread-journal': 0,

@@ -9,7 +9,7 @@ import type { NodeOutcome } from './simulation.js'
 const SEEDS = 25
 const TURNS_MAX = 20
 /** One in which a member lies: it has a shard of each stream in most of them, and not in this one as things are. */
-const LYING_SEED = 514
+const LYING_SEED = 864
 /** 391: a block was said not to exist, because a node hadn't heard of its segment */
 const FAILED_ONCE = [391]
 

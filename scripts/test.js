@@ -9,9 +9,22 @@ import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 /** what takes longest begins first, so that nothing is left alone at the end */
-const LONGEST = ['checkout/style', 'simulation/', 'model/', 'cluster/', 'cli/']
+const LONGEST = [
+  'checkout/style',
+  'simulation/',
+  'model/',
+  'docs/',
+  'powercut/',
+  'kafka/clients',
+  'console/console',
+  'backup/',
+  'cluster/',
+  'cli/',
+  'storage/',
+  'checkout/'
+]
 /** tests with real nodes wait more than they work */
-const PROCESSES = availableParallelism() + 2
+const PROCESSES = availableParallelism() + 4
 
 /**
  * Files run one after the other in a process: most of their code runs a few times, which isn't worth optimizing, and its

@@ -117,11 +117,9 @@ export class Placement {
       }
     }
 
-    const asked = first.map(async ({ peerId, zone }) => {
-      await ask(peerId, zone)
-    })
+    const asked = new Map(first.map(({ peerId, zone }) => [peerId, ask(peerId, zone)]))
     // a stalled or disconnected node doesn't answer: ask others before its timeout
-    await this.#answered(asked)
+    await this.#answered([...asked.values()])
     for (
       const { peerId, zone } of promised.size < wanted
         ? await this.#others({ ...request, present: first }, [...promised.values()])
@@ -129,12 +127,12 @@ export class Placement {
     ) {
       if (promised.size < wanted) {
         const other = ask(peerId, zone)
-        asked.push(other)
+        asked.set(peerId, other)
         await this.#answered([other])
       }
     }
     if (promised.size < majority(wanted)) {
-      await this.#answered(asked, () => promised.size >= majority(wanted))
+      await this.#answered([...asked.values()], () => promised.size >= majority(wanted))
     }
 
     if (promised.size < majority(wanted)) {
@@ -148,8 +146,17 @@ export class Placement {
     const all = [...promised.values(), ...away, ...full].slice(0, wanted)
     const shards = all.slice(0, shardsOutOf(request.settings.name, all.length))
     const place = ({ peerId }: Shard): number => (present.findIndex(shard => shard.peerId === peerId) + 1) || Infinity
+    const isSelected = (peerId: string): boolean => shards.some(shard => shard.peerId === peerId)
+    // a node that answered late was replaced, and its reservation would take space until it expires
+    for (const [peerId, answered] of asked) {
+      if (!isSelected(peerId)) {
+        void answered.then(async () => {
+          await this.release(key, promised.has(peerId) ? [peerId] : [])
+        })
+      }
+    }
 
-    return { shards: shards.sort((a, b) => place(a) - place(b)), promised: [...promised.keys()] }
+    return { shards: shards.sort((a, b) => place(a) - place(b)), promised: [...promised.keys()].filter(isSelected) }
   }
 
   /** Returns false if one of these shards' nodes has begun to leave the cluster, or has left it. */

@@ -1,12 +1,14 @@
 import { expect } from 'chai'
 import { Placement } from '../../src/placement/placement.js'
 import { rank } from '../../src/placement/rank.js'
+import { unlessAborted } from '../../src/base/abort.js'
 import { systemClock } from '../../src/base/clock.js'
 import { NoRoomError, StorageError, StreamUnavailableError } from '../../src/base/errors.js'
 import { MemoryStorage } from '../../src/storage/memory-storage.js'
 import { signers } from '../chain/examples.js'
 import { someId } from '../protocols/world.js'
 import { memoryLog } from '../actors/fixtures.js'
+import { giveUpSignal } from '../patience.js'
 import type { RoomPeers } from '../../src/placement/ports.js'
 import type { Candidate } from '../../src/placement/rank.js'
 
@@ -47,6 +49,33 @@ describe('placement', () => {
 
     expect(promised).to.have.members([self.peerId, second.peerId])
     expect(shards.map(({ peerId }) => peerId)).to.deep.equal([self, second, stalled].map(({ peerId }) => peerId))
+    await storage.close()
+  })
+
+  it('releases the reservation of a node that answers after another one has taken its place', async () => {
+    const late = Promise.withResolvers<void>()
+    const released = Promise.withResolvers<string>()
+    const peers = {
+      members: () => [self, stalled].map(({ peerId, zone }) => ({ peerId, zone })),
+      isUp: () => true,
+      reserve: async () => await late.promise.then(() => ({ incarnation: stalled.incarnation })),
+      release: async (peerId: string) => {
+        released.resolve(peerId)
+      }
+    } as unknown as RoomPeers
+    const storage = await MemoryStorage.make({ incarnation: self.incarnation })
+
+    const { shards } = await placementOf(storage, peers).reserve({
+      key: { stream: someId(1), number: 1, nonce: 'ab'.repeat(16) },
+      capacity: 1024 * 1024,
+      settings: { name: 'a', replication: 1 },
+      present: [{ peerId: stalled.peerId, incarnation: stalled.incarnation, zone: stalled.zone }],
+      lost: new Set()
+    })
+    late.resolve()
+
+    expect(shards.map(({ peerId }) => peerId)).to.deep.equal([self.peerId])
+    expect(await unlessAborted(released.promise, giveUpSignal())).to.equal(stalled.peerId)
     await storage.close()
   })
 

@@ -4,14 +4,16 @@
  * on the wire is the same, and that package creates and verifies the certificates; it also handles all connections
  * without a TCP socket (docs/decisions/0022-tls-on-the-socket.md).
  */
+import { constants } from 'node:crypto'
 import { Socket } from 'node:net'
-import { connect, TLSSocket } from 'node:tls'
+import { connect, createSecureContext, TLSSocket } from 'node:tls'
 import { ConnectionClosedError, serviceCapabilities, UnexpectedPeerError } from '@libp2p/interface'
 import { tls } from '@libp2p/tls'
 import { generateCertificate, toMessageStream, verifyPeerCertificate } from '@libp2p/tls/utils'
 import { systemClock } from '../base/clock.js'
 import { unlessAborted } from '../base/abort.js'
 import { coalesceBuffers } from '../protocols/wire/coalesce-buffers.js'
+import type { SecureContext } from 'node:tls'
 import type {
   ConnectionEncrypter,
   MessageStream,
@@ -25,6 +27,9 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 
 /** the ALPN value if no muxer is negotiated in the handshake */
 const NO_MUXER = 'libp2p'
+
+/** Without session tickets no session is resumed, so a peer proves its key in every handshake. */
+const SETTINGS = { minVersion: 'TLSv1.3', maxVersion: 'TLSv1.3', secureOptions: constants.SSL_OP_NO_TICKET } as const
 
 /** The properties of a TCP connection that aren't in its interface. */
 interface SocketConnection extends MessageStream {
@@ -55,7 +60,7 @@ class DirectTls implements ConnectionEncrypter {
   readonly [serviceCapabilities] = ['@libp2p/connection-encryption']
   readonly #components: TLSComponents
   readonly #indirect: ConnectionEncrypter
-  #certificate: ReturnType<typeof generateCertificate> | undefined
+  #context: Promise<SecureContext> | undefined
   /** by the wall clock, ms since 1970 */
   #madeAtMs = 0
 
@@ -87,14 +92,12 @@ class DirectTls implements ConnectionEncrypter {
     const { signal, remotePeer: expected } = options
     const muxers = this.#components.upgrader.getStreamMuxers()
     const names = options.skipStreamMuxerNegotiation === true ? [] : [...muxers.keys()]
-    const certificate = await this.#ownCertificate()
+    const secureContext = await this.#ownContext()
     signal?.throwIfAborted()
 
     const shared = {
-      ...certificate,
+      secureContext,
       highWaterMark: WRITE_BUFFER_BYTES,
-      minVersion: 'TLSv1.3',
-      maxVersion: 'TLSv1.3',
       // certificates are self-signed: `verifyPeerCertificate` checks the extension that identifies the peer
       rejectUnauthorized: false
     } as const
@@ -133,24 +136,25 @@ class DirectTls implements ConnectionEncrypter {
   }
 
   /**
-   * Returns the certificate that all connections share, since creating one costs more than a handshake. If it was
-   * created while the clock was ahead, peers would reject it, so a new one replaces it.
+   * Returns the certificate and settings that all connections share, since creating them costs more than a handshake.
+   * If the certificate was created while the clock was ahead, peers would reject it, so a new one replaces it.
    */
-  async #ownCertificate (): ReturnType<typeof generateCertificate> {
+  async #ownContext (): Promise<SecureContext> {
     const nowMs = systemClock.nowMicros() / 1000
     if (nowMs < this.#madeAtMs - CLOCK_BACK_MS) {
-      this.#certificate = undefined
+      this.#context = undefined
     }
-    if (this.#certificate == null) {
+    if (this.#context == null) {
       this.#madeAtMs = nowMs
     }
-    this.#certificate ??= generateCertificate(this.#components.privateKey)
+    this.#context ??= generateCertificate(this.#components.privateKey)
+      .then(certificate => createSecureContext({ ...certificate, ...SETTINGS }))
       .catch((err: unknown) => {
-        this.#certificate = undefined
+        this.#context = undefined
         throw err
       })
 
-    return await this.#certificate
+    return await this.#context
   }
 }
 

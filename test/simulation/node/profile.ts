@@ -33,6 +33,8 @@ export interface Profile {
   readonly clients: number
   /** how long things go wrong */
   readonly faultMs: number
+  /** how long it may take after the last fault until everything that was asked for is answered, and there */
+  readonly healMs: number
   /** between faults, on average */
   readonly faultEveryMs: number
   /** longest until a machine or process that died is started again */
@@ -214,6 +216,7 @@ function drawn (generator: Random): Profile {
     ),
     clients: 2,
     faultMs: 1500,
+    healMs: 40_000,
     faultEveryMs: 80 + 350 * random(generator),
     awayMs: 1500,
     latencyMs: 0.5 + 3 * random(generator),

@@ -1,6 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
 import { expect } from 'chai'
+import { BROKEN_NODES, findBrokenNode, SEEDS_UNTIL_NOTICED, SOONEST } from './broken.js'
 import { LIES_EVERY } from './profile.js'
 import { NodeSimulation, simulateNodes } from './simulation.js'
 import type { NodeOutcome } from './simulation.js'
@@ -64,4 +65,21 @@ describe('simulated nodes', () => {
     expect(trace).to.equal(outcomes[4]?.trace)
     expect(trace).not.to.equal(outcomes[8]?.trace)
   })
+})
+
+// in the same file, and so in the same process, because V8 needs several seconds to optimize the simulated nodes
+describe('simulated nodes with a mistake', () => {
+  for (const mistake of BROKEN_NODES) {
+    it(`show it: ${mistake}`, async () => {
+      expect(await findBrokenNode(mistake, SOONEST[mistake], SEEDS_UNTIL_NOTICED)).not.to.equal(undefined)
+    })
+  }
+
+  for (const mistake of ['wanted-drainer', 'counted-leaver'] as const) {
+    it(`recover within the shorter time limit without it: ${mistake}`, async () => {
+      const { violation } = await new NodeSimulation(SOONEST[mistake], undefined, [], [mistake]).run()
+
+      expect(violation).to.equal(undefined)
+    })
+  }
 })

@@ -49,8 +49,6 @@ import type { BrokenNode, Life, SimMachine, World } from './world.js'
 
 /** how long the cluster may take to start, before anything goes wrong */
 const START_MS = 300
-/** how long it may take after the last fault until everything that was asked for is answered, and there */
-const HEAL_MS = 40_000
 /** how long it may take until erased data is on no disk: masters seal for it once a minute at most */
 const ERASED_MS = 180_000
 const STEP_MS = 100
@@ -112,8 +110,8 @@ const NOTICED_WITH: Partial<Record<BrokenNode, Partial<Profile>>> = {
   },
   'new-name': FLOWS,
   'trusted-folder': ROLLBACKS,
-  'wanted-drainer': { ...MOVES, machines: 4, faultMs: 1_000 },
-  'counted-leaver': { ...MOVES, machines: 4, faultMs: 3_000 },
+  'wanted-drainer': { ...MOVES, machines: 4, faultMs: 1_000, healMs: 8_000 },
+  'counted-leaver': { ...MOVES, machines: 4, faultMs: 3_000, healMs: 8_000 },
   'forgotten-catalog': BRIEF_MOVES,
   'trusted-sender': BRIEF_MOVES,
   'forged-ticket': BRIEF_MOVES,
@@ -149,14 +147,15 @@ export class NodeSimulation implements World {
   #nextDropMs = 0
   #trimsTooSoon = 0
 
-  constructor (seed: number, trace?: (line: string) => void, broken: readonly BrokenNode[] = []) {
+  /** @param prepared - the mistakes for which the profile is changed, so that they would matter */
+  constructor (seed: number, trace?: (line: string) => void, broken: readonly BrokenNode[] = [], prepared = broken) {
     this.broken = new Set(broken)
     this.#seed = seed
     this.random = { seed: Math.imul(seed + 1, 0x9e3779b1) >>> 0 }
     this.profile = {
       ...profileOf(seed, this.random),
-      ...(broken.length === 0 ? {} : { lies: false }),
-      ...Object.assign({}, ...broken.map(mistake => NOTICED_WITH[mistake])) as Partial<Profile>
+      ...(prepared.length === 0 ? {} : { lies: false }),
+      ...Object.assign({}, ...prepared.map(mistake => NOTICED_WITH[mistake])) as Partial<Profile>
     }
     this.trace = trace == null ? undefined : line => {
       trace(`${this.timeline.nowMs.toFixed(1).padStart(8)} ${line}`)
@@ -279,7 +278,10 @@ export class NodeSimulation implements World {
     })
     // often all is well until the streams are there, since a run without them shows little
     if (profile.startsCalmly) {
-      await this.#until(START_MS + HEAL_MS, () => this.#clients.every(({ streams }) => streams.length === names.length))
+      await this.#until(
+        START_MS + this.profile.healMs,
+        () => this.#clients.every(({ streams }) => streams.length === names.length)
+      )
     }
     this.#faults.start()
     const operator = profile.moves ? new SimOperator(this, this.#faults.harm, this.#cluster) : undefined
@@ -308,12 +310,12 @@ export class NodeSimulation implements World {
     this.#clients.forEach(client => {
       client.isStopping = true
     })
-    const endMs = this.timeline.nowMs + HEAL_MS
+    const endMs = this.timeline.nowMs + this.profile.healMs
     await this.#until(endMs, () => this.#clients.every(({ waiting }) => waiting.size === 0))
     must(
       this.#clients.every(({ waiting }) => waiting.size === 0),
       () =>
-        `clients still wait ${HEAL_MS} ms after the last fault: ${
+        `clients still wait ${this.profile.healMs} ms after the last fault: ${
           this.#clients.flatMap(({ waiting }) => [...waiting]).join(', ')
         }`
     )
@@ -472,7 +474,7 @@ export class NodeSimulation implements World {
   }
 
   /** What a client's call gives, while the time goes on for it. */
-  async #await<T> (what: string, call: Promise<T>, limitMs = HEAL_MS): Promise<T> {
+  async #await<T> (what: string, call: Promise<T>, limitMs = this.profile.healMs): Promise<T> {
     let settled: { value?: T, err?: Error } | undefined
     call.then(value => {
       settled = { value }
@@ -517,7 +519,7 @@ export class NodeSimulation implements World {
       writer: 'last',
       sequence: 1
     })
-    const endMs = this.timeline.nowMs + HEAL_MS
+    const endMs = this.timeline.nowMs + this.profile.healMs
     let found: LogEntry[]
     let all: readonly LogEntry[]
     let left: readonly LogEntry[]
@@ -597,13 +599,16 @@ export class NodeSimulation implements World {
 
   /** All shards of a sealed segment are whole and the same, also those that were damaged or lost. */
   async #checkCopies (): Promise<void> {
-    const endMs = this.timeline.nowMs + HEAL_MS
+    const endMs = this.timeline.nowMs + this.profile.healMs
     let unsettled = await this.#unsettled()
     while (this.timeline.nowMs < endMs && unsettled.length > 0) {
       await this.#until(this.timeline.nowMs + STEP_MS, () => false)
       unsettled = await this.#unsettled()
     }
-    must(unsettled.length === 0, () => `not made good ${HEAL_MS} ms after the last fault: ${unsettled.join(', ')}`)
+    must(
+      unsettled.length === 0,
+      () => `not made good ${this.profile.healMs} ms after the last fault: ${unsettled.join(', ')}`
+    )
 
     this.coverage.count('shards copied', this.machines.reduce((sum, { damage }) => sum + damage.size, 0))
     const copies = new Map<SegmentId, Buffer>()

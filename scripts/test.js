@@ -24,7 +24,7 @@ const LONGEST = [
   'checkout/'
 ]
 /** tests with real nodes wait more than they work */
-const PROCESSES = availableParallelism() + 4
+const PROCESSES = availableParallelism() + 2
 
 /**
  * Files run one after the other in a process: most of their code runs a few times, which isn't worth optimizing, and its
@@ -34,6 +34,8 @@ const V8 = [
   '--single-threaded-gc',
   '--always-sparkplug',
   '--interrupt-budget=400000',
+  '--heap-growing-percent=300',
+  '--initial-old-space-size=512',
   '--min-semi-space-size=32',
   '--max-semi-space-size=32'
 ]

@@ -88,7 +88,7 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
       this.#say({ type: 'kept', segment, before })
     })
     this.#stopTimer = options.clock.every(times.announceIntervalMs, () => {
-      this.#tellAgain()
+      this.#announceChanged()
     })
   }
 
@@ -108,20 +108,20 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
   }
 
   /** Announces all segments with changes, one after the other, and completes before the next check begins. */
-  #tellAgain (): void {
+  #announceChanged (): void {
     const { clock, shards } = this.#options
     const { announceIntervalMs } = this.#times
     this.#stopPace?.()
     const due = [...shards.owners].filter(owner => owner.role === 'master' && this.#isNews(owner))
     const paceMs = Math.min(PACE_MS, announceIntervalMs / (due.length + 1))
-    const tellNext = (): void => {
+    const announceNext = (): void => {
       const owner = due.pop()
-      this.#stopPace = owner == null ? undefined : clock.after(paceMs, tellNext)
+      this.#stopPace = owner == null ? undefined : clock.after(paceMs, announceNext)
       if (owner != null) {
         this.#say({ type: 'master', owner })
       }
     }
-    tellNext()
+    announceNext()
   }
 
   /**

@@ -1,6 +1,6 @@
 /**
- * The native part (`native/`), if there is one for this machine: built in a checkout, or come with the package. Each room that has a use
- * for a part of it says what that part is; all have something else to do where it is missing.
+ * Loads the native addon (`native/`), if there is one for this machine: built in a checkout, or shipped with the
+ * package. Each layer declares the functions that it uses, and has a fallback for machines without the addon.
  */
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'

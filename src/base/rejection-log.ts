@@ -45,11 +45,11 @@ export class RejectionLog {
     this.#fresh.set(why, { count: (this.#fresh.get(why)?.count ?? 0) + 1, who })
     const leftMs = this.#nextMs - this.#clock.nowMs()
     if (leftMs <= 0) {
-      this.#tell()
+      this.#reportCounts()
     } else {
       // doesn't keep the process alive
       this.#disarm ??= this.#clock.every(leftMs, () => {
-        this.#tell()
+        this.#reportCounts()
       })
     }
   }
@@ -57,18 +57,18 @@ export class RejectionLog {
   /** Reports what hasn't been reported yet. */
   close (): void {
     if (this.#disarm != null) {
-      this.#tell()
+      this.#reportCounts()
     }
   }
 
-  #tell (): void {
+  #reportCounts (): void {
     this.#disarm?.()
     this.#disarm = undefined
     this.#nextMs = this.#clock.nowMs() + REPORT_EVERY_MS
-    const told = [...this.#fresh].map(([why, { count, who }]) =>
+    const parts = [...this.#fresh].map(([why, { count, who }]) =>
       `${count} ${why} (${count === 1 ? '' : 'last '}${who})`
     )
     this.#fresh = new Map()
-    this.#report(`turned away: ${told.join(', ')}`)
+    this.#report(`turned away: ${parts.join(', ')}`)
   }
 }

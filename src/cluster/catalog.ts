@@ -103,7 +103,7 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
 
   /** Reports the known streams, and continues to follow the catalog. */
   start (): void {
-    this.#tellNamed()
+    this.#emitNames()
     this.#follow().catch((err: unknown) => {
       this.fail(err as Error)
     })
@@ -337,7 +337,7 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
     }
   }
 
-  #tellNamed (): void {
+  #emitNames (): void {
     const known = [...this.allStreams.byId.values()].sort((a, b) => a.height - b.height)
     known.forEach(named => {
       this.#options.events.emit('stream:named', named)
@@ -358,7 +358,7 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
           'following the catalog from height %d, with an earlier state on which the other nodes agree',
           this.state.end
         )
-        this.#tellNamed()
+        this.#emitNames()
         this.#changed()
         this.#answer()
       }

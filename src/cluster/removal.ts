@@ -38,13 +38,13 @@ export interface RemovalOptions {
 export class Removal extends Job {
   readonly #options: RemovalOptions
   /** number of purged streams that were reported */
-  #told = 0
+  #announced = 0
 
   constructor (options: RemovalOptions) {
     super('removal of streams', LOOK_EVERY_MS, options)
     this.#options = options
     options.events.on('catalog:changed', () => {
-      if (options.catalog.allStreams.purged.size !== this.#told) {
+      if (options.catalog.allStreams.purged.size !== this.#announced) {
         this.wake()
       }
     })
@@ -58,8 +58,8 @@ export class Removal extends Job {
     }
 
     const { purged } = catalog.allStreams
-    for (const stream of [...purged].slice(this.#told)) {
-      this.#told++
+    for (const stream of [...purged].slice(this.#announced)) {
+      this.#announced++
       events.emit('stream:purged', stream)
     }
     for (const stream of purged.size === 0 ? [] : shards.streams) {

@@ -94,8 +94,8 @@ export function step (state: GroupState, event: GroupEvent, broken?: GroupRule):
       break
   }
   handOut(work)
-  tellTheEnd(work)
-  tellPause(work)
+  notifyEnded(work)
+  notifyPaused(work)
 
   return { commands: work.commands, answers: work.answers }
 }
@@ -248,12 +248,12 @@ function end (work: Work, id: string, how: 'left' | 'crashed'): void {
 /** @throws {InvariantError} for blocks that aren't in the state: the caller has checked that */
 function skip (work: Work, heights: readonly Height[]): void {
   const runs = runsOf(heights)
-  tellLost(work, work.state.within(runs))
+  notifyLost(work, work.state.within(runs))
   put(work, { type: 'skipped', runs })
 }
 
 /** Notifies the members that hold them that these blocks no longer exist. */
-function tellLost ({ answers }: Work, spans: readonly Span[]): void {
+function notifyLost ({ answers }: Work, spans: readonly Span[]): void {
   for (const [session, held] of groupedBy(spans.filter(({ isLeased }) => isLeased), ({ session }) => session)) {
     answers.push({ type: 'lost', session, runs: joined(held) })
   }
@@ -454,7 +454,7 @@ function laterOfTheirKeys ({ state, broken }: Work, session: string, given: read
 
 function move (work: Work, { to }: Extract<GroupEvent, { type: 'move' }>): void {
   const { state } = work
-  tellLost(work, [...state.spans])
+  notifyLost(work, [...state.spans])
   put(work, { type: 'moved', to })
   state.testers.clear()
   goOn(state)
@@ -468,7 +468,7 @@ function goOn ({ sessions }: GroupState): void {
 }
 
 /** Notifies members that the source has ended and all of it is done, so that they can leave. */
-function tellTheEnd ({ state, answers }: Work): void {
+function notifyEnded ({ state, answers }: Work): void {
   if (!state.sourceEnded || state.backlog.length > 0 || state.blocks > 0 || state.deferred.size > 0) {
     return
   }
@@ -483,7 +483,7 @@ function tellTheEnd ({ state, answers }: Work): void {
 /**
  * Notifies members that the group's pause begins or ends. The reason why its single blocks fail may change meanwhile.
  */
-function tellPause ({ state, answers }: Work): void {
+function notifyPaused ({ state, answers }: Work): void {
   const { pause } = state
   for (const [id, session] of state.sessions) {
     if (session.isAttached && session.toldPause?.resumesItself !== pause?.resumesItself) {

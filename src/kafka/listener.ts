@@ -21,21 +21,25 @@ const PORT_MAX = 65_535
 export function parseListener (text: string, hostOfNode?: string): Listener {
   const [at = '', advertised, ...more] = text.split('=')
   const { host = '127.0.0.1', port } = parseAddress(at, text)
-  const told = advertised == null
+  const announced = advertised == null
     ? { host: isLoopback(host) ? host : isUnspecified(host) ? hostOfNode : host, port }
     : parseAddress(advertised, text)
-  if (more.length > 0 || (advertised != null && told.host == null)) {
+  if (more.length > 0 || (advertised != null && announced.host == null)) {
     throw invalid(text)
   }
-  if (told.host == null || isUnspecified(told.host) || (isLoopback(told.host) && !isLoopback(host))) {
+  if (announced.host == null || isUnspecified(announced.host) || (isLoopback(announced.host) && !isLoopback(host))) {
     throw new InvalidArgumentError(
       `Kafka clients on other machines can't reach ${
-        told.host ?? 'this node'
+        announced.host ?? 'this node'
       }: add the address at which they reach it, as in ${at}=host.example:${port}`
     )
   }
 
-  return { host, port, advertised: `${told.host.includes(':') ? `[${told.host}]` : told.host}:${told.port}` }
+  return {
+    host,
+    port,
+    advertised: `${announced.host.includes(':') ? `[${announced.host}]` : announced.host}:${announced.port}`
+  }
 }
 
 /** Splits `HOST:PORT`, where an IPv6 address is in brackets. */

@@ -48,7 +48,7 @@ export class DataDirGenerations implements Generations, Service {
   #age: number | undefined
   #hasPromised = false
   /** true if another node may have seen this generation */
-  #isTold = false
+  #isAnnounced = false
   /** one check at a time, so that the second of two copies is detected */
   readonly #queue = new SerialQueue()
   #stopGrowing = (): void => {}
@@ -61,8 +61,8 @@ export class DataDirGenerations implements Generations, Service {
     return this.#age ?? 0
   }
 
-  tell (): readonly Generation[] {
-    this.#isTold = true
+  announce (): readonly Generation[] {
+    this.#isAnnounced = true
 
     return this.#age == null ? this.#past : [...this.#past, { startId: this.#options.startId, age: this.#age }]
   }
@@ -123,7 +123,7 @@ export class DataDirGenerations implements Generations, Service {
   async stop (): Promise<void> {
     this.#stopGrowing()
     await this.#queue.settled
-    if (this.#age != null && !this.#isTold) {
+    if (this.#age != null && !this.#isAnnounced) {
       // removes a generation that no other node has seen, so that failed starts don't replace the ones that others
       // know: there may be a thousand of them
       await this.#write(OWN_VALUE, this.#past).catch(() => {}) // a failure only leaves the entry

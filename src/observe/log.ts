@@ -11,7 +11,7 @@ import type { Logger } from '../base/log.js'
 /** Creates the logger of a component. */
 export function partLogger (part: string, sink: LogSink = () => {}): Logger {
   const debug = logger(`catenary:${part}`)
-  const tell = (level: LogLevel, text: string, args: readonly unknown[]): void => {
+  const write = (level: LogLevel, text: string, args: readonly unknown[]): void => {
     const error = args.find(arg => arg instanceof Error)
     sink({
       level,
@@ -24,17 +24,17 @@ export function partLogger (part: string, sink: LogSink = () => {}): Logger {
     if (debug.enabled) {
       debug('%s', inWords(text, args))
     }
-    tell('info', text, args)
+    write('info', text, args)
   }
 
   return Object.assign(log, {
     error: (text: string, ...args: unknown[]) => {
       debug.error(text, ...args)
-      tell('error', text, args)
+      write('error', text, args)
     },
     trace: (text: string, ...args: unknown[]) => {
       debug.trace(text, ...args)
-      tell('debug', text, args)
+      write('debug', text, args)
     }
   })
 }

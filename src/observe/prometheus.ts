@@ -107,17 +107,17 @@ export class PrometheusMeter implements Meter, MetricsSource {
 function each (
   reading: Reading,
   [label = '']: readonly string[],
-  tell: (labels: Record<string, string>, value: number) => void
+  record: (labels: Record<string, string>, value: number) => void
 ): void {
   if (typeof reading === 'number') {
-    tell({}, reading)
+    record({}, reading)
   } else if ('length' in reading) {
     reading.forEach(({ labels, value }) => {
-      tell(labels, value)
+      record(labels, value)
     })
   } else {
     reading.forEach((value, kind) => {
-      tell({ [label]: kind }, value)
+      record({ [label]: kind }, value)
     })
   }
 }

@@ -90,7 +90,7 @@ function replicateTo (state: ShardState, to: ShardIndex, progress: Progress, def
   if (progress.due || isCertificateDue || isAsked(state, to, progress)) {
     sendAppend(state, to, progress, progress.next)
   } else if (!deferCommitNotice && isNews(state, progress)) {
-    tellCommit(state, to, progress)
+    sendCommit(state, to, progress)
   }
 }
 
@@ -109,7 +109,7 @@ function runFrom (state: ShardState, from: Height): Height {
 }
 
 /** Sends a follower the commit position. The round stays the same, so the follower doesn't answer. */
-function tellCommit (state: ShardState, to: ShardIndex, progress: Progress): void {
+function sendCommit (state: ShardState, to: ShardIndex, progress: Progress): void {
   progress.toldCommit = state.commitEnd
   send(state, to, appendOf(state, progress.next, progress.next, progress.toldRound))
 }

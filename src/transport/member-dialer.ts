@@ -57,7 +57,7 @@ export class MemberDialer {
       this.#schedule(member, this.#firstDelay(member))
     })
     this.#libp2p.getPeers().forEach(peer => {
-      this.#tellConnected(peer)
+      this.#logConnected(peer)
     })
   }
 
@@ -100,10 +100,10 @@ export class MemberDialer {
   }
 
   readonly #onConnect = ({ detail: peer }: CustomEvent<PeerId>): void => {
-    this.#tellConnected(peer)
+    this.#logConnected(peer)
   }
 
-  #tellConnected (peer: PeerId): void {
+  #logConnected (peer: PeerId): void {
     if (this.#members.has(peer.toString())) {
       this.#log('connected to %s', peer.toString())
     }

@@ -165,7 +165,7 @@ describe('the coordinator of a group', () => {
     const log = new FakeGroupLog()
     const coordinator = await start(log)
     await Promise.all(Array.from({ length: 4 }, async () => {
-      await coordinator.tell({ type: 'pause', reason: 'x'.repeat(400_000) })
+      await coordinator.submit({ type: 'pause', reason: 'x'.repeat(400_000) })
     }))
     expect(Math.max(...log.blocks.map(({ length }) => length))).to.be.lessThan(BLOCK_BYTES_MAX)
   })
@@ -186,7 +186,7 @@ describe('the coordinator of a group', () => {
       async () => coordinator.members()[0]?.holds === 3 || await subscription.next().then(() => false)
     )
     // so much to read that a snapshot is due
-    await coordinator.tell({ type: 'pause', reason: 'x'.repeat(300_000) })
+    await coordinator.submit({ type: 'pause', reason: 'x'.repeat(300_000) })
     const settle = async (how: 'deadLettered' | 'done', from: number): Promise<unknown> =>
       await coordinator.settle({
         session: SESSION,
@@ -301,7 +301,7 @@ describe('the coordinator of a group', () => {
     started.push(coordinator)
     await eventually('it is paused', () => coordinator.state.paused === 'something else')
     expect(failures).to.deep.equal([])
-    await coordinator.tell({ type: 'resume' })
+    await coordinator.submit({ type: 'resume' })
     const subscription = coordinator.subscribe(
       { session: SESSION, blocks: 1, peer: 'a peer' },
       new AbortController().signal
@@ -453,8 +453,8 @@ describe('the coordinator of a group', () => {
     const signal = new AbortController().signal
     const first = await start(log)
     const second = await start(log)
-    await second.tell({ type: 'pause', reason: 'the second' })
-    expect(await first.tell({ type: 'pause', reason: 'the first' }).catch((err: unknown) => err)).to.be.instanceOf(
+    await second.submit({ type: 'pause', reason: 'the second' })
+    expect(await first.submit({ type: 'pause', reason: 'the first' }).catch((err: unknown) => err)).to.be.instanceOf(
       NotMasterError
     )
     expect(first.signal.aborted).to.equal(true)
@@ -526,8 +526,8 @@ describe('the coordinator of a group', () => {
     const second = await begin()
     expect(waits(second)).to.equal(20_000)
     // also if it is known by a snapshot
-    await second.tell({ type: 'pause', reason: 'x'.repeat(300_000) })
-    await second.tell({ type: 'resume' })
+    await second.submit({ type: 'pause', reason: 'x'.repeat(300_000) })
+    await second.submit({ type: 'resume' })
     expect(decodeGroupBlock(log.blocks.at(-1)!).commands.at(-1)!.type).to.equal('snapshot')
     second.end()
     await clock.advance(15_000)

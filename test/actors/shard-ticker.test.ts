@@ -75,7 +75,7 @@ describe('quiesced shards of a node', () => {
     first.isQuiesced = false
     const tellAll = (): void => {
       owners.forEach(owner => {
-        ticker.tell(owner as unknown as SegmentOwner, 'peer', () => {
+        ticker.notify(owner as unknown as SegmentOwner, 'peer', () => {
           told.push(owner)
         })
       })

@@ -127,13 +127,13 @@ describe('members of a group', () => {
         check()
         const lost = await coordinator.settle({ session, credit, leases })
         if (leaves) {
-          await coordinator.tell({ type: 'gone', session, hasLeft: true })
+          await coordinator.submit({ type: 'gone', session, hasLeft: true })
         }
         return lost
       },
       async groupCredit (_peer, { session, blocks }) {
         check()
-        await coordinator.tell({ type: 'credit', session, blocks })
+        await coordinator.submit({ type: 'credit', session, blocks })
       }
     }
     const metadata = {

@@ -49,7 +49,7 @@ describe('the recorded lives of data directories', () => {
 
     return {
       generations,
-      hello: () => ({ cluster: 'a cluster', incarnation: 'ab', startId, generations: generations.tell() })
+      hello: () => ({ cluster: 'a cluster', incarnation: 'ab', startId, generations: generations.announce() })
     }
   }
 
@@ -79,7 +79,7 @@ describe('the recorded lives of data directories', () => {
     await clock.advance(60_000)
     const { generations } = await start(values)
 
-    expect(generations.tell().map(({ age }) => age)).to.deep.equal([2, 0])
+    expect(generations.announce().map(({ age }) => age)).to.deep.equal([2, 0])
   })
 
   it('admit a node that restarts or reconnects, however often others were away meanwhile', async () => {
@@ -190,7 +190,7 @@ describe('the recorded lives of data directories', () => {
     expect(await letsIn(other, hello())).to.equal(true)
     values.set = set
     await clock.advance(10_000)
-    expect(generations.tell()).to.have.length(2)
+    expect(generations.announce()).to.have.length(2)
     expect(await letsIn(other, hello())).to.equal(true)
     expect(await letsIn(other, first.hello())).to.equal(false)
   })

@@ -109,7 +109,7 @@ export function memberList (peers: readonly PeerAddresses[]): MemberList {
 
 /** Of a folder that tells nothing, and believes everybody. */
 export const noGenerations: Generations = {
-  tell: () => [],
+  announce: () => [],
   age: 0,
   promised: () => {},
   greet: () => {},

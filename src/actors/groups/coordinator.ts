@@ -113,12 +113,12 @@ export class GroupCoordinator {
     return this.#sessions.subscribe(member, signal, onSaid)
   }
 
-  tellLeases (session: string, tell: (message: MemberMessage) => void): void {
+  sendLeases (session: string, send: (message: MemberMessage) => void): void {
     this.#time()
     const had = holdings(this.state, session)
     const { pause } = this.state
     this.#writer.afterCommit(() => {
-      ;[...had, { type: 'whole', pause } as const].forEach(tell)
+      ;[...had, { type: 'whole', pause } as const].forEach(send)
     })
   }
 
@@ -151,7 +151,7 @@ export class GroupCoordinator {
     if (given === 'copied') {
       const copied = heights.filter(height => deadLetters.has(height)).sort((a, b) => a - b)
       if (copied.length > 0) {
-        await this.tell({ type: 'skip', heights: copied })
+        await this.submit({ type: 'skip', heights: copied })
       }
       return
     }
@@ -167,20 +167,20 @@ export class GroupCoordinator {
       )
     }
     if (meant.length > 0) {
-      await this.tell({ type: given, heights: meant })
+      await this.submit({ type: given, heights: meant })
     }
   }
 
   /** Handles an event; resolves once it is committed. */
-  async tell (
+  async submit (
     event: Extract<GroupEvent, { type: 'credit' | 'gone' | 'change' | 'pause' | 'resume' | 'move' | 'retry' | 'skip' }>
   ): Promise<void> {
     await this.#inTurn(async () => {
-      await this.#tell(event)
+      await this.#submit(event)
     })
   }
 
-  async #tell (event: Parameters<GroupCoordinator['tell']>[0]): Promise<void> {
+  async #submit (event: Parameters<GroupCoordinator['submit']>[0]): Promise<void> {
     this.#checkOpen()
     if (event.type === 'credit' && !this.#sessions.isConnected(event.session)) {
       throw new BusyError(`session ${event.session} is not connected to this coordinator`) // a member that has left must not rejoin
@@ -301,10 +301,10 @@ export class GroupCoordinator {
     const { commands, answers } = step(this.state, event)
     this.#writer.add(commands)
     if (answers.length > 0) {
-      const tells = answers.map(answer => this.#answering(answer))
+      const sends = answers.map(answer => this.#answering(answer))
       this.#writer.afterCommit(() => {
-        tells.forEach(tell => {
-          tell()
+        sends.forEach(send => {
+          send()
         })
       }, answers)
     }

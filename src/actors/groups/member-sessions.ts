@@ -20,7 +20,7 @@ export type MemberMessage =
 /** A subscribed member. */
 interface Subscriber {
   readonly peer: string
-  readonly tell: (told: MemberMessage) => void
+  readonly send: (message: MemberMessage) => void
   /** its connection was lost: it gets no messages until it subscribes again */
   isCut: boolean
 }
@@ -30,7 +30,7 @@ export interface SessionsOwner {
   /** aborts with the reason why the coordinator has ended */
   readonly signal: AbortSignal
   /** Sends a member its leases, which are final once everything written so far is committed. */
-  tellLeases(session: string, tell: (message: MemberMessage) => void): void
+  sendLeases(session: string, send: (message: MemberMessage) => void): void
   settle(request: Pick<SettleRequest, 'session' | 'credit' | 'leases'>): Promise<Run[]>
   /** Applies an event, unless the coordinator has ended. */
   happen(event: GroupEvent): void
@@ -67,7 +67,7 @@ export class MemberSessions {
     const listener = this.#members.get(answer.session)
 
     return () => {
-      listener?.tell(answer)
+      listener?.send(answer)
     }
   }
 
@@ -84,25 +84,25 @@ export class MemberSessions {
   ): AsyncGenerator<MemberMessage, void, undefined> {
     const { signal: ending } = this.#owner
     ending.throwIfAborted()
-    const told: MemberMessage[] = []
+    const message: MemberMessage[] = []
     let waiting = 0
     let isDeaf = false
     let wake = Promise.withResolvers<void>()
     const leave = (): void => {
-      if (this.#members.get(session)?.tell === tell) {
+      if (this.#members.get(session)?.send === send) {
         this.#members.delete(session)
         this.#owner.happen({ type: 'gone', session, hasLeft: false })
       }
     }
-    const tell = (one: MemberMessage): void => {
+    const send = (one: MemberMessage): void => {
       if (isDeaf) {
         return
       }
-      told.push(one)
+      message.push(one)
       waiting += 1 + ('runs' in one ? one.runs.length : 0)
       if (waiting > TOLD_RUNS_MAX) {
         isDeaf = true
-        told.length = 0
+        message.length = 0
         leave()
       }
       wake.resolve()
@@ -116,8 +116,8 @@ export class MemberSessions {
       })
     ]
 
-    this.#owner.tellLeases(session, tell)
-    const listener: Subscriber = { peer, tell, isCut: false }
+    this.#owner.sendLeases(session, send)
+    const listener: Subscriber = { peer, send, isCut: false }
     this.#members.set(session, listener)
     this.#owner.happen({ type: 'credit', session, blocks, isFirst: true })
     let unheard = 0
@@ -129,19 +129,19 @@ export class MemberSessions {
       }
       this.#owner.settle({ session, ...said }).then(runs => {
         unheard -= size
-        tell({ type: 'settled', id, runs })
+        send({ type: 'settled', id, runs })
       }, () => {/* it ends, and the member hears why */})
     })
 
     try {
       while (!signal.aborted) {
         waiting = 0
-        yield* told.splice(0)
+        yield* message.splice(0)
         ending.throwIfAborted()
         if (isDeaf) {
           throw new BusyError(`session ${session} does not read its events`)
         }
-        if (told.length === 0) {
+        if (message.length === 0) {
           await wake.promise
           wake = Promise.withResolvers()
         }
@@ -150,7 +150,7 @@ export class MemberSessions {
       stop.forEach(end => {
         end()
       })
-      if (this.#members.get(session)?.tell === tell) {
+      if (this.#members.get(session)?.send === send) {
         // perhaps only its connection is lost: for a moment it keeps its blocks, but gets no new ones
         listener.isCut = true
         this.#owner.happen({ type: 'credit', session, blocks: 0 })

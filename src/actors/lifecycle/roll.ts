@@ -150,7 +150,7 @@ export class Roll {
 
     await opening
     if (isSealer) {
-      manager.background(this.#tellHolders(store, successor, request))
+      manager.background(this.#notifyHolders(store, successor, request))
     }
   }
 
@@ -160,7 +160,7 @@ export class Roll {
    * them leaves, or they were disconnected. Unreachable nodes find the segment themselves later; a node whose disk
    * can't save the information is retried.
    */
-  async #tellHolders (
+  async #notifyHolders (
     { header: { segment, descriptor: { shards, settings: { replication } } } }: SegmentStore,
     successor: Descriptor,
     request: OpenRequest

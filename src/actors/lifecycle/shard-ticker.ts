@@ -43,9 +43,9 @@ export class ShardTicker {
   /** true if some shards are still quiesced although a node that they depend on is silent */
   #areLeft = false
   /** pending notifications of quiesced shards, by segment and node */
-  readonly #untold = new Map<
+  readonly #undelivered = new Map<
     string,
-    { readonly owner: SegmentOwner, readonly peer: string, readonly tell: () => void }
+    { readonly owner: SegmentOwner, readonly peer: string, readonly deliver: () => void }
   >()
 
   constructor ({ clock, shards }: { readonly clock: Clock, readonly shards: ShardOwners }) {
@@ -81,13 +81,13 @@ export class ShardTicker {
    * Notifies a shard of a node's state: immediately, unless it is quiesced and enough others were woken already. A
    * repeated notification replaces the pending one.
    */
-  tell (owner: SegmentOwner, peer: string, tell: () => void): void {
+  notify (owner: SegmentOwner, peer: string, deliver: () => void): void {
     const key = `${owner.segment} ${peer}`
     if (owner.isQuiesced && !this.#mayWake()) {
-      this.#untold.set(key, { owner, peer, tell })
+      this.#undelivered.set(key, { owner, peer, deliver })
     } else {
-      this.#untold.delete(key)
-      tell()
+      this.#undelivered.delete(key)
+      deliver()
     }
   }
 
@@ -121,8 +121,8 @@ export class ShardTicker {
     if (nowMs - this.#lookedMs >= SILENCE_MS) {
       this.#lookedMs = nowMs
       this.#woken = 0
-      this.#untold.forEach(({ owner, peer, tell }) => {
-        this.tell(owner, peer, tell)
+      this.#undelivered.forEach(({ owner, peer, deliver }) => {
+        this.notify(owner, peer, deliver)
       })
       if (this.#areLeft || nowMs - this.#lookedAtAllMs >= REST_MS || isAnySilent(this.heartbeats.values(), nowMs)) {
         this.#lookedAtAllMs = nowMs

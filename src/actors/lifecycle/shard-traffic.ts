@@ -163,7 +163,7 @@ export class ShardTraffic implements ReplicateService, OpenService, ReserveServi
     this.#startIds.set(peer, startId)
     this.#options.events.emit('peer:up', peer)
     this.#eachSharedWith(peer, (owner, from) => {
-      this.#tellOf(peer, owner, from)
+      this.#notifyOfPeer(peer, owner, from)
     })
     for (const owner of this.#options.shards.owners) {
       owner.meet(peer, incarnation)
@@ -177,14 +177,14 @@ export class ShardTraffic implements ReplicateService, OpenService, ReserveServi
         // it may no longer be master when it reconnects: only its next Append confirms that it is
         owner.masterStartId = undefined
       }
-      this.#tellOf(peer, owner, from)
+      this.#notifyOfPeer(peer, owner, from)
     })
   }
 
   /** Notifies a shard whether a node is connected, as of the moment of delivery. */
-  #tellOf (peer: string, owner: SegmentOwner, from: ShardIndex): void {
+  #notifyOfPeer (peer: string, owner: SegmentOwner, from: ShardIndex): void {
     const { peers, ticker } = this.#options
-    ticker.tell(owner, peer, () => {
+    ticker.notify(owner, peer, () => {
       if (peers.isUp(peer)) {
         owner.regain(from)
       } else {
@@ -309,14 +309,14 @@ export class ShardTraffic implements ReplicateService, OpenService, ReserveServi
 
   #eachSharedWith (
     peer: string,
-    tell: (owner: SegmentOwner, from: ShardIndex) => void,
+    visit: (owner: SegmentOwner, from: ShardIndex) => void,
     owners = this.#options.shards.owners
   ): void {
     const incarnation = this.#options.peers.incarnationOf(peer)
     for (const owner of owners) {
       const from = owner.shardIndexOf(peer, incarnation)
       if (from !== -1) {
-        tell(owner, from)
+        visit(owner, from)
       }
     }
   }

@@ -286,7 +286,7 @@ export class MissingSegmentFinder extends Job {
     for (const owner of waiting.filter(({ descriptor: { number } }) =>
       byNumber.has(number) || (segments.newest(stream)?.number ?? 0) > number
     )) {
-      await this.#tellSealed(stream, owner)
+      await this.#findSeal(stream, owner)
     }
 
     for (const number of this.#missing(stream, byNumber)) {
@@ -316,7 +316,7 @@ export class MissingSegmentFinder extends Job {
    * Finds out from any node with a copy whether a shard's segment is sealed: the segment's other shards may all have
    * left the cluster.
    */
-  async #tellSealed (stream: StreamId, owner: MasterlessShard): Promise<void> {
+  async #findSeal (stream: StreamId, owner: MasterlessShard): Promise<void> {
     const { self, peers, certificateVerifier } = this.#options
     const { segment, descriptor } = owner
     for (const { peerId } of peers.members().filter(({ peerId }) => peerId !== self && peers.isUp(peerId))) {

@@ -141,7 +141,7 @@ export abstract class ReadView<Message> extends Actor<Message> {
   }
 
   /** Notifies everyone who waits for a change. */
-  protected tellWaiting (): void {
+  protected notifyWaiters (): void {
     this.changes++
     const waiting = [...this.#waiting]
     this.#waiting.clear()

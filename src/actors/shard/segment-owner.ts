@@ -487,7 +487,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     this.#noteRole(false)
     this.#cancelCommitNotice?.()
     this.sealing.stop(new ClosedError(`${this.name} has stopped`, { cause: err }))
-    this.tellWaiting()
+    this.notifyWaiters()
   }
 
   /**
@@ -564,7 +564,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     this.#step({ type: 'flush', deferCommitNotice: true })
     this.#groupCommit.start()
     if (hasCommitNotice(this.core)) {
-      this.#tellSoon()
+      this.#sendCommitSoon()
     }
     if (this.role === 'master' && this.#certificate == null) {
       if (needsSeal(this.core)) {
@@ -575,7 +575,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   }
 
   /** Sends the new commit end to the followers, unless frames in the mailbox will carry it. */
-  #tellSoon (): void {
+  #sendCommitSoon (): void {
     this.#cancelCommitNotice ??= this.#options.clock.defer(() => {
       this.#cancelCommitNotice = undefined
       this.post({ type: 'flush' })
@@ -651,7 +651,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       this.#commitMark.follow(this.core)
     }
     if (moved || learned || isMaster !== wasMaster || ready.certificate != null) {
-      this.tellWaiting()
+      this.notifyWaiters()
     }
   }
 }

@@ -50,14 +50,14 @@ export class ShardSender {
         if (message.sign != null) {
           const { sign, ...answer } = message
           this.sign(message.epoch, sign.end, sign.hash, signature => {
-            this.#tell(to, { ...answer, proof: { ...sign, signature } })
+            this.#sendToShard(to, { ...answer, proof: { ...sign, signature } })
           })
         } else {
-          this.#tell(to, message)
+          this.#sendToShard(to, message)
         }
         break
       default:
-        this.#tell(to, message)
+        this.#sendToShard(to, message)
     }
   }
 
@@ -86,7 +86,7 @@ export class ShardSender {
   }
 
   #append (to: ShardIndex, { range, ...head }: OutboundAppend): void {
-    this.#tell(to, {
+    this.#sendToShard(to, {
       ...head,
       frames: range.from < range.to ? this.#options.store.readVerified(range.from, range.to, Infinity) : []
     })
@@ -111,7 +111,7 @@ export class ShardSender {
     this.#loading.set(to, sent)
   }
 
-  #tell (to: ShardIndex, message: ReplicateMessage): void {
+  #sendToShard (to: ShardIndex, message: ReplicateMessage): void {
     const { peers, segment, descriptor } = this.#options
     peers.send(descriptor.shards[to]!.peerId, segment, message)
   }

@@ -111,15 +111,15 @@ export async function settleBatch (
 
 /** Logs a warning for the first failed handler and the first one that took too long, for programs without `onError`. */
 export function warnOnce (group: string): NonNullable<ConsumeOptions['onError']> {
-  const told = new Set<string>()
+  const reported = new Set<string>()
 
   return err => {
     const isLate = err instanceof LeaseLostError
     const what = isLate
       ? `a handler of group ${group} ended too late, and its blocks are delivered again`
       : `a handler of group ${group} failed, and its blocks are handed out again`
-    if (!told.has(what)) {
-      told.add(what)
+    if (!reported.has(what)) {
+      reported.add(what)
       warn(
         `${what}: ${isLate ? err.message : (err as Error | undefined)?.stack ?? String(err)}`,
         'CATENARY_HANDLER_FAILED'

@@ -100,7 +100,7 @@ interface Entry extends QueuedAppend, PendingAppend {
   introduces: boolean
   settled: boolean
   /** reports the outcome, after those of all earlier frames */
-  tell?: () => void
+  report?: () => void
   resolve(acked: readonly AckedFrame[]): void
   reject(err: Error): void
 }
@@ -219,7 +219,7 @@ export class AppendQueue {
   /**
    * Ends the queue and rejects all unacknowledged frames, by default with `reason`, though they may have been written.
    */
-  fail (reason: Error, reasonOf: (ticket: PendingAppend) => Error = () => reason): void {
+  fail (reason: Error, reasonOf: (pending: PendingAppend) => Error = () => reason): void {
     if (this.#failure != null) {
       return
     }
@@ -232,7 +232,7 @@ export class AppendQueue {
     this.bytes = 0
     for (const entry of entries) {
       if (entry.settled) {
-        entry.tell?.()
+        entry.report?.()
       } else {
         entry.settled = true
         entry.reject(reasonOf(entry))
@@ -489,12 +489,12 @@ export class AppendQueue {
     this.#connect(true)
   }
 
-  #settle (entry: Entry, tell: () => void): void {
+  #settle (entry: Entry, report: () => void): void {
     entry.settled = true
-    entry.tell = tell
+    entry.report = report
     this.bytes -= entry.frame.length
     while (this.#entries[0]?.settled === true) {
-      this.#entries.shift()?.tell?.()
+      this.#entries.shift()?.report?.()
     }
     this.#onSettled()
   }

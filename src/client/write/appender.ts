@@ -112,7 +112,7 @@ export class Appender {
   }
 
   async #appendShared (data: Uint8Array, options: CheckedOptions, generation: number): Promise<AppendResult> {
-    const { ticket: queued, index } = this.#current(generation).add(data, options)
+    const { pending: queued, index } = this.#current(generation).add(data, options)
     const { acked } = await queued
 
     return resultIn(await acked, index)
@@ -133,9 +133,9 @@ export class Appender {
     })
 
     const writer = this.#current(generation)
-    const ticket = writer.addExpecting(data, { expectTail, ack, ackTimeoutMs, proof })
+    const pending = writer.addExpecting(data, { expectTail, ack, ackTimeoutMs, proof })
     try {
-      return resultIn(await ticket.acked, 0)
+      return resultIn(await pending.acked, 0)
     } catch (err) {
       if (err instanceof TailMismatchError) {
         writer.takeBack()

@@ -34,7 +34,7 @@ const SPARE_PART = 1 / 16
 
 /** A position in a frame that isn't acknowledged yet. */
 export interface PendingBlock {
-  readonly ticket: Promise<PendingAppend>
+  readonly pending: Promise<PendingAppend>
   readonly index: number
 }
 
@@ -45,8 +45,8 @@ interface OpenFrame {
   readonly ackTimeoutMs: number
   proof: boolean
   span?: Span
-  readonly ticket: Promise<PendingAppend>
-  queued(ticket: PendingAppend): void
+  readonly pending: Promise<PendingAppend>
+  queued(pending: PendingAppend): void
   /** cancels the timer that finishes the frame */
   cancel?: () => void
   /** the frame has waited long enough, and is finished as soon as the writer isn't backlogged */
@@ -79,7 +79,7 @@ export class Writer {
   readonly #waiting = new Set<PromiseWithResolvers<void>>()
   #closing: Promise<void> | undefined
   /** errors that a caller has received, so `close` doesn't throw them again */
-  readonly #told = new WeakSet<object>()
+  readonly #reported = new WeakSet<object>()
   /** size of the last finished frame, in bytes */
   #frameLength = 0
 
@@ -136,7 +136,7 @@ export class Writer {
 
   /** true if the writer has failed and its caller has received the error */
   get isOver (): boolean {
-    return this.failure != null && (this.#closing != null || this.#told.has(this.failure))
+    return this.failure != null && (this.#closing != null || this.#reported.has(this.failure))
   }
 
   /** bytes accepted and not yet acknowledged */
@@ -179,7 +179,7 @@ export class Writer {
     try {
       await unlessAborted(room.promise, signal)
     } catch (err) {
-      throw this.#tell(err)
+      throw this.#markReported(err)
     } finally {
       this.#waiting.delete(room)
     }
@@ -187,12 +187,12 @@ export class Writer {
 
   /** Writes one block and waits for its acknowledgement. Calls in the same turn of the event loop share a frame. */
   async append (data: BlockData): Promise<AppendResult> {
-    const { ticket, index } = this.add(data)
-    const { acked } = await ticket
+    const { pending, index } = this.add(data)
+    const { acked } = await pending
     try {
       return resultIn(await acked, index)
     } catch (err) {
-      throw this.#tell(err)
+      throw this.#markReported(err)
     }
   }
 
@@ -202,9 +202,9 @@ export class Writer {
     options: { readonly ack?: Ack, readonly ackTimeoutMs?: number, readonly proof?: boolean } = {}
   ): PendingBlock {
     const { ack = this.#options.ack, ackTimeoutMs = this.#options.ackTimeoutMs } = options
-    const { ticket, builder } = this.#take(this.#toBytes(data), ack, ackTimeoutMs, options.proof)
+    const { pending, builder } = this.#take(this.#toBytes(data), ack, ackTimeoutMs, options.proof)
 
-    return { ticket, index: builder.count - 1 }
+    return { pending, index: builder.count - 1 }
   }
 
   /**
@@ -227,15 +227,15 @@ export class Writer {
     const follows = this.#sequence++
     const alone: Pick<OpenFrame, 'span'> = {}
     this.#trace(alone)
-    const ticket = this.#queue.push({
+    const pending = this.#queue.push({
       frame: builder.finish(),
       follows,
       ...options,
       traceparent: alone.span?.traceparent
     })
-    this.#observe(ticket, alone.span)
+    this.#observe(pending, alone.span)
 
-    return ticket
+    return pending
   }
 
   /** Frees the sequence of the last block, which wasn't written. Allowed only with nothing in flight. */
@@ -260,7 +260,7 @@ export class Writer {
     try {
       return await unlessAborted(this.#flush(proof), signal)
     } catch (err) {
-      throw this.#tell(err)
+      throw this.#markReported(err)
     }
   }
 
@@ -291,15 +291,15 @@ export class Writer {
    */
   async close (options?: CloseOptions): Promise<void> {
     await this.#close(options).catch((err: unknown) => {
-      throw this.#tell(err)
+      throw this.#markReported(err)
     })
   }
 
   /** Like `close`, but rejects only with errors that no caller has received. */
   async end (options?: CloseOptions): Promise<void> {
     await this.#close(options).catch((err: unknown) => {
-      if (!this.#told.has(err as object)) {
-        throw this.#tell(err)
+      if (!this.#reported.has(err as object)) {
+        throw this.#markReported(err)
       }
     })
   }
@@ -328,7 +328,7 @@ export class Writer {
   abort (reason: Error = new ClosedError('the writer is closed', { retryable: false })): void {
     this.#finishFrame()
     this.#queue.fail(reason)
-    this.#tell(this.failure)
+    this.#markReported(this.failure)
   }
 
   async [Symbol.asyncDispose] (): Promise<void> {
@@ -355,7 +355,7 @@ export class Writer {
       await nextTurn(this.#clock)
       await unlessAborted(written, this.#queue.ending)
     }).catch((err: unknown) => {
-      throw this.#tell(err)
+      throw this.#markReported(err)
     })
   }
 
@@ -378,15 +378,15 @@ export class Writer {
     await this.flush()
   }
 
-  #tell (err: unknown): unknown {
-    this.#told.add(Object(err)) // a signal's reason may be a primitive
+  #markReported (err: unknown): unknown {
+    this.#reported.add(Object(err)) // a signal's reason may be a primitive
 
     return err
   }
 
   #checkOpen (): void {
     if (this.failure != null) {
-      throw this.#tell(this.failure)
+      throw this.#markReported(this.failure)
     }
     if (this.#closing != null) {
       throw new ClosedError('the writer is closed', { retryable: false })
@@ -444,7 +444,7 @@ export class Writer {
       ackTimeoutMs,
       proof: false,
       isDue: false,
-      ticket: promise,
+      pending: promise,
       queued: resolve
     }
     const { lingerMs } = this.#options
@@ -488,7 +488,7 @@ export class Writer {
     const ack = proof ? provable(open.ack) : open.ack
     const frame = open.builder.finish()
     this.#frameLength = frame.length
-    const ticket = this.#queue.push({
+    const pending = this.#queue.push({
       frame,
       follows: open.sequence - 1,
       ack,
@@ -496,8 +496,8 @@ export class Writer {
       proof,
       traceparent: span?.traceparent
     })
-    this.#observe(ticket, span)
-    open.queued(ticket)
+    this.#observe(pending, span)
+    open.queued(pending)
   }
 
   /** Starts the frame's span with its first traced block. It ends with the acknowledgement. */
@@ -514,8 +514,8 @@ export class Writer {
   }
 
   /** Handles the result of an append. The queue keeps its failures and throws them in every later call. */
-  #observe (ticket: PendingAppend, span?: Span): void {
-    this.#lastAcked = ticket.acked.then(parts => {
+  #observe (pending: PendingAppend, span?: Span): void {
+    this.#lastAcked = pending.acked.then(parts => {
       span?.end()
       this.#last = parts.at(-1)
       this.#late = undefined
@@ -526,7 +526,7 @@ export class Writer {
       span?.end(err)
       if (err instanceof AckTimeoutError) {
         this.#missing ??= err
-        this.#late = ticket.frame
+        this.#late = pending.frame
       }
     })
   }

@@ -229,14 +229,14 @@ export class NodeGroupService implements GroupService {
     return await read()
   }
 
-  async settleLeases ({ stream, session: told, leases, leaves, credit }: SettleRequest, peer: string): Promise<Run[]> {
-    const session = ownSession(told, peer)
+  async settleLeases ({ stream, session: named, leases, leaves, credit }: SettleRequest, peer: string): Promise<Run[]> {
+    const session = ownSession(named, peer)
     const coordinator = await this.#coordinator(stream, peer)
     const lost = leases.length === 0
       ? []
       : await coordinator.settle({ session, credit, leases })
     if (leaves) {
-      await coordinator.tell({ type: 'gone', session, hasLeft: true })
+      await coordinator.submit({ type: 'gone', session, hasLeft: true })
     }
 
     return lost.sort((a, b) => a.from - b.from)
@@ -244,7 +244,7 @@ export class NodeGroupService implements GroupService {
 
   async groupCredit ({ stream, session, blocks }: CreditRequest, peer: string): Promise<void> {
     const coordinator = await this.#coordinator(stream, peer)
-    await coordinator.tell({ type: 'credit', session: ownSession(session, peer), blocks })
+    await coordinator.submit({ type: 'credit', session: ownSession(session, peer), blocks })
   }
 
   async groupInfo (stream: StreamId, peer: string): Promise<GroupReport> {
@@ -324,18 +324,18 @@ export class NodeGroupService implements GroupService {
     const coordinator = await this.#coordinator(request.stream, peer)
     if ('moveTo' in request) {
       const source = await this.#options.client.openStream(coordinator.state.settings.source)
-      await coordinator.tell({ type: 'move', to: await placeAt(source, request.moveTo) })
+      await coordinator.submit({ type: 'move', to: await placeAt(source, request.moveTo) })
     } else if ('change' in request) {
       const { sessionTimeoutMs } = request.change
       if (sessionTimeoutMs != null) {
         checkLease(sessionTimeoutMs)
       }
-      await coordinator.tell({ type: 'change', change: request.change })
+      await coordinator.submit({ type: 'change', change: request.change })
       this.#known.delete(request.stream)
     } else if ('given' in request) {
       await coordinator.settleGiven(request.given, request.heights)
     } else {
-      await coordinator.tell('pause' in request ? { type: 'pause', reason: request.pause } : { type: 'resume' })
+      await coordinator.submit('pause' in request ? { type: 'pause', reason: request.pause } : { type: 'resume' })
     }
   }
 

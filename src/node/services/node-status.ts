@@ -163,19 +163,19 @@ export class NodeStatusReader {
 export async function judged<T> (
   clock: Pick<Clock, 'defer'>,
   all: readonly T[],
-  mayBeTold: (one: T) => boolean
+  isVisible: (one: T) => boolean
 ): Promise<T[]> {
-  const told: T[] = []
+  const visible: T[] = []
   for (const [at, one] of all.entries()) {
     if (at > 0 && at % JUDGED_AT_ONCE === 0) {
       await nextTurn(clock)
     }
-    if (mayBeTold(one)) {
-      told.push(one)
+    if (isVisible(one)) {
+      visible.push(one)
     }
   }
 
-  return told
+  return visible
 }
 
 function memberRecords (state: CatalogState): ReadonlyMap<string, MemberRecord> {

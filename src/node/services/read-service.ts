@@ -111,7 +111,7 @@ export class NodeReadService implements ReadService {
     const deadlineMs = this.#options.clock.nowMs() + request.waitMs
     let next = height
     /** when the reader must be told again that there are no more blocks; undefined before the first time */
-    let tellAtMs: number | undefined
+    let sendTailAtMs: number | undefined
     let unknownUntilMs: number | undefined
     /** when the current wait for the quota began */
     let pausedMs: number | undefined
@@ -156,7 +156,7 @@ export class NodeReadService implements ReadService {
             break
           }
         }
-        tellAtMs = tellAtMs == null ? undefined : this.#options.clock.nowMs() + TAIL_EVERY_MS
+        sendTailAtMs = sendTailAtMs == null ? undefined : this.#options.clock.nowMs() + TAIL_EVERY_MS
         continue
       }
       const nowMs = this.#options.clock.nowMs()
@@ -171,16 +171,16 @@ export class NodeReadService implements ReadService {
         yield { type: 'end', reason: 'timeout' }
         return
       }
-      if (isKnown && (tellAtMs == null || nowMs >= tellAtMs)) {
-        if (tellAtMs != null && !readable.current) {
+      if (isKnown && (sendTailAtMs == null || nowMs >= sendTailAtMs)) {
+        if (sendTailAtMs != null && !readable.current) {
           yield { type: 'end', reason: 'timeout' }
           return
         }
-        tellAtMs = nowMs + TAIL_EVERY_MS
+        sendTailAtMs = nowMs + TAIL_EVERY_MS
         yield { type: 'tail', commitEnd }
         continue
       }
-      await news(this.#options.clock, readable, Math.min(leftMs, isKnown ? tellAtMs! - nowMs : Infinity), [
+      await news(this.#options.clock, readable, Math.min(leftMs, isKnown ? sendTailAtMs! - nowMs : Infinity), [
         signal,
         unchanged
       ])

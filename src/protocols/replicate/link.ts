@@ -44,7 +44,7 @@ export class Link {
     this.closed = channel.closed.then(err => this.#refusal ?? err)
     this.#channel = channel
     this.#options = options
-    channel.send(encodeHello({ ...options.hello, generations: options.generations.tell() }))
+    channel.send(encodeHello({ ...options.hello, generations: options.generations.announce() }))
     channel.onMessage(message => {
       this.#receive(message)
     })

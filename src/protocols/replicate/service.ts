@@ -43,7 +43,7 @@ export interface Generation {
 /** Detects outdated data directorys: a folder that was restored from a copy has forgotten its promises. */
 export interface Generations {
   /** Returns the history of this node's data directory, the present process last. It must be recorded durably. */
-  tell(): readonly Generation[]
+  announce(): readonly Generation[]
   /** age of this process */
   readonly age: number
   /** Records that another node received something that it relies on. */

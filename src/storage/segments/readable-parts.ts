@@ -36,11 +36,11 @@ export class ReadableParts {
   readonly #options: ReadablePartsOptions
   readonly #chunks: Uint8Array
   /** whether the system reports which parts are in memory; it can't without maps, or on some file systems in memory */
-  #tells: boolean
+  #knowsResidency: boolean
 
   constructor (options: ReadablePartsOptions) {
     this.#options = options
-    this.#tells = !options.disk.copies
+    this.#knowsResidency = !options.disk.copies
     this.#chunks = new Uint8Array(Math.ceil(options.bytes / CHUNK_BYTES)).fill(options.isKnown ? READ : UNREAD)
   }
 
@@ -50,7 +50,7 @@ export class ReadableParts {
    */
   load (from: number, to: number): Promise<void> | undefined {
     const { isKnown, isOneMap = false, isInMemory } = this.#options
-    if (isOneMap && isKnown && this.#tells && isInMemory(from, to)) {
+    if (isOneMap && isKnown && this.#knowsResidency && isInMemory(from, to)) {
       this.#chunks.fill(READ)
       return undefined
     }
@@ -70,9 +70,9 @@ export class ReadableParts {
       return false
     }
     this.#chunks[chunk] = READ
-    const isInMemory = !this.#tells || this.#options.isInMemory(from, to)
+    const isInMemory = !this.#knowsResidency || this.#options.isInMemory(from, to)
     if (before === JUST_READ && !isInMemory) {
-      this.#tells = false
+      this.#knowsResidency = false
     }
 
     return isInMemory || before === JUST_READ

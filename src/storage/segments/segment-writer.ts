@@ -147,7 +147,7 @@ export class SegmentWriter {
       await group.synced.promise
     } else if (this.#unsynced) {
       const waiting: Waiting = Promise.withResolvers()
-      this.#tellSynced(waiting)
+      this.#resolveSynced(waiting)
       await waiting.promise
     } else {
       await this.#runningSync[0]?.promise
@@ -272,14 +272,14 @@ export class SegmentWriter {
       this.#release()
       group.synced?.resolve()
     } else if (group.synced != null) {
-      this.#tellSynced(group.synced)
+      this.#resolveSynced(group.synced)
     } else if (this.#syncLoop == null) {
       this.#release()
     }
   }
 
   /** Resolves `waiting` once a datasync that begins after this call is done. */
-  #tellSynced (waiting: Waiting): void {
+  #resolveSynced (waiting: Waiting): void {
     this.#nextSync.push(waiting)
     this.#syncLoop ??= this.#runSyncs()
   }

@@ -38,7 +38,7 @@ let openedStream = ''
 let checking = new AbortController()
 let verifiedBlocks = 0
 
-const tell = (message: FromWorker): void => {
+const postToPage = (message: FromWorker): void => {
   postMessage(message)
 }
 
@@ -48,13 +48,13 @@ const onInvalidData = (peerId: string, { message }: Error): void => {
   const key = `${peerId} ${reason}`
   if (invalid.size < INVALID_MAX && !invalid.has(key)) {
     invalid.set(key, { peerId, reason, atMs: Date.now() })
-    tell({ type: 'invalid', found: [...invalid.values()] })
+    postToPage({ type: 'invalid', found: [...invalid.values()] })
   }
 }
 
 const onVerified = (blocks: number): void => {
   verifiedBlocks += blocks
-  tell({ type: 'checked', blocks: verifiedBlocks })
+  postToPage({ type: 'checked', blocks: verifiedBlocks })
 }
 
 /**
@@ -79,7 +79,7 @@ async function fail (
   err: unknown,
   stream?: string
 ): Promise<void> {
-  tell({ type: 'failed', where, name, message: (err as Error).message, command: await grantFor(err, stream) })
+  postToPage({ type: 'failed', where, name, message: (err as Error).message, command: await grantFor(err, stream) })
 }
 
 /** Errors are shown. Those that may pass are followed by another attempt. */
@@ -111,12 +111,12 @@ async function repeat (
 async function followCluster (signal: AbortSignal): Promise<void> {
   await repeat('cluster', { name: 'the state of the cluster' }, signal, async connected => {
     cluster ??= new ClusterWatch(connected, ({ nodes, streams }) => {
-      tell({ type: 'cluster', nodes, streams, atMs: Date.now() })
+      postToPage({ type: 'cluster', nodes, streams, atMs: Date.now() })
     }, rates => {
       if (rates instanceof NotAllowedError) {
-        tell({ type: 'missing', what: 'rates', command: `catenary grant ${connected.user} observe '*'` })
+        postToPage({ type: 'missing', what: 'rates', command: `catenary grant ${connected.user} observe '*'` })
       } else {
-        tell({ type: 'rates', rates })
+        postToPage({ type: 'rates', rates })
       }
     })
     await cluster.run(signal)
@@ -147,29 +147,29 @@ async function readPage (place: Place, { client, connector }: Connected, signal:
     case 'streams':
     case 'groups':
       await readOften(place.page === 'groups' ? READ_MS : READ_ASIDE_MS, signal, async names => {
-        tell({ type: 'groups', groups: await readGroups(client, [...names.values()], signal) })
+        postToPage({ type: 'groups', groups: await readGroups(client, [...names.values()], signal) })
       })
       break
     case 'group':
       await readOften(READ_MS, signal, async () => {
-        tell({ type: 'group', detail: await readGroup(client, place.stream, place.name, signal) })
+        postToPage({ type: 'group', detail: await readGroup(client, place.stream, place.name, signal) })
       })
       break
     case 'pipelines':
       await readOften(READ_MS, signal, async names => {
-        tell({ type: 'pipelines', pipelines: await readPipelines(client, names, signal) })
+        postToPage({ type: 'pipelines', pipelines: await readPipelines(client, names, signal) })
       })
       break
     case 'events':
       await followEvents(await connected!, onInvalidData, signal, events => {
-        tell({ type: 'events', events })
+        postToPage({ type: 'events', events })
       })
       break
     case 'stream':
       openedStream = place.name
       if (place.hasAccess === true) {
         const entries = await client.access.list({ pattern: place.name, signal })
-        tell({ type: 'access', stream: place.name, entries })
+        postToPage({ type: 'access', stream: place.name, entries })
       }
       await StreamWatch.run({
         client,
@@ -179,7 +179,7 @@ async function readPage (place: Place, { client, connector }: Connected, signal:
         onInvalidData,
         onVerified,
         onView: view => {
-          tell({ type: 'stream', view })
+          postToPage({ type: 'stream', view })
         }
       }, signal)
   }
@@ -211,10 +211,10 @@ async function showBlock (token: string, isWhole: boolean): Promise<void> {
     for await (const batch of stream.frames({ from: token, limit: 1 })) {
       const [block] = batch.blocks()
       if (block != null) {
-        tell({ type: 'block', block: detailOf(block, isRecord, 'linked', isWhole) })
+        postToPage({ type: 'block', block: detailOf(block, isRecord, 'linked', isWhole) })
         const verifier = new StreamVerifier({ stream, connector, onInvalidData, peers: () => client.peers })
         const { isMajority } = await verifier.confirm(batch, systemClock.timeout(CONFIRM_MS))
-        tell({ type: 'block', block: detailOf(block, isRecord, isMajority ? 'verified' : 'linked', isWhole) })
+        postToPage({ type: 'block', block: detailOf(block, isRecord, isMajority ? 'verified' : 'linked', isWhole) })
       }
     }
   } catch (err) {
@@ -228,7 +228,7 @@ async function prove (token: string): Promise<void> {
     const { client } = await connected!
     const stream = await client.openStreamOf(token)
     const { height } = await stream.fetch(token)
-    tell({ type: 'proof', height, file: encodeProof(await stream.prove({ height })) })
+    postToPage({ type: 'proof', height, file: encodeProof(await stream.prove({ height })) })
   } catch (err) {
     await fail('proof', token, err, openedStream)
   }
@@ -241,7 +241,7 @@ async function checkAll (name: string): Promise<void> {
   const { signal } = checking
   let check: FullCheck = { name, height: 0, end: 0, isDone: false, reason: undefined }
   let toldMs = systemClock.nowMs()
-  tell({ type: 'check', check })
+  postToPage({ type: 'check', check })
   try {
     const { client } = await connected!
     const { to } = await (await client.openStream(name, { signal })).verify({
@@ -250,14 +250,14 @@ async function checkAll (name: string): Promise<void> {
         check = { ...check, height, end }
         if (systemClock.nowMs() - toldMs >= PROGRESS_MS) {
           toldMs = systemClock.nowMs()
-          tell({ type: 'check', check })
+          postToPage({ type: 'check', check })
         }
       }
     })
-    tell({ type: 'check', check: { ...check, height: to, end: to, isDone: true } })
+    postToPage({ type: 'check', check: { ...check, height: to, end: to, isDone: true } })
   } catch (err) {
     if (!signal.aborted) {
-      tell({ type: 'check', check: { ...check, isDone: true, reason: (err as Error).message } })
+      postToPage({ type: 'check', check: { ...check, isDone: true, reason: (err as Error).message } })
     }
   }
 }
@@ -270,7 +270,7 @@ async function verifyFile (name: string, file: Uint8Array): Promise<void> {
       first ??= proven
       const { data = new Uint8Array(0) } = first.blocks[0] ?? {}
       const value = first.content === 'records' && data.length > 0 ? decodeRecord(data).value : data
-      tell({
+      postToPage({
         ...result,
         stream: proven.stream,
         from: first.from,
@@ -279,14 +279,14 @@ async function verifyFile (name: string, file: Uint8Array): Promise<void> {
       })
     }
   } catch (err) {
-    tell({ ...result, reason: (err as Error).message })
+    postToPage({ ...result, reason: (err as Error).message })
   }
 }
 
 async function find (token: string): Promise<void> {
   try {
     const { client } = await connected!
-    tell({ type: 'found', name: (await client.openStreamOf(token)).name, token })
+    postToPage({ type: 'found', name: (await client.openStreamOf(token)).name, token })
   } catch (err) {
     await fail('page', token, err)
   }
@@ -297,9 +297,9 @@ addEventListener('message', ({ data }: MessageEvent<ToWorker>) => {
     case 'connect':
       connected = connect(new URL(data.base), onInvalidData)
       connected.then(({ client, cluster }) => {
-        tell({ type: 'connected', cluster, peerId: client.peerId })
+        postToPage({ type: 'connected', cluster, peerId: client.peerId })
       }, (err: Error) => {
-        tell({ type: 'failed', where: 'connection', name: '', message: err.message, command: undefined })
+        postToPage({ type: 'failed', where: 'connection', name: '', message: err.message, command: undefined })
       })
       break
     case 'watch':
@@ -329,4 +329,4 @@ addEventListener('message', ({ data }: MessageEvent<ToWorker>) => {
       page.abort()
   }
 })
-tell({ type: 'ready' })
+postToPage({ type: 'ready' })

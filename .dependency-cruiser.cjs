@@ -1,8 +1,8 @@
 const { optionalDependencies } = require('./package.json')
 
 /**
- * The layers of `src/`. A folder may import only those in the lines after its own. `src/connect.ts`, a client over libp2p,
- * joins `client` and `transport`; `src/index.ts`, the public surface, is above everything but the command line.
+ * The layers of `src/`. A folder may import only those in the lines after its own. `src/connect.ts`, a client over
+ * libp2p, joins `client` and `transport`; `src/index.ts`, the public surface, is above everything but the command line.
  */
 const folders = [
   ['cli'],

@@ -29,7 +29,9 @@ function random (): number {
   return seed / 2_147_483_647
 }
 
-/** Runs a command against a cluster, and kills it after this time. Returns its exit code; undefined if it was killed. */
+/**
+ * Runs a command against a cluster, and kills it after this time. Returns its exit code; undefined if it was killed.
+ */
 async function run (cluster: LocalCluster, args: readonly string[], killAfterMs?: number): Promise<number | undefined> {
   const child = spawn(process.execPath, [MAIN, ...args], {
     env: {

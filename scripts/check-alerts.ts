@@ -1,7 +1,7 @@
 /**
- * Whether what `deploy/grafana/` has works with a real Prometheus: checks the alert rules, scrapes three nodes under load, whose count and
- * rate must be the client's, and has each alert fire by what it is for. Needs `prometheus` and `promtool`, as Debian's package
- * prometheus has them, and a C compiler.
+ * Whether what `deploy/grafana/` has works with a real Prometheus: checks the alert rules, scrapes three nodes under
+ * load, whose count and rate must be the client's, and has each alert fire by what it is for. Needs `prometheus` and
+ * `promtool`, as Debian's package prometheus has them, and a C compiler.
  *
  *   npm run check:alerts
  */

@@ -1,10 +1,11 @@
-// Runs the guide's configurations for Kafka clients with the real clients, against three nodes with TLS. They log in, and
-// may do only what they need. Each writes records and reads them in a group, and then continues in a second process.
+// Runs the guide's configurations for Kafka clients with the real clients, against three nodes with TLS. They log in,
+// and may do only what they need. Each writes records and reads them in a group, and then continues in a second
+// process.
 //
 //   npm run check:kafka [-- NAME...]    [default: all that are installed]
 //
-// On Debian, the packages are kcat, python3-confluent-kafka, golang-github-shopify-sarama-dev with golang-go, rsyslog-kafka,
-// syslog-ng-mod-rdkafka and tshark. For Java, set CLASSPATH to kafka-clients and its dependencies.
+// On Debian, the packages are kcat, python3-confluent-kafka, golang-github-shopify-sarama-dev with golang-go,
+// rsyslog-kafka, syslog-ng-mod-rdkafka and tshark. For Java, set CLASSPATH to kafka-clients and its dependencies.
 import { execFile } from 'node:child_process'
 import { appendFile, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -48,7 +49,10 @@ interface ClientProgram {
   /** file for the example, and what follows the example there */
   readonly file: string
   readonly program?: string
-  /** runs the client, given that file and, unless it is a log shipper, a topic and the range of numbers to write and read */
+  /**
+   * runs the client, given that file and, unless it is a log shipper, a topic and the range of numbers to write and
+   * read
+   */
   readonly command: string
   /** it writes the lines of the file `lines` to the topic `logs` */
   readonly isShipper?: boolean

@@ -1,5 +1,6 @@
-// Whether Catenary works where people have it: packs it, installs the package into empty folders under every Node and npm, with and without
-// a compiler, runs the demo there and the tests that need nothing of a checkout, and prints what came of it. Ends with 1 if anything failed.
+// Whether Catenary works where people have it: packs it, installs the package into empty folders under every Node and
+// npm, with and without a compiler, runs the demo there and the tests that need nothing of a checkout, and prints what
+// came of it. Ends with 1 if anything failed.
 //
 //   node scripts/check-nodes.js            all of it
 //   node scripts/check-nodes.js --quick    the lowest and the newest, without a compiler, and few tests

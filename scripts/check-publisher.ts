@@ -1,7 +1,7 @@
 /**
- * `npm run check:publisher`: a publisher is killed again and again in the middle of its writes, while blocks are appended,
- * masters are killed and the stream is trimmed. In the end, its log must have the same bytes as that of a publisher that
- * ran all the time.
+ * `npm run check:publisher`: a publisher is killed again and again in the middle of its writes, while blocks are
+ * appended, masters are killed and the stream is trimmed. In the end, its log must have the same bytes as that of a
+ * publisher that ran all the time.
  */
 import '../src/base/polyfill.js'
 import { spawn } from 'node:child_process'

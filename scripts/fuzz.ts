@@ -1,4 +1,7 @@
-/** `npm run fuzz`: gives every decoder what is nearly right, for so many minutes, and the native code the same under sanitizers. */
+/**
+ * `npm run fuzz`: gives every decoder what is nearly right, for so many minutes, and the native code the same under
+ * sanitizers.
+ */
 import '../src/base/polyfill.js'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,8 @@
 // Generates a `.pb.ts` beside every `.proto` of src/.
 //
-//   node scripts/generate.js [--check]    --check writes nothing, and ends with 1 if a file isn't what would be generated
+//   node scripts/generate.js [--check]
+//
+// --check writes nothing, and ends with 1 if a file isn't what would be generated
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'

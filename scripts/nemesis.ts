@@ -1,4 +1,7 @@
-/** `npm run nemesis`: a testnet of five nodes, tormented under load; then everything that was acknowledged is looked for. */
+/**
+ * `npm run nemesis`: a testnet of five nodes, tormented under load; then everything that was acknowledged is looked
+ * for.
+ */
 import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'

@@ -27,8 +27,8 @@ const LONGEST = [
 const PROCESSES = availableParallelism() + 2
 
 /**
- * Files run one after the other in a process: most of their code runs a few times, which isn't worth optimizing, and its
- * garbage is collected best where it was made. A fifth less CPU than without these.
+ * Files run one after the other in a process: most of their code runs a few times, which isn't worth optimizing, and
+ * its garbage is collected best where it was made. A fifth less CPU than without these.
  */
 const V8 = [
   '--single-threaded-gc',

@@ -1,4 +1,6 @@
-/** `catenary/client`: a client over a libp2p that is there already, where `connect` of `catenary` makes one of its own. */
+/**
+ * `catenary/client`: a client over a libp2p that is there already, where `connect` of `catenary` makes one of its own.
+ */
 import './base/polyfill.js'
 import { InvalidArgumentError } from './base/errors.js'
 import { openTelemetrySoon } from './base/open-telemetry.js'
@@ -12,8 +14,8 @@ import type { NodeConnector } from './client/ports.js'
 export * from './client/index.js'
 
 /**
- * How a `Client` reaches nodes over this libp2p, which has to be started, and to speak TCP, Noise or TLS, and yamux. It goes
- * on when the client is closed: stop it yourself.
+ * How a `Client` reaches nodes over this libp2p, which has to be started, and to speak TCP, Noise or TLS, and yamux. It
+ * goes on when the client is closed: stop it yourself.
  *
  * @param privateKey - the one that libp2p was made with: what is changed in the cluster is signed by it
  * @param options.credential - a credential for that key, as `client.access.credential` returns it @default none

@@ -1,6 +1,6 @@
 /**
- * Finds a cluster's nodes, and the key to connect with, for the command line and for `connect` without `peers`: in what is given, in the
- * environment, in the context in use, and in a testnet of the working directory.
+ * Finds a cluster's nodes, and the key to connect with, for the command line and for `connect` without `peers`: in what
+ * is given, in the environment, in the context in use, and in a testnet of the working directory.
  */
 import { access, constants, readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
@@ -62,7 +62,11 @@ export interface FoundCluster {
   readonly catalog: CatalogPlace | undefined
 }
 
-/** All that `connect` needs. @throws {InvalidArgumentError} naming the places that were searched, if none names a cluster */
+/**
+ * All that `connect` needs.
+ *
+ * @throws {InvalidArgumentError} naming the places that were searched, if none names a cluster
+ */
 export async function findCluster (choice: ClusterChoice, surroundings: Surroundings): Promise<FoundCluster> {
   const chosen = await inContext(choice, surroundings)
 
@@ -75,7 +79,8 @@ export async function findCluster (choice: ClusterChoice, surroundings: Surround
 }
 
 /**
- * Addresses of nodes: those given, or of the testnet named, or of `CATENARY_PEERS`, or of a testnet in the working directory.
+ * Addresses of nodes: those given, or of the testnet named, or of `CATENARY_PEERS`, or of a testnet in the working
+ * directory.
  *
  * @param option - the option that gives them, for errors
  * @throws {InvalidArgumentError} if there are none
@@ -116,8 +121,8 @@ export async function findPeers (
 }
 
 /**
- * The file of the key to connect with: the one given, or of `CATENARY_KEY`; the operator's of the testnet that is found; the user's own,
- * if `key new` made it. Undefined for a fresh one.
+ * The file of the key to connect with: the one given, or of `CATENARY_KEY`; the operator's of the testnet that is
+ * found; the user's own, if `key new` made it. Undefined for a fresh one.
  */
 export async function findKey (choice: ClusterChoice, { env, cwd }: Surroundings): Promise<string | undefined> {
   const given = choice.key ?? (env.CATENARY_KEY || undefined)
@@ -150,8 +155,8 @@ export function contextsFile (env: Surroundings['env']): string {
 }
 
 /**
- * The choice with what the context says: the one named by `--context` or `CATENARY_CONTEXT`, or the one in use, unless the choice or
- * the environment names nodes.
+ * The choice with what the context says: the one named by `--context` or `CATENARY_CONTEXT`, or the one in use, unless
+ * the choice or the environment names nodes.
  *
  * @throws {InvalidArgumentError} if there is none of this name
  */
@@ -214,8 +219,8 @@ export async function readContexts (env: Surroundings['env']): Promise<Contexts>
 }
 
 /**
- * Addresses as users write them, as multiaddrs: `HOST:PORT`, which has no peer id; multiaddrs; and files such as `cluster.json`, for
- * the nodes that they list. A text may have several, separated by commas.
+ * Addresses as users write them, as multiaddrs: `HOST:PORT`, which has no peer id; multiaddrs; and files such as
+ * `cluster.json`, for the nodes that they list. A text may have several, separated by commas.
  *
  * @param from - where they are from, for errors
  * @throws {InvalidArgumentError} naming what is wrong

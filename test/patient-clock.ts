@@ -41,8 +41,8 @@ function arm (ms: number, call: () => void, isHeld: boolean): () => void {
 }
 
 /**
- * The system's clock without the time in which this process doesn't run: a limit of a few milliseconds holds on a machine that is busy
- * with other things, and as long as on an idle one.
+ * The system's clock without the time in which this process doesn't run: a limit of a few milliseconds holds on a
+ * machine that is busy with other things, and as long as on an idle one.
  */
 export const patientClock: Clock = {
   ...systemClock,

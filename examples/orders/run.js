@@ -1,4 +1,5 @@
-// Runs the whole system on this machine, kills parts of it while it works, and checks that every order was handled once.
+// Runs the whole system on this machine, kills parts of it while it works, and checks that every order was handled
+// once.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chownSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'

@@ -1,4 +1,8 @@
-/** `faults`: five nodes that are tormented; `groups`: so are a group's members and pipelines; `churn`: nodes that come and go; `growth`: one becomes five, and those three; `pods`: what Kubernetes does to nodes; `kafka`: Kafka clients while nodes are killed */
+/**
+ * `faults`: five nodes that are tormented; `groups`: so are a group's members and pipelines; `churn`: nodes that come
+ * and go; `growth`: one becomes five, and those three; `pods`: what Kubernetes does to nodes; `kafka`: Kafka clients
+ * while nodes are killed
+ */
 export const SCENARIOS = ['faults', 'groups', 'churn', 'growth', 'pods', 'kafka'] as const
 export type Scenario = typeof SCENARIOS[number]
 

@@ -1,7 +1,7 @@
 /**
- * Kafka clients while nodes are killed one after another: two idempotent producers, and a group of three consumers each, with
- * kafkajs and with librdkafka. Afterwards each record must be there once and in order, each group must have got each record at
- * least once and in order, and the offsets that a group commits must never have gone backwards.
+ * Kafka clients while nodes are killed one after another: two idempotent producers, and a group of three consumers
+ * each, with kafkajs and with librdkafka. Afterwards each record must be there once and in order, each group must have
+ * got each record at least once and in order, and the offsets that a group commits must never have gone backwards.
  */
 import '../../src/base/polyfill.js'
 import { spawn } from 'node:child_process'

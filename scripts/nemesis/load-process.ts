@@ -14,7 +14,11 @@ export interface LoadOptions {
   readonly key?: string
   /** as the client has it @default the client's */
   readonly requestTimeoutMs?: number
-  /** how long a writer may wait for an acknowledgement, ms, until its write has failed @default so long that the run fails first */
+  /**
+   * how long a writer may wait for an acknowledgement, ms, until its write has failed
+   *
+   * @default so long that the run fails first
+   */
   readonly deadlineMs?: number
   /** what was acknowledged is noted there */
   readonly file: string

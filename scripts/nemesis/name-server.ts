@@ -1,4 +1,7 @@
-/** Names as Kubernetes serves them for a headless service whose pods are found before they are ready, by a dnsmasq of one's own. */
+/**
+ * Names as Kubernetes serves them for a headless service whose pods are found before they are ready, by a dnsmasq of
+ * one's own.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'

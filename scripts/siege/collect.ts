@@ -1,4 +1,7 @@
-/** Loaded into the nodes: collects their garbage when told to by a signal, so that what is measured is what they hold, and not what V8 has put off. */
+/**
+ * Loaded into the nodes: collects their garbage when told to by a signal, so that what is measured is what they hold,
+ * and not what V8 has put off.
+ */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 

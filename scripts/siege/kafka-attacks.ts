@@ -1,4 +1,6 @@
-/** What strangers do to the port for Kafka clients: each resolves with how often it was tried, and how often in vain. */
+/**
+ * What strangers do to the port for Kafka clients: each resolves with how often it was tried, and how often in vain.
+ */
 import { randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'

@@ -5,7 +5,10 @@ const PROBE_EVERY_MS = 1_000
 /** as the chart's probes have it */
 const TIMEOUT_MS = 5_000
 
-/** Asks the nodes whether they live, as Kubernetes does, while something goes on. Resolves with how often that failed, of how many times. */
+/**
+ * Asks the nodes whether they live, as Kubernetes does, while something goes on. Resolves with how often that failed,
+ * of how many times.
+ */
 export async function probed (
   http: readonly string[],
   act: () => Promise<void>

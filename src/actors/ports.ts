@@ -42,8 +42,8 @@ export interface ShardCatalog {
   /** height after the last block of the catalog that counts here */
   readonly end: Height
   /**
-   * Returns the heights of a stream whose data must be destroyed, ascending, as of `end`: nothing else may be. Undefined
-   * if there are none.
+   * Returns the heights of a stream whose data must be destroyed, ascending, as of `end`: nothing else may be.
+   * Undefined if there are none.
    *
    * @param since - only those that became due at this height in the catalog or later @default 0
    */

@@ -3,8 +3,8 @@ import type { StreamId } from '../chain/index.js'
 import type { Client } from '../client/index.js'
 
 /**
- * Returns the id of the client's cluster. @throws {NotAllowedError} unless the client's key has the right `operate`, which
- * includes everything that a backup reads and a restore writes
+ * Returns the id of the client's cluster. @throws {NotAllowedError} unless the client's key has the right `operate`,
+ * which includes everything that a backup reads and a restore writes
  */
 export async function clusterAsOperator (client: Client, action: string, signal: AbortSignal): Promise<StreamId> {
   const refused = (stream: string): NotAllowedError => new NotAllowedError(client.peerId, action, stream, 'operate')

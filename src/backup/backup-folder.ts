@@ -116,7 +116,11 @@ export class BackupFolder {
     }).sort((a, b) => a - b)
   }
 
-  /** Returns a run's manifest, by default of the newest run. @throws {InvalidBackupError} {@link InvalidArgumentError} */
+  /**
+   * Returns a run's manifest, by default of the newest run.
+   *
+   * @throws {InvalidBackupError} {@link InvalidArgumentError}
+   */
   async manifest (run?: number): Promise<Manifest> {
     const runs = await this.runs()
     const chosen = run ?? runs.at(-1)

@@ -72,8 +72,8 @@ export interface BackupReport {
 }
 
 /**
- * Backs up all streams, groups and permissions of a running cluster to a directory. The first run copies everything, later
- * runs only what has changed. An interrupted backup continues where it stopped.
+ * Backs up all streams, groups and permissions of a running cluster to a directory. The first run copies everything,
+ * later runs only what has changed. An interrupted backup continues where it stopped.
  *
  * @throws {NotAllowedError} unless the client's key has the right `operate`
  * @throws {InvalidArgumentError} if the directory contains anything else, or another process writes to it

@@ -20,7 +20,8 @@ import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpGroup, BackedUpKafkaGroup, BackedUpPermission, BackedUpPipeline, Manifest } from './manifest.js'
 
 /**
- * Returns the catalog's present state. Reads only the commands after the last run, and saves the result for the next one.
+ * Returns the catalog's present state. Reads only the commands after the last run, and saves the result for the next
+ * one.
  *
  * @throws {NotAllowedError} naming the right `operate`
  */
@@ -108,8 +109,8 @@ export function namedStreams (state: CatalogState): NamedStream[] {
 }
 
 /**
- * Returns the permissions, without those of the cluster's founding for everyone: they belong to this cluster, and another
- * one may be less open.
+ * Returns the permissions, without those of the cluster's founding for everyone: they belong to this cluster, and
+ * another one may be less open.
  */
 export function permissionsIn (state: CatalogState): Pick<Manifest, 'permissions' | 'keyGroups'> {
   const { rules, groups } = partOf(state, access)

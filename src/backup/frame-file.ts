@@ -14,8 +14,8 @@ export interface ChainEnd {
 }
 
 /**
- * Yields the frames of a file in order, up to the one that ends at `until`, and verifies each of them and its link to the
- * previous one. They share memory that stays valid.
+ * Yields the frames of a file in order, up to the one that ends at `until`, and verifies each of them and its link to
+ * the previous one. They share memory that stays valid.
  *
  * @param after - what the first frame follows @default anything
  * @throws {InvalidBackupError} naming the file, if it is damaged or ends before `until`

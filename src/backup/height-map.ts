@@ -30,7 +30,9 @@ export class HeightMap {
     this.#end = end
   }
 
-  /** Returns the height of the first restored block whose original is at this height or after it; the end if none is. */
+  /**
+   * Returns the height of the first restored block whose original is at this height or after it; the end if none is.
+   */
   async translate (original: Height): Promise<Height> {
     return (await this.#locate(original))?.height ?? this.#end
   }

@@ -1,6 +1,6 @@
 /**
- * Calls `work` for each item, for several of them concurrently. Resolves with the results in the order of the items. After
- * an error no further item is begun, and the others are awaited.
+ * Calls `work` for each item, for several of them concurrently. Resolves with the results in the order of the items.
+ * After an error no further item is begun, and the others are awaited.
  */
 export async function inParallel<T, R> (
   items: readonly T[],

@@ -76,9 +76,9 @@ export interface RestoreReport {
 }
 
 /**
- * Restores a backup into a cluster of any size: streams with their settings, groups at their positions, and permissions.
- * The blocks get new heights, times and tokens. An interrupted restore of the same run continues where it stopped.
- * Permissions that were granted in the cluster before stay as they are, even if they were revoked since.
+ * Restores a backup into a cluster of any size: streams with their settings, groups at their positions, and
+ * permissions. The blocks get new heights, times and tokens. An interrupted restore of the same run continues where it
+ * stopped. Permissions that were granted in the cluster before stay as they are, even if they were revoked since.
  *
  * @throws {InvalidArgumentError} if a stream with the same name exists, before anything is written: also one that was
  *   restored from another run, or to which others have written since

@@ -21,7 +21,9 @@ export interface Addon {
 }
 
 const PREBUILT = `prebuilds/${process.platform}-${process.arch}/catenary.node`
-/** Relative to {@link MODULE_URL}; the first existing file is used. The last one is for programs that bundle Catenary. */
+/**
+ * Relative to {@link MODULE_URL}; the first existing file is used. The last one is for programs that bundle Catenary.
+ */
 const PLACES = ['../../../build/Release/catenary.node', `../../../${PREBUILT}`, PREBUILT]
 
 export interface Loaded {

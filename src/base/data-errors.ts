@@ -1,4 +1,6 @@
-/** Errors about data that is invalid, damaged or unproven: blocks, segments, certificates, proofs and published logs. */
+/**
+ * Errors about data that is invalid, damaged or unproven: blocks, segments, certificates, proofs and published logs.
+ */
 import { CatenaryError } from './catenary-error.js'
 import type { Declaration } from './catenary-error.js'
 

@@ -1,13 +1,18 @@
 /**
- * Limits how far one peer can raise a number that never decreases, such as an epoch, a round or a time. Otherwise a node
- * could report the highest possible number, and leave none for others. `docs/security.md` lists the limits.
+ * Limits how far one peer can raise a number that never decreases, such as an epoch, a round or a time. Otherwise a
+ * node could report the highest possible number, and leave none for others. `docs/security.md` lists the limits.
  */
 
-/** largest step by which one node's message may raise a number: honest nodes never get further ahead of one that was away */
+/**
+ * largest step by which one node's message may raise a number: honest nodes never get further ahead of one that was
+ * away
+ */
 export const LEAP_MAX = 2 ** 20
 /** how much of that comes back each second: elections need less */
 const LEAP_PER_SECOND = 10
-/** how far the time of another node may be ahead of this one's: a node whose clock is as wrong can't connect to others */
+/**
+ * how far the time of another node may be ahead of this one's: a node whose clock is as wrong can't connect to others
+ */
 export const AHEAD_MAX_MS = 7 * 24 * 3_600_000
 
 export interface Leap {
@@ -17,7 +22,11 @@ export interface Leap {
   readonly restedMs: number
 }
 
-/** Raises what is known to what another node reports, or as far towards it as the limit allows. @param restedMs - of the leap before */
+/**
+ * Raises what is known to what another node reports, or as far towards it as the limit allows.
+ *
+ * @param restedMs - of the leap before
+ */
 export function leap (known: number, reported: number, restedMs: number, nowMs: number): Leap {
   const sinceMs = Math.max(restedMs, nowMs)
   const left = Math.floor(LEAP_MAX - (sinceMs - nowMs) * LEAP_PER_SECOND / 1000)

@@ -1,6 +1,6 @@
 /**
- * The one way in which people write dates, times and ages, for the command line and the library alike. A date or time without
- * an offset is local, and a date alone means its first moment.
+ * The one way in which people write dates, times and ages, for the command line and the library alike. A date or time
+ * without an offset is local, and a date alone means its first moment.
  */
 import { InvalidArgumentError } from './errors.js'
 
@@ -35,7 +35,8 @@ export function durationOf (text: string): number | undefined {
 /**
  * Parses a date or a time; fractions of a millisecond are cut off. Undefined for text that doesn't begin like a date.
  *
- * @throws {InvalidArgumentError} for a date or time that doesn't exist, such as 30 February, or that is followed by other text
+ * @throws {InvalidArgumentError} for a date or time that doesn't exist, such as 30 February, or that is followed by
+ * other text
  */
 export function parseTime (text: string): Date | undefined {
   if (!DATE.test(text)) {
@@ -79,21 +80,32 @@ export function parseTime (text: string): Date | undefined {
   )
 }
 
-/** Parses a time in the past: a date, a time, or an age such as `24h`. Undefined for other text. @throws {InvalidArgumentError} as `parseTime` does */
+/**
+ * Parses a time in the past: a date, a time, or an age such as `24h`. Undefined for other text.
+ *
+ * @throws {InvalidArgumentError} as `parseTime` does
+ */
 export function parsePast (text: string, nowMs = Date.now()): Date | undefined {
   const ageMs = durationOf(text)
 
   return ageMs == null ? parseTime(text) : new Date(Math.max(0, nowMs - ageMs))
 }
 
-/** Parses a time in the future: a date, a time, or a duration from now such as `90d`. Undefined for other text. @throws {InvalidArgumentError} as `parseTime` does */
+/**
+ * Parses a time in the future: a date, a time, or a duration from now such as `90d`. Undefined for other text.
+ *
+ * @throws {InvalidArgumentError} as `parseTime` does
+ */
 export function parseFuture (text: string, nowMs = Date.now()): Date | undefined {
   const durationMs = durationOf(text)
 
   return durationMs == null ? parseTime(text) : new Date(nowMs + durationMs)
 }
 
-/** Formats a time so that its zone can't be mistaken: `2030-01-31T00:00:00+09:00 (2030-01-30T15:00:00Z)`; in UTC only once. */
+/**
+ * Formats a time so that its zone can't be mistaken: `2030-01-31T00:00:00+09:00 (2030-01-30T15:00:00Z)`; in UTC only
+ * once.
+ */
 export function describeTime (time: Date): string {
   const utc = time.toISOString().replace('.000Z', 'Z')
   const offset = -time.getTimezoneOffset()

@@ -1,6 +1,6 @@
 /**
- * Replaces the data of blocks by its hash, as on disk after an erasure. Hashes, offsets and lengths don't change, so the
- * chain stays valid.
+ * Replaces the data of blocks by its hash, as on disk after an erasure. Hashes, offsets and lengths don't change, so
+ * the chain stays valid.
  */
 import { AT, FLAG_ERASED, LENGTH_ERASED } from './frame-layout.js'
 import { BlockCursor, BlockKind, Frame } from './frame.js'
@@ -30,7 +30,8 @@ export function withErasedFlag ({ bytes }: Frame): Frame {
 }
 
 /**
- * Erases the data of the blocks at these heights in the frame's own memory. Returns how many blocks had data until then.
+ * Erases the data of the blocks at these heights in the frame's own memory. Returns how many blocks had data until
+ * then.
  *
  * @param ranges - ascending
  */
@@ -57,8 +58,8 @@ export function eraseInPlace (frame: Frame, ranges: readonly HeightRange[]): num
 }
 
 /**
- * Returns consecutive frames with the data of the blocks at these heights erased: a copy, or the same bytes if they have
- * no data there.
+ * Returns consecutive frames with the data of the blocks at these heights erased: a copy, or the same bytes if they
+ * have no data there.
  *
  * @param ranges - ascending
  */

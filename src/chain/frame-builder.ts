@@ -120,8 +120,9 @@ export class FrameBuilder {
   }
 
   /**
-   * Lets `write` write blocks without their own sequences behind the present ones: it receives the frame's memory and where
-   * to begin, and returns the number of blocks and where they end. Returns false, and does nothing, if it returns undefined.
+   * Lets `write` write blocks without their own sequences behind the present ones: it receives the frame's memory and
+   * where to begin, and returns the number of blocks and where they end. Returns false, and does nothing, if it returns
+   * undefined.
    */
   addWritten (
     write: (bytes: Uint8Array, at: number) => { readonly count: number, readonly end: number } | undefined

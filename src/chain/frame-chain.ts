@@ -58,9 +58,9 @@ export function verifyFrame (frame: Frame): boolean {
 }
 
 /**
- * Does the work of `verifyFrame` in another thread if the frame is large, so that a later call returns immediately. Leaves
- * everything else to that call: small frames, invalid ones, and platforms without threads. The frame must not change
- * meanwhile.
+ * Does the work of `verifyFrame` in another thread if the frame is large, so that a later call returns immediately.
+ * Leaves everything else to that call: small frames, invalid ones, and platforms without threads. The frame must not
+ * change meanwhile.
  */
 export async function verifyAhead (frame: Frame): Promise<void> {
   if (frame.length < VERIFY_AHEAD_BYTES_MIN || frame.prefixes != null) {

@@ -17,7 +17,9 @@ export interface Links {
 }
 
 const NO_LEAVES = new Uint8Array(0)
-/** number of frames whose whole hashes `linksLater` keeps after those of one were used: more than a read has in flight */
+/**
+ * number of frames whose whole hashes `linksLater` keeps after those of one were used: more than a read has in flight
+ */
 export const KEPT_FRAMES = 16
 
 /**

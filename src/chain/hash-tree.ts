@@ -117,7 +117,10 @@ export function treeBytes (count: number): number {
   return hashes * HASH_BYTES
 }
 
-/** Returns the root over `count` leaves that follows from one of them and its path; undefined if the path's length is wrong. */
+/**
+ * Returns the root over `count` leaves that follows from one of them and its path; undefined if the path's length is
+ * wrong.
+ */
 export function rootOfPath (
   leaf: Uint8Array,
   index: number,

@@ -15,8 +15,8 @@ export interface FrameChain {
   isBody(frame: Uint8Array): boolean
   /**
    * Computes the chain from the frame's own header. Writes the last hash, the first 8 bytes of each block's hash as two
-   * big-endian words, each whole hash, and those of the blocks before each multiple of 16 in height (`hash-tree.ts`). If
-   * it returns false, the outputs are undefined.
+   * big-endian words, each whole hash, and those of the blocks before each multiple of 16 in height (`hash-tree.ts`).
+   * If it returns false, the outputs are undefined.
    */
   link(
     frame: Uint8Array,

@@ -35,8 +35,8 @@ export interface Proof {
   /** hash of the block before `from` */
   readonly prevHash: Uint8Array
   /**
-   * the consecutive blocks from `from` on, as `encodeProofBlock` returns them: up to the next leaf of the segment's tree,
-   * or to the receipt's end
+   * the consecutive blocks from `from` on, as `encodeProofBlock` returns them: up to the next leaf of the segment's
+   * tree, or to the receipt's end
    */
   readonly blocksBytes: Uint8Array
   /** leads from that leaf to the receipt's root, the lowest hash first; empty if the blocks end at the receipt's end */

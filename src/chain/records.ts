@@ -35,8 +35,8 @@ export interface StreamRecord {
   /** undefined in a tombstone, which deletes the key */
   readonly value?: Uint8Array
   /**
-   * the record's own time in milliseconds since 1970, if its producer has set one; the block's `timestamp` tells when it
-   * was written
+   * the record's own time in milliseconds since 1970, if its producer has set one; the block's `timestamp` tells when
+   * it was written
    */
   readonly time?: number
 }

@@ -3,7 +3,11 @@ import type { Client } from '../client/index.js'
 import type { ConsoleOptions } from '../console/server.js'
 import type { Output } from './terminal.js'
 
-/** Serves the console and prints its link. Returns the function that stops it. @throws {InvalidArgumentError} as `startConsole` */
+/**
+ * Serves the console and prints its link. Returns the function that stops it.
+ *
+ * @throws {InvalidArgumentError} as `startConsole`
+ */
 export async function serveConsole (
   client: Client,
   options: ConsoleOptions,

@@ -65,7 +65,10 @@ export async function startConsole (client: Client, { port = 0, page }: ConsoleO
   }
 }
 
-/** Returns false if the user only has the permissions of everyone. The page's key has these, too, and nodes accept no credential for them. */
+/**
+ * Returns false if the user only has the permissions of everyone. The page's key has these, too, and nodes accept no
+ * credential for them.
+ */
 async function hasOwnPermissions ({ access, peerId }: Client): Promise<boolean> {
   const subjects = (await access.list()).map(({ subject }) => subject)
 

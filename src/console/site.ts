@@ -199,7 +199,11 @@ function nameIn (host: string): string {
   return host.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1').toLowerCase()
 }
 
-/** Reads the files of a page, by name. Only these can be requested. @throws {InvalidArgumentError} if there is no page */
+/**
+ * Reads the files of a page, by name. Only these can be requested.
+ *
+ * @throws {InvalidArgumentError} if there is no page
+ */
 async function filesIn (folder: string): Promise<Map<string, ServedFile>> {
   const names = await readdir(folder).catch((): string[] => [])
   if (!names.includes('index.html')) {

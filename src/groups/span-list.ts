@@ -79,7 +79,10 @@ export class SpanList {
     this.#splice(number, index, 0, [span])
   }
 
-  /** Replaces what the ascending runs cover, piece by piece; removes a piece if `change` returns undefined. All of the runs must be in the list. */
+  /**
+   * Replaces what the ascending runs cover, piece by piece; removes a piece if `change` returns undefined. All of the
+   * runs must be in the list.
+   */
   change (runs: readonly Run[], change: (piece: Span) => Span | undefined): void {
     let index = 0
     let at = runs[0]?.from ?? 0

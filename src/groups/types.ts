@@ -93,8 +93,8 @@ export type GroupCommand =
   | { readonly type: 'paused', readonly reason: string }
   | { readonly type: 'resumed' }
   /**
-   * Several blocks in a row failed and none was acknowledged, so the blocks aren't the cause. After `delayMs` the group hands out a single
-   * block, until one is acknowledged
+   * Several blocks in a row failed and none was acknowledged, so the blocks aren't the cause. After `delayMs` the group
+   * hands out a single block, until one is acknowledged
    */
   | { readonly type: 'suspended', readonly reason: string, readonly delayMs: number }
   /** dead letters that failed only while nothing succeeded: each is delivered once more */
@@ -163,8 +163,8 @@ export interface Suspension {
   /** number of the last lease before this pause: a later one is the single block's */
   readonly lease: number
   /**
-   * A single block that became a dead letter because it had failed `maxDeliveries` times before. If the next one, which is tried immediately,
-   * succeeds, this one is to blame; otherwise it comes back
+   * A single block that became a dead letter because it had failed `maxDeliveries` times before. If the next one, which
+   * is tried immediately, succeeds, this one is to blame; otherwise it comes back
    */
   readonly setAside?: Height
 }
@@ -261,7 +261,10 @@ export type GroupAnswer =
 /** Why a group delivers no blocks at the moment. */
 export interface GroupPause {
   readonly reason: string
-  /** `true`: blocks failed in a row, and the group resumes as soon as a single one, which it tries from time to time, succeeds. `false`: an admin has to resume it */
+  /**
+   * `true`: blocks failed in a row, and the group resumes as soon as a single one, which it tries from time to time,
+   * succeeds. `false`: an admin has to resume it
+   */
   readonly resumesItself: boolean
 }
 

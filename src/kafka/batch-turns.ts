@@ -1,6 +1,6 @@
 /**
- * Processes the batches of one connection in their order, and lets the node do other work between those that take long to
- * decompress. Rejecting them instead would make some clients send the whole request again, without end.
+ * Processes the batches of one connection in their order, and lets the node do other work between those that take long
+ * to decompress. Rejecting them instead would make some clients send the whole request again, without end.
  */
 import { nextTurn } from '../base/clock.js'
 import { pause } from '../base/deadline.js'

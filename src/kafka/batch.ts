@@ -1,6 +1,6 @@
 /**
- * Converts Kafka's record batches to frames and back, without creating an object for each record. A Kafka record has its
- * headers after its value and signed lengths; a Catenary record (`chain/records.ts`) has its value last.
+ * Converts Kafka's record batches to frames and back, without creating an object for each record. A Kafka record has
+ * its headers after its value and signed lengths; a Catenary record (`chain/records.ts`) has its value last.
  */
 import { randomFillSync } from 'node:crypto'
 import crc32c from 'crc-32/crc32c.js'
@@ -20,15 +20,15 @@ import type { Content, Frame, Sequence } from '../chain/index.js'
 
 interface NativeBatches {
   /**
-   * Writes a frame of data as one batch, and returns its length. Returns 0 if the batch doesn't fit, the frame isn't valid,
-   * or one batch isn't enough.
+   * Writes a frame of data as one batch, and returns its length. Returns 0 if the batch doesn't fit, the frame isn't
+   * valid, or one batch isn't enough.
    */
   toBatch(frame: Uint8Array, hasRecords: boolean, batch: Uint8Array): number
   crc32c(bytes: Uint8Array): number
   /**
-   * Writes a batch's uncompressed records as blocks, as many as fit into `frame`. `state` has the index of the next record,
-   * where it begins, and where the next block begins in the frame. `salts` has 32 random bytes for each block of a frame.
-   * Returns false if a record isn't valid.
+   * Writes a batch's uncompressed records as blocks, as many as fit into `frame`. `state` has the index of the next
+   * record, where it begins, and where the next block begins in the frame. `salts` has 32 random bytes for each block
+   * of a frame. Returns false if a record isn't valid.
    */
   toBlocks(
     records: Uint8Array,
@@ -67,8 +67,8 @@ const BLOCK_EXTRA_BYTES = 64
 /** some clients misread batches with times further apart, in ms */
 const TIME_SPAN_MS_MAX = 2 ** 31 - 1
 /**
- * Sizes in a batch are twice as large, and may take one more byte, but a block's salt isn't part of a batch: in nearly all
- * cases, this times the size of the frame is enough
+ * Sizes in a batch are twice as large, and may take one more byte, but a block's salt isn't part of a batch: in nearly
+ * all cases, this times the size of the frame is enough
  */
 const GROWTH_MAX = 1.02
 /** most bytes that a record's own fields can need in a batch, besides those of its data */

@@ -160,8 +160,8 @@ export function decodeRequest (api: Api, version: number, bytes: Uint8Array): Me
 }
 
 /**
- * Encodes a response with its length. Returns the parts to send in order, of which those with records aren't copied, and
- * the error codes in it.
+ * Encodes a response with its length. Returns the parts to send in order, of which those with records aren't copied,
+ * and the error codes in it.
  */
 export function encodeResponse (
   api: Api,

@@ -43,8 +43,8 @@ export function unpack (codec: number, bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * Returns the work of decompressing valid data that its size doesn't show, as the number of decompressed bytes that take
- * about as long. Only zstd has such work: a small block can move a large window.
+ * Returns the work of decompressing valid data that its size doesn't show, as the number of decompressed bytes that
+ * take about as long. Only zstd has such work: a small block can move a large window.
  */
 export function windowWork (codec: number, bytes: Uint8Array): number {
   return CODECS[codec] === zstd ? checkZstd(bytes) / ZSTD_MOVED_BYTES_MAX * UNPACKED_BYTES_MAX : 0
@@ -79,8 +79,8 @@ function zstd (bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * Walks through the frames and their blocks, without decoding them: the decoder allocates whatever a frame announces, and
- * moves the frame's window with each block. Returns the number of bytes that it would move.
+ * Walks through the frames and their blocks, without decoding them: the decoder allocates whatever a frame announces,
+ * and moves the frame's window with each block. Returns the number of bytes that it would move.
  */
 function checkZstd (bytes: Uint8Array): number {
   let moved = 0

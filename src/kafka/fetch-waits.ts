@@ -1,13 +1,15 @@
 /**
- * How long Fetch requests wait for new records. Consumers ask for half a second at a time, and a thousand idle ones would
- * keep a third of a core busy: those that have found nothing for a while are answered less often.
+ * How long Fetch requests wait for new records. Consumers ask for half a second at a time, and a thousand idle ones
+ * would keep a third of a core busy: those that have found nothing for a while are answered less often.
  */
 
 /** longest wait that a client can ask for, in ms */
 export const WAIT_MS_MAX = 30_000
 /** how long a consumer must have found nothing, in ms */
 export const IDLE_AFTER_MS = 10_000
-/** how long its requests wait then, in ms: a consumer that moves to another position first waits for its last response */
+/**
+ * how long its requests wait then, in ms: a consumer that moves to another position first waits for its last response
+ */
 export const IDLE_WAIT_MS = 5_000
 
 export class FetchWaits {

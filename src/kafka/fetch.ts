@@ -82,7 +82,9 @@ export class Fetch {
   readonly #nodes: Pick<NodeWatch, 'lost'>
   /** by connection: aborts when a node is lost, which the client doesn't know yet */
   readonly #lost = new WeakMap<AbortSignal, AbortSignal>()
-  /** by connection: how many partitions the last response has reached, so that the first ones don't starve the others */
+  /**
+   * by connection: how many partitions the last response has reached, so that the first ones don't starve the others
+   */
   readonly #turns = new WeakMap<AbortSignal, number>()
   readonly #waits = new FetchWaits()
 

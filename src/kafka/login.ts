@@ -1,6 +1,6 @@
 /**
- * Passwords for Kafka clients: a peer's signature, which every node can verify. There is nothing to store, and a password
- * gives the permissions that the peer has at each moment.
+ * Passwords for Kafka clients: a peer's signature, which every node can verify. There is nothing to store, and a
+ * password gives the permissions that the peer has at each moment.
  */
 import { concat, fromBase64Url, fromText, idToHash, isPeerId } from '../chain/index.js'
 import { RateLimiter } from '../base/rate-limiter.js'

@@ -1,7 +1,8 @@
 /**
- * The Kafka requests that the gateway serves, with their fields. Each API starts with `KEY NAME MIN-MAX FLEXIBLE`, where
- * `FLEXIBLE` is the first flexible version, or `-` if there is none. The request follows after `>` and the response after
- * `<`; a line that begins with two spaces continues the line before it. A field is `name:type=default@versions`:
+ * The Kafka requests that the gateway serves, with their fields. Each API starts with `KEY NAME MIN-MAX FLEXIBLE`,
+ * where `FLEXIBLE` is the first flexible version, or `-` if there is none. The request follows after `>` and the
+ * response after `<`; a line that begins with two spaces continues the line before it. A field is
+ * `name:type=default@versions`:
  *
  * - Types: `b` bool, `i8` to `i64`, `s` string, `B` bytes, `R` records, `u` uuid, `[list]`, `{structure}`.
  * - `?`: the field may be null; `?7`: it may be null starting with version 7, and is empty before that.

@@ -161,7 +161,10 @@ export class Metadata {
     }
   }
 
-  /** Kafka's ids of nodes: 31 bits of a hash. If two are the same, the later node in the order of peer ids gets the next. */
+  /**
+   * Kafka's ids of nodes: 31 bits of a hash. If two are the same, the later node in the order of peer ids gets the
+   * next.
+   */
   #nodeIds (): Map<string, number> {
     const taken = new Set<number>()
 

@@ -109,7 +109,8 @@ export class Produce {
     return { producer: Number.parseInt(this.#runtime.clock.randomHex(PRODUCER_ID_BYTES), 16), epoch: 0 }
   }
 
-  // no await before all batches have taken their place in the connection's turns, so that records are written in the order of the requests
+  // no await before all batches have taken their place in the connection's turns, so that records are written in the
+  // order of the requests
   async #produce (
     { transaction, acks, timeoutMs, topics }: ProduceRequest,
     session: Session

@@ -1,6 +1,6 @@
 /**
- * Limits the work that one client can cause with requests that no quota counts, like Kafka's request quotas. A client is
- * a peer at an address, with all its connections. Costs are in bytes, so that they don't depend on the machine.
+ * Limits the work that one client can cause with requests that no quota counts, like Kafka's request quotas. A client
+ * is a peer at an address, with all its connections. Costs are in bytes, so that they don't depend on the machine.
  */
 import { RateLimiter } from '../base/rate-limiter.js'
 import type { Clock } from '../base/clock.js'

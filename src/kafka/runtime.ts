@@ -33,8 +33,8 @@ export interface GatewayRuntime {
   readonly services: {
     readonly append: {
       /**
-       * Appends a frame of `peer` like `append`, but reports blocks that were written before without comparing them. The
-       * segment's owner has the frame before anything is awaited.
+       * Appends a frame of `peer` like `append`, but reports blocks that were written before without comparing them.
+       * The segment's owner has the frame before anything is awaited.
        */
       place(request: AppendRequest, peer: string): Promise<ShardAppendResult>
     },

@@ -7,7 +7,9 @@ export interface Session {
   readonly clientId: string
   /** version of the request */
   readonly version: number
-  /** position of the connection's listener in the node's list: other nodes are advertised by theirs at the same position */
+  /**
+   * position of the connection's listener in the node's list: other nodes are advertised by theirs at the same position
+   */
   readonly listener: number
   /** address of the client */
   readonly host: string

@@ -1,6 +1,6 @@
 /**
- * The streams that Kafka clients see as topics. The stream `orders` is a topic with one partition; the streams `orders/0`,
- * `orders/1` and so on are the partitions of another one.
+ * The streams that Kafka clients see as topics. The stream `orders` is a topic with one partition; the streams
+ * `orders/0`, `orders/1` and so on are the partitions of another one.
  */
 import { CATALOG_NAME, idToHash, toHex } from '../chain/index.js'
 import type { StreamId } from '../chain/index.js'

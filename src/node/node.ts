@@ -91,13 +91,17 @@ export interface NodeOptions {
    */
   readonly kafkaCertificate?: CertificateFiles | undefined
   /**
-   * `[host:]port` that serves the web console; without a host only on loopback. Its page shows what an operator grants to
-   * the browser's key
+   * `[host:]port` that serves the web console; without a host only on loopback. Its page shows what an operator grants
+   * to the browser's key
    *
    * @default not at all
    */
   readonly console?: string | undefined
-  /** host names under which the console may be opened, for example behind a proxy @default only IP addresses and localhost */
+  /**
+   * host names under which the console may be opened, for example behind a proxy
+   *
+   * @default only IP addresses and localhost
+   */
   readonly consoleHosts?: readonly string[] | undefined
   /**
    * where to find other nodes, and the secret with which they may join @default the addresses in the cluster file, and

@@ -27,8 +27,8 @@ const OPTIONS = new Options(
 )
 
 /**
- * Starts a new cluster on free ports of 127.0.0.1, in which every client has full access. Its data is in the system's temporary directory.
- * Resolves when streams can be created.
+ * Starts a new cluster on free ports of 127.0.0.1, in which every client has full access. Its data is in the system's
+ * temporary directory. Resolves when streams can be created.
  *
  * @throws {InvalidArgumentError} if `nodes` is invalid
  * @throws {StorageError} if the temporary directory can't be written to

@@ -52,7 +52,8 @@ export class SuccessorPlanner {
 
   /**
    * Returns a plan whose reservations are still valid, if there is one: for the stream's present settings, or the ones
-   * given. A plan with a node that is leaving the cluster is no longer valid: the next segment would be sealed immediately.
+   * given. A plan with a node that is leaving the cluster is no longer valid: the next segment would be sealed
+   * immediately.
    */
   ready (settings = this.#options.descriptor.settings): SuccessorPlan | undefined {
     const { clock, placement } = this.#options

@@ -33,8 +33,8 @@ export function becomeMaster (state: ShardState): void {
 }
 
 /**
- * Sends followers the frames that they lack, within their limits. With `deferCommitNotice` it sends no Append that would only
- * carry the commit position.
+ * Sends followers the frames that they lack, within their limits. With `deferCommitNotice` it sends no Append that
+ * would only carry the commit position.
  */
 export function replicate (state: ShardState, deferCommitNotice: boolean): void {
   if (!hasAdopted(state)) {

@@ -28,7 +28,10 @@ import type { SealRequest, SuccessorPlan } from './types.js'
 const PRODUCER_ENTRY_BYTES = 40
 /** bytes of a producers' frame besides its entries: header, length, part numbers, padding */
 const PRODUCERS_FRAME_BYTES = FRAME_HEADER_BYTES + 32
-/** how many bytes longer a successor's descriptor may be than this one's: it may have other shards, larger numbers, and ids that segment 0 lacks */
+/**
+ * how many bytes longer a successor's descriptor may be than this one's: it may have other shards, larger numbers, and
+ * ids that segment 0 lacks
+ */
 const DESCRIPTOR_GROWTH_BYTES = SHARDS_MAX * SHARD_BYTES_MAX + 256
 
 /** Returns how many producers a segment of this capacity remembers: as many as fit an eighth of it. */

@@ -1,7 +1,8 @@
 /**
  * The state of one shard. Invariants, at the end of every step:
  *
- * - baseHeight <= commitEnd <= end, syncedEnd <= durableEnd <= end, matched <= end; without `lazy` syncedEnd = durableEnd
+ * - baseHeight <= commitEnd <= end, syncedEnd <= durableEnd <= end, matched <= end; without `lazy` syncedEnd =
+ * durableEnd
  * - hard.logEpoch <= hard.epoch; it is only ever written when the log it speaks of is on disk
  * - commitEnd never falls; the log is never cut below it
  * - only a master has `progress`, and nothing waits to be settled elsewhere

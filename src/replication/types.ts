@@ -246,8 +246,9 @@ export type ShardEvent =
   | { readonly type: 'certify', readonly id: number, readonly height: Height }
   /**
    * Ends a batch of events. A master's Appends and a follower's answers to them are sent only here, once per batch.
-   * Every batch ends with one, also a batch of one event. With `deferCommitNotice` no Append is sent that would only carry the
-   * commit position: the driver flushes without it soon after, unless `hasCommitNotice` shows that frames took it along.
+   * Every batch ends with one, also a batch of one event. With `deferCommitNotice` no Append is sent that would only
+   * carry the commit position: the driver flushes without it soon after, unless `hasCommitNotice` shows that frames
+   * took it along.
    */
   | { readonly type: 'flush', readonly deferCommitNotice?: boolean }
   /** the answer to `Ready.sign`: this shard's own signature of that claim */

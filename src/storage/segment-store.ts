@@ -76,8 +76,8 @@ export interface SegmentStore {
    */
   rootBelow(end: Height): Uint8Array | undefined
   /**
-   * Returns the tree over every 16th block hash. That of an open segment grows with it; that of a sealed one aliases the
-   * segment's index file. @throws {CorruptSegmentError}
+   * Returns the tree over every 16th block hash. That of an open segment grows with it; that of a sealed one aliases
+   * the segment's index file. @throws {CorruptSegmentError}
    */
   hashTree(): Promise<HashTree>
   /** Stages the removal of everything starting at `height`, which must be the first height of a frame, or the end. */
@@ -176,7 +176,8 @@ export interface ShardRecord {
    */
   readonly unsyncedBoot?: string
   /**
-   * height in the catalog below which every erasure that is due was applied to the segment's file; undefined if none was
+   * height in the catalog below which every erasure that is due was applied to the segment's file; undefined if none
+   * was
    * @default 0
    */
   readonly erasedTo?: Height
@@ -301,9 +302,9 @@ export interface Storage {
   /** Deletes a file from quarantine, with its index. @throws {StorageError} */
   removeQuarantined(name: string): Promise<void>
   /**
-   * Destroys the data of blocks in the file of a sealed segment; its hashes, offsets and size don't change. The new file
-   * is durable when it resolves. Readers may still use the old one: call the returned function once they have had time to
-   * finish, to destroy the data there, too. Returns undefined if the segment had no such data.
+   * Destroys the data of blocks in the file of a sealed segment; its hashes, offsets and size don't change. The new
+   * file is durable when it resolves. Readers may still use the old one: call the returned function once they have had
+   * time to finish, to destroy the data there, too. Returns undefined if the segment had no such data.
    *
    * @param ranges - the blocks' heights, ascending
    * @param pace - called after each part was written, with its size in bytes; the next part waits for it

@@ -14,8 +14,8 @@ export interface LogFiles {
   /** Makes all files durable that were written before. Called before a checkpoint refers to them. */
   sync?(): Promise<void>
   /**
-   * Deletes what is no longer needed in this folder, and creates it if necessary: folders `<name>.p`, if there is also a
-   * file `<name>`, which has everything that was in them. Without this method, they are kept.
+   * Deletes what is no longer needed in this folder, and creates it if necessary: folders `<name>.p`, if there is also
+   * a file `<name>`, which has everything that was in them. Without this method, they are kept.
    */
   tidy?(folder: string): Promise<void>
 }

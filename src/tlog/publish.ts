@@ -250,7 +250,8 @@ async function extend (
   }
 
   await writeAll(to, builder.partial())
-  // a power failure before this loses new files, which the next publisher writes again: it continues from the checkpoint
+  // a power failure before this loses new files, which the next publisher writes again: it continues from the
+  // checkpoint
   await to.sync?.()
   for (const folder of grown) {
     await to.tidy?.(folder)

@@ -1,6 +1,6 @@
 /**
- * The Merkle tree over a log's entries (RFC 6962), stored as tiles (c2sp.org/tlog-tiles): a tile has up to 256 hashes of
- * one level, and the root of a full tile is a hash in a tile of the level above.
+ * The Merkle tree over a log's entries (RFC 6962), stored as tiles (c2sp.org/tlog-tiles): a tile has up to 256 hashes
+ * of one level, and the root of a full tile is a hash in a tile of the level above.
  */
 import { allocate, concat, HASH_BYTES } from '../chain/index.js'
 import { frameChain } from '../chain/frame-hashes.js'

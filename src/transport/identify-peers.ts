@@ -19,8 +19,8 @@ export interface IdentifyOptions {
 }
 
 /**
- * Connects to addresses that don't name a peer, and adds the id of the node that answers there to each. Waits until one node answers; an
- * address where none does is left out.
+ * Connects to addresses that don't name a peer, and adds the id of the node that answers there to each. Waits until one
+ * node answers; an address where none does is left out.
  *
  * @throws {ClusterUnavailableError} naming each address and why it failed, if no node answers
  */

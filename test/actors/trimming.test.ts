@@ -59,7 +59,10 @@ describe('expired data', () => {
     })
   }
 
-  /** Resolves after one of the first two nodes, whichever is master, has asked the other one for its time again and again. */
+  /**
+   * Resolves after one of the first two nodes, whichever is master, has asked the other one for its time again and
+   * again.
+   */
   async function clocksCompared (): Promise<void> {
     let asked = 0
     for (const { runtime: { traffic } } of nodes.slice(0, 2)) {

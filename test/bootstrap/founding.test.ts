@@ -90,7 +90,9 @@ type Happening =
   | { readonly type: 'act' | 'lose', readonly node: number }
 
 const NODE = fc.integer({ min: 0, max: 3 })
-/** every answer is of a moment of its own, and what it says may be out of date when the node acts by it; clocks differ */
+/**
+ * every answer is of a moment of its own, and what it says may be out of date when the node acts by it; clocks differ
+ */
 const HAPPENINGS = fc.array(
   fc.oneof(
     { weight: 12, arbitrary: fc.record({ type: fc.constant('ask' as const), node: NODE, other: NODE }) },

@@ -1,4 +1,6 @@
-/** What is on disks and in signatures: bytes that may never change. A new layout is a new version with files of its own. */
+/**
+ * What is on disks and in signatures: bytes that may never change. A new layout is a new version with files of its own.
+ */
 import { expect } from 'chai'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'

@@ -31,7 +31,10 @@ export const shardsOf = (indexes: readonly number[]): Shard[] => indexes.map(ind
   return { peerId, incarnation, zone }
 })
 
-/** What a proof has of the blocks `[from, to)` and of those up to the next leaf, in a segment with these frames, and others before it. */
+/**
+ * What a proof has of the blocks `[from, to)` and of those up to the next leaf, in a segment with these frames, and
+ * others before it.
+ */
 export function runOf (
   frames: readonly Frame[],
   baseHeight: number,

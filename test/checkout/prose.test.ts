@@ -68,3 +68,21 @@ describe('the documents', () => {
       .deep.equal([])
   })
 })
+
+describe('the comments', () => {
+  /** The formatter doesn't wrap comments. Addresses and directives for the linter can't be wrapped. */
+  const isLong = (line: string): boolean =>
+    line.length > WIDTH && /^ *(\/\/|\/?\*)/.test(line) && !/https?:|oxlint-/.test(line)
+
+  it(`have no line over ${WIDTH} characters`, () => {
+    const long = 'word '.repeat(25)
+    const names = execFileSync('git', ['ls-files', '*.ts', '*.tsx', '*.js', '*.cjs', ':!*.pb.ts', ':!test/fixtures'], {
+      cwd: root,
+      encoding: 'utf8'
+    }).trim().split('\n')
+
+    expect([`  /** ${long} */`, `// ${long}`, `'${long}'`].map(isLong)).to.deep.equal([true, true, false])
+    expect(names).to.include('src/index.ts')
+    expect(names.filter(name => readFileSync(join(root, name), 'utf8').split('\n').some(isLong))).to.deep.equal([])
+  })
+})

@@ -28,7 +28,10 @@ describe('the segments that still need a node', () => {
   let behind: readonly string[]
   let asked: string[]
 
-  /** Three nodes, and one that was removed: it was started with an empty folder, and waits for a catalog that nobody shows it. */
+  /**
+   * Three nodes, and one that was removed: it was started with an empty folder, and waits for a catalog that nobody
+   * shows it.
+   */
   const cluster = (segments: readonly HeldSegment[]): Cluster => {
     const askHeld = async ({ peerId }: PeerAddresses, { after }: AskHeld): Promise<HeldSegment[]> => {
       asked.push(peerId)

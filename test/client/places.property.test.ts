@@ -1,4 +1,7 @@
-/** Every place that a read may begin at, in streams that roll, end and fall behind meanwhile, against a model that filters. */
+/**
+ * Every place that a read may begin at, in streams that roll, end and fall behind meanwhile, against a model that
+ * filters.
+ */
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { BlockKind, encodeProducers, hashToId } from '../../src/chain/index.js'

@@ -1,6 +1,6 @@
 /**
- * A user's program, as a process of its own: with everything that a client can wait for under way it is told to close, and
- * must end by itself afterwards. Says on its channel to its parent what became of what.
+ * A user's program, as a process of its own: with everything that a client can wait for under way it is told to close,
+ * and must end by itself afterwards. Says on its channel to its parent what became of what.
  */
 import { once } from 'node:events'
 import { connect } from '../../src/index.js'

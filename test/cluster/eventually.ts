@@ -1,10 +1,17 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { patienceMs } from '../patience.js'
 
-/** how often a condition of another process, or of files, is looked at: seldom where it takes long, since a look costs all processes something */
+/**
+ * how often a condition of another process, or of files, is looked at: seldom where it takes long, since a look costs
+ * all processes something
+ */
 const LOOK_EVERY_MS = { least: 10, most: 250, ofWaited: 0.1 }
 
-/** Resolves with the first result that isn't undefined or false. @throws after `timeoutMs`, or later on a busy machine, naming what was waited for */
+/**
+ * Resolves with the first result that isn't undefined or false.
+ *
+ * @throws after `timeoutMs`, or later on a busy machine, naming what was waited for
+ */
 export async function eventually<T> (
   what: string,
   look: () => T | Promise<T>,
@@ -37,7 +44,9 @@ export async function failureOf (promise: Promise<unknown>): Promise<Error> {
   throw new Error(`resolved with ${String(value)}, and should have failed`)
 }
 
-/** What a call fails with once it is refused: what the catalog says is known to every node within a moment, not at once. */
+/**
+ * What a call fails with once it is refused: what the catalog says is known to every node within a moment, not at once.
+ */
 export async function refusalOf (call: () => Promise<unknown>): Promise<Error> {
   return await eventually(
     'it is refused',

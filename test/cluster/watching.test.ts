@@ -32,7 +32,8 @@ describe('monitoring a cluster', () => {
 
   it('counts exactly the written and read blocks', async () => {
     const stream = await client.createStream('counted')
-    // the catalog's blocks count too: one for the stream, and one for each node, which tells its addresses after its start
+    // the catalog's blocks count too: one for the stream, and one for each node, which tells its addresses after its
+    // start
     const before = await eventually('a catalog that is at rest', async () => {
       const texts = await scrape()
       return sum(texts, 'catenary_appended_blocks_total') === cluster.size + 1 && texts

@@ -1,4 +1,7 @@
-/** The few things of Helm's templates that the chart uses, done as Helm does them: values, `if`, `min`, and `toYaml` with `nindent`. */
+/**
+ * The few things of Helm's templates that the chart uses, done as Helm does them: values, `if`, `min`, and `toYaml`
+ * with `nindent`.
+ */
 import { parse, stringify } from 'yaml'
 
 interface Values {

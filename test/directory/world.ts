@@ -1,4 +1,7 @@
-/** What the directory's tests stand on: nodes with keys, chains of segments with real certificates, time that is moved by hand. */
+/**
+ * What the directory's tests stand on: nodes with keys, chains of segments with real certificates, time that is moved
+ * by hand.
+ */
 import { generateKeyPairSync, sign, randomBytes } from 'node:crypto'
 import { base58btc } from 'multiformats/bases/base58'
 import { claimBytes, encodeCertificate, hashToId, idToHash, sha256 } from '../../src/chain/index.js'

@@ -2,8 +2,8 @@
 export const TICKS = 'tick '.repeat(30)
 
 /**
- * Batches as librdkafka 2.0.2 sends them, by their codec: two records with the value `TICKS`, the key `key`, and the headers
- * a=b and n=null.
+ * Batches as librdkafka 2.0.2 sends them, by their codec: two records with the value `TICKS`, the key `key`, and the
+ * headers a=b and n=null.
  */
 export const LIBRDKAFKA_BATCHES = {
   gzip:

@@ -1,4 +1,7 @@
-/** What the programs of this folder measure memory by: each runs in a process of its own, and prints how many bytes are still held. */
+/**
+ * What the programs of this folder measure memory by: each runs in a process of its own, and prints how many bytes are
+ * still held.
+ */
 import { setImmediate as turn } from 'node:timers/promises'
 import '../../src/base/polyfill.js'
 
@@ -18,7 +21,9 @@ export async function usedBytes (): Promise<number> {
   return heapUsed + external
 }
 
-/** Prints how many more bytes this process uses than before. `subject`, which is examined, stays reachable until then. */
+/**
+ * Prints how many more bytes this process uses than before. `subject`, which is examined, stays reachable until then.
+ */
 export async function reportGrowth (beforeBytes: number, subject: object): Promise<void> {
   subjects.add(subject)
   process.stdout.write(String(await usedBytes() - beforeBytes))

@@ -1,6 +1,6 @@
 /**
- * A cell is a slot's shard together with the messages that may still arrive at it. What can happen to a cell is worked out
- * once, by the real core, and looked up wherever the cell comes up again: a world is a few cells and its history.
+ * A cell is a slot's shard together with the messages that may still arrive at it. What can happen to a cell is worked
+ * out once, by the real core, and looked up wherever the cell comes up again: a world is a few cells and its history.
  */
 import { followedBy } from './batch.js'
 import { SHARDS } from './machine.js'

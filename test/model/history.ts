@@ -1,6 +1,6 @@
 /**
- * What happened so far that no shard need remember, and what must hold of it: which blocks were ever decided, and who was
- * ever master. Part of a world's state.
+ * What happened so far that no shard need remember, and what must hold of it: which blocks were ever decided, and who
+ * was ever master. Part of a world's state.
  */
 import type { Mark, Outcome } from './batch.js'
 import type { BlockId, Blocks } from './blocks.js'

@@ -244,8 +244,8 @@ export class Locals {
 }
 
 /**
- * With durability `interval`, once all is written: promises are on disk, and of the log it only matters what the sync under
- * way covers, and what the next one will.
+ * With durability `interval`, once all is written: promises are on disk, and of the log it only matters what the sync
+ * under way covers, and what the next one will.
  */
 function ranked (core: ShardState, rank: (writeId: number) => number): ShardState {
   const unsynced = new Map<number, number>()

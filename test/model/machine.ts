@@ -145,7 +145,10 @@ export class Machine implements Shared {
     ])
   }
 
-  /** Durability `interval`: what the batch that ended with `writeId` wrote is with the operating system, its promises on disk. */
+  /**
+   * Durability `interval`: what the batch that ended with `writeId` wrote is with the operating system, its promises on
+   * disk.
+   */
   write (local: Local, writeId: number): Outcome {
     const batch = new Batch(this, local.slot, {
       ...local,

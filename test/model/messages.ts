@@ -1,6 +1,6 @@
 /**
- * Messages between slots (a slot is one shard of one segment). Each is kept once: what was sent may arrive any number of
- * times, in any order, or never, so loss, duplication and reordering need nothing of their own.
+ * Messages between slots (a slot is one shard of one segment). Each is kept once: what was sent may arrive any number
+ * of times, in any order, or never, so loss, duplication and reordering need nothing of their own.
  */
 import { FAKE_ROOT, fakeSignature } from '../replication/fixtures.js'
 import { messageText } from '../replication/trace.js'

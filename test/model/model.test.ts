@@ -10,7 +10,10 @@ import type { Scenario } from './scenarios.js'
 /** Noticed only after more states than fit a test of every day: `npm run model -- --broken all` has them. */
 const SLOW: ReadonlySet<BrokenName> = new Set(['adopt-before-start', 'count-unadopted'])
 
-/** What happens within bounds while no rule is broken. Several rules are noticed within the same bounds: each are explored once. */
+/**
+ * What happens within bounds while no rule is broken. Several rules are noticed within the same bounds: each are
+ * explored once.
+ */
 const intact = new Map<string, Exploration>()
 
 function exploreIntact (scenario: Scenario, maxStates?: number): Exploration {

@@ -15,8 +15,8 @@ export interface Bounds {
   readonly oldWords: boolean
   /**
    * Durability `interval`: what a shard writes is with the operating system before anything else happens to it; a sync
-   * begins and ends at any time, one after the other. The deaths are also those of the machine: what isn't synced may be
-   * lost @default false
+   * begins and ends at any time, one after the other. The deaths are also those of the machine: what isn't synced may
+   * be lost @default false
    */
   readonly lazy?: boolean
   /** who dies has marked what it knew to be decided, as of then, or may have @default undefined: it has no mark */

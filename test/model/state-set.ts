@@ -1,4 +1,7 @@
-/** States of a fixed width, in the order they were found, each with the state it was found from. Compared whole, not by hash. */
+/**
+ * States of a fixed width, in the order they were found, each with the state it was found from. Compared whole, not by
+ * hash.
+ */
 const ROWS_AT_FIRST = 1 << 12
 
 export class StateSet {

@@ -1,6 +1,6 @@
 /**
- * The shards of a segment are alike: a world in which they have changed places goes on as it does. Of all such worlds one
- * is explored. What names shards is their indexes, in states and in the envelopes of messages.
+ * The shards of a segment are alike: a world in which they have changed places goes on as it does. Of all such worlds
+ * one is explored. What names shards is their indexes, in states and in the envelopes of messages.
  */
 import { cloneShard } from '../../src/replication/index.js'
 import type { HardState, ShardIndex, ShardState } from '../../src/replication/index.js'

@@ -44,7 +44,10 @@ describe('the shards of the next segment', () => {
   const nodes = (zones: string): Shard[] =>
     [...zones].map((zone, index) => ({ peerId: `${index}`, incarnation: INCARNATION, zone }))
 
-  /** Peer ids, the master's first, if the first three of the nodes have the present segment, and the first of them masters it. */
+  /**
+   * Peer ids, the master's first, if the first three of the nodes have the present segment, and the first of them
+   * masters it.
+   */
   async function next (all: readonly Shard[], { master, away, replication = 3, zones }: Change): Promise<string> {
     const storage = await MemoryStorage.make({ incarnation: INCARNATION })
     const peers = {

@@ -45,7 +45,9 @@ export class ScriptShard {
     return ready
   }
 
-  /** Makes durable what is staged, up to a write. Returns its id and what may leave now; undefined if there is nothing. */
+  /**
+   * Makes durable what is staged, up to a write. Returns its id and what may leave now; undefined if there is nothing.
+   */
   sync (upTo = Infinity): { writeId: number, outbound: Outbound[] } | undefined {
     const outbound = this.write(upTo)?.outbound ?? []
     const done = this.#written.filter(ready => ready.writeId <= upTo)

@@ -1,4 +1,7 @@
-/** One contract for the native code that finishes an index and for what does it on the main thread, and the two beside one another. */
+/**
+ * One contract for the native code that finishes an index and for what does it on the main thread, and the two beside
+ * one another.
+ */
 import { createHash } from 'node:crypto'
 import { expect } from 'chai'
 import fc from 'fast-check'

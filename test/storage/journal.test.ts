@@ -101,7 +101,9 @@ describe('a disk with a journal', () => {
         const append = async (index: number, data: string): Promise<void> => {
           await files[index]!.writeDurably([Buffer.from(data)], model[index]!.length)
         }
-        /** whoever owns a file hears of a failure when it writes the next time: it opens the file anew, and tries again */
+        /**
+         * whoever owns a file hears of a failure when it writes the next time: it opens the file anew, and tries again
+         */
         const told = new Set<number>()
         const again = async (index: number, act: () => Promise<void>): Promise<void> => {
           await act().catch(async (err: unknown) => {

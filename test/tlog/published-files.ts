@@ -16,7 +16,9 @@ export async function filesIn (directory: string): Promise<Record<string, string
   )
 }
 
-/** The files that the newest checkpoint needs: which partial tiles earlier ones needed depends on when those were made. */
+/**
+ * The files that the newest checkpoint needs: which partial tiles earlier ones needed depends on when those were made.
+ */
 export async function currentFiles (directory: string): Promise<Record<string, string>> {
   const files = await filesIn(directory)
   const widths = new Map<string, number>()

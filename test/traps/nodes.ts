@@ -40,7 +40,9 @@ export async function startNode<T extends ServiceMap = Record<never, never>> (
   })
 }
 
-/** Opens a stream of `connection` and gives both of its ends. `prepare` runs at the inbound end before anything else. */
+/**
+ * Opens a stream of `connection` and gives both of its ends. `prepare` runs at the inbound end before anything else.
+ */
 export async function openPair (
   connection: Connection,
   remote: Libp2p<BasicServices>,

@@ -1,6 +1,6 @@
 /**
- * How streams of the locked libp2p behave where one might expect something else. If one of these fails after an update, what works
- * around it can go.
+ * How streams of the locked libp2p behave where one might expect something else. If one of these fails after an update,
+ * what works around it can go.
  */
 import { nextEvent, isPending, openPair, rejection, startNode, until } from './nodes.js'
 import { byteStream, lpStream, streamPair } from '@libp2p/utils'

@@ -1,4 +1,7 @@
-/** The chain through a frame, natively and in JavaScript, on one core: what a master and every other shard do for each frame. */
+/**
+ * The chain through a frame, natively and in JavaScript, on one core: what a master and every other shard do for each
+ * frame.
+ */
 import { randomBytes } from 'node:crypto'
 import { FrameBuilder } from '../../../src/chain/index.js'
 import { nativeChain } from '../../../src/chain/native.js'

@@ -1,4 +1,7 @@
-/** What streams cost in which nothing happens: CPU and memory of the nodes that have them open, what they write, and how long they take to start. */
+/**
+ * What streams cost in which nothing happens: CPU and memory of the nodes that have them open, what they write, and how
+ * long they take to start.
+ */
 import { readFile, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'

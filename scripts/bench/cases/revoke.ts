@@ -1,4 +1,7 @@
-/** How long somebody goes on who is revoked: from the command to the end of his read that follows, of his long poll and of his writer. */
+/**
+ * How long somebody goes on who is revoked: from the command to the end of his read that follows, of his long poll and
+ * of his writer.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

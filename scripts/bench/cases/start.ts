@@ -1,4 +1,6 @@
-/** What a process costs before it does anything: what an import loads, and what a command needs from the shell and back. */
+/**
+ * What a process costs before it does anything: what an import loads, and what a command needs from the shell and back.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -27,7 +27,9 @@ export interface Figure {
 /** A figure as it is printed and written. */
 export interface Row extends Measured {
   readonly runs: readonly number[]
-  /** this median divided by the reference's of the same setting and unit; undefined if there is none, or nothing else */
+  /**
+   * this median divided by the reference's of the same setting and unit; undefined if there is none, or nothing else
+   */
   readonly ofReference: number | undefined
   /** medians of the runs, by process, in CPU seconds per million records */
   readonly cpuSecondsPerMillion: Readonly<Record<string, number>> | undefined

@@ -1,4 +1,7 @@
-/** What a figure should be. Where it can be, that is said of another figure of the same run: a ratio says much the same on any machine. */
+/**
+ * What a figure should be. Where it can be, that is said of another figure of the same run: a ratio says much the same
+ * on any machine.
+ */
 import type { Summary } from './statistics.js'
 
 /** What goals are about. */

@@ -16,7 +16,10 @@ export async function canDropPageCache (): Promise<boolean> {
   }
 }
 
-/** Has the kernel write what is to be written, and forget all it holds of files; but for what a process has mapped and used. */
+/**
+ * Has the kernel write what is to be written, and forget all it holds of files; but for what a process has mapped and
+ * used.
+ */
 export async function dropPageCache (): Promise<void> {
   await execute('sync')
   await writeFile(DROP_CACHES, '3')

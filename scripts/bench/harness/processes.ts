@@ -71,7 +71,11 @@ export class CpuMeter {
   }
 }
 
-/** Resolves once these processes have done what a start leaves to be done beside everything else. @throws {Error} if that takes minutes */
+/**
+ * Resolves once these processes have done what a start leaves to be done beside everything else.
+ *
+ * @throws {Error} if that takes minutes
+ */
 export async function untilIdle (processes: readonly NamedProcess[]): Promise<void> {
   const giveUpAt = performance.now() + IDLE_TIMEOUT_MS
   while (performance.now() < giveUpAt) {

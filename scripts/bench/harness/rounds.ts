@@ -3,7 +3,10 @@ import { promisify } from 'node:util'
 
 const execute = promisify(execFile)
 
-/** length of the round that isn't counted, in lengths of one that is; of latencies in seconds: until then everybody's code is compiled while it runs */
+/**
+ * length of the round that isn't counted, in lengths of one that is; of latencies in seconds: until then everybody's
+ * code is compiled while it runs
+ */
 const WARM_UP = 0.4
 export const LATENCY_WARM_UP_SECONDS = 2
 

@@ -1,4 +1,7 @@
-/** Loads a cluster that was just started, until its code is compiled: short runs before that measure half of what it does. */
+/**
+ * Loads a cluster that was just started, until its code is compiled: short runs before that measure half of what it
+ * does.
+ */
 import { CpuMeter } from './processes.js'
 import type { Member } from './member.js'
 
@@ -33,7 +36,9 @@ export async function untilStable (round: () => Promise<number>): Promise<WarmUp
   return { costs, isStable: stable === STABLE_ROUNDS }
 }
 
-/** Appends records until the CPU time per MB of clients and servers is stable. Resolves with a sentence that says so. */
+/**
+ * Appends records until the CPU time per MB of clients and servers is stable. Resolves with a sentence that says so.
+ */
 export async function warmUp (member: Member): Promise<string> {
   const { client, topic } = await member.makeTopic({ copies: member.copies })
   const { costs, isStable } = await untilStable(async () => {

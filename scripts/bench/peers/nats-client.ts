@@ -154,7 +154,10 @@ export const open: OpenConnection<NatsTarget> = async ({ ports }): Promise<Conne
   }
 }
 
-/** Takes what a pull consumer has until it has no more, and acknowledges each record. Resolves once all of that has arrived. */
+/**
+ * Takes what a pull consumer has until it has no more, and acknowledges each record. Resolves once all of that has
+ * arrived.
+ */
 async function pull (client: Nats, topic: string, group: string, onRecord: OnRecord): Promise<number> {
   const done = Promise.withResolvers<void>()
   const inbox = `${client.inbox}.pull-${++consumers}`

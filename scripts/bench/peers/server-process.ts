@@ -14,7 +14,10 @@ const START_TIMEOUT_MS = 90_000
 const STOP_TIMEOUT_MS = 5_000
 const LOOK_EVERY_MS = 50
 
-/** the servers that run, each with what it started in a process group of its own: none of them outlives the suite, however that ends */
+/**
+ * the servers that run, each with what it started in a process group of its own: none of them outlives the suite,
+ * however that ends
+ */
 const running = new Set<number>()
 process.once('exit', () => {
   running.forEach(endGroup)
@@ -54,7 +57,11 @@ export class ServerProcess {
     return this.#child.pid!
   }
 
-  /** Resolves when `look` says true, which is asked again and again. @throws {Error} with the server's last words if it ends, or takes too long */
+  /**
+   * Resolves when `look` says true, which is asked again and again.
+   *
+   * @throws {Error} with the server's last words if it ends, or takes too long
+   */
   async until (what: string, look: () => Promise<boolean>): Promise<void> {
     const giveUpAt = performance.now() + START_TIMEOUT_MS
     while (!await look()) {

@@ -51,7 +51,10 @@ export interface RunningSubject {
   readonly processes: readonly NamedProcess[]
   /** what its client needs to connect */
   readonly target: object
-  /** Ends and starts the servers again, where they hold on to what they have read, so that the page cache can be dropped. */
+  /**
+   * Ends and starts the servers again, where they hold on to what they have read, so that the page cache can be
+   * dropped.
+   */
   readonly letGo?: () => Promise<void>
   /** where a leader can be killed; Catenary's are by `failover.ts` */
   readonly leaderKills?: LeaderKills

@@ -7,7 +7,10 @@ const PIECE_BYTES = 64 * 1024
 /** unsent bytes at which a producer is told to wait */
 const BUFFER_BYTES = 1024 * 1024
 
-/** A TCP connection for the lean clients: many small sends make few large writes, and what comes in is handed on in messages. */
+/**
+ * A TCP connection for the lean clients: many small sends make few large writes, and what comes in is handed on in
+ * messages.
+ */
 export class Wire {
   readonly #socket: Socket
   #piece = Buffer.allocUnsafe(PIECE_BYTES)

@@ -92,7 +92,11 @@ export class SealedSegments extends Actor<SealedSegmentsMessage> {
     }
   }
 
-  /** Records up to which height in the catalog the due erasures were applied to a segment's file. @throws {StorageError} */
+  /**
+   * Records up to which height in the catalog the due erasures were applied to a segment's file.
+   *
+   * @throws {StorageError}
+   */
   async markErased (record: ShardRecord, erasedTo: Height): Promise<void> {
     const { segment } = record
     const whole = await this.#storage.shard(segment)

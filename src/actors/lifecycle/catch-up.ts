@@ -97,7 +97,8 @@ async function copyFrom (
 
 /**
  * Writes the frames that a peer sends, from the store's end to the certified seal, as long as every link is valid;
- * everything is on disk when it resolves. Data whose erasure is due isn't written, whether the peer has erased it or not.
+ * everything is on disk when it resolves. Data whose erasure is due isn't written, whether the peer has erased it or
+ * not.
  *
  * @throws {BrokenChainError} if the peer sent anything else; the valid frames before it are in the store
  */

@@ -1,6 +1,6 @@
 /**
- * Destroys the data of blocks whose erasure is due, in all files of this node. The catalog decides what that is, so that
- * all holders of a segment end with the same file. Every step can be repeated after a crash.
+ * Destroys the data of blocks whose erasure is due, in all files of this node. The catalog decides what that is, so
+ * that all holders of a segment end with the same file. Every step can be repeated after a crash.
  */
 import { Job } from '../runtime/job.js'
 import { REPAIR_BYTES_PER_SECOND } from './repairer.js'

@@ -73,7 +73,9 @@ export class PendingAppends {
     message.reply.reject(err)
   }
 
-  /** Answers the caller. Returns an append that doesn't fit into the segment, which then has to wait for the next one. */
+  /**
+   * Answers the caller. Returns an append that doesn't fit into the segment, which then has to wait for the next one.
+   */
   settle (settlement: Settlement): AppendMessage | undefined {
     const append = this.#appends.get(settlement.id)
     const confirm = this.#confirms.get(settlement.id)

@@ -18,7 +18,9 @@ export interface ReadViewOptions extends ActorOptions {
   readonly isOver?: () => boolean
 }
 
-/** The state of a shard of an open segment, as readers and other components see it, and notifications of its changes. */
+/**
+ * The state of a shard of an open segment, as readers and other components see it, and notifications of its changes.
+ */
 export abstract class ReadView<Message> extends Actor<Message> {
   readonly stream: StreamId
   readonly segment: SegmentId

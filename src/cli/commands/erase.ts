@@ -35,7 +35,9 @@ interface EraseArguments {
   readonly yes: boolean
 }
 
-/** Blocks of one stream that are to be erased: as tokens, because others may take their heights after a power failure. */
+/**
+ * Blocks of one stream that are to be erased: as tokens, because others may take their heights after a power failure.
+ */
 interface Found {
   readonly stream: Stream
   readonly blocks: readonly FoundBlock[]

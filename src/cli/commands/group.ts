@@ -21,7 +21,9 @@ import type { Height, StreamId } from '../../chain/index.js'
 import type { Group, GroupReport, Stream } from '../../client/index.js'
 import type { ClusterContext } from '../command.js'
 
-/** Returns the groups of Kafka clients that have a position in a stream; none if the caller may not read their state. */
+/**
+ * Returns the groups of Kafka clients that have a position in a stream; none if the caller may not read their state.
+ */
 async function kafkaGroupsOf (
   source: StreamId,
   state: Stream,

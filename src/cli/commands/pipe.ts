@@ -138,7 +138,8 @@ class MapCommand {
 
   #start (): RunningCommand {
     const { cwd, env, stderr } = this.#terminal
-    // a separate process group: Ctrl-C only ends the command's input, and a signal reaches all that the shell has started
+    // a separate process group: Ctrl-C only ends the command's input, and a signal reaches all that the shell has
+    // started
     const child = spawn('sh', ['-c', this.#command], { cwd, env, stdio: ['pipe', 'pipe', 'pipe'], detached: true })
     const kill = (): void => {
       try {

@@ -1,4 +1,7 @@
-/** Checks whether the data of blocks can be erased. The node that receives a request does so before anything is recorded. */
+/**
+ * Checks whether the data of blocks can be erased. The node that receives a request does so before anything is
+ * recorded.
+ */
 import { bytesEqual, firstSegment, namedBySeal, rangesWithin } from '../../chain/index.js'
 import { BlockNotFoundError, NotErasableError, TrimmedError } from '../../base/errors.js'
 import { listSeals } from '../routing/segment-listing.js'

@@ -33,8 +33,8 @@ const LIST_TIMEOUT_MS = 30_000
 
 export interface EraseOptions extends CallOptions {
   /**
-   * time in which the erasure can be canceled, in ms. Less than 24 hours requires an admin of the stream by name @default
-   * 24 hours
+   * time in which the erasure can be canceled, in ms. Less than 24 hours requires an admin of the stream by name
+   * @default 24 hours
    */
   readonly delayMs?: number | undefined
   /**

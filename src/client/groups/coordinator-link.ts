@@ -204,7 +204,10 @@ export class CoordinatorLink {
     return { hasHeard: posted != null, lost }
   }
 
-  /** Returns the blocks that other members have now; undefined if there is no subscription, or it ends before the answer. */
+  /**
+   * Returns the blocks that other members have now; undefined if there is no subscription, or it ends before the
+   * answer.
+   */
   async #postReport (leases: readonly SettledLease[]): Promise<readonly Run[] | undefined> {
     if (this.#post == null) {
       return undefined

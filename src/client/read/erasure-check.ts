@@ -1,6 +1,6 @@
 /**
- * Checks that blocks without data were really erased. Otherwise a single malicious node could hide a record from readers,
- * who can't read the catalog.
+ * Checks that blocks without data were really erased. Otherwise a single malicious node could hide a record from
+ * readers, who can't read the catalog.
  */
 import { erasedRanges, headersOf, majority } from '../../chain/index.js'
 import { BrokenChainError, BusyError, CatenaryError } from '../../base/errors.js'

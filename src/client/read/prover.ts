@@ -90,8 +90,8 @@ export class Prover {
   }
 
   /**
-   * Resolves if a block is on the disks of a majority of its segment's shards, so that no other block can take its height.
-   * Returns all segments that are kept.
+   * Resolves if a block is on the disks of a majority of its segment's shards, so that no other block can take its
+   * height. Returns all segments that are kept.
    *
    * @throws {BlockNotFoundError} {@link TrimmedError} {@link StreamUnavailableError}
    */
@@ -108,7 +108,9 @@ export class Prover {
     return segments
   }
 
-  /** Requests a receipt that covers a height from the segment's master, or if it is sealed from any node that has it. */
+  /**
+   * Requests a receipt that covers a height from the segment's master, or if it is sealed from any node that has it.
+   */
   async #certified (
     segments: readonly SegmentInfo[],
     index: number,

@@ -13,7 +13,9 @@ export const PROMPT_FRAME_BYTES = 256 * 1024
  * frame would only wait for credit, so the open frame keeps growing.
  */
 export const BACKLOG_BYTES = WINDOW_BYTES
-/** maximum overhead of a block that fills a frame: length, sequence (a pipeline copies each block with its own) and salt */
+/**
+ * maximum overhead of a block that fills a frame: length, sequence (a pipeline copies each block with its own) and salt
+ */
 const BLOCK_OVERHEAD_BYTES = 28
 
 const frameSize = whole(FRAME_HEADER_BYTES).needed

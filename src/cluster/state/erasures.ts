@@ -1,6 +1,6 @@
 /**
- * Requests to destroy the data of blocks. The catalog decides what is due, so that all nodes agree, including those that
- * join later: they destroy nothing else.
+ * Requests to destroy the data of blocks. The catalog decides what is due, so that all nodes agree, including those
+ * that join later: they destroy nothing else.
  */
 import {
   CatalogFullError,
@@ -73,8 +73,8 @@ export const erasures: CatalogModule<Erasures> = {
 
   commands: {
     /**
-     * A short delay, and many blocks in all requests of 24 hours, require an admin: a stolen key with `erase` alone can't
-     * destroy a stream.
+     * A short delay, and many blocks in all requests of 24 hours, require an admin: a stolen key with `erase` alone
+     * can't destroy a stream.
      */
     erasureRequested: (part, { streamId, runs: encoded, delayMs, reference, lastHash }, standing) => {
       const stream = streamId.length === HASH_BYTES ? hashToId(streamId) : undefined

@@ -1,7 +1,7 @@
 /**
- * The rules of Kafka's classic consumer groups, without I/O. Members join; the leader, which is one of them, assigns the
- * partitions; the others get their part by SyncGroup. `step` changes the state, and returns the answers for the requests
- * that it settles, which may include earlier ones.
+ * The rules of Kafka's classic consumer groups, without I/O. Members join; the leader, which is one of them, assigns
+ * the partitions; the others get their part by SyncGroup. `step` changes the state, and returns the answers for the
+ * requests that it settles, which may include earlier ones.
  */
 import { KAFKA } from '../errors.js'
 

@@ -95,7 +95,9 @@ export class Coordinator {
     return this.#groups
   }
 
-  /** Handles a request of a member. Resolves with the fields of its response, possibly after other members' requests. */
+  /**
+   * Handles a request of a member. Resolves with the fields of its response, possibly after other members' requests.
+   */
   async request (group: string, event: Request, signal: AbortSignal): Promise<Answer> {
     if (this.#isStopped) {
       throw new KafkaError(KAFKA.notCoordinator, 'Another node coordinates the group')
@@ -274,7 +276,9 @@ function encodeGroup ({ generation, type, protocol, leader, members }: ClassicGr
   })
 }
 
-/** After a change of the coordinator, no member has to join again, and each has its whole session to send a heartbeat. */
+/**
+ * After a change of the coordinator, no member has to join again, and each has its whole session to send a heartbeat.
+ */
 function decodeGroup (bytes: Uint8Array, nowMs: number): ClassicGroup {
   const { members, ...group } = KafkaGroup.decode(bytes)
 

@@ -112,7 +112,8 @@ export class KeyedLog {
   /**
    * Writes changes. Resolves when they are committed; changes that arrive meanwhile are written together.
    *
-   * @throws {ClosedError} if another node has written to the stream, or this one can't: the state has to be loaded again
+   * @throws {ClosedError} if another node has written to the stream, or this one can't: the state has to be loaded
+   * again
    */
   async write (changes: readonly Change[]): Promise<void> {
     if (this.#failure != null) {

@@ -1,4 +1,6 @@
-/** `group/1`, the calls of a group's members and admins, and `subscribe/1`, through which a member receives its blocks. */
+/**
+ * `group/1`, the calls of a group's members and admins, and `subscribe/1`, through which a member receives its blocks.
+ */
 import { fromHex, hashToId, idToHash } from '../../chain/index.js'
 import { ProtocolError } from '../../base/errors.js'
 import { DEAD_LETTER_REASON_LENGTH_MAX, DEAD_LETTERS_MAX } from '../../groups/group-state.js'

@@ -1,6 +1,6 @@
 /**
- * Destroys the data of blocks in the file of a sealed segment. Files of sealed segments never change in place, because a
- * power cut could tear the same page on every node: a verified copy without the data replaces the file. Readers may
+ * Destroys the data of blocks in the file of a sealed segment. Files of sealed segments never change in place, because
+ * a power cut could tear the same page on every node: a verified copy without the data replaces the file. Readers may
  * still have maps of the old file, which keep its bytes on the disk, so they are overwritten afterwards.
  */
 import { eraseInPlace } from '../../chain/index.js'
@@ -34,8 +34,8 @@ export interface SegmentErasure {
 
 /**
  * Replaces a sealed segment's data file atomically. Returns a function that overwrites the data in the old file, which
- * maps may keep on the disk, and can be repeated if it fails; undefined if it had no such data. Repeating all of it after a
- * crash has the same result.
+ * maps may keep on the disk, and can be repeated if it fails; undefined if it had no such data. Repeating all of it
+ * after a crash has the same result.
  *
  * @throws {CorruptSegmentError | StorageError}; {@link NotErasableError} if the segment's settings guarantee its data
  */

@@ -92,7 +92,10 @@ export class OpenIndex implements SegmentIndex {
     return this.#kinds[frame] as number
   }
 
-  /** the first 8 bytes of each block's hash, as two big-endian words, by ordinal; aliases the index until it next changes */
+  /**
+   * the first 8 bytes of each block's hash, as two big-endian words, by ordinal; aliases the index until it next
+   * changes
+   */
   get prefixes (): Uint32Array {
     return this.#prefixes.subarray(0, this.#blocks * PREFIX_WORDS)
   }

@@ -21,7 +21,10 @@ export const BROKEN: Readonly<Record<BrokenName, ProfileName>> = {
   'prove-alone': 'mixed'
 }
 
-/** A seed soon after which it is noticed, where that isn't among the first: searching from there takes less time, and proves as much. */
+/**
+ * A seed soon after which it is noticed, where that isn't among the first: searching from there takes less time, and
+ * proves as much.
+ */
 export const SOONEST: Readonly<Partial<Record<BrokenName, number>>> = {
   'adopt-before-start': 9,
   'log-epoch-before-cut': 36,

@@ -30,7 +30,10 @@ export interface Watched {
   adoptedSeen: boolean
   /** what was acknowledged and in its log when it started */
   heldSeen: Height
-  /** it has had messages that were sent to the process before: no stream between nodes brings any, and they may mislead it about the end, though about nothing else */
+  /**
+   * it has had messages that were sent to the process before: no stream between nodes brings any, and they may mislead
+   * it about the end, though about nothing else
+   */
   hasMailOfLast: boolean
 }
 
@@ -236,8 +239,8 @@ export class Checker {
   }
 
   /**
-   * Of two shards that adopted the same epoch and are in it, one log is a prefix of the other. A log with logEpoch e has
-   * every block below its end that was decided in e or before.
+   * Of two shards that adopted the same epoch and are in it, one log is a prefix of the other. A log with logEpoch e
+   * has every block below its end that was decided in e or before.
    */
   #checkLogs (facts: SegmentFacts, shard: Watched): void {
     const { core } = shard

@@ -128,8 +128,8 @@ export class Faults {
   }
 
   /**
-   * With durability `interval` only the loss of a majority's power loses blocks: so none loses it before it has synced what
-   * it had when the last one did.
+   * With durability `interval` only the loss of a majority's power loses blocks: so none loses it before it has synced
+   * what it had when the last one did.
    */
   #mayLosePower (node: Machine): boolean {
     return [...node.disks.values()].every(disk => disk.unsyncedSinceMs > this.#powerCutMs)
@@ -221,8 +221,8 @@ export class Faults {
 
   /**
    * A master is cut off while its disk stalls; when it is heard again, as the follower of another one, its old writes
-   * reach the disk and the new ones don't. Others are cut off, so what the new master decides rests on its word; then it
-   * loses power, and it is its voice against the new master's.
+   * reach the disk and the new ones don't. Others are cut off, so what the new master decides rests on its word; then
+   * it loses power, and it is its voice against the new master's.
    */
   #plotLateDisk (): void {
     const old = this.#masters()[0]

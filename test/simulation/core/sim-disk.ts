@@ -1,7 +1,7 @@
 /**
- * One segment on one machine's disk. Writes sit in the page cache until they are synced: a process that dies leaves some
- * of them there, a machine that dies keeps some, in order, the last of them perhaps torn. With durability `interval` what
- * was written outlives the process for certain, and a machine that dies leaves its shard in doubt.
+ * One segment on one machine's disk. Writes sit in the page cache until they are synced: a process that dies leaves
+ * some of them there, a machine that dies keeps some, in order, the last of them perhaps torn. With durability
+ * `interval` what was written outlives the process for certain, and a machine that dies leaves its shard in doubt.
  */
 import { randomInteger } from '../../../src/replication/random.js'
 import type { Certificate, Frame, Height } from '../../../src/chain/index.js'
@@ -127,7 +127,10 @@ export class SimDisk {
     this.durableFrames = [...this.frames]
   }
 
-  /** True if the block below `end` is there with this hash, as durable as acknowledgements need: with the chain, all below is. */
+  /**
+   * True if the block below `end` is there with this hash, as durable as acknowledgements need: with the chain, all
+   * below is.
+   */
   isDurable (end: Height, hash: Uint8Array): boolean {
     if (end === this.base) {
       return true

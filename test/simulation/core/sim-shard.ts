@@ -1,4 +1,7 @@
-/** Drives one shard's core as an actor would: batches, writes, syncs that overlap, promises held back until they are true. */
+/**
+ * Drives one shard's core as an actor would: batches, writes, syncs that overlap, promises held back until they are
+ * true.
+ */
 import { InvariantError } from '../../../src/base/errors.js'
 import { createShard, hasCommitNotice, shardStatus, step } from '../../../src/replication/index.js'
 import { sealBytes } from '../../../src/replication/sealing.js'

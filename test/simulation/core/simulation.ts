@@ -1,6 +1,7 @@
 /**
- * A stream on a few machines that crash, lose power, lose messages and are cut off from one another, on a virtual clock.
- * The same seed is the same run. After the faults comes a time without: then everything must go on and be complete.
+ * A stream on a few machines that crash, lose power, lose messages and are cut off from one another, on a virtual
+ * clock. The same seed is the same run. After the faults comes a time without: then everything must go on and be
+ * complete.
  */
 import { BlockKind, bytesEqual, parseFrame } from '../../../src/chain/index.js'
 import { InvalidFrameError } from '../../../src/base/errors.js'

@@ -3,7 +3,9 @@ import { simulateNodes } from './simulation.js'
 import type { NodeOutcome } from './simulation.js'
 import type { BrokenNode } from './world.js'
 
-/** A seed that notices each mistake within a second, as things are: a search from there proves as much as one from 0. */
+/**
+ * A seed that notices each mistake within a second, as things are: a search from there proves as much as one from 0.
+ */
 export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'same-boot': 1,
   'same-incarnation': 3,

@@ -1,4 +1,6 @@
-/** Whole nodes on a virtual clock, to which happens only what a test does, and a writer that measures how long it waits. */
+/**
+ * Whole nodes on a virtual clock, to which happens only what a test does, and a writer that measures how long it waits.
+ */
 import { clusterOf } from '../../../src/node/cluster-file.js'
 import { Client } from '../../../src/client/index.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'

@@ -1,4 +1,7 @@
-/** Gossip and DHT without libraries: a record reaches whoever can be reached, and is judged there as it would be by a real one. */
+/**
+ * Gossip and DHT without libraries: a record reaches whoever can be reached, and is judged there as it would be by a
+ * real one.
+ */
 import { random } from '../../../src/replication/random.js'
 import { falsifiedTail } from './lies.js'
 import type { ContentDirectory, TailCheck, News, RecordHandler } from '../../../src/directory/ports.js'

@@ -1,4 +1,6 @@
-/** The disk and the database as one process has them: what it asks for takes time, and isn't answered once it is dead. */
+/**
+ * The disk and the database as one process has them: what it asks for takes time, and isn't answered once it is dead.
+ */
 import { StorageError } from '../../../src/base/errors.js'
 import { random } from '../../../src/replication/random.js'
 import { entriesIn } from '../../../src/storage/disk/memory-disk.js'

@@ -244,7 +244,9 @@ export class Faults {
     await this.harm.rotSealed(machine)
   }
 
-  /** A snapshot of its volume is restored after the node has gone on; somebody sees to it, and gives it a new folder. */
+  /**
+   * A snapshot of its volume is restored after the node has gone on; somebody sees to it, and gives it a new folder.
+   */
   async rollBack (machine: Machine): Promise<void> {
     const { incarnation } = machine
     if (machine.life == null || machine.isStale || machine.damage.size > 0) {

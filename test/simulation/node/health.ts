@@ -1,6 +1,6 @@
 /**
- * Which shards of which segments are whole, as it is on the machines' disks. Faults that destroy ask it first: what the promises
- * cover is that a majority of each segment stays good.
+ * Which shards of which segments are whole, as it is on the machines' disks. Faults that destroy ask it first: what the
+ * promises cover is that a majority of each segment stays good.
  */
 import {
   BlockKind,
@@ -37,7 +37,10 @@ export interface SegmentHealth {
   readonly sealed: boolean
   /** machines with a shard of it */
   readonly holders: readonly SimMachine[]
-  /** those whose shard is of no use, or may be soon: damaged, of a folder that is lost, not copied yet, on a disk that fails */
+  /**
+   * those whose shard is of no use, or may be soon: damaged, of a folder that is lost, not copied yet, on a disk that
+   * fails
+   */
   readonly harmed: ReadonlySet<SimMachine>
   /** those whose shard may have lost what it acknowledged */
   readonly doubtful: ReadonlySet<SimMachine>
@@ -159,8 +162,8 @@ export class Health {
 }
 
 /**
- * Segments that a machine's log names, whether that is decided or will be: a majority of their shards must be there when they open. A
- * seal names the next one, and the catalog the first one of each stream.
+ * Segments that a machine's log names, whether that is decided or will be: a majority of their shards must be there
+ * when they open. A seal names the next one, and the catalog the first one of each stream.
  */
 function announcedIn (machine: SimMachine, segment: SegmentId, listed: Listed, journal: Journal): Iterable<Announced> {
   const announced = new Map<SegmentId, Announced>()

@@ -5,8 +5,8 @@
  * With the order of appends known, that is a question of intervals: of whatever comes before something else in the log,
  * the call must not come after the answer of the other.
  *
- * A read that isn't fresh may be behind. But what was acknowledged is never said to be missing, and where nodes only die and
- * come back, none may be behind for longer than it takes to hear of something.
+ * A read that isn't fresh may be behind. But what was acknowledged is never said to be missing, and where nodes only
+ * die and come back, none may be behind for longer than it takes to hear of something.
  */
 
 /** A call, from when it was made to when it was answered. */
@@ -76,8 +76,8 @@ export interface LogEntry {
 }
 
 /**
- * What isn't right with the history, undefined if there is an order of its calls that explains all answers. `lagMs` is how
- * far behind a read may be that isn't fresh.
+ * What isn't right with the history, undefined if there is an order of its calls that explains all answers. `lagMs` is
+ * how far behind a read may be that isn't fresh.
  */
 export function whatIsWrong (
   log: readonly LogEntry[],
@@ -337,7 +337,10 @@ function ends (
   return undefined
 }
 
-/** No block before a time stands where the first one that isn't older is said to be, or after; where a node is behind, that is its end. */
+/**
+ * No block before a time stands where the first one that isn't older is said to be, or after; where a node is behind,
+ * that is its end.
+ */
 function times (log: readonly LogEntry[], all: readonly Timed[], lagMs: number): string | undefined {
   for (const { timestamp, height, calledMs } of all) {
     const first = log.find(entry => (entry.timestamp ?? 0) >= timestamp)

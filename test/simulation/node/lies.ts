@@ -1,6 +1,6 @@
 /**
- * What a member reports that lies about epochs, rounds, leases, ages and times, though not about votes, hashes and blocks: in each
- * message some numbers that others may keep are as high as it pleases.
+ * What a member reports that lies about epochs, rounds, leases, ages and times, though not about votes, hashes and
+ * blocks: in each message some numbers that others may keep are as high as it pleases.
  */
 import { HASH_BYTES } from '../../../src/chain/index.js'
 import { MessageDecoder } from '../../../src/protocols/wire/message-decoder.js'

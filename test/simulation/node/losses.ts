@@ -1,6 +1,7 @@
 /**
- * What durability `interval` may lose, and no more: what was decided is gone for good once no shard has it in its file any
- * more, since every machine that had it lost its power before it was synced. As long as one has it, it may not be lost.
+ * What durability `interval` may lose, and no more: what was decided is gone for good once no shard has it in its file
+ * any more, since every machine that had it lost its power before it was synced. As long as one has it, it may not be
+ * lost.
  */
 import { parseFrame, verifyFrame } from '../../../src/chain/index.js'
 import { segmentHeaderBytes } from '../../../src/storage/segments/segment-header.js'

@@ -1,7 +1,8 @@
 /**
- * Mistakes in how others are judged, which all nodes make: a ticket that nobody issued, a command that its author may not give, a stream
- * whose files go before its grace is over, a member whose word is taken for what came before a segment, an erasure that can't be
- * canceled, and data that is taken for erased: whatever is in a file that was just sealed or copied, or all that there is.
+ * Mistakes in how others are judged, which all nodes make: a ticket that nobody issued, a command that its author may
+ * not give, a stream whose files go before its grace is over, a member whose word is taken for what came before a
+ * segment, an erasure that can't be canceled, and data that is taken for erased: whatever is in a file that was just
+ * sealed or copied, or all that there is.
  */
 import { StreamUnavailableError } from '../../../src/base/errors.js'
 import { hashToId } from '../../../src/chain/index.js'

@@ -1,6 +1,6 @@
 /**
- * Who looks after the nodes: lets others join, has them drain, takes that back, removes them, and those that are gone for good by force.
- * Streams are removed and taken back meanwhile, and others try what they may not.
+ * Who looks after the nodes: lets others join, has them drain, takes that back, removes them, and those that are gone
+ * for good by force. Streams are removed and taken back meanwhile, and others try what they may not.
  */
 import { random } from '../../../src/replication/random.js'
 import { withTimeout } from '../../../src/base/deadline.js'
@@ -75,7 +75,10 @@ export class SimOperator {
     })
   }
 
-  /** Whoever drains stays after all, but for one: nothing is wrong any more, so what it has goes to others, and it is removed. */
+  /**
+   * Whoever drains stays after all, but for one: nothing is wrong any more, so what it has goes to others, and it is
+   * removed.
+   */
   async stop (): Promise<void> {
     this.#isStopping = true
     await this.#work
@@ -181,7 +184,10 @@ export class SimOperator {
       })
   }
 
-  /** A member lies about what came before a segment, a stranger comes with a ticket of its own making, or a node would have another one gone. */
+  /**
+   * A member lies about what came before a segment, a stranger comes with a ticket of its own making, or a node would
+   * have another one gone.
+   */
   async #trespass (machine: SimMachine): Promise<void> {
     const { name, peerId } = machine
     const other = this.#staying.find(machine => machine.peerId !== peerId)!

@@ -1,4 +1,7 @@
-/** A client of the cluster, and what it does: appends of all kinds and reads, one after the other or several at once, each noted down. */
+/**
+ * A client of the cluster, and what it does: appends of all kinds and reads, one after the other or several at once,
+ * each noted down.
+ */
 import { Client } from '../../../src/client/index.js'
 import { BrokenChainError, CatenaryError, StreamExistsError, TailMismatchError } from '../../../src/base/errors.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'

@@ -1,4 +1,7 @@
-/** A connection of two processes: two lanes in which things arrive in order, until one of them is cut, or the connection ends. */
+/**
+ * A connection of two processes: two lanes in which things arrive in order, until one of them is cut, or the connection
+ * ends.
+ */
 import { ClosedError } from '../../../src/base/errors.js'
 import { random } from '../../../src/replication/random.js'
 import { SimStream } from './sim-stream.js'
@@ -51,7 +54,9 @@ export class Connection implements Carrier {
     return this.#lanes[0].from === host ? this.#lanes[0].to : this.#lanes[0].from
   }
 
-  /** Carries something to the other side, behind what was sent before. Nothing comes of it if the connection ends first. */
+  /**
+   * Carries something to the other side, behind what was sent before. Nothing comes of it if the connection ends first.
+   */
   carry (from: Endpoint, act: () => void, extraMs = 0): void {
     const lane = this.#lanes[0].from === from ? this.#lanes[0] : this.#lanes[1]
     const { timeline } = this.#network

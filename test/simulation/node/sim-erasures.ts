@@ -1,6 +1,6 @@
 /**
- * A stream of secrets, some of which are erased while things go wrong, and some requests are taken back. A node that states that
- * data is gone has it on its disk no more, and in the end all nodes state so, and everything else is there.
+ * A stream of secrets, some of which are erased while things go wrong, and some requests are taken back. A node that
+ * states that data is gone has it on its disk no more, and in the end all nodes state so, and everything else is there.
  */
 import { Client } from '../../../src/client/index.js'
 import { CatenaryError, ErasureDueError, StreamNotFoundError } from '../../../src/base/errors.js'

@@ -1,6 +1,6 @@
 /**
- * A pipeline and a group over one stream, each run by processes that die and are followed by others. In the end the target has what
- * the map makes of each block, once and in order, and the group has taken each block for done once.
+ * A pipeline and a group over one stream, each run by processes that die and are followed by others. In the end the
+ * target has what the map makes of each block, once and in order, and the group has taken each block for done once.
  */
 import { Client } from '../../../src/client/index.js'
 import { CatenaryError } from '../../../src/base/errors.js'

@@ -1,4 +1,6 @@
-/** A process on the virtual clock: what it waits for never comes once it is dead, and comes late while it is stopped. */
+/**
+ * A process on the virtual clock: what it waits for never comes once it is dead, and comes late while it is stopped.
+ */
 import { onAbort } from '../../../src/base/abort.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { NumberedSalts } from '../../salts.js'

@@ -1,4 +1,7 @@
-/** Every call by which a stream is read, of blocks that were acknowledged: what each says is noted, to be explained in the end. */
+/**
+ * Every call by which a stream is read, of blocks that were acknowledged: what each says is noted, to be explained in
+ * the end.
+ */
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { BlockNotFoundError } from '../../../src/base/errors.js'
 import { toBlocks } from '../../../src/client/read/block.js'

@@ -1,6 +1,6 @@
 /**
- * A writer with a name that a program starts again and again, after whatever became of the last one: it begins somewhere at
- * or before what was acknowledged, writes what it wrote then in other frames, and goes on.
+ * A writer with a name that a program starts again and again, after whatever became of the last one: it begins
+ * somewhere at or before what was acknowledged, writes what it wrote then in other frames, and goes on.
  */
 import { ProducerForgottenError, SequenceGapError } from '../../../src/base/errors.js'
 import { randomInteger } from '../../../src/replication/random.js'

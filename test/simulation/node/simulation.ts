@@ -1,9 +1,9 @@
 /**
- * Whole nodes but for their sockets and disks, and clients, on a virtual clock: they lose power, messages and patience, and
- * in the end everything must be there. The same seed is the same run.
+ * Whole nodes but for their sockets and disks, and clients, on a virtual clock: they lose power, messages and patience,
+ * and in the end everything must be there. The same seed is the same run.
  *
- * Between two things that happen every callback that is due runs, so that what is checked is a state in which each process
- * waits for something; and that is where it may die.
+ * Between two things that happen every callback that is due runs, so that what is checked is a state in which each
+ * process waits for something; and that is where it may die.
  */
 import {
   CatenaryError,
@@ -197,7 +197,10 @@ export class NodeSimulation implements World {
     return this.#invariants.losses
   }
 
-  /** A copy may go only if all that are to hold the segment have it. What was trimmed isn't looked at here, nor what isn't a copy yet. */
+  /**
+   * A copy may go only if all that are to hold the segment have it. What was trimmed isn't looked at here, nor what
+   * isn't a copy yet.
+   */
   removed (machine: SimMachine, path: string): void {
     // what was lost in that moment was there when the node asked
     const isLost = this.machines.some(({ lostMs }) => this.timeline.nowMs - lostMs < STEP_MS)
@@ -236,7 +239,8 @@ export class NodeSimulation implements World {
     const judgeRightly = misjudge(this.broken, this.madeUp)
     const { stackTraceLimit } = Error
     try {
-      // errors are a part of what is simulated, thousands a second: where one came from shows when the seed is run by itself
+      // errors are a part of what is simulated, thousands a second: where one came from shows when the seed is run by
+      // itself
       Error.stackTraceLimit = this.trace == null ? 0 : stackTraceLimit
       await this.#run()
     } catch (err) {
@@ -365,8 +369,8 @@ export class NodeSimulation implements World {
   }
 
   /**
-   * Another one: what a master's seal says is written down before it is decided, and so believed when its process begins again. It does
-   * so at once, cut off from all that could have decided it.
+   * Another one: what a master's seal says is written down before it is decided, and so believed when its process
+   * begins again. It does so at once, cut off from all that could have decided it.
    */
   #trimTooSoon (): void {
     if (!this.broken.has('undecided-trim') || this.#trimsTooSoon === TRIMS_TOO_SOON) {
@@ -724,7 +728,10 @@ async function beyondTrims<T> (read: () => Promise<T>, pause: () => Promise<void
   }
 }
 
-/** Lets every callback run that is due: what is simulated waits for promises alone, and a turn of the event loop costs more than most events. */
+/**
+ * Lets every callback run that is due: what is simulated waits for promises alone, and a turn of the event loop costs
+ * more than most events.
+ */
 async function turn (): Promise<void> {
   await new Promise<void>(resolve => {
     process.nextTick(resolve)

@@ -15,7 +15,11 @@ const MARKS: Readonly<Record<Mark, { readonly sign: string, readonly means: stri
   invalid: { sign: '✖', means: 'Verification failed.' }
 }
 
-/** A sign that shows how a value is known. @param bare - show the sign only; its meaning is still available to screen readers */
+/**
+ * A sign that shows how a value is known.
+ *
+ * @param bare - show the sign only; its meaning is still available to screen readers
+ */
 export function MarkOf ({ mark, bare = false }: { readonly mark: Mark, readonly bare?: boolean }): JSX.Element {
   const { sign, means } = MARKS[mark]
 

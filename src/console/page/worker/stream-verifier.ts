@@ -153,7 +153,9 @@ export class StreamVerifier {
     return this.#segments[number]!
   }
 
-  /** Returns true if the node has this frame committed. A node that doesn't answer in time hasn't confirmed anything. */
+  /**
+   * Returns true if the node has this frame committed. A node that doesn't answer in time hasn't confirmed anything.
+   */
   async #hasSame (
     peerId: string,
     { stream, segment }: DescribedSegment,

@@ -28,7 +28,7 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 /** the ALPN value if no muxer is negotiated in the handshake */
 const NO_MUXER = 'libp2p'
 
-/** Without session tickets no session is resumed, so a peer proves its key in every handshake. */
+/** With neither stateless tickets nor a session cache, no session is resumed, so a peer proves its key in every handshake. */
 const SETTINGS = { minVersion: 'TLSv1.3', maxVersion: 'TLSv1.3', secureOptions: constants.SSL_OP_NO_TICKET } as const
 
 /** The properties of a TCP connection that aren't in its interface. */
@@ -112,9 +112,11 @@ class DirectTls implements ConnectionEncrypter {
       })
       : connect({ ...shared, socket: plain, ALPNProtocols: [...names, NO_MUXER] })
 
-    socket.on('error', err => {
+    const abort = (err: Error): void => {
       connection.abort(err)
-    })
+    }
+    // a server socket that no `tls.Server` has created reports invalid records only with this internal event
+    socket.on('error', abort).on('_tlsError', abort)
 
     try {
       await handshake(socket, signal)

@@ -3,7 +3,7 @@ import { defaultLogger } from '@libp2p/logger'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { tcp } from '@libp2p/tcp'
 import { tls } from '@libp2p/tls'
-import { multiaddrConnectionPair } from '@libp2p/utils'
+import { getNetConfig, multiaddrConnectionPair } from '@libp2p/utils'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
@@ -14,7 +14,8 @@ import { createServer, Socket } from 'node:net'
 import { mock } from 'node:test'
 import { directTls } from '../../src/transport/direct-tls.js'
 import { failureOf } from '../cluster/eventually.js'
-import type { Libp2p, MessageStream, Stream } from '@libp2p/interface'
+import { DamagingProxy } from '../damaging-proxy.js'
+import type { Libp2p, MessageStream, Stream, StreamCloseEvent } from '@libp2p/interface'
 import type { TLSComponents } from '@libp2p/tls'
 
 const ECHO = '/catenary-test/echo/1'
@@ -185,6 +186,24 @@ describe('TLS on the socket', () => {
     const { message } = await failureOf(from.dial(to.getMultiaddrs()))
 
     expect(message).to.include('closed before the TLS handshake')
+  })
+
+  it('closes a connection because of an invalid record', async () => {
+    const [from, to] = await pair(directTls, directTls)
+    const proxy = await DamagingProxy.start(getNetConfig(to.getMultiaddrs()[0]!).port!)
+    try {
+      const stream = await from.dialProtocol(multiaddr(`/ip4/127.0.0.1/tcp/${proxy.port}`), ECHO)
+      await echoed(stream, BYTES.subarray(0, 10))
+      const closed = once(to.getConnections()[0] as unknown as EventTarget, 'close')
+
+      proxy.damageNext()
+      stream.send(BYTES.subarray(0, 10))
+      const [{ error }] = await closed as [StreamCloseEvent]
+
+      expect(error?.message).to.include('bad record mac')
+    } finally {
+      await proxy.stop()
+    }
   })
 
   it('aborts a handshake that takes too long', async () => {

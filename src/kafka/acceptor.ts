@@ -10,10 +10,10 @@ import type { Logger } from '../base/log.js'
 import type { CertificateFiles } from './certificate-files.js'
 import type { Listener } from './listener.js'
 
-/** until a client has sent its first byte, and until its TLS handshake is complete */
-const FIRST_BYTE_MS = 10_000
-/** most connections that haven't sent anything */
-const SILENT_MAX = 512
+/** until a client has sent its first byte and, with TLS, completed its handshake */
+const OPENING_MS = 10_000
+/** most connections that haven't done so yet */
+const OPENING_MAX = 512
 const RELOAD_MS = 60_000
 /** of a TLS handshake; a Kafka request begins with its length, whose first byte is 0 */
 const HANDSHAKE = 22
@@ -34,12 +34,15 @@ export class Acceptor {
   readonly #server = createServer(socket => {
     this.#accept(socket)
   })
-  readonly #tls = createTlsServer({ handshakeTimeout: FIRST_BYTE_MS }, socket => {
-    this.#options.onConnection(socket, true)
+  readonly #tls = createTlsServer(socket => {
+    socket.on('error', () => {
+      socket.destroy() // after an invalid record, Node.js leaves the socket open
+    })
+    this.#opened(socket, true)
   })
   readonly #sockets = new Set<Socket>()
-  /** connections that haven't sent anything, the oldest first */
-  readonly #silent = new Set<Socket>()
+  /** connections without a first byte or in their handshake, by the client's address and port, the oldest first */
+  readonly #opening = new Map<string, { readonly socket: Socket, readonly disarm: () => void }>()
   #stopReloading = (): void => {}
   #closed: Promise<void> = Promise.resolve()
 
@@ -100,40 +103,41 @@ export class Acceptor {
   }
 
   #accept (socket: Socket): void {
-    const { certificate, clock, log, mayConnect, onConnection } = this.#options
+    const { certificate, clock, log, mayConnect } = this.#options
     if (!mayConnect()) {
       socket.destroy()
       return
     }
-    this.#sockets.add(socket)
-    this.#silent.add(socket)
-    if (this.#silent.size > SILENT_MAX) {
-      // a flood of connections must not keep clients out
-      const [oldest] = this.#silent
-      oldest!.destroy()
-      this.#silent.delete(oldest!)
-    }
-    const disarm = clock.after(FIRST_BYTE_MS, () => {
+    const endpoint = endpointOf(socket)
+    const disarm = clock.after(OPENING_MS, () => {
       socket.destroy()
     })
+    this.#sockets.add(socket)
+    this.#opening.set(endpoint, { socket, disarm })
+    if (this.#opening.size > OPENING_MAX) {
+      // a flood of connections must not keep clients out
+      const [key, oldest] = this.#opening.entries().next().value!
+      oldest.socket.destroy()
+      this.#opening.delete(key)
+    }
     socket.on('error', err => {
       log.trace('the connection of %s failed: %e', socket.remoteAddress, err)
     })
     socket.once('close', () => {
       disarm()
       this.#sockets.delete(socket)
-      this.#silent.delete(socket)
+      if (this.#opening.get(endpoint)?.socket === socket) {
+        this.#opening.delete(endpoint)
+      }
     })
     socket.once('readable', () => {
-      this.#silent.delete(socket)
       const first = socket.read(1) as Buffer | null
       if (first == null) {
         return // it has ended
       }
-      disarm()
       socket.unshift(first)
       if (first[0] !== HANDSHAKE) {
-        onConnection(socket, isLoopback(socket.remoteAddress ?? ''))
+        this.#opened(socket, isLoopback(socket.remoteAddress ?? ''))
       } else if (certificate != null) {
         this.#tls.emit('connection', socket)
       } else {
@@ -142,4 +146,16 @@ export class Acceptor {
       }
     })
   }
+
+  #opened (socket: Socket, isPrivate: boolean): void {
+    const endpoint = endpointOf(socket)
+    this.#opening.get(endpoint)?.disarm()
+    this.#opening.delete(endpoint)
+    this.#options.onConnection(socket, isPrivate)
+  }
+}
+
+/** Identifies a connection: a TLS socket has the same endpoint as the socket below it. */
+function endpointOf ({ remoteAddress, remotePort }: Socket): string {
+  return `${remoteAddress} ${remotePort}`
 }

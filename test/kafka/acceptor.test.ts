@@ -7,17 +7,40 @@ import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
+import { unlessAborted } from '../../src/base/abort.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { Acceptor } from '../../src/kafka/acceptor.js'
+import { DamagingProxy } from '../damaging-proxy.js'
 import { ManualClock } from '../manual-clock.js'
+import { giveUpSignal } from '../patience.js'
 import type { Socket } from 'node:net'
 
 const run = promisify(execFile)
 const log = Object.assign(() => {}, { error: () => {}, trace: () => {} })
 
+function echo (socket: Socket): void {
+  socket.on('error', () => {}).on('data', bytes => socket.write(bytes))
+}
+
+async function expectEcho (client: Socket): Promise<void> {
+  client.write('\0ping')
+  let answer = ''
+  while (answer.length < 5) {
+    answer += String((await once(client, 'data'))[0])
+  }
+  expect(answer).to.equal('\0ping')
+}
+
+/** Resolves when a socket closes, with an error or without. */
+async function closeOf (socket: Socket): Promise<void> {
+  await unlessAborted(new Promise(resolve => socket.resume().once('close', resolve)), giveUpSignal())
+}
+
 describe('a port for Kafka clients', () => {
   let folder: string
   let port: number
+  let hasCertificate: boolean
+  const clock = new ManualClock()
   const certificate = (): { readonly cert: string, readonly key: string } => ({
     cert: join(folder, 'cert.pem'),
     key: join(folder, 'key.pem')
@@ -33,7 +56,7 @@ describe('a port for Kafka clients', () => {
       certificate: withTls ? certificate() : undefined,
       onConnection,
       mayConnect: () => true,
-      clock: new ManualClock(),
+      clock,
       log
     })
     await acceptor.start()
@@ -41,17 +64,15 @@ describe('a port for Kafka clients', () => {
     return acceptor
   }
 
+  async function secure (socket: Socket): Promise<Socket> {
+    return connectTls({ socket, servername: 'localhost', ca: await readFile(certificate().cert) })
+  }
+
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'catenary-tls-'))
     port = (await freePorts(1))[0]!
-  })
-  after(async () => {
-    await rm(folder, { recursive: true })
-  })
-
-  it('accepts connections with TLS and without (where openssl is installed)', async function () {
     const { cert, key } = certificate()
-    const isInstalled = await run('openssl', [
+    hasCertificate = await run('openssl', [
       'req',
       '-x509',
       '-newkey',
@@ -68,28 +89,65 @@ describe('a port for Kafka clients', () => {
       '-out',
       cert
     ]).then(() => true, () => false)
-    if (!isInstalled) {
+  })
+  after(async () => {
+    await rm(folder, { recursive: true })
+  })
+
+  it('accepts connections with TLS and without (where openssl is installed)', async function () {
+    if (!hasCertificate) {
       this.skip()
     }
-    const acceptor = await start(true, socket => {
-      socket.on('error', () => {})
-      socket.pipe(socket)
-    })
+    const acceptor = await start(true, echo)
     try {
-      const clients = [
-        connect(port, '127.0.0.1'),
-        connectTls({ port, host: '127.0.0.1', servername: 'localhost', ca: await readFile(cert) })
-      ]
-      for (const client of clients) {
-        client.write('\0ping')
-        let answer = ''
-        while (answer.length < 5) {
-          answer += String((await once(client, 'data'))[0])
-        }
-        expect(answer).to.equal('\0ping')
+      for (const client of [connect(port, '127.0.0.1'), await secure(connect(port, '127.0.0.1'))]) {
+        await expectEcho(client)
         client.destroy()
       }
     } finally {
+      await acceptor.stop()
+    }
+  })
+
+  it('closes a connection whose handshake takes ten seconds, and no other (where openssl is installed)', async function () {
+    if (!hasCertificate) {
+      this.skip()
+    }
+    const acceptor = await start(true, echo)
+    try {
+      const slow = connect(port, '127.0.0.1').on('error', () => {})
+      await new Promise(resolve => slow.write(Buffer.of(22, 3, 1), resolve))
+      const complete = await secure(connect(port, '127.0.0.1'))
+      await expectEcho(complete)
+
+      await Promise.all([closeOf(slow), clock.advance(10_000)])
+      await expectEcho(complete)
+      complete.destroy()
+    } finally {
+      await acceptor.stop()
+    }
+  })
+
+  it('closes a connection after an invalid TLS record (where openssl is installed)', async function () {
+    if (!hasCertificate) {
+      this.skip()
+    }
+    const accepted = Promise.withResolvers<Socket>()
+    const acceptor = await start(true, socket => {
+      accepted.resolve(socket)
+      echo(socket)
+    })
+    const proxy = await DamagingProxy.start(port)
+    try {
+      const client = await secure(connect(proxy.port, '127.0.0.1'))
+      await expectEcho(client)
+
+      proxy.damageNext()
+      client.on('error', () => {}).write('ping')
+      await closeOf(await accepted.promise)
+      client.destroy()
+    } finally {
+      await proxy.stop()
       await acceptor.stop()
     }
   })

@@ -56,6 +56,8 @@ export interface PlacementRequest {
   readonly lost: ReadonlySet<string>
   /** the seal that names the segment trims the stream's segments before this number @default 0: none */
   readonly keptFrom?: number
+  /** returns true once a later request has the same key, and so owns its reservations @default never */
+  readonly isSuperseded?: () => boolean
 }
 
 /** A stream's first segment. Its id, and so the key of its reservation, depends on its shards. */
@@ -151,7 +153,9 @@ export class Placement {
     for (const [peerId, answered] of asked) {
       if (!isSelected(peerId)) {
         void answered.then(async () => {
-          await this.release(key, promised.has(peerId) ? [peerId] : [])
+          if (promised.has(peerId) && request.isSuperseded?.() !== true) {
+            await this.release(key, [peerId])
+          }
         })
       }
     }

@@ -43,6 +43,7 @@ export class SuccessorPlanner {
     readonly renewAtMs: number
   } | undefined
   #preparing: Promise<SuccessorPlan> | undefined
+  #attempts = 0
 
   constructor (options: SuccessorPlannerOptions) {
     this.#options = options
@@ -125,7 +126,9 @@ export class SuccessorPlanner {
     if (wanted != null && present.every(({ peerId }) => peerId !== wanted.peerId)) {
       present.unshift(wanted) // replaces another shard, in the same zone if possible
     }
-    const placed = await placement.reserve({ key, capacity, settings, present, lost: lost(), keptFrom })
+    const attempt = ++this.#attempts
+    const isSuperseded = (): boolean => this.#attempts !== attempt
+    const placed = await placement.reserve({ key, capacity, settings, present, lost: lost(), keptFrom, isSuperseded })
     const best = [wanted?.peerId, self].find(peerId => peerId != null && placed.promised.includes(peerId)) ??
       placed.promised[0]
     const master = placed.shards.findIndex(({ peerId }) => peerId === best)

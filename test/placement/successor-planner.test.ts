@@ -1,3 +1,4 @@
+import { setImmediate as turn } from 'node:timers/promises'
 import { expect } from 'chai'
 import { Placement } from '../../src/placement/placement.js'
 import { SuccessorPlanner } from '../../src/placement/successor-planner.js'
@@ -68,6 +69,36 @@ describe('the shards of the next segment', () => {
 
     return [shards[at]!, ...shards.filter((_, index) => index !== at)].map(({ peerId }) => peerId).join('')
   }
+
+  it('keep the reservation of a node that was too slow for an earlier plan', async () => {
+    const storage = await MemoryStorage.make({ incarnation: INCARNATION })
+    const all = nodes('xxxx')
+    const late = Promise.withResolvers<void>()
+    const released: string[] = []
+    let isSlow = true
+    const peers = {
+      members: () => all,
+      isUp: () => true,
+      room: async () => ({ roomBytes: 2 ** 30, masterships: 0 }),
+      reserve: async (peerId: string) => {
+        await (peerId === '2' && isSlow ? late.promise : undefined)
+        return { incarnation: INCARNATION }
+      },
+      release: async (peerId: string) => released.push(peerId)
+    } as unknown as RoomPeers
+    const planner = plannerOf(storage, peers, { shards: all.slice(0, 3), replication: 3 })
+    const planned = async (): Promise<string[]> => (await planner.prepare()).shards.map(({ peerId }) => peerId)
+
+    expect(await planned()).to.have.members(['0', '1', '3'])
+    await planner.release()
+    isSlow = false
+    expect(await planned()).to.have.members(['0', '1', '2'])
+    late.resolve()
+    await turn()
+
+    expect(released).not.to.include('2')
+    await storage.close()
+  })
 
   it('do not include a node that has begun to leave since the space was reserved', async () => {
     const storage = await MemoryStorage.make({ incarnation: INCARNATION })

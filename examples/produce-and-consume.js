@@ -20,7 +20,8 @@ try {
     // a token is a reader's position: store it together with the results
     last = block.token
   }
-  const rest = await orders.poll({ after: last, limit: 1000 })
+  // without `fresh`, a node may answer that doesn't have the newest blocks yet
+  const rest = await orders.poll({ after: last, limit: 1000, fresh: true })
   const { order } = rest[0].json()
   console.log(`went on at order ${order}, ${rest.length} were left`)
 } finally {

@@ -29,8 +29,10 @@ const libp2p = await createLibp2p({ transports: [tcp()], connectionEncrypters: [
 try {
   const streamId = await createStream(peer, `raw-${Date.now()}`)
   const texts = ['one', 'two', 'three']
-  await append(await masterOf(peer, streamId), streamId, texts)
-  for (const { height, data } of await read(peer, streamId)) {
+  const master = await masterOf(peer, streamId)
+  await append(master, streamId, texts)
+  // any node can be read, but others learn of a commit a moment after the writer
+  for (const { height, data } of await read(master, streamId)) {
     console.log(`${height}: ${data}`)
   }
 

@@ -73,8 +73,17 @@ describe('a cluster with permissions', () => {
     await mine.append('mine')
     await mine.alter({ readers: ['*'] })
 
-    expect((await mine.info()).settings).to.deep.include({ readers: ['*'], admins: [stranger.peerId] })
-    expect((await stranger.access.list()).map(({ right, pattern }) => `${right} ${pattern}`)).to.have.members([
+    // a node that answers may not have the change yet
+    const settings = await eventually('the readers are known', async () => {
+      const { settings } = await mine.info()
+      return settings.readers.includes('*') && settings
+    })
+    const grants = await eventually('their grant is known', async () => {
+      const all = (await stranger.access.list()).map(({ right, pattern }) => `${right} ${pattern}`)
+      return all.includes('read team.a') && all
+    })
+    expect(settings).to.deep.include({ readers: ['*'], admins: [stranger.peerId] })
+    expect(grants).to.have.members([
       'read orders',
       'create team.*',
       'read team.a',

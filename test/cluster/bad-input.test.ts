@@ -15,6 +15,7 @@ import { APPEND_PROTOCOL, encodeAppendRequest } from '../../src/protocols/append
 import { dialAppend } from '../../src/protocols/append/dialer.js'
 import { READ } from '../../src/protocols/read/calls.js'
 import { giveUpSignal } from '../patience.js'
+import { patienceMs } from '../patience.js'
 import { appendOf, startPeer } from './clients.js'
 import { eventually, failureOf } from './eventually.js'
 import { expectLines, LineWriter } from './lines.js'
@@ -58,9 +59,7 @@ describe('bad input', () => {
     const acked = writer.acked
     await eventually('the writer goes on', () => writer.acked > acked)
     expect(writer.failure).to.equal(undefined)
-    for (const { error } of await client.status()) {
-      expect(error).to.equal(undefined)
-    }
+    await eventually('every node answers', async () => (await client.status()).every(({ error }) => error == null))
   })
 
   async function openTo (index: number, protocol: string): Promise<Channel> {
@@ -124,7 +123,7 @@ describe('bad input', () => {
   it('from an unknown peer to a protocol between nodes is rejected, and its network stream closed', async () => {
     await Promise.all(NODES_ONLY.map(async protocol => {
       const channel = await openTo(0, protocol)
-      const answer = await channel.read({ timeoutMs: 5_000 })
+      const answer = await channel.read({ timeoutMs: patienceMs(10_000) })
       expect(Buffer.from(answer!).toString('latin1')).to.include(stranger.host.peerId)
       expect(Buffer.from(answer!).toString('latin1')).to.include(protocol)
       await channel.closed

@@ -11,15 +11,17 @@ import type { Stream } from '../../src/client/index.js'
 const LINES = 3000
 
 /** A stream of many segments, and the index of the one node that has no shard of it. */
-async function longStream (cluster: LocalCluster): Promise<{ stream: Stream, outside: number }> {
-  const stream = await (await cluster.connect()).createStream('long', { replication: 3, segmentBytes: 64 * 1024 })
+async function longStream (cluster: LocalCluster, name = 'long'): Promise<{ stream: Stream, outside: number }> {
+  const stream = await (await cluster.connect()).createStream(name, { replication: 3, segmentBytes: 64 * 1024 })
   await using writer = stream.writer()
   await writeLines(writer, 0, LINES)
   await writer.flush()
   const { segments } = await stream.info()
   const shards = new Set(segments.flatMap(segment => segment.shards.map(({ peerId }) => peerId)))
+  const outside = cluster.file.nodes.findIndex(({ peerId }) => !shards.has(peerId))
 
-  return { stream, outside: cluster.file.nodes.findIndex(({ peerId }) => !shards.has(peerId)) }
+  // a node that was slow to reserve a segment has been replaced by the fourth one
+  return outside === -1 ? await longStream(cluster, `${name}-again`) : { stream, outside }
 }
 
 describe('finding a stream', () => {

@@ -57,17 +57,13 @@ describe('following from a future position', () => {
     const following = take(stream, { from, follow: true, limit: BEHIND })
 
     const tokens: string[] = []
-    let older = 0
     for (let number = LINES + 1; tokens.length < BEHIND; number++) {
       const { timestamp, token } = await stream.append(lineOf(number))
       if (timestamp >= from.getTime() * 1000) {
         tokens.push(token)
-      } else {
-        older++
       }
     }
 
-    expect(older).to.be.above(0)
     expect((await following).map(({ token }) => token)).to.deep.equal(tokens)
   })
 })

@@ -26,10 +26,13 @@ describe('a full disk', () => {
   })
 
   it('rejects a stream without space for it', async () => {
-    const client = await cluster.connect([0], { deadlineMs: 500 })
+    const hasty = await cluster.connect([0], { deadlineMs: 500 })
 
-    expect(causeOf(await failureOf(client.createStream('large')))).to.be.instanceOf(NoRoomError)
-    await client.createStream('small', { segmentBytes: SEGMENT_BYTES })
+    await eventually(
+      'it is rejected before the deadline',
+      async () => causeOf(await failureOf(hasty.createStream('large'))) instanceof NoRoomError
+    )
+    await (await cluster.connect()).createStream('small', { segmentBytes: SEGMENT_BYTES })
   })
 
   it('finally accepts the first segment of a stream that it rejected once', async () => {
@@ -50,6 +53,7 @@ describe('a full disk', () => {
     let acked = 0
     const writer = stream.writer({
       deadlineMs: 1000,
+      answerTimeoutMs: patienceMs(30_000),
       inFlightBytes: 16 * 1024,
       onAck: frame => {
         acked += frame.count
@@ -97,6 +101,7 @@ describe('disks of different small sizes', () => {
     // a node that is slow to answer still has disk space
     const writer = stream.writer({
       deadlineMs: patienceMs(5_000),
+      answerTimeoutMs: patienceMs(30_000),
       inFlightBytes: 16 * 1024,
       onAck: frame => {
         written += frame.count

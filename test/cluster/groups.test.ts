@@ -1,5 +1,4 @@
 import { expect } from 'chai'
-import { systemClock } from '../../src/base/clock.js'
 import {
   GroupDiffersError,
   StreamRemovedError,
@@ -7,6 +6,7 @@ import {
   LeaseLostError,
   TrimmedError
 } from '../../src/base/errors.js'
+import { patientClock } from '../patient-clock.js'
 import { eventually } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
 import type { Client, Delivery, Group, Stream } from '../../src/client/index.js'
@@ -394,7 +394,8 @@ describe('a consumer group', () => {
   })
 
   it('redelivers a block whose handler takes too long, unless that calls `working`', async () => {
-    const stream = await filled('slow', 2)
+    await filled('slow', 2)
+    const stream = await (await cluster.connect(undefined, { clock: patientClock })).openStream('slow')
     const group = stream.group('billing', { from: 'start' })
     const ending = new AbortController()
     const tries: string[] = []
@@ -409,7 +410,7 @@ describe('a consumer group', () => {
         })
       } else {
         for (let n = 0; n < 6; n++) {
-          await systemClock.delay(100)
+          await patientClock.delay(100)
           delivery.working()
         }
         await delivery.ack()

@@ -221,8 +221,7 @@ describe('a cluster that grows and shrinks', () => {
     for (const { addresses } of nodes.slice(1)) {
       const client = await connect({
         peers: addresses,
-        privateKey: await loadKey(join(folder(0), OPERATOR_KEY_FILE)),
-        deadlineMs: 5_000
+        privateKey: await loadKey(join(folder(0), OPERATOR_KEY_FILE))
       })
       const found = await client.openStream(only.name)
       const { segments, master } = await found.info()

@@ -141,7 +141,8 @@ describe("a stream's life", () => {
     const before = await bytesOf()
     expect(before).to.be.above(7 * 48)
     await stream.lock()
-    expect(await bytesOf()).to.be.within(before + 1, before + 1024)
+    await eventually('the seal is counted', async () => await bytesOf() > before)
+    expect(await bytesOf()).to.be.at.most(before + 1024)
     await following
     expect(followed).to.have.length(7)
     expect(await failureOf(stream.append(Buffer.from('too late')))).to.be.instanceOf(StreamLockedError)

@@ -48,12 +48,15 @@ describe('a stream of many segments', () => {
         return status?.shards.every(shard => shard.stream !== stream.id || shard.number === open.number)
       })
     }
-    const [first, ...others] = await Promise.all(
-      shards.map(async index => await dataFiles(cluster.data(index), stream.id, open.number))
-    )
-    expect(first!.size).to.equal(open.number)
-    for (const other of others) {
-      expect([...other]).to.deep.equal([...first!])
+    // by segment, because a node that was slow to reserve one has been replaced
+    for (const { number, shards } of info.segments.slice(0, -1)) {
+      await eventually(`segment ${number} is identical on its shards`, async () => {
+        const files = await Promise.all(shards.map(async ({ peerId }) => {
+          const all = await dataFiles(cluster.data(cluster.indexOf(peerId)), stream.id, number + 1)
+          return [...all].find(([name]) => Number.parseInt(name) === number)?.join()
+        }))
+        return files[0] != null && files.every(file => file === files[0])
+      })
     }
   })
 

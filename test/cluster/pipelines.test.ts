@@ -228,8 +228,12 @@ describe('a pipeline', () => {
     const target = await client.createStream('busy', { segmentBytes: 64 * 1024 })
     const ending = new AbortController()
     await write(source, 0, 2)
+    let scannedTo = 0
     const piping = (await own.openStream('seldom')).pipe(await own.openStream('busy'), {
       name: 'errors',
+      onProgress: ({ targetEnd }) => {
+        scannedTo = targetEnd
+      },
       signal: ending.signal
     })
     await eventually('two blocks', async () => (await read(target)).length === 2)
@@ -240,7 +244,8 @@ describe('a pipeline', () => {
         await writer.close()
       }))
     }
-    await delay(3_000)
+    const { end } = await target.tail()
+    await eventually("it has scanned the other writers' blocks", () => scannedTo >= end)
     await target.trim({ before: 'end' })
     await write(source, 2, 4)
     await Promise.race([piping, eventually('two more', async () => (await read(target)).length === 2)])

@@ -41,7 +41,7 @@ describe('a stream that has permanently lost its majority', () => {
     const { name } = orders
     const texts = Array.from({ length: 30 }, (_, number) => `block ${number} `.padEnd(6_000, '.'))
     for (const text of texts) {
-      await orders.append(text)
+      await orders.append(text, { ack: 'all' })
     }
     expect(await failureOf(hasty.recoverStream(name))).to.be.instanceOf(InvalidArgumentError).with.property('message')
       .that.includes('can be written to')

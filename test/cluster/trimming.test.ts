@@ -68,9 +68,11 @@ describe('trimming', () => {
   })
 
   it('deletes the files on every node, and keeps the seals, so that the stream can still be verified from the genesis', async () => {
-    const { segments } = await stream.info()
+    const segments = await eventually('the trim is known', async () => {
+      const { segments } = await stream.info()
+      return segments[0]!.number > 1 && segments
+    })
     const first = segments[0]!.number
-    expect(first).to.be.greaterThan(1)
     for (const index of [0, 1, 2]) {
       await eventually(
         `node ${index} has removed what was trimmed`,
@@ -131,9 +133,14 @@ describe('trimming', () => {
     const from = await stream.trim({ before: 'end' })
     expect((await stream.tail()).end).to.equal(from)
     expect(await collect({ from: 'start', fresh: true })).to.deep.equal([])
-    const { segments } = await stream.info()
+    const kept = async (): Promise<string[]> =>
+      await eventually('the trim is known', async () => {
+        const { segments } = await stream.info()
+        return segments[0]!.baseHeight === from && segments.map(({ segment }) => segment)
+      })
+    const segments = await kept()
     expect(await stream.trim({ before: 'end' })).to.equal(from)
-    expect((await stream.info()).segments, 'nothing is left to be trimmed').to.deep.equal(segments)
+    expect(await kept(), 'nothing is left to be trimmed').to.deep.equal(segments)
     const next = await stream.append('next', { expectTail: (await stream.tail()).token ?? 'empty' })
     expect(await failureOf(stream.append('late', { expectTail: 'empty' }))).to.be.instanceOf(TailMismatchError)
 

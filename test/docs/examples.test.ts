@@ -90,7 +90,7 @@ describe('examples', () => {
         { content: name === 'orders.dead' ? 'records' : 'bytes' },
         { ifExists: 'open' }
       )
-      return (await stream.poll()).map(block => block.json())
+      return (await stream.poll({ fresh: true })).map(block => block.json())
     }
     try {
       await eventually(

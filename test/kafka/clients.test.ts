@@ -6,6 +6,7 @@ import { expect } from 'chai'
 import { toText } from '../../src/chain/index.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { patienceMs } from '../patience.js'
 import type { Socket } from 'node:net'
 
 const LINES = Array.from({ length: 500 }, (_, index) => `line ${index} of a text that is worth compressing`)
@@ -106,6 +107,7 @@ describe('Kafka clients', function () {
   const kafkaJsOptions = (): object => ({
     brokers: brokers.split(','),
     logLevel: 0,
+    connectionTimeout: patienceMs(10_000),
     socketFactory: ({ host, port, onConnect }: { host: string, port: number, onConnect: () => void }) => {
       const socket = connect(port, host, onConnect)
       sockets.add(socket)
@@ -171,7 +173,7 @@ describe('Kafka clients', function () {
     const orders = await client.createStream('orders', { content: 'records' })
     await orders.append({ key: 'a', headers: { of: 'native' }, value: 'one' })
     await kcat(['-b', brokers, '-P', '-t', 'orders', '-K', ':', '-Z'], 'b:two\nc:')
-    const records = (await orders.poll()).map(block => ({ ...block.record(), height: block.height }))
+    const records = (await orders.poll({ fresh: true })).map(block => ({ ...block.record(), height: block.height }))
     expect(records.map(({ key, value }) => [toText(key!), value == null ? undefined : toText(value)])).to.deep.equal([
       ['a', 'one'],
       ['b', 'two'],
@@ -223,7 +225,9 @@ describe('Kafka clients', function () {
       await producer.disconnect()
     }
     const stream = await (await cluster.connect()).openStream('from-kafkajs')
-    expect((await stream.poll()).map(block => toText(block.record().value!))).to.have.members(LINES.slice(0, 50))
+    expect((await stream.poll({ fresh: true })).map(block => toText(block.record().value!))).to.have.members(
+      LINES.slice(0, 50)
+    )
   })
   it('share a topic in a group, and continue where it was (where kcat and kafkajs are installed)', async function () {
     const module = kafkaJs()

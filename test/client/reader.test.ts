@@ -344,6 +344,26 @@ describe('reading a stream', () => {
     expect((await stream.verify()).erased).to.equal(1)
   })
 
+  it('does not believe an erasure that one node lists together with a real one', async () => {
+    const { cluster } = all
+    cluster.nodes.forEach(node => {
+      garble(node, (bytes, height) => {
+        if (height === 4 || height === 6) {
+          bytes.set(withErased(new Frame(bytes), 0).bytes)
+        }
+      })
+    })
+    const erasure = { blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
+
+    for (const { peerId: liar } of cluster.nodes) {
+      cluster.erasures = [
+        { ...erasure, height: 8, ranges: [{ from: 4, to: 5 }] },
+        { ...erasure, height: 9, ranges: [{ from: 6, to: 7 }], nodes: [liar] }
+      ]
+      expect(await rejection(read('start'))).to.be.instanceOf(BrokenChainError).with.property('height', 6)
+    }
+  })
+
   it('yields the valid frames before an invalid one in the same piece', async () => {
     const node = onlyNode(0)
     const frames = all.log.segments[0]?.frames ?? []

@@ -1,10 +1,11 @@
 /** Requests to destroy the data of blocks, and the nodes' signed statements that they have done so. */
-import { pause, withTimeout } from '../../base/deadline.js'
+import { pause } from '../../base/deadline.js'
 import { BusyError, CatenaryError, ErasedError, InvalidArgumentError, NotErasableError } from '../../base/errors.js'
 import { abortSignal, listOf, Options, text, whole } from '../../base/options.js'
 import { idToHash, majority, NONCE_BYTES, parseToken, readErasureStatement } from '../../chain/index.js'
 import { runsOf } from '../../groups/heights.js'
 import { encodeRuns } from '../../groups/run-codec.js'
+import { allErasures, erasuresAt } from '../read/erasure-pages.js'
 import { hashAt } from '../read/hash-at.js'
 import { blockToErase } from '../validators.js'
 import { checkErasable } from './erasable.js'
@@ -12,7 +13,6 @@ import { NodeReports } from './node-reports.js'
 import type { OptionTable } from '../../base/options.js'
 import type { CatalogChange, ErasureStatement, Height } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
-import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { CallOptions } from '../options.js'
 import type { VerifiedBatch } from '../read/block.js'
@@ -28,8 +28,6 @@ const DELAY_MS_MAX = 365 * DELAY_MS
 const REFERENCE_LENGTH_MAX = 64
 /** pause between two requests for statements, in ms */
 const ASK_EVERY_MS = 1_000
-/** time for all pages of one node's list, in ms: a malicious node's list may have no end */
-const LIST_TIMEOUT_MS = 30_000
 
 export interface EraseOptions extends CallOptions {
   /**
@@ -160,7 +158,7 @@ export class StreamErasures {
   async list (options: CallOptions = {}): Promise<Erasure[]> {
     const { signal } = SIGNAL_OPTIONS.erasures.of(options)
 
-    return await allPages(async after => await this.#page(after, signal))
+    return await allErasures(async after => await this.#page(after, signal))
   }
 
   /**
@@ -170,20 +168,9 @@ export class StreamErasures {
    * @throws {BusyError} if too few nodes answer @internal
    */
   async confirmedDue (replication: number, signal: AbortSignal): Promise<Erasure[]> {
-    const { connector, metadata, options: { clock, requestTimeoutMs }, stream } = this.#context
+    const { metadata, stream } = this.#context
     const peers = [...metadata.peers]
-    const listAt = async (peer: PeerAddresses, signal: AbortSignal): Promise<Erasure[]> =>
-      await allPages(async after =>
-        await metadata.nodeHealth.ask(
-          peer,
-          requestTimeoutMs,
-          signal,
-          async signal => connector.listErasures(peer, { stream, after }, signal)
-        )
-      )
-    const answers = await Promise.allSettled(
-      peers.map(async peer => await withTimeout(clock, LIST_TIMEOUT_MS, signal, async signal => listAt(peer, signal)))
-    )
+    const answers = await Promise.allSettled(peers.map(async peer => await erasuresAt(this.#context, peer, signal)))
     signal.throwIfAborted()
     const lists = answers.flatMap(answer => answer.status === 'fulfilled' ? [dueOf(answer.value)] : [])
     const needed = majority(Math.max(1, Math.min(replication, peers.length)))
@@ -308,13 +295,4 @@ export function commonStart (lists: ReadonlyArray<readonly Erasure[]>, needed: n
     common.push(most[0]![common.length]!)
     agreeing = most
   }
-}
-
-async function allPages (pageAfter: (height: Height) => Promise<Erasure[]>): Promise<Erasure[]> {
-  const all: Erasure[] = []
-  for (let page = await pageAfter(0); page.length > 0; page = await pageAfter(all.at(-1)!.height)) {
-    all.push(...page)
-  }
-
-  return all
 }

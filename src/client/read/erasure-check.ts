@@ -5,20 +5,19 @@
 import { erasedRanges, headersOf, majority } from '../../chain/index.js'
 import { BrokenChainError, BusyError, CatenaryError } from '../../base/errors.js'
 import { joined, without } from '../../groups/heights.js'
+import { erasuresAt } from './erasure-pages.js'
 import type { HeightRange, Shard } from '../../chain/index.js'
-import type { ReaderContext } from './read-plan.js'
+import type { ErasureListContext } from './erasure-pages.js'
 
 /** number of heights in one request: the answers for a stretch of the stream serve all of its frames. */
 const ASKED_HEIGHTS = 1_000_000
 
-type CheckContext = Pick<ReaderContext, 'connector' | 'metadata' | 'options' | 'stream'>
-
 export class ErasureCheck {
-  readonly #context: CheckContext
+  readonly #context: ErasureListContext
   /** the heights that enough nodes have confirmed */
   #confirmed: readonly HeightRange[] = []
 
-  constructor (context: CheckContext) {
+  constructor (context: ErasureListContext) {
     this.#context = context
   }
 
@@ -65,13 +64,18 @@ export class ErasureCheck {
     const nodes = new Set([...shards.map(({ peerId }) => peerId), ...metadata.peers.map(({ peerId }) => peerId)])
     let confirmed = 0
     let silent = 0
+    /** the heights that all confirming nodes list: any one of them may add others */
+    let common: readonly HeightRange[] = [heights]
     for (const node of nodes) {
       const due = await this.#dueAt(node, heights, signal)
       if (due == null) {
         silent++
-      } else if (without(erased, due).length === 0 && ++confirmed === needed) {
-        this.#confirmed = due
-        return undefined
+      } else if (without(erased, due).length === 0) {
+        common = without(common, without(common, due))
+        if (++confirmed === needed) {
+          this.#confirmed = common
+          return undefined
+        }
       }
     }
 
@@ -84,26 +88,14 @@ export class ErasureCheck {
 
   /** Returns the heights that a node has erased, ascending; undefined if it doesn't answer. */
   async #dueAt (node: string, heights: HeightRange, signal: AbortSignal): Promise<HeightRange[] | undefined> {
-    const { connector, metadata, options: { requestTimeoutMs }, stream } = this.#context
-    const peer = metadata.peer(node)
-    const due: HeightRange[] = []
     try {
-      for (let after = 0, isMore = true; isMore;) {
-        const page = await metadata.nodeHealth.ask(
-          peer,
-          requestTimeoutMs,
-          signal,
-          async signal => connector.listErasures(peer, { stream, after, heights }, signal)
-        )
-        due.push(...page.filter(erasure => erasure.due != null).flatMap(({ ranges }) => ranges))
-        isMore = page.length > 0
-        after = page.at(-1)?.height ?? after
-      }
+      const erasures = await erasuresAt(this.#context, this.#context.metadata.peer(node), signal, heights)
+      const due = erasures.filter(erasure => erasure.due != null).flatMap(({ ranges }) => ranges)
+
+      return joined(due.sort((a, b) => a.from - b.from))
     } catch {
       signal.throwIfAborted()
       return undefined
     }
-
-    return joined(due.sort((a, b) => a.from - b.from))
   }
 }

@@ -51,6 +51,9 @@ export class Pipes {
         port.destroy()
         return
       }
+      socket.once('close', () => {
+        port.destroy() // also if the request is no valid handshake: then the callback below isn't called
+      })
       this.#server.handleUpgrade(request, socket, head, webSocket => {
         const stream = createWebSocketStream(webSocket)
         pipeline(stream, port, stream, () => {
@@ -70,7 +73,9 @@ export class Pipes {
 }
 
 function refuse (socket: Duplex, status: string): void {
-  socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`)
+  socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`, () => {
+    socket.destroy() // the client may never close its side
+  })
 }
 
 /** Connects to the first address that answers. */

@@ -50,6 +50,8 @@ interface ServedFile {
 
 /** a browser opens six connections for files, and one for each node */
 const CONNECTIONS_MAX = 1_024
+/** completes the paths of requests to URLs */
+const BASE = 'http://console'
 /** The build writes the page to this folder, which is next to the folder of this module, bundled or not. */
 const FOLDER = fileURLToPath(new URL('../web/console/', import.meta.url))
 /** other files aren't served */
@@ -171,7 +173,10 @@ export class ConsoleSite {
     { url = '' }: IncomingMessage
   ): { readonly pathname: string, readonly searchParams: URLSearchParams } | undefined {
     const { prefix } = this.#options
-    const { pathname, searchParams } = new URL(url, 'http://console')
+    if (!URL.canParse(url, BASE)) {
+      return undefined
+    }
+    const { pathname, searchParams } = new URL(url, BASE)
 
     return pathname.startsWith(prefix) ? { pathname: pathname.slice(prefix.length), searchParams } : undefined
   }

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { get } from 'node:http'
+import { createConnection } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
@@ -99,6 +100,22 @@ describe('the console', () => {
     expect(await open(`ws/${peerId}`, 'http://evil.example', { host: 'evil.example' })).to.contain('403')
     expect(await open(`/wrong-code/ws/${peerId}`, origin)).to.contain('403')
     expect(await open(`ws/${client.peerId}`, origin)).to.contain('404')
+  })
+
+  it('closes a connection that it refuses, even if the client keeps its side open or the path is invalid', async () => {
+    const { host, port } = new URL(server.url)
+    const socket = createConnection({ host: '127.0.0.1', port: Number(port), allowHalfOpen: true }).on(
+      'error',
+      () => {}
+    )
+    socket.write(`GET // HTTP/1.1\r\nhost: ${host}\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n`)
+
+    expect(String((await once(socket, 'data'))[0])).to.include('403')
+    // only a write shows that the other side has closed completely
+    await eventually('the connection is reset', () => {
+      socket.write('x')
+      return socket.destroyed
+    })
   })
 
   it('serves the small files whose hashes the command prints', async () => {

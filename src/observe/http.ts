@@ -124,9 +124,12 @@ export class HttpEndpoint {
   #connected (socket: Socket): void {
     addWithin(this.#silent, socket, CONNECTIONS_MAX)
     const firstByte = setTimeout(() => {
-      if (socket.bytesRead === 0) {
-        socket.destroy()
-      }
+      // after the next poll: if this process has stalled, the request may be waiting to be read
+      setImmediate(() => {
+        if (socket.bytesRead === 0) {
+          socket.destroy()
+        }
+      })
     }, FIRST_BYTE_TIMEOUT_MS)
     this.#closeAfter(socket, CONNECTION_TIMEOUT_MS)
     socket.once('close', () => {

@@ -40,6 +40,23 @@ export function partitionsOf (catalog: Pick<CatalogActor, 'byName'>, topic: stri
   return partitions
 }
 
+/** Returns one partition of a topic, without listing the others. */
+export function partitionOf (
+  catalog: Pick<CatalogActor, 'byName'>,
+  topic: string,
+  index: number
+): NamedStream | undefined {
+  if (!isTopicName(topic)) {
+    return undefined
+  }
+  const whole = catalog.byName(topic)
+  if (whole != null) {
+    return index === 0 ? whole : undefined
+  }
+
+  return catalog.byName(partitionName(topic, 0)) == null ? undefined : catalog.byName(partitionName(topic, index))
+}
+
 /** Returns the names of all topics. */
 export function topicNames (catalog: Pick<CatalogActor, 'streams'>): Set<string> {
   const names = new Set<string>()
@@ -58,6 +75,16 @@ export function topicId ([first]: readonly NamedStream[]): string {
   return first == null ? '' : toHex(idToHash(first.stream).subarray(0, TOPIC_ID_BYTES))
 }
 
+/** Returns a function that finds a topic's name by its id. It reads the catalog once, when it is first called. */
+export function topicsById (catalog: Pick<CatalogActor, 'byName' | 'streams'>): (id: string) => string | undefined {
+  let names: Map<string, string> | undefined
+
+  return id => {
+    names ??= new Map([...topicNames(catalog)].map(name => [topicId([partitionOf(catalog, name, 0)!]), name]))
+    return names.get(id)
+  }
+}
+
 /** Returns the topic that a stream belongs to, and its partition; undefined if clients don't see it as one. */
 export function topicOf (
   catalog: Pick<CatalogActor, 'byName' | 'byStream'>,
@@ -65,7 +92,7 @@ export function topicOf (
 ): { readonly topic: string, readonly partition: number } | undefined {
   const name = catalog.byStream(stream)?.name ?? ''
   const topic = isTopicName(name) ? name : name.slice(0, Math.max(0, name.lastIndexOf('/')))
-  const partition = partitionsOf(catalog, topic).findIndex(named => named.stream === stream)
+  const partition = topic === name ? 0 : Number(name.slice(topic.length + 1))
 
-  return partition === -1 ? undefined : { topic, partition }
+  return partitionOf(catalog, topic, partition)?.stream === stream ? { topic, partition } : undefined
 }

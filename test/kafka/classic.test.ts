@@ -1,6 +1,13 @@
 import { expect } from 'chai'
 import { KAFKA } from '../../src/kafka/errors.js'
-import { commitError, emptyGroup, MEMBERS_MAX, nextTickMs, step } from '../../src/kafka/groups/classic.js'
+import {
+  commitError,
+  emptyGroup,
+  MEMBERS_MAX,
+  nextTickMs,
+  PROTOCOLS_MAX,
+  step
+} from '../../src/kafka/groups/classic.js'
 import type { Answer, ClassicGroup, GroupEvent, Join } from '../../src/kafka/groups/classic.js'
 
 const SESSION_MS = 10_000
@@ -185,6 +192,20 @@ describe('a classic Kafka group', () => {
       script.join('', { version: 0 })
     }
     expect(script.answers.get(script.join('', { version: 0 }))!.error).to.equal(KAFKA.groupMaxSizeReached)
+  })
+
+  it('limits the protocols of a member, and the ids that it has handed out in number and time', () => {
+    const script = new Script()
+    const errorOf = (options: Partial<Join>): number | undefined => script.answers.get(script.join('', options))!.error
+    const protocols = Array.from({ length: PROTOCOLS_MAX + 1 }, (_, at) => ({ name: `${at}`, metadata: Buffer.of() }))
+
+    expect(errorOf({ protocols })).to.equal(KAFKA.inconsistentGroupProtocol)
+    for (let count = 0; count < MEMBERS_MAX; count++) {
+      expect(errorOf({ sessionMs: 600_000 })).to.equal(KAFKA.memberIdRequired)
+    }
+    expect(errorOf({})).to.equal(KAFKA.groupMaxSizeReached)
+    script.pass(60_000)
+    expect(errorOf({})).to.equal(KAFKA.memberIdRequired)
   })
 
   it('accepts offsets from its present members, and from anybody while it is empty', () => {

@@ -1,9 +1,12 @@
 import { expect } from 'chai'
+import { KAFKA } from '../../src/kafka/errors.js'
+import { ASSIGNMENTS_BYTES_MAX, GROUPS_MAX, MEMBERS_BYTES_MAX } from '../../src/kafka/groups/coordinator.js'
 import { Groups } from '../../src/kafka/groups/groups.js'
 import { KeyedLog } from '../../src/kafka/groups/keyed-log.js'
 import { KafkaGroup } from '../../src/kafka/groups/pb/kafka-group.pb.js'
 import { ManualClock } from '../manual-clock.js'
 import { MemoryStream } from './memory-stream.js'
+import type { Message } from '../../src/kafka/codec.js'
 import type { Session } from '../../src/kafka/session.js'
 
 const SESSION_MS = 30_000
@@ -18,31 +21,105 @@ const MEMBER = {
 }
 
 describe('groups of Kafka clients', () => {
-  it('lose silent members a session after a node took over, also if no client has asked it for them', async () => {
-    const clock = new ManualClock()
+  const session = { peer: 'p', clientId: 'c', host: 'h', version: 8, signal: new AbortController().signal } as Session
+  let clock: ManualClock
+  let groups: Groups
+
+  /** The group `team` has one member. */
+  beforeEach(async () => {
+    clock = new ManualClock()
     const stream = new MemoryStream()
-    const before = await KeyedLog.load(stream, clock, new AbortController().signal)
+    const before = await KeyedLog.load(stream, clock, session.signal)
     const state = { generation: 1, type: 'consumer', protocol: 'range', leader: MEMBER.id, members: [MEMBER] }
     await before.write([['team', KafkaGroup.encode(state)]])
 
     const runtime = {
       access: { may: () => true },
-      catalog: { byName: () => ({ stream: 'groups' }), byStream: () => undefined },
+      catalog: { byName: () => ({ stream: 'groups', genesis: {} }), byStream: () => undefined },
       client: { openStream: async () => stream },
       clock,
       logger: () => () => {},
       shards: { tail: () => ({ role: 'master', isServed: true, epoch: 2 }) }
     }
-    const groups = new Groups(runtime as never, {} as never)
+    groups = new Groups(runtime as never, {} as never)
     groups.start()
-    try {
-      await clock.advance(SESSION_MS + 2_000)
-      expect(await groups.handlers.DescribeGroups!({ groups: ['team'] }, {} as Session)).to.have.nested.property(
-        'groups[0].state',
-        'Empty'
-      )
-    } finally {
-      groups.stop()
+  })
+  afterEach(() => {
+    groups.stop()
+  })
+
+  const ask = async (api: string, request: Message): Promise<Message> =>
+    (await groups.handlers[api]!(request, session))!
+  const join = async (group: string, change: Message = {}): Promise<Message> =>
+    await ask('JoinGroup', {
+      group,
+      member: '',
+      instance: null,
+      type: 'consumer',
+      sessionMs: SESSION_MS,
+      rebalanceMs: SESSION_MS,
+      protocols: MEMBER.protocols,
+      ...change
+    })
+  const commit = async (group: string, offsets: readonly number[]): Promise<Message> =>
+    await ask('OffsetCommit', {
+      group,
+      generation: -1,
+      member: '',
+      topics: [{ name: 'orders', partitions: offsets.map(offset => ({ partition: 0, offset })) }]
+    })
+
+  it('lose silent members a session after a node took over, also if no client has asked it for them', async () => {
+    await clock.advance(SESSION_MS + 2_000)
+
+    expect(await ask('DescribeGroups', { groups: ['team'] })).to.have.nested.property('groups[0].state', 'Empty')
+  })
+
+  it('reject an offset that the next coordinator could not read', async () => {
+    expect(await commit('other', [Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER + 1])).to.have.deep.nested.property(
+      'topics[0].partitions',
+      [{ partition: 0, error: KAFKA.none }, { partition: 0, error: KAFKA.offsetOutOfRange }]
+    )
+  })
+
+  it('are described once, and their offsets listed once, however often a request names them', async () => {
+    const fetch = { group: 'team', topics: [{ name: 'orders', partitions: [0, 0] }] }
+    const fetched = await ask('OffsetFetch', { groups: [fetch, fetch] })
+
+    expect((await ask('DescribeGroups', { groups: ['team', 'team'] })).groups).to.have.length(1)
+    expect(fetched.groups).to.have.length(1)
+    expect(fetched).to.have.nested.property('groups[0].topics[0].partitions').with.length(1)
+  })
+
+  it('are not created by requests that store nothing', async () => {
+    await commit('other', [])
+    expect(await ask('Heartbeat', { group: 'third', member: 'a', generation: 1 })).to.include({
+      error: KAFKA.unknownMemberId
+    })
+
+    expect(await ask('DescribeGroups', { groups: ['other', 'third'] })).to.deep.equal({
+      groups: [{ group: 'other', state: 'Dead' }, { group: 'third', state: 'Dead' }]
+    })
+  })
+
+  it('are limited in the size of their names, members and assignments', async () => {
+    const large = [{ name: 'range', metadata: new Uint8Array(MEMBERS_BYTES_MAX) }]
+    const assignments = [{ member: 'a', assignment: new Uint8Array(ASSIGNMENTS_BYTES_MAX + 1) }]
+
+    expect(await join('x'.repeat(256))).to.include({ error: KAFKA.invalidGroupId })
+    expect(await join('team', { instance: 'x'.repeat(256) })).to.include({ error: KAFKA.invalidRequest })
+    expect(await join('team', { protocols: large })).to.include({ error: KAFKA.groupMaxSizeReached })
+    expect(await ask('SyncGroup', { group: 'team', member: 'a', generation: 1, assignments })).to.include({
+      error: KAFKA.groupMaxSizeReached
+    })
+  })
+
+  it('are limited in number', async () => {
+    for (let count = 1; count < GROUPS_MAX; count++) {
+      await join(`${count}`)
     }
+
+    expect(await join('one more')).to.include({ error: KAFKA.coordinatorNotAvailable })
+    expect(await join('team')).to.include({ error: KAFKA.memberIdRequired })
   })
 })

@@ -6,6 +6,10 @@
 import { KAFKA } from '../errors.js'
 
 export const MEMBERS_MAX = 1_000
+/** most protocols that a member offers: clients have two or three */
+export const PROTOCOLS_MAX = 32
+/** longest time that a new member has to join with the id that it was given, in ms */
+const INVITED_MS_MAX = 60_000
 export const SESSION_MS_MIN = 1_000
 export const SESSION_MS_MAX = 30 * 60_000
 /** how long an empty group waits for further members after the first one, so that a start needs one round */
@@ -202,7 +206,7 @@ class Run {
       return
     }
     if (id === '' && instance == null && version >= INVITED_FROM) {
-      invited.set(newId, this.#nowMs + sessionMs)
+      invited.set(newId, this.#nowMs + Math.min(sessionMs, INVITED_MS_MAX))
       this.#answer(request, { error: KAFKA.memberIdRequired, member: newId })
       return
     }
@@ -338,14 +342,15 @@ class Run {
       return KAFKA.unknownMemberId
     }
     if (
-      protocols.length === 0 || kind === '' ||
+      protocols.length === 0 || protocols.length > PROTOCOLS_MAX || kind === '' ||
       (others.length > 0 &&
         (kind !== type || !protocols.some(({ name }) => others.every(other => supports(other, name)))))
     ) {
       return KAFKA.inconsistentGroupProtocol
     }
+    const places = members.size + (invited.has(id) ? 0 : invited.size)
 
-    return before == null && members.size >= MEMBERS_MAX ? KAFKA.groupMaxSizeReached : KAFKA.none
+    return before == null && places >= MEMBERS_MAX ? KAFKA.groupMaxSizeReached : KAFKA.none
   }
 
   /** Adds a member, or the new run of one that keeps its instance: the previous run is fenced. */

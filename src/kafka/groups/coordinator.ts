@@ -7,12 +7,16 @@ import { KafkaGroup, KafkaOffset } from './pb/kafka-group.pb.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CommittedPosition } from '../../groups/types.js'
-import type { Answer, ClassicGroup, GroupEvent, Sender } from './classic.js'
+import type { Answer, ClassicGroup, GroupEvent, Member, Sender } from './classic.js'
 import type { Change, KeyedLog } from './keyed-log.js'
 
 /** most bytes of all groups in one stream: the next master has to read about twice as much */
 const STATE_BYTES_MAX = 15 * 1024 * 1024
-const GROUP_BYTES_MAX = 512 * 1024
+/** most groups in one stream, including those that aren't stored yet */
+export const GROUPS_MAX = 10_000
+/** most bytes of a group's members, and of their assignments: together they must fit into a block */
+export const MEMBERS_BYTES_MAX = 512 * 1024
+export const ASSIGNMENTS_BYTES_MAX = 384 * 1024
 /** how long a group without members keeps its offsets, in ms */
 const OFFSETS_KEPT_MS = 7 * 24 * 60 * 60_000
 const CLEAN_EVERY_MS = 60_000
@@ -103,10 +107,18 @@ export class Coordinator {
       throw new KafkaError(KAFKA.notCoordinator, 'Another node coordinates the group')
     }
     if (event.type === 'join') {
-      this.#checkSize(
-        group,
-        event.protocols.reduce((sum, { name, metadata }) => sum + name.length + metadata.length, 0)
+      const others = [...this.#groups.get(group)?.state.members.values() ?? []].filter(({ id, instance }) =>
+        id !== event.member && (instance == null || instance !== event.instance)
       )
+      const added = bytesOf({ ...event, id: event.newId, instance: event.instance ?? undefined })
+      checkGroupSize(group, others.reduce((sum, member) => sum + bytesOf(member), added), MEMBERS_BYTES_MAX)
+      this.#checkSpace(group, added)
+    } else if (!this.#groups.has(group)) {
+      // the error of an empty group, without keeping one
+      return step(emptyGroup(), { ...event, request: 0 }, this.#clock.nowMs()).answers[0]!
+    } else if (event.type === 'sync') {
+      const added = event.assignments.reduce((sum, { assignment }) => sum + assignment.length, 0)
+      checkGroupSize(group, added, ASSIGNMENTS_BYTES_MAX)
     }
     const request = ++this.#requests
     const { promise, resolve } = Promise.withResolvers<Answer>()
@@ -131,12 +143,12 @@ export class Coordinator {
     sender: Sender,
     offsets: ReadonlyMap<StreamId, Omit<Offset, 'committedMs'>>
   ): Promise<number> {
-    const entry = this.#entry(group)
-    const error = commitError(entry.state, sender, this.#clock.nowMs())
+    const error = commitError(this.#groups.get(group)?.state ?? emptyGroup(), sender, this.#clock.nowMs())
     if (error !== KAFKA.none || offsets.size === 0) {
       return error
     }
-    this.#checkSize(group, 0)
+    this.#checkSpace(group, 0)
+    const entry = this.#entry(group)
     const committedMs = Math.floor(this.#clock.nowMicros() / 1000)
     const changes = Array.from(offsets, ([stream, offset]): Change => {
       entry.offsets.set(stream, { ...offset, committedMs })
@@ -190,15 +202,13 @@ export class Coordinator {
     return entry
   }
 
-  #checkSize (group: string, added: number): void {
-    const members = this.#groups.get(group)?.state.members ?? new Map()
-    if (added > 0 && (members.size + 1) * added > GROUP_BYTES_MAX) {
-      throw new KafkaError(KAFKA.groupMaxSizeReached, `Group ${group} is too large`)
-    }
-    if (this.#log.liveBytes + added > STATE_BYTES_MAX) {
+  #checkSpace (group: string, added: number): void {
+    if (
+      this.#log.liveBytes + added > STATE_BYTES_MAX || (this.#groups.size >= GROUPS_MAX && !this.#groups.has(group))
+    ) {
       throw new KafkaError(
         KAFKA.coordinatorNotAvailable,
-        'The groups of this coordinator are too large. Delete some of them'
+        'The groups of this coordinator are too many or too large. Delete some of them'
       )
     }
   }
@@ -263,6 +273,22 @@ export class Coordinator {
     if (changes.length > 0) {
       this.#write(changes).catch(() => {/* it is stopped */})
     }
+  }
+}
+
+/** Returns about how many bytes a member takes when it is stored, without its assignment. */
+function bytesOf (
+  { id, instance = '', client, host, protocols }: Pick<Member, 'id' | 'instance' | 'client' | 'host' | 'protocols'>
+): number {
+  return protocols.reduce(
+    (sum, { name, metadata }) => sum + Buffer.byteLength(name) + metadata.length,
+    Buffer.byteLength(id + instance + client + host)
+  )
+}
+
+function checkGroupSize (group: string, bytes: number, bytesMax: number): void {
+  if (bytes > bytesMax) {
+    throw new KafkaError(KAFKA.groupMaxSizeReached, `Group ${group} is too large`)
   }
 }
 

@@ -3,8 +3,10 @@
  * use a group, a client needs the right `consume` on the group's name, as if it were the name of a stream.
  */
 import { withDeadline, withTimeout } from '../../base/deadline.js'
+import { distinct, distinctPartitions } from '../distinct.js'
 import { KAFKA, KafkaError } from '../errors.js'
-import { partitionsOf, topicOf } from '../topics.js'
+import { partitionOf, topicOf } from '../topics.js'
+import { MEMBERS_MAX } from './classic.js'
 import { Coordinator } from './coordinator.js'
 import { GROUP_STREAMS, openStreamOfGroup, streamNameOfGroup } from './group-streams.js'
 import { KeyedLog } from './keyed-log.js'
@@ -25,6 +27,8 @@ const LOAD_PATIENCE_MS = 2_000
 /** how often this node looks for streams whose master it has become, in ms */
 const TAKE_OVER_EVERY_MS = 1_000
 const METADATA_LENGTH_MAX = 4_096
+/** of a group's name, a member's instance and a group's type; a client's id is cut to it */
+const NAME_LENGTH_MAX = 255
 const NEW_ID_BYTES = 16
 const TRANSACTION = 1
 
@@ -61,7 +65,7 @@ export class Groups {
         {
           type: 'sync',
           ...sender,
-          assignments: assignments.map(({ member, assignment }) => ({ member, assignment: assignment.slice() }))
+          assignments: assignments.map(({ member, assignment }) => ({ member, assignment: new Uint8Array(assignment) }))
         },
         session,
         KAFKA.rebalanceInProgress
@@ -164,9 +168,13 @@ export class Groups {
     session: Session
   ): Promise<Message> {
     const { clock } = this.#runtime
-    const newId = `${session.clientId === '' ? 'member' : session.clientId}-${clock.randomHex(NEW_ID_BYTES)}`
-    // their bytes belong to the request
-    const own = protocols.map(({ name, metadata }) => ({ name, metadata: metadata.slice() }))
+    if (Math.max(kind.length, request.instance?.length ?? 0) > NAME_LENGTH_MAX) {
+      return { error: KAFKA.invalidRequest }
+    }
+    const client = session.clientId.slice(0, NAME_LENGTH_MAX)
+    const newId = `${client === '' ? 'member' : client}-${clock.randomHex(NEW_ID_BYTES)}`
+    // copied, because a view would keep the whole request in memory
+    const own = protocols.map(({ name, metadata }) => ({ name, metadata: new Uint8Array(metadata) }))
 
     return await this.#settle(
       group,
@@ -176,7 +184,7 @@ export class Groups {
         kind,
         protocols: own,
         newId,
-        client: session.clientId,
+        client,
         host: `/${session.host}`,
         version: session.version
       },
@@ -194,6 +202,9 @@ export class Groups {
     session: Session
   ): Promise<Message> {
     const leaving = session.version >= 3 ? members : [{ member, instance: null }]
+    if (leaving.length > MEMBERS_MAX) {
+      return { error: KAFKA.invalidRequest }
+    }
     const answer = await this.#settle(
       group,
       { type: 'leave', members: leaving },
@@ -228,14 +239,18 @@ export class Groups {
     const { access, catalog } = this.#runtime
     const offsets = new Map<StreamId, { readonly offset: number, readonly metadata?: string }>()
     const errors = topics.map(({ name, partitions }) => {
-      const streams = partitionsOf(catalog, name)
       return partitions.map(({ partition, offset, metadata }) => {
-        const stream = streams[partition]?.stream
+        const stream = partitionOf(catalog, name, partition)?.stream
         if (stream == null || !access.may(session.peer, 'read', { stream })) {
-          return stream == null ? KAFKA.unknownTopicOrPartition : KAFKA.topicAuthorizationFailed
+          return stream == null && access.may(session.peer, 'describe')
+            ? KAFKA.unknownTopicOrPartition
+            : KAFKA.topicAuthorizationFailed
         }
-        if ((metadata?.length ?? 0) > METADATA_LENGTH_MAX || offset < 0) {
-          return offset < 0 ? KAFKA.offsetOutOfRange : KAFKA.offsetMetadataTooLarge
+        if (offset < 0 || !Number.isSafeInteger(offset)) {
+          return KAFKA.offsetOutOfRange
+        }
+        if ((metadata?.length ?? 0) > METADATA_LENGTH_MAX) {
+          return KAFKA.offsetMetadataTooLarge
         }
         offsets.set(stream, { offset, metadata: metadata ?? undefined })
         return KAFKA.none
@@ -260,7 +275,8 @@ export class Groups {
     { groups, ...single }: OffsetsRequest & { readonly groups: readonly OffsetsRequest[] },
     session: Session
   ): Promise<Message> {
-    const answers = await Promise.all((session.version >= 8 ? groups : [single]).map(async ({ group, topics }) => {
+    const asked = session.version >= 8 ? distinct(groups, ({ group }) => group) : [single]
+    const answers = await Promise.all(asked.map(async ({ group, topics }) => {
       try {
         const offsets = (await this.#coordinator(group, session)).offsetsOf(group)
         return { group, topics: this.#offsets(topics ?? this.#topicsWith(offsets), offsets, session) }
@@ -288,12 +304,11 @@ export class Groups {
   ): Message[] {
     const { access, catalog } = this.#runtime
 
-    return topics.map(({ name, partitions }) => {
-      const streams = partitionsOf(catalog, name)
+    return distinctPartitions(topics).map(({ name, partitions }) => {
       return {
         name,
         partitions: partitions.map(partition => {
-          const named = streams[partition]
+          const named = partitionOf(catalog, name, partition)
           if (named == null || !access.may(peer, 'read', { stream: named.stream })) {
             return { partition, offset: -1, error: named == null ? KAFKA.none : KAFKA.topicAuthorizationFailed }
           }
@@ -333,17 +348,14 @@ export class Groups {
       state: PHASES[state.phase],
       kind: 'classic'
     }))
+    const wanted = new Set(states.map(state => state.toLowerCase()))
 
-    return {
-      groups: groups.filter(({ state }) =>
-        states.length === 0 || states.some(wanted => wanted.toLowerCase() === state.toLowerCase())
-      )
-    }
+    return { groups: groups.filter(({ state }) => wanted.size === 0 || wanted.has(state.toLowerCase())) }
   }
 
   async #describe ({ groups }: { readonly groups: readonly string[] }, session: Session): Promise<Message> {
     return {
-      groups: await Promise.all(groups.map(async group => {
+      groups: await Promise.all([...new Set(groups)].map(async group => {
         try {
           const found = (await this.#coordinator(group, session)).list().get(group)
           if (found == null) {
@@ -387,7 +399,7 @@ export class Groups {
   }
 
   #check (group: string, session: Session): void {
-    if (group === '' || group.includes('\0')) {
+    if (group === '' || group.length > NAME_LENGTH_MAX || group.includes('\0')) {
       throw new KafkaError(KAFKA.invalidGroupId, 'The name of the group is invalid')
     }
     if (!this.#may(group, session)) {

@@ -9,13 +9,17 @@ import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Api, RequestHeader } from './codec.js'
 import type { RequestBudget } from './request-budget.js'
+import type { RequestMemory } from './request-memory.js'
 import type { Handler, Session } from './session.js'
 
 /** a port scan's first bytes look like the length of a gigabyte */
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
 /** limit for clients without any permission */
 export const STRANGER_BYTES_MAX = 64 * 1024
-/** requests of a connection that are processed or wait for their responses; beyond that, nothing more is read */
+/**
+ * requests of a connection that are processed or wait for their responses; beyond that, nothing more is read. A client
+ * without any permission has one
+ */
 const REQUESTS_MAX = 32
 /** requests that are begun before everything else on the node gets its turn: thousands of small ones can be buffered */
 const REQUESTS_A_TURN = 8
@@ -51,38 +55,6 @@ export interface ConnectionOptions {
   readonly log: Logger
 }
 
-/** Limits the bytes of all requests that are being processed. */
-export class RequestMemory {
-  readonly #bytesMax: number
-  #bytes = 0
-  readonly #waiting = new Set<() => void>()
-
-  constructor (bytesMax: number) {
-    this.#bytesMax = bytesMax
-  }
-
-  get isFull (): boolean {
-    return this.#bytes >= this.#bytesMax
-  }
-
-  /** @param by - negative when a request was answered */
-  change (by: number): void {
-    this.#bytes += by
-    if (by < 0 && !this.isFull) {
-      const waiting = [...this.#waiting]
-      this.#waiting.clear()
-      waiting.forEach(call => {
-        call()
-      })
-    }
-  }
-
-  /** Calls once when there is room again. */
-  onRoom (call: () => void): void {
-    this.#waiting.add(call)
-  }
-}
-
 export class Connection {
   /** peer id that the client has proven */
   #peer: string
@@ -97,6 +69,8 @@ export class Connection {
   /** requests that were begun since the node last had time for something else */
   #begun = 0
   #inFlightBytes = 0
+  /** releases the memory of the first request in `#chunks`, once it is counted */
+  #releaseFirst: (() => void) | undefined
   /** a quota or a full node stops the reading until a timer or another request ends */
   #isWaiting = false
   #stopTimer: () => void
@@ -124,11 +98,18 @@ export class Connection {
       this.#stopTimer()
       this.#endLogin()
       this.#end.abort()
+      this.#releaseFirst?.()
+      this.#releaseFirst = undefined
     })
     socket.on('timeout', () => {
       socket.destroy()
     })
     socket.resume()
+  }
+
+  /** true unless the client, or the anonymous peer, has a permission */
+  get isStranger (): boolean {
+    return !this.#options.hasAnyRight(this.#peer)
   }
 
   /** Ends all waits, sends the responses that are ready by then, and closes the connection. */
@@ -151,21 +132,25 @@ export class Connection {
 
   /** Processes all requests that have arrived completely. */
   #receive (): void {
-    const { socket, memory, budget, hasAnyRight, clock } = this.#options
+    const { socket, memory, budget, clock } = this.#options
+    const { isStranger } = this
+    const isBusy = (): boolean =>
+      this.#inFlight >= (isStranger ? 1 : REQUESTS_MAX) || this.#inFlightBytes >= REQUEST_BYTES_MAX
     try {
       while (this.#bytes >= 4 && !this.#isWaiting && !this.#end.signal.aborted) {
         const length = this.#peek(4).readInt32BE()
-        if (length < HEADER_BYTES_MIN || length > (hasAnyRight(this.#peer) ? REQUEST_BYTES_MAX : STRANGER_BYTES_MAX)) {
+        if (length < HEADER_BYTES_MIN || length > (isStranger ? STRANGER_BYTES_MAX : REQUEST_BYTES_MAX)) {
           throw new ProtocolError(`A request has ${length} bytes`)
         }
-        if (this.#bytes < 4 + length) {
-          break
-        }
-        if (memory.isFull) {
+        if (this.#releaseFirst == null && memory.isFullFor(this.#peer)) {
           this.#isWaiting = true
-          memory.onRoom(() => {
+          memory.onFree(this.#peer, () => {
             this.#continue()
           })
+          break
+        }
+        this.#releaseFirst ??= memory.take(this.#peer, 4 + length)
+        if (this.#bytes < 4 + length) {
           break
         }
         if (this.#begun === REQUESTS_A_TURN) {
@@ -176,17 +161,14 @@ export class Connection {
           })
           break
         }
-        if (this.#inFlight >= REQUESTS_MAX || this.#inFlightBytes >= REQUEST_BYTES_MAX) {
+        if (isBusy()) {
           break
         }
         if (!this.#waits(budget.pauseMs({ peer: this.#peer, host: this.#host }))) {
           this.#handle(this.#peek(4 + length).subarray(4, 4 + length), 4 + length)
         }
       }
-      if (
-        this.#bytes >= REQUEST_BYTES_MAX + 4 || this.#isWaiting || this.#inFlight >= REQUESTS_MAX ||
-        this.#inFlightBytes >= REQUEST_BYTES_MAX
-      ) {
+      if (this.#bytes >= REQUEST_BYTES_MAX + 4 || this.#isWaiting || isBusy()) {
         socket.pause()
       } else {
         socket.resume()
@@ -290,17 +272,18 @@ export class Connection {
     response: Promise<ReturnType<typeof decodeRequest> | undefined>,
     length: number
   ): void {
-    const { memory, budget, onResponse } = this.#options
+    const { budget, onResponse } = this.#options
+    const release = this.#releaseFirst!
+    this.#releaseFirst = undefined
     this.#inFlight++
     this.#inFlightBytes += length
-    memory.change(length)
     response.catch(() => {}) // it is awaited after those before it
     this.#sent = this.#sent.then(async () => {
       const message = await response
       if (message != null) {
         const { parts, errors } = encodeResponse(api, version, correlation, message)
         const bytes = parts.reduce((sum, part) => sum + part.length, length)
-        budget.answered({ peer: this.#peer, host: this.#host }, api.name, bytes, errors.length > 0)
+        budget.answered({ peer: this.#peer, host: this.#host }, api.name, bytes, errors.length > 0 || this.isStranger)
         onResponse(api.name, errors)
         await this.#write(parts)
       }
@@ -309,7 +292,7 @@ export class Connection {
     }).finally(() => {
       this.#inFlight--
       this.#inFlightBytes -= length
-      memory.change(-length)
+      release()
       this.#receive()
     })
   }

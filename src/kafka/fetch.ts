@@ -5,9 +5,10 @@ import { onAbort } from '../base/abort.js'
 import { ClosedError, NotAllowedError, NotMasterError, QuotaError } from '../base/errors.js'
 import { countOf } from '../groups/heights.js'
 import { timesOf, toBatches } from './batch.js'
+import { distinctPartitions } from './distinct.js'
 import { KAFKA, KafkaError, readCode } from './errors.js'
 import { FetchWaits } from './fetch-waits.js'
-import { partitionsOf } from './topics.js'
+import { partitionOf } from './topics.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Counter } from '../base/meter.js'
 import type { Content, Frame, Height, StreamId } from '../chain/index.js'
@@ -94,10 +95,11 @@ export class Fetch {
     this.#nodes = nodes
   }
 
-  async #fetch ({ maxWaitMs, minBytes, maxBytes, topics }: FetchRequest, session: Session): Promise<Message> {
+  async #fetch ({ maxWaitMs, minBytes, maxBytes, ...request }: FetchRequest, session: Session): Promise<Message> {
     const { clock, shards, catalog } = this.#runtime
+    const topics = distinctPartitions(request.topics)
     const asked = topics.flatMap(({ name, partitions }) =>
-      partitions.map(partition => ({ ...partition, named: partitionsOf(catalog, name)[partition.partition] }))
+      partitions.map(partition => ({ ...partition, named: partitionOf(catalog, name, partition.partition) }))
     )
     const found = new Map<object, Found>()
     const startedMs = clock.nowMs()
@@ -244,6 +246,7 @@ export class Fetch {
   ): Promise<{ readonly stream: StreamId, readonly owner: SegmentOwner | undefined, readonly content: Content }> {
     const { access, shards } = this.#runtime
     if (named == null) {
+      await access.check(peer, 'describe') // a client without permissions doesn't learn whether the topic exists
       throw new KafkaError(KAFKA.unknownTopicOrPartition, 'The topic or partition does not exist')
     }
     const { stream, genesis } = named
@@ -349,19 +352,21 @@ export class Fetch {
 
   async #list ({ topics }: ListRequest, session: Session): Promise<Message> {
     return {
-      topics: await Promise.all(topics.map(async ({ name, partitions }) => ({
-        name,
-        partitions: await Promise.all(partitions.map(async ({ partition, timestamp }) => {
-          try {
-            return {
-              partition,
-              ...await this.#offsetAt(partitionsOf(this.#runtime.catalog, name)[partition], timestamp, session)
+      topics: await Promise.all(
+        distinctPartitions(topics).map(async ({ name, partitions }) => ({
+          name,
+          partitions: await Promise.all(partitions.map(async ({ partition, timestamp }) => {
+            try {
+              return {
+                partition,
+                ...await this.#offsetAt(partitionOf(this.#runtime.catalog, name, partition), timestamp, session)
+              }
+            } catch (err) {
+              return { partition, error: readCode(err) }
             }
-          } catch (err) {
-            return { partition, error: readCode(err) }
-          }
+          }))
         }))
-      })))
+      )
     }
   }
 

@@ -4,7 +4,7 @@
  */
 import { Acceptor } from './acceptor.js'
 import { ANONYMOUS } from './anonymous.js'
-import { Connection, RequestMemory, versionsOf } from './connection.js'
+import { Connection, versionsOf } from './connection.js'
 import { Fetch } from './fetch.js'
 import { Groups } from './groups/groups.js'
 import { parseListener } from './listener.js'
@@ -13,6 +13,7 @@ import { Metadata } from './metadata.js'
 import { NodeWatch } from './node-watch.js'
 import { Produce } from './produce.js'
 import { RequestBudget } from './request-budget.js'
+import { RequestMemory } from './request-memory.js'
 import { TopicAdmin } from './topic-admin.js'
 import type { Socket } from 'node:net'
 import type { Logger } from '../base/log.js'
@@ -23,7 +24,9 @@ import type { Handler } from './session.js'
 
 /** beyond this, new connections are closed: a client has one to each node, and one to its group's coordinator */
 export const CONNECTIONS_MAX = 4_000
-/** requests of all connections that are being processed; beyond it, the gateway stops reading */
+/** connections that may be without a permission; beyond this, the oldest of them is closed */
+export const STRANGERS_MAX = 512
+/** requests of all connections that are being received or processed; beyond it, the gateway stops reading */
 const REQUESTS_BYTES_MAX = 256 * 1024 * 1024
 
 interface GatewayOptions {
@@ -61,6 +64,8 @@ export class KafkaGateway {
   readonly #log: Logger
   readonly #acceptors: Acceptor[] = []
   readonly #connections = new Set<Connection>()
+  /** the newest connections that had no permission when they were opened, the oldest first */
+  readonly #strangers = new Set<Connection>()
   readonly #handlers: ReadonlyMap<string, Handler>
   readonly #produce: Produce
   readonly #groups: Groups
@@ -187,7 +192,15 @@ export class KafkaGateway {
     this.#connections.add(connection)
     socket.once('close', () => {
       this.#connections.delete(connection)
+      this.#strangers.delete(connection)
     })
+    if (connection.isStranger && this.#strangers.add(connection).size > STRANGERS_MAX) {
+      const [oldest] = this.#strangers
+      this.#strangers.delete(oldest!)
+      if (oldest!.isStranger) {
+        void oldest!.close()
+      }
+    }
   }
 
   #count (api: string, errors: readonly number[]): void {

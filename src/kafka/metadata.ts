@@ -1,8 +1,9 @@
 /** Tells clients the cluster's nodes, topics, and which node is the leader of each partition. */
 import { isStreamName, sha256, fromText } from '../chain/index.js'
+import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'
 import { splitAddress } from './listener.js'
-import { isTopicName, partitionsOf, topicId, topicNames } from './topics.js'
+import { isTopicName, partitionsOf, topicId, topicNames, topicsById } from './topics.js'
 import type { Message } from './codec.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { Handlers, Session } from './session.js'
@@ -88,10 +89,11 @@ export class Metadata {
       ? [...topicNames(catalog)].filter(name =>
         partitionsOf(catalog, name).some(({ stream }) => access.may(session.peer, 'find', { stream }))
       ).map(name => ({ id: '', name }))
-      : topics
+      : distinct(topics, ({ id, name }) => name ?? id)
+    const nameOf = topicsById(catalog)
     let lookups = LOOKUPS_MAX
     const answers = await Promise.all(listed.map(async ({ id, name }) => {
-      const topic = name ?? [...topicNames(catalog)].find(name => topicId(partitionsOf(catalog, name)) === id)
+      const topic = name ?? nameOf(id)
       if (topic == null) {
         return { error: KAFKA.unknownTopicId, id }
       }

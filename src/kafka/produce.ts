@@ -7,7 +7,7 @@ import { parseBatch, toFrames } from './batch.js'
 import { BatchTurns } from './batch-turns.js'
 import { UNPACKED_BYTES_MAX, windowWork } from './codecs.js'
 import { KAFKA, KafkaError, produceCode } from './errors.js'
-import { partitionsOf } from './topics.js'
+import { partitionOf } from './topics.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 import type { Frame, Height, StreamId } from '../chain/index.js'
 import type { NamedStream } from '../cluster/catalog.js'
@@ -92,9 +92,11 @@ export class Produce {
   /** Returns how long a client has to wait for its quota before its next request is processed, in ms. */
   delayMs (request: Message, { peer }: Session): number {
     const { catalog, access } = this.#runtime
-    const streams = (request as unknown as ProduceRequest).topics.flatMap(({ name }) => partitionsOf(catalog, name))
+    const streams = (request as unknown as ProduceRequest).topics.flatMap(({ name, partitions }) =>
+      partitions.flatMap(({ partition }) => partitionOf(catalog, name, partition)?.stream ?? [])
+    )
 
-    return Math.max(0, ...streams.map(({ stream }) => access.rates.over(peer, 'append', stream)?.retryAfterMs ?? 0))
+    return streams.reduce((ms, stream) => Math.max(ms, access.rates.over(peer, 'append', stream)?.retryAfterMs ?? 0), 0)
   }
 
   #init ({ transaction, producer, epoch }: InitRequest): Message {
@@ -132,7 +134,7 @@ export class Produce {
             throw new KafkaError(KAFKA.invalidRequiredAcks, `acks is ${acks}, not 0, 1 or all`)
           }
           const offset = await turns.run(session, async () => {
-            const named = partitionsOf(this.#runtime.catalog, name)[partition]
+            const named = partitionOf(this.#runtime.catalog, name, partition)
             return await this.#write(named, records, { ack, timeoutMs, session, turns })
           })
           return { partition, offset }
@@ -176,10 +178,12 @@ export class Produce {
     const { ack, timeoutMs, session: { peer } } = request
     const { access, clock } = this.#runtime
     if (named == null) {
+      await access.check(peer, 'describe') // a client without permissions doesn't learn whether the topic exists
       throw new KafkaError(KAFKA.unknownTopicOrPartition, 'The topic or partition does not exist')
     }
     const { stream } = named
     if (!access.may(peer, 'append', { stream })) {
+      await access.check(peer, 'describe')
       await access.check(peer, 'append', { stream })
       throw new BusyError(`Permission for ${peer} on ${stream} is still propagating`)
     }

@@ -11,9 +11,10 @@ import {
 import { SHARDS_MAX } from '../chain/index.js'
 import { resolveSettings } from '../client/options.js'
 import { ANONYMOUS } from './anonymous.js'
+import { distinct } from './distinct.js'
 import { KAFKA, KafkaError, readCode } from './errors.js'
 import { configsOf, nodeConfigs, settingsFor } from './topic-configs.js'
-import { isTopicName, partitionName, partitionsOf, topicId, topicNames } from './topics.js'
+import { isTopicName, partitionName, partitionOf, partitionsOf, topicId, topicsById } from './topics.js'
 import type { StreamSettings } from '../client/options.js'
 import type { Message } from './codec.js'
 import type { GatewayRuntime } from './runtime.js'
@@ -66,13 +67,15 @@ export class TopicAdmin {
     session: Session
   ): Promise<Message> {
     return {
-      topics: await Promise.all(topics.map(async topic => {
-        try {
-          return { name: topic.name, ...await this.#createTopic(topic, isTrial, session) }
-        } catch (err) {
-          return { name: topic.name, error: creationCode(err), message: (err as Error).message }
-        }
-      }))
+      topics: await Promise.all(
+        distinct(topics, ({ name }) => name).map(async topic => {
+          try {
+            return { name: topic.name, ...await this.#createTopic(topic, isTrial, session) }
+          } catch (err) {
+            return { name: topic.name, error: creationCode(err), message: (err as Error).message }
+          }
+        })
+      )
     }
   }
 
@@ -158,28 +161,31 @@ export class TopicAdmin {
     },
     session: Session
   ): Promise<Message> {
-    const { catalog } = this.#runtime
+    const nameOf = topicsById(this.#runtime.catalog)
     const asked = session.version >= 6 ? topics : names.map(name => ({ name, id: '' }))
 
     return {
-      topics: await Promise.all(asked.map(async ({ name, id }) => {
-        const topic = name ?? [...topicNames(catalog)].find(name => topicId(partitionsOf(catalog, name)) === id)
-        try {
-          if (topic == null) {
-            throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
+      topics: await Promise.all(
+        distinct(asked, ({ id, name }) => name ?? id).map(async ({ name, id }) => {
+          const topic = name ?? nameOf(id)
+          try {
+            if (topic == null) {
+              throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
+            }
+            await this.#delete(topic, session)
+            return { name: topic, id }
+          } catch (err) {
+            return { name: topic, id, error: readCode(err), message: (err as Error).message }
           }
-          await this.#delete(topic, session)
-          return { name: topic, id }
-        } catch (err) {
-          return { name: topic, id, error: readCode(err), message: (err as Error).message }
-        }
-      }))
+        })
+      )
     }
   }
 
   /** Removes a topic with the node's own key, since the gateway doesn't have the client's. */
   async #delete (topic: string, { peer }: Session): Promise<void> {
     const { access, catalog, client } = this.#runtime
+    await access.check(peer, 'describe') // a client without permissions doesn't learn whether the topic exists
     const partitions = partitionsOf(catalog, topic)
     if (partitions.length === 0) {
       throw new KafkaError(KAFKA.unknownTopicOrPartition, `Topic ${topic} does not exist`)
@@ -211,14 +217,16 @@ export class TopicAdmin {
     const { access, catalog, shards } = this.#runtime
 
     return {
-      results: resources.map(({ type, name, keys }) => {
-        const [first] = type === TOPIC ? partitionsOf(catalog, name) : []
+      results: distinct(resources, ({ type, name }) => `${type} ${name}`).map(({ type, name, keys }) => {
+        const first = type === TOPIC ? partitionOf(catalog, name, 0) : undefined
         const isVisible = first == null
           ? type === NODE && access.may(peer, 'describe')
           : access.may(peer, 'find', { stream: first.stream })
         if (!isVisible) {
           const error = type === TOPIC
-            ? first == null ? KAFKA.unknownTopicOrPartition : KAFKA.topicAuthorizationFailed
+            ? first == null && access.may(peer, 'describe')
+              ? KAFKA.unknownTopicOrPartition
+              : KAFKA.topicAuthorizationFailed
             : type === NODE
             ? KAFKA.clusterAuthorizationFailed
             : KAFKA.invalidRequest

@@ -1,17 +1,14 @@
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
+import { setImmediate as turn } from 'node:timers/promises'
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { ProtocolError } from '../../src/base/errors.js'
 import { APIS, decodeRequest, encodeResponse, ITEMS_MAX } from '../../src/kafka/codec.js'
-import {
-  Connection,
-  REQUEST_BYTES_MAX,
-  RequestMemory,
-  STRANGER_BYTES_MAX,
-  versionsOf
-} from '../../src/kafka/connection.js'
+import { Connection, REQUEST_BYTES_MAX, STRANGER_BYTES_MAX, versionsOf } from '../../src/kafka/connection.js'
 import { BUDGET_BYTES, REQUEST_COST_BYTES, RequestBudget } from '../../src/kafka/request-budget.js'
+import { RequestMemory } from '../../src/kafka/request-memory.js'
+import { eventually } from '../cluster/eventually.js'
 import { ManualClock } from '../manual-clock.js'
 import type { AddressInfo, Socket } from 'node:net'
 import type { Handler, Session } from '../../src/kafka/session.js'
@@ -38,6 +35,7 @@ describe("a Kafka client's connection", () => {
   const handlers = new Map<string, Handler>()
   let clock: ManualClock
   let budget: RequestBudget
+  let memory: RequestMemory
   let hasAnyRight: boolean
   let server: ReturnType<typeof createServer>
   let connections: Connection[]
@@ -46,6 +44,7 @@ describe("a Kafka client's connection", () => {
   beforeEach(async () => {
     clock = new ManualClock()
     budget = new RequestBudget(clock)
+    memory = new RequestMemory(2 * REQUEST_BYTES_MAX)
     hasAnyRight = true
     connections = []
     handlers.clear()
@@ -59,7 +58,7 @@ describe("a Kafka client's connection", () => {
         handlers,
         delayMs: () => 0,
         hasAnyRight: () => hasAnyRight,
-        memory: new RequestMemory(REQUEST_BYTES_MAX),
+        memory,
         budget,
         onResponse: () => {},
         clock,
@@ -145,6 +144,35 @@ describe("a Kafka client's connection", () => {
     expect(await responses(2)).to.deep.equal([7, 8])
   })
 
+  it('processes one request at a time for a client without permissions', async () => {
+    hasAnyRight = false
+    let [running, most] = [0, 0]
+    handlers.set('Heartbeat', async () => {
+      most = Math.max(most, ++running)
+      await turn()
+      running--
+      return {}
+    })
+    client.write(Buffer.concat([1, 2, 3].map(id => request(HEARTBEAT, 0, Buffer.alloc(8), id))))
+
+    expect(await responses(3)).to.deep.equal([1, 2, 3])
+    expect(most).to.equal(1)
+  })
+
+  it('counts a request from its first bytes until it is answered or the connection closes', async () => {
+    const length = Buffer.alloc(4)
+    length.writeInt32BE(REQUEST_BYTES_MAX)
+    client.write(length)
+    await eventually('it is counted', () => memory.isFullFor('nobody'))
+
+    const first = client
+    client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+    client.write(request(API_VERSIONS, 0, undefined, 9))
+    first.destroy()
+
+    expect(await responses(1)).to.deep.equal([9])
+  })
+
   it('leaves the node time for others between many small requests', async () => {
     let handled = 0
     const others = Promise.withResolvers<number>()
@@ -189,13 +217,14 @@ describe("a Kafka client's connection", () => {
   })
 
   it('stops its waits when the node stops', async () => {
+    const begun = Promise.withResolvers<void>()
     handlers.set('ListGroups', async (_, { signal }) => {
+      begun.resolve()
       await once(signal, 'abort')
       return { error: 16 }
     })
-    client.write(request(LIST_GROUPS, 0))
-    client.write(request(API_VERSIONS, 0, undefined, 2))
-    await new Promise(resolve => setTimeout(resolve, 50))
+    client.write(Buffer.concat([request(LIST_GROUPS, 0), request(API_VERSIONS, 0, undefined, 2)]))
+    await begun.promise
     const [answer] = await Promise.all([once(client, 'data'), connections[0]!.close()]) as [Buffer[], void]
     expect(answer[0]!.readInt16BE(8)).to.equal(16)
   })

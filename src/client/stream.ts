@@ -22,6 +22,7 @@ import { PipelineHandle } from './pipelines/pipeline-handle.js'
 import { PIPE_OPTIONS, Pipeline } from './pipelines/pipeline.js'
 import { CALL_OPTIONS, REMOVE_OPTIONS, resolveChange, TRIM_OPTIONS } from './options.js'
 import { timestampOf } from './read/place.js'
+import { provenTail } from './read/proven-tail.js'
 import { Prover } from './read/prover.js'
 import {
   checkedRange,
@@ -41,7 +42,7 @@ import { listSegments } from './routing/segment-listing.js'
 import { verifyStream } from './read/verify.js'
 import { ANSWER_TIMEOUT_MS } from './write/write-options.js'
 import { Writer } from './write/writer.js'
-import type { Height, CatalogChange, Proof, Settings, StreamId, Timestamp } from '../chain/index.js'
+import type { CatalogChange, FirstKept, Height, Proof, Settings, StreamId, Timestamp } from '../chain/index.js'
 import type { Erasure } from '../protocols/admin/service.js'
 import type { PeerAddresses, SegmentInfo } from '../protocols/directory/service.js'
 import type { EraseOptions } from './admin/erasures.js'
@@ -504,6 +505,13 @@ export class Stream {
         joined.release()
       }
     })
+  }
+
+  /** Returns the first segment and height that are kept, as certified seals prove them. @internal */
+  async provenStart (signal: AbortSignal): Promise<Pick<FirstKept, 'number' | 'height'>> {
+    const { descriptor } = await this.#calls.run(signal, async signal => provenTail(this.#context, 0, signal))
+
+    return descriptor.firstKept ?? { number: 0, height: 0 }
   }
 
   /** Opens a writer of copies of another stream's blocks, which may be in a backup. @internal */

@@ -1,8 +1,16 @@
 import { expect } from 'chai'
-import { BlockNotFoundError, InvalidCertificateError, NotErasableError, TrimmedError } from '../../src/base/errors.js'
+import {
+  BlockNotFoundError,
+  InvalidCertificateError,
+  NotErasableError,
+  ProtocolError,
+  TrimmedError
+} from '../../src/base/errors.js'
 import { parseToken } from '../../src/chain/index.js'
 import { decodeRuns } from '../../src/groups/run-codec.js'
+import { allErasures } from '../../src/client/read/erasure-pages.js'
 import { appendNumbers, rejection, setup } from './support.js'
+import type { Erasure } from '../../src/protocols/admin/service.js'
 import type { Setup } from './support.js'
 
 describe('a request to erase blocks', () => {
@@ -30,6 +38,25 @@ describe('a request to erase blocks', () => {
       expect(Buffer.from(change.erasureRequested!.lastHash)).to.deep.equal(Buffer.from(hashOf(3)))
     }
     expect(all.connector.commands).to.have.length(3)
+  })
+
+  it('is forwarded only if a majority of the shards lists it, whatever other nodes say', async () => {
+    const { cluster, log, stream } = all
+    const { signal } = new AbortController()
+    const [outside, first, second] = cluster.nodes.map(({ peerId }) => peerId) as [string, string, string]
+    const erasure = { height: 9, ranges: [], blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
+    log.seal(cluster.shards.slice(1))
+
+    cluster.erasures = [{ ...erasure, nodes: [outside, first] }]
+    expect(await stream.erasures.confirmedDue(signal)).to.have.length(0)
+    cluster.erasures = [{ ...erasure, nodes: [first, second] }]
+    expect(await stream.erasures.confirmedDue(signal)).to.have.length(1)
+  })
+
+  it('is not listed without end', async () => {
+    const page = Array<Erasure>(1_000).fill({ height: 1 } as Erasure)
+
+    expect(await rejection(allErasures(async () => page))).to.be.instanceOf(ProtocolError)
   })
 
   it('names existing blocks, never the ones that follow trimmed ones', async () => {

@@ -721,7 +721,12 @@ export class FakeConnector implements NodeConnector {
     return []
   }
 
-  async listErasures (peer: PeerAddresses, { after = 0 }: ListErasuresRequest): Promise<Erasure[]> {
+  async listErasures (
+    peer: PeerAddresses,
+    { after = 0 }: ListErasuresRequest,
+    signal: AbortSignal
+  ): Promise<Erasure[]> {
+    await this.#reach(peer, signal)
     return this.cluster.erasures.filter(({ height, nodes }) =>
       height > after && (nodes == null || nodes.includes(peer.peerId))
     )

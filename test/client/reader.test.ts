@@ -1,5 +1,12 @@
 import { expect } from 'chai'
-import { BlockKind, encodeProducers, Frame, hashToId } from '../../src/chain/index.js'
+import {
+  BlockKind,
+  decodeDescriptor,
+  encodeDescriptor,
+  encodeProducers,
+  Frame,
+  hashToId
+} from '../../src/chain/index.js'
 import { withErased } from '../chain/examples.js'
 import {
   BlockNotFoundError,
@@ -330,8 +337,9 @@ describe('reading a stream', () => {
       requestedAt: 1,
       dueAt: 1
     }
-    const [first, second] = cluster.nodes.map(({ peerId }) => peerId) as [string, string]
-    for (const wrong of [{ ...erasure, due: 9, nodes: [first] }, erasure, {
+    // the newest segment has no shard on the first node
+    const [outside, first, second] = cluster.nodes.map(({ peerId }) => peerId) as [string, string, string]
+    for (const wrong of [{ ...erasure, due: 9, nodes: [outside, first] }, erasure, {
       ...erasure,
       ranges: [{ from: 5, to: 9 }],
       due: 9
@@ -342,6 +350,33 @@ describe('reading a stream', () => {
     cluster.erasures = [{ ...erasure, due: 9, nodes: [first, second] }]
     expect(await read('start')).to.deep.equal(numbers(0, 30).filter(text => text !== numbers(4, 5)[0]))
     expect((await stream.verify()).erased).to.equal(1)
+
+    // another node confirms in the place of a shard that has left
+    cluster.erasures = [{ ...erasure, due: 9, nodes: [outside, first] }]
+    cluster.node(2).isDown = true
+    expect(await read('start')).to.have.length(29)
+  })
+
+  it('does not let a node confirm its own erasure by calling itself the only shard', async () => {
+    const { cluster } = all
+    const [, liar] = cluster.shards
+    cluster.nodes.forEach(node => {
+      garble(node, (bytes, height) => {
+        if (height === 14) {
+          bytes.set(withErased(new Frame(bytes), 0).bytes)
+        }
+      })
+      const garbled = node.readAs!
+      node.readAs = event =>
+        event.type !== 'segment' ? garbled(event) : {
+          ...event,
+          descriptorBytes: encodeDescriptor({ ...decodeDescriptor(event.descriptorBytes), shards: [liar!], master: 0 })
+        }
+    })
+    const erasure = { height: 9, blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
+    cluster.erasures = [{ ...erasure, ranges: [{ from: 14, to: 15 }], nodes: [liar!.peerId] }]
+
+    expect(await rejection(read(12, 5))).to.be.instanceOf(BrokenChainError).with.property('height', 14)
   })
 
   it('does not believe an erasure that one node lists together with a real one', async () => {

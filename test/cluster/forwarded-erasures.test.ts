@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
-import { NotAllowedError, NotErasableError } from '../../src/base/errors.js'
+import { BusyError, NotAllowedError, NotErasableError } from '../../src/base/errors.js'
 import { toText } from '../../src/chain/index.js'
 import { commonStart, DELAY_MS } from '../../src/client/admin/erasures.js'
 import { ErasureForwarder } from '../../src/client/pipelines/erasure-forwarder.js'
@@ -156,6 +156,33 @@ describe('an erasure in the source of a pipeline', function () {
     expect(await failureOf(first.forward(signal))).to.equal(refusal)
     expect(first.state).to.deep.equal({ erasedTo: 0, openErasures: 1 })
     expect(await valuesOf(target)).to.deep.equal(['of another writer', 'ada', 'grace'])
+  })
+
+  it('is tried again if it fails after another one that became due together with it', async () => {
+    await copy()
+    await source.erase([heights[0]!], { delayMs: 0 })
+    await source.erase([heights[1]!], { delayMs: 0 })
+    const together = (await source.erasures.list()).map(erasure => ({ ...erasure, due: 999 }))
+    source.erasures.list = source.erasures.confirmedDue = async () => together
+    const erase = target.erase.bind(target)
+    let calls = 0
+    target.erase = async (...given) => ++calls === 2 ? await Promise.reject(new BusyError('not now')) : erase(...given)
+    const first = forwarder()
+
+    expect(await failureOf(first.forward(signal))).to.be.instanceOf(BusyError)
+    await first.forward(signal)
+    expect(first.state).to.deep.equal({ erasedTo: 1_000, openErasures: 0 })
+    expect(await valuesOf(target)).to.deep.equal(['of another writer', 'grace'])
+  })
+
+  it("isn't reported as done because one node leaves it out", async () => {
+    await source.erase([heights[0]!])
+    source.erasures.list = async () => []
+
+    expect(await failureOf(source.erasures.gone({ signal: AbortSignal.timeout(1_000) }))).to.have.property(
+      'name',
+      'TimeoutError'
+    )
   })
 
   it("isn't taken from a single node that invents, changes or hides one", async () => {

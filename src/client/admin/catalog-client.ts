@@ -5,7 +5,7 @@ import {
   NotAllowedError,
   StreamNotFoundError
 } from '../../base/errors.js'
-import { SealWalk } from '../../protocols/directory/seal-walk.js'
+import { sealWalkOf } from '../read/proven-tail.js'
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
 import type { DescribedSegment, Height, CatalogChange, StreamId } from '../../chain/index.js'
 import type { ClientContext } from '../client-context.js'
@@ -94,23 +94,13 @@ export class CatalogClient {
   /** Returns the newest segment of the catalog, found by following the seals from the last known one. */
   async newest (signal?: AbortSignal): Promise<CatalogPlace> {
     const cluster = await this.clusterId(signal)
-    const { calls, connector, metadata, router, options: { catalog, clock } } = this.#context
+    const { calls, metadata, router, options: { catalog } } = this.#context
 
     return await calls.run(
       signal,
       async signal =>
         await router.complete(signal, () => metadata.unavailable(cluster), async signal => {
-          const walk = new SealWalk({
-            peers: () => metadata.peers.map(({ peerId }) => peerId),
-            ask: async (peerId, request, signal) =>
-              await router.ask(
-                metadata.peer(peerId),
-                async (peer, signal) => await connector.seals(peer, request, signal),
-                signal
-              ),
-            clock,
-            verify: connector.verify
-          })
+          const walk = sealWalkOf(this.#context)
           const known = this.#newest ?? (catalog == null || catalog.number === 0
             ? await this.#first(cluster, signal)
             : await walk.at(cluster, catalog, signal))

@@ -2,10 +2,10 @@
 import { pause } from '../../base/deadline.js'
 import { BusyError, CatenaryError, ErasedError, InvalidArgumentError, NotErasableError } from '../../base/errors.js'
 import { abortSignal, listOf, Options, text, whole } from '../../base/options.js'
-import { idToHash, majority, NONCE_BYTES, parseToken, readErasureStatement } from '../../chain/index.js'
+import { idToHash, NONCE_BYTES, parseToken, readErasureStatement } from '../../chain/index.js'
 import { runsOf } from '../../groups/heights.js'
 import { encodeRuns } from '../../groups/run-codec.js'
-import { allErasures, erasuresAt } from '../read/erasure-pages.js'
+import { allErasures, erasuresAt, erasureVotes } from '../read/erasure-pages.js'
 import { hashAt } from '../read/hash-at.js'
 import { blockToErase } from '../validators.js'
 import { checkErasable } from './erasable.js'
@@ -167,24 +167,20 @@ export class StreamErasures {
    *
    * @throws {BusyError} if too few nodes answer @internal
    */
-  async confirmedDue (replication: number, signal: AbortSignal): Promise<Erasure[]> {
-    const { metadata, stream } = this.#context
-    const peers = [...metadata.peers]
-    const answers = await Promise.allSettled(peers.map(async peer => await erasuresAt(this.#context, peer, signal)))
-    signal.throwIfAborted()
-    const lists = answers.flatMap(answer => answer.status === 'fulfilled' ? [dueOf(answer.value)] : [])
-    const needed = majority(Math.max(1, Math.min(replication, peers.length)))
+  async confirmedDue (signal: AbortSignal): Promise<Erasure[]> {
+    const { stream } = this.#context
+    const { lists, needed } = await erasureVotes(this.#context, signal)
     if (lists.length < needed) {
       throw new BusyError(`${lists.length} nodes list the erasures of stream ${stream}. It takes ${needed}`)
     }
 
-    return commonStart(lists, needed)
+    return commonStart(lists.map(dueOf), needed)
   }
 
   /** Asks every node for a signed statement that it has destroyed all data that is due. */
   async report (options: CallOptions = {}): Promise<ErasureReport> {
     const { signal } = SIGNAL_OPTIONS.erasureReport.of(options)
-    const due = Math.max(-1, ...(await this.list({ signal })).map(erasure => erasure.due ?? -1))
+    const due = (await this.#listedByAny(signal)).reduce((last, erasure) => Math.max(last, erasure.due ?? -1), -1)
     const reports = await this.#reports.once(signal)
     const cluster = reports.find(({ status }) => status != null)!.status!.cluster
     const statements: Array<ErasureStatement & { readonly signed: Uint8Array }> = []
@@ -234,7 +230,9 @@ export class StreamErasures {
     return await calls.run(SIGNAL_OPTIONS.erasureReport.of(options).signal, async signal => {
       while (true) {
         try {
-          const isPending = (await this.list({ signal })).some(({ due, canceled }) => due == null && canceled == null)
+          const isPending = (await this.#listedByAny(signal)).some(({ due, canceled }) =>
+            due == null && canceled == null
+          )
           const report = isPending ? undefined : await this.report({ signal })
           if (report?.missing.length === 0) {
             return report
@@ -260,6 +258,14 @@ export class StreamErasures {
       }
       throw err
     })
+  }
+
+  /** Returns what any node lists, with repetitions: one node could leave out an erasure that isn't done yet. */
+  async #listedByAny (signal: AbortSignal | undefined): Promise<Erasure[]> {
+    const first = await this.list({ signal })
+    const lists = await erasuresAt(this.#context, this.#context.metadata.peers.map(({ peerId }) => peerId), signal)
+
+    return [first, ...lists].flat()
   }
 
   async #page (after: Height, signal: AbortSignal | undefined): Promise<Erasure[]> {

@@ -4,8 +4,11 @@ import { isIn } from '../../groups/heights.js'
 import type { Height, HeightRange, StreamId } from '../../chain/index.js'
 import type { PipedStream } from './streams.js'
 
-/** A dead-letter stream has a series of producers, because the letters come in any order. */
-const PRODUCERS_MAX = 64
+/**
+ * A dead-letter stream has a series of producers, because the letters come in any order. So many are looked for beyond
+ * the last one that was seen: the blocks of the first ones may have been trimmed.
+ */
+const PRODUCERS_AHEAD = 64
 
 /** Blocks of a source, and the pipelines that may have made something of them. */
 interface Origin {
@@ -28,18 +31,27 @@ export async function derivedFrom (
   target: Pick<PipedStream, 'frames'>,
   signal?: AbortSignal
 ): Promise<DerivedBlock[]> {
-  const producers = new Set(pipelines.flatMap(pipeline => {
-    const first = pipelineProducerName(pipeline, source)
-    return Array.from(
-      { length: PRODUCERS_MAX },
-      (_, row) => toHex(pipelineProducerId(row === 0 ? first : `${first}\0${row}`))
-    )
-  }))
+  /** by producer id: the name of its series, and its place in it */
+  const producers = new Map<string, { readonly first: string, readonly row: number }>()
+  const ends = new Map<string, number>()
+  const lookAhead = (first: string, from: number): void => {
+    for (let row = ends.get(first) ?? 0; row < from + PRODUCERS_AHEAD; ends.set(first, ++row)) {
+      producers.set(toHex(pipelineProducerId(row === 0 ? first : `${first}\0${row}`)), { first, row })
+    }
+  }
+  pipelines.forEach(pipeline => {
+    lookAhead(pipelineProducerName(pipeline, source), 0)
+  })
   const blocks: DerivedBlock[] = []
   for await (const { frames, segment } of producers.size === 0 ? [] : target.frames({ fresh: true, signal })) {
     for (const frame of frames) {
+      const producer = producers.get(toHex(frame.producer))
+      if (producer == null) {
+        continue
+      }
+      lookAhead(producer.first, producer.row + 1)
       // such a block's sequence is one more than the height that it was made of
-      for (const cursor = new BlockCursor(frame); producers.has(toHex(frame.producer)) && cursor.next();) {
+      for (const cursor = new BlockCursor(frame); cursor.next();) {
         if (!cursor.isErased && isIn(ranges, cursor.sequence - 1)) {
           const token = `${segment}.${hashToId(frame.hashOf(cursor.index))}`
           blocks.push({ height: cursor.height, token, sourceHeight: cursor.sequence - 1 })

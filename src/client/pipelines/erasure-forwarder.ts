@@ -32,7 +32,7 @@ export interface ForwardedErasures {
 }
 
 export interface ErasureForwarderOptions {
-  readonly source: Pick<PipedStream, 'id' | 'name' | 'settings' | 'erasures'>
+  readonly source: Pick<PipedStream, 'id' | 'name' | 'erasures'>
   readonly target: Pick<PipedStream, 'name' | 'frames' | 'erase' | 'erasures'>
   /** name of the pipeline that writes the copies */
   readonly name: string
@@ -111,13 +111,16 @@ export class ErasureForwarder {
     const canceled = new Set(requests.flatMap(request => request.canceled == null ? [] : [request.reference]))
     const left = copies.filter(({ height }) => !isIn(requested, height))
     let failure: { readonly err: unknown } | undefined
-    for (const erasure of ready) {
+    for (const [index, erasure] of ready.entries()) {
       try {
         if (!canceled.has(this.#referenceOf(erasure))) {
           await this.#request(left.filter(({ sourceHeight }) => isIn(erasure.ranges, sourceHeight)), erasure, signal)
         }
         this.#openErasures--
-        this.#erasedTo = failure == null ? erasure.due! + 1 : this.#erasedTo
+        // several erasures can become due at the same height
+        if (failure == null && ready[index + 1]?.due !== erasure.due) {
+          this.#erasedTo = erasure.due! + 1
+        }
       } catch (err) {
         signal.throwIfAborted()
         failure ??= { err }
@@ -134,7 +137,7 @@ export class ErasureForwarder {
     if ((dueOf(await source.erasures.list({ signal })).at(-1)?.due ?? -1) === this.#erasedTo - 1) {
       return []
     }
-    const due = await source.erasures.confirmedDue(source.settings.replication, signal)
+    const due = await source.erasures.confirmedDue(signal)
     if (!due.some(erasure => erasure.due === this.#erasedTo - 1)) {
       this.#erasedTo = 0 // the source's nodes were restored from older disks, and its catalog uses the heights again
     }

@@ -18,7 +18,7 @@ export interface PipedStream {
   readonly ancestor: StreamId | undefined
   readonly erasures: {
     list(options?: CallOptions): Promise<Erasure[]>,
-    confirmedDue(replication: number, signal: AbortSignal): Promise<Erasure[]>
+    confirmedDue(signal: AbortSignal): Promise<Erasure[]>
   }
   erase(blocks: readonly BlockToErase[], options?: EraseOptions): Promise<Erasure>
   append(data: BlockData, options?: AppendOptions): Promise<AppendResult>

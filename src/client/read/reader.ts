@@ -134,8 +134,7 @@ export class Reader {
             throw new ProtocolError(`${node} sent ${event.type} before the segment`)
           } else if (event.type === 'frames') {
             await event.ahead?.verified
-            const shards = this.#verifier.descriptor?.shards ?? []
-            const accepted = await this.#erasures.accept(event.bytes, shards, this.#signal)
+            const accepted = await this.#erasures.accept(event.bytes, this.#signal)
             const { batch, error = accepted.error } = this.#take(
               { ...event, bytes: event.bytes.subarray(0, accepted.bytes) },
               node

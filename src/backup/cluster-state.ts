@@ -6,11 +6,13 @@ import { isGroupStreamName, sourceOfGroupStream, targetOfPipelineStream, toBase6
 import { commandOf } from '../cluster/catalog-store.js'
 import { access } from '../cluster/state/access.js'
 import { applyBlock, decodeState, encodeState, foundCatalog, partOf } from '../cluster/state/catalog-state.js'
+import { erasures } from '../cluster/state/erasures.js'
 import { streams } from '../cluster/state/streams.js'
 import { encodeGroupBlock } from '../groups/codec.js'
 import { snapshotOf } from '../groups/snapshot.js'
 import { readOffsets } from '../kafka/groups/offsets.js'
 import { verifySignature } from '../transport/signatures.js'
+import { eraseInFiles } from './erase-files.js'
 import type { GrantedRight } from '../access/rules.js'
 import type { CatalogCommand, StreamId } from '../chain/index.js'
 import type { Client, Stream } from '../client/index.js'
@@ -21,7 +23,7 @@ import type { BackedUpGroup, BackedUpKafkaGroup, BackedUpPermission, BackedUpPip
 
 /**
  * Returns the catalog's present state. Reads only the commands after the last run, and saves the result for the next
- * one.
+ * one. Before that, destroys erased data in the files of streams that no longer exist, which earlier runs still use.
  *
  * @throws {NotAllowedError} naming the right `operate`
  */
@@ -29,7 +31,19 @@ export async function readCatalog (client: Client, folder: BackupFolder, signal:
   const catalog = await client.openStream(folder.cluster, { signal })
   const saved = await folder.catalog()
   const state = (saved == null ? undefined : savedState(saved, folder.cluster)) ?? foundCatalog(catalog.genesis!)
-  await applyNew(catalog, state, signal)
+  // kept beside the state, which forgets the erasures of a stream when it is purged
+  const due = new Map(partOf(state, erasures).due)
+  await applyNew(catalog, state, signal, ({ change }) => {
+    if (change.erasureRequested != null || change.erasuresDue != null) {
+      partOf(state, erasures).due.forEach((runs, stream) => due.set(stream, runs))
+    }
+  })
+  const present = new Set(namedStreams(state).map(({ stream }) => stream))
+  for (const [stream, runs] of due) {
+    if (!present.has(stream)) {
+      await eraseInFiles(folder, stream, runs.map(({ from, to }) => [from, to]), [])
+    }
+  }
   await folder.writeCatalog(encodeState(state))
 
   return state

@@ -1,6 +1,6 @@
 /** Copies the new blocks of a stream into a backup. */
 import { decodeCertificate, encodeCertificate, fromBase64, PRODUCER_BYTES, toBase64 } from '../chain/index.js'
-import { InvalidBackupError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
+import { BrokenChainError, InvalidBackupError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
 import { findEnd } from './backup-folder.js'
 import { framesIn } from './frame-file.js'
 import type { CertifiedSeal, Height, Receipt } from '../chain/index.js'
@@ -38,7 +38,12 @@ export async function cutStream (
 ): Promise<StreamCut> {
   const { end } = await stream.tail({ signal })
   const { segments, locked: isLocked } = await stream.info({ signal })
-  const { number: firstSegment, baseHeight: from } = segments[0]!
+  const { number, baseHeight } = segments[0]!
+  // one node that invents a trim must not keep blocks out of the backup
+  const isKnown = number === (before?.firstSegment ?? 0) && baseHeight === (before?.from ?? 0)
+  const { number: firstSegment, height: from } = isKnown
+    ? { number, height: baseHeight }
+    : await stream.provenStart(signal)
   const cut = { stream, isLocked, firstSegment, from }
   if (end <= from) {
     return { ...cut, end: from }
@@ -51,7 +56,7 @@ export async function cutStream (
     const { receipt, seals } = await stream.prove({ height: end - 1, producer: NOBODY, signal })
     return { ...cut, end: receipt.end, receipt, seals }
   } catch (err) {
-    if (err instanceof TrimmedError) {
+    if (err instanceof TrimmedError && (await stream.provenStart(signal)).height > from) {
       return await cutStream(stream, before, signal) // it was trimmed meanwhile
     }
     throw err
@@ -89,15 +94,15 @@ export async function copyStream (
     const lastBytes = await copyMissing(cut, before, context)
     return { ...described, lastBytes, receipt: toBase64(encodeCertificate(receipt)) }
   } catch (err) {
-    const [first] = err instanceof TrimmedError ? (await stream.info({ signal })).segments : []
-    if (first == null || first.baseHeight <= from) {
+    const first = err instanceof TrimmedError ? await stream.provenStart(signal) : undefined
+    if (first == null || first.height <= from) {
       throw err
     }
     // the stream was trimmed meanwhile
-    const left = { ...cut, firstSegment: first.number, from: first.baseHeight }
+    const left = { ...cut, firstSegment: first.number, from: first.height }
 
     return await copyStream(
-      first.baseHeight < end ? left : { ...left, end: first.baseHeight, receipt: undefined },
+      first.height < end ? left : { ...left, end: first.height, receipt: undefined },
       before,
       context
     )
@@ -113,10 +118,11 @@ interface FileEnd {
 
 /** Copies all missing ranges. Returns the size of the last segment's file. */
 async function copyMissing (
-  { stream, firstSegment, from, end }: StreamCut,
+  cut: StreamCut,
   before: BackedUpStream | undefined,
   context: CopyContext
 ): Promise<number> {
+  const { stream, firstSegment, from, end } = cut
   const { folder } = context
   const files = (await folder.segments(stream.id)).filter(({ number }) => number >= firstSegment)
   const last = files.at(-1)
@@ -125,7 +131,7 @@ async function copyMissing (
   for (const file of files) {
     if (file.number > expected) {
       // a damaged file was deleted
-      await copyRange(stream, { from: at, until: await startOf(file) }, undefined, context)
+      await copyRange(cut, { from: at, until: await startOf(file) }, undefined, context)
     }
     at = file.end
     expected = file.number + 1
@@ -136,7 +142,7 @@ async function copyMissing (
     return known?.bytes ?? 0
   }
 
-  return await copyRange(stream, { from: at, until: end }, known, context)
+  return await copyRange(cut, { from: at, until: end }, known, context)
 }
 
 async function startOf ({ path, end }: SegmentFile): Promise<Height> {
@@ -163,15 +169,25 @@ async function endOf (file: SegmentFile, before: BackedUpStream | undefined, str
 /**
  * Reads blocks and writes them into the files of their segments, the first of which may exist already. Returns the size
  * of the last file.
+ *
+ * @throws {BrokenChainError} if a file doesn't end with the block that the shards have signed
  */
 async function copyRange (
-  stream: Stream,
+  { stream, receipt, seals }: StreamCut,
   { from, until }: { readonly from: Height, readonly until: Height },
   known: FileEnd | undefined,
   { folder, pace, onRead, signal }: CopyContext
 ): Promise<number> {
   let writer: SegmentFileWriter | undefined
   let at = from
+  let lastHash: Uint8Array = new Uint8Array(0)
+  const certificates = [...(seals ?? await folder.seals(stream.id)).map(({ certificate }) => certificate), receipt!]
+  const signed = new Map(certificates.map(({ end, hash }) => [end, hash]))
+  const checkSigned = (): void => {
+    if (writer != null && Buffer.compare(signed.get(at) ?? new Uint8Array(0), lastHash) !== 0) {
+      throw new BrokenChainError(`a node sent other blocks of ${stream.name} than its shards have signed`, at - 1)
+    }
+  }
   try {
     for await (const batch of stream.frames({ from, until, signal })) {
       // a read may begin with frames before its position
@@ -183,6 +199,7 @@ async function copyRange (
         checkFollows(batch, frames[0]!.prevHash, known, stream)
       }
       if (writer?.number !== batch.number) {
+        checkSigned()
         await writer?.finish(at)
         writer = await folder.writeSegment(
           stream.id,
@@ -192,6 +209,7 @@ async function copyRange (
       }
       await writer.write(frames)
       at = frames.at(-1)!.end
+      lastHash = Uint8Array.from(frames.at(-1)!.lastHash)
       const bytes = frames.reduce((sum, frame) => sum + frame.length, 0)
       onRead(bytes)
       await pace.passed(bytes, signal)
@@ -199,6 +217,7 @@ async function copyRange (
     if (at < until) {
       throw new StreamUnavailableError(stream.name)
     }
+    checkSigned()
   } catch (err) {
     await writer?.abandon()
     throw err

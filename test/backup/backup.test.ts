@@ -5,8 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
+import { BackupFolder } from '../../src/backup/backup-folder.js'
+import { copyStream, cutStream } from '../../src/backup/copy-stream.js'
 import { backup, restore, verifyBackup } from '../../src/backup/index.js'
-import { InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../src/base/errors.js'
+import { Pace } from '../../src/backup/pace.js'
+import { BrokenChainError, InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../src/base/errors.js'
 import { connect } from '../../src/connect.js'
 import { addOffsets, readOffsets } from '../../src/kafka/groups/offsets.js'
 import { openStreamOfGroup } from '../../src/kafka/groups/group-streams.js'
@@ -65,6 +68,9 @@ describe('a backup of a cluster', () => {
     await write(200)
     const group = orders.group('billing', { from: 'start' })
     const deliveries = await group.fetch(100, { waitMs: 20_000 })
+    while (deliveries.length < 8) {
+      deliveries.push(...await group.fetch(100 - deliveries.length, { waitMs: 20_000 }))
+    }
     delivered = deliveries.length
     await Promise.all(deliveries.map(async (delivery, index) => {
       if (index !== 7) {
@@ -148,6 +154,33 @@ describe('a backup of a cluster', () => {
     await backup(client, folder)
     expect(await filesWithMarker()).to.have.length(0)
     expect((await verifyBackup(folder)).errors).to.have.length(0)
+
+    // no later run has a removed stream, but earlier ones keep its files
+    const former = await client.createStream('former')
+    const appended = await former.append(marker)
+    await backup(client, folder)
+    await former.erase([appended.token], { delayMs: 0 })
+    await former.remove()
+    await backup(client, folder)
+    expect(await filesWithMarker()).to.have.length(0)
+  })
+
+  it('believes neither a trim nor blocks that only one node has', async () => {
+    const stream = await client.openStream('orders')
+    const info = await stream.info()
+    stream.info = async () => ({ ...info, segments: info.segments.slice(1) })
+    const cut = await cutStream(stream, undefined, SIGNAL)
+    expect(cut).to.include({ firstSegment: 0, from: 0 })
+
+    const path = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
+    try {
+      const other = await BackupFolder.claim(path, stream.id)
+      const context = { folder: other, pace: new Pace(undefined), onRead: () => {}, signal: SIGNAL }
+      const differing = { ...cut, receipt: { ...cut.receipt!, hash: new Uint8Array(32) } }
+      expect(await failureOf(copyStream(differing, undefined, context))).to.be.instanceOf(BrokenChainError)
+    } finally {
+      await rm(path, { recursive: true })
+    }
   })
 
   it('requires the right operate, a directory of its own, and unused names', async () => {
@@ -158,8 +191,10 @@ describe('a backup of a cluster', () => {
 
     const reader = await cluster.connect()
     await client.access.grant({ subject: reader.peerId, rights: ['observe', 'read', 'consume'], streams: '*' })
-    for (const work of [backup(reader, folder), restore(reader, folder, { prefix: 'stolen/' })]) {
-      expect(await failureOf(work)).to.be.instanceOf(NotAllowedError).with.property('right', 'operate')
+    for (
+      const work of [async () => backup(reader, folder), async () => restore(reader, folder, { prefix: 'stolen/' })]
+    ) {
+      expect(await failureOf(work())).to.be.instanceOf(NotAllowedError).with.property('right', 'operate')
     }
 
     const other = await mkdtemp(join(tmpdir(), 'catenary-foreign-'))

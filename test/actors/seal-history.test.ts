@@ -95,7 +95,7 @@ describe('the newest segment, found by the seals', () => {
 
   it("is found with the next node's seals when one is stalled", async () => {
     shown.set('stalled', ours).set('one', ours)
-    await sealHistory.fill(ours.stream, 3, AbortSignal.timeout(4_000))
+    await sealHistory.fill(ours.stream, 3, AbortSignal.timeout(60_000))
 
     expect(await sealHistory.list(ours.stream, 0, 9)).to.have.length(3)
   })

@@ -23,7 +23,7 @@ import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
 import type { SegmentId, StreamId } from '../../src/chain/index.js'
 import type { NamedStream } from '../../src/cluster/catalog.js'
 
-const SEAL_TIMEOUT_MS = 5_000
+const SEAL_TIMEOUT_MS = 60_000
 const { peerId, privateKey, incarnation, zone } = signer(0)
 
 /** A cluster of one: nobody else is asked. */

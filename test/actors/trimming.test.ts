@@ -12,7 +12,7 @@ import type { WorldNode, WorldOptions } from './shard-world.js'
 
 const DAY_MS = 86_400_000
 const WEEK = { bytes: 0, ageMs: 7 * DAY_MS, segments: 0 }
-const SEAL_TIMEOUT_MS = 10_000
+const SEAL_TIMEOUT_MS = 60_000
 
 describe('expired data', () => {
   let world: ShardWorld

@@ -35,11 +35,11 @@ describe("the system's clock", () => {
   it("follows the machine's, whoever sets that", () => {
     const { now } = Date
     const hourMs = 3_600_000
-    const aheadMs = (): number => systemClock.nowMicros() / 1000 - now()
     try {
       for (const setBy of [0, hourMs, -hourMs, 0]) {
         Date.now = () => now() + setBy
-        expect(aheadMs()).to.be.closeTo(setBy, 100)
+        const beforeMs = now()
+        expect(systemClock.nowMicros() / 1000 - setBy).to.be.within(beforeMs - 100, now() + 100)
       }
     } finally {
       Date.now = now

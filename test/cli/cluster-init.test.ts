@@ -7,6 +7,7 @@ import { connect } from '../../src/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { createNode, initCluster } from '../../src/node/index.js'
 import { freePorts } from '../../src/node/free-ports.js'
+import { eventually } from '../cluster/eventually.js'
 import type { ClusterInitArguments } from '../../src/cli/layout.js'
 
 /** Address and zone of each node. */
@@ -77,8 +78,12 @@ describe('cluster init', () => {
       try {
         const orders = await client.createStream('orders')
         expect(await orders.append('one')).to.include({ height: 0 })
-        expect((await client.status()).map(({ status }) => status?.nodes.filter(node => node.connected).length)).to.deep
-          .equal([3, 3, 3])
+        await eventually('all three are connected to each other', async () => {
+          const counts = (await client.status()).map(({ status }) =>
+            status?.nodes.filter(node => node.connected).length
+          )
+          return counts.join() === '3,3,3'
+        })
       } finally {
         await client.close()
       }

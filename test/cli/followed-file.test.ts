@@ -10,10 +10,23 @@ import { text } from '../client/support.js'
 import { FakeShell } from './support.js'
 import type { FilePosition } from '../../src/cli/followed-file.js'
 
+let onPause: (() => Promise<void>) | undefined
+
+/** Changes files while the follower pauses, because the clock below never lets it wait for a file to settle. */
+async function inPause (work: () => Promise<void>): Promise<void> {
+  await new Promise<void>((resolve, reject) => {
+    onPause = async () => {
+      onPause = undefined
+      await work().then(resolve, reject)
+    }
+  })
+}
+
 /** It looks at files every 10 ms, and takes all that isn't written in that moment for settled. */
 const clock = {
   ...systemClock,
   delay: async (ms: number, signal?: AbortSignal) => {
+    await onPause?.()
     await systemClock.delay(ms / 100, signal)
   },
   nowMicros: () => systemClock.nowMicros() + 3_600_000_000
@@ -75,10 +88,12 @@ describe('a log file that is followed', () => {
   it('goes on after it was renamed, with what was written to it late', async () => {
     await writeFile(path, 'one\n')
     await comes('one')
-    await appendFile(path, 'two\n')
-    await rename(path, `${path}.1`)
-    await appendFile(`${path}.1`, 'three\nfour')
-    await writeFile(path, 'five\n')
+    await inPause(async () => {
+      await appendFile(path, 'two\n')
+      await rename(path, `${path}.1`)
+      await appendFile(`${path}.1`, 'three\nfour')
+      await writeFile(path, 'five\n')
+    })
     await comes('one', 'two', 'three', 'four', 'five')
   })
 
@@ -117,10 +132,12 @@ describe('a log file that is followed', () => {
   it('is read to its end if it is deleted as soon as it is rotated', async () => {
     await writeFile(path, 'one\n')
     await comes('one')
-    await appendFile(path, 'two\n')
-    await rename(path, `${path}.1`)
-    await rm(`${path}.1`)
-    await writeFile(path, 'three\n')
+    await inPause(async () => {
+      await appendFile(path, 'two\n')
+      await rename(path, `${path}.1`)
+      await rm(`${path}.1`)
+      await writeFile(path, 'three\n')
+    })
     await comes('one', 'two', 'three')
     expect(notes).to.deep.equal([])
   })

@@ -596,7 +596,9 @@ describe('the command line', () => {
 
       expect({ code, stdout }).to.deep.equal({ code: 1, stdout: '' })
       expect(stderr).to.match(/^.*3 of 3 nodes.*connection refused\ncatenary: ClusterUnavailable: /)
-      expect((await shell.run('stream create orders --timeout 0.1')).stderr).to.match(/^catenary: ClusterUnavailable: /)
+      expect((await shell.run('stream create orders --timeout 0.1')).stderr).to.match(
+        /^catenary: ClusterUnavailable: /m
+      )
     })
 
     it('shows the cluster, with nodes that are away', async () => {

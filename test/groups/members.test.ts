@@ -2,7 +2,6 @@
 import { expect } from 'chai'
 import { GroupCoordinator } from '../../src/actors/groups/coordinator.js'
 import { onAbort, unlessAborted } from '../../src/base/abort.js'
-import { systemClock } from '../../src/base/clock.js'
 import { UnreachableError } from '../../src/base/errors.js'
 import { fillFrame, FrameBuilder } from '../../src/chain/index.js'
 import { NodeHealth } from '../../src/client/routing/node-health.js'
@@ -11,6 +10,7 @@ import { Member } from '../../src/client/groups/member.js'
 import { VerifiedBatch } from '../../src/client/read/block.js'
 import { encodeGroupBlock } from '../../src/groups/codec.js'
 import { ManualClock } from '../manual-clock.js'
+import { patientClock } from '../patient-clock.js'
 import type { Clock } from '../../src/base/clock.js'
 import type { Logger } from '../../src/base/log.js'
 import type { MemberOptions } from '../../src/client/groups/member.js'
@@ -34,7 +34,7 @@ describe('members of a group', () => {
   const start = async (
     order: GroupOrder,
     blocks: number,
-    clock: Clock = systemClock
+    clock: Clock = patientClock
   ): Promise<{ readonly member: Member, readonly cut: (ms: number) => void }> => {
     const builder = new FrameBuilder()
     for (let n = 0; n < blocks; n++) {
@@ -184,7 +184,7 @@ describe('members of a group', () => {
         isAway = true
         cut.abort()
         cut = new AbortController()
-        const disarm = systemClock.after(ms, () => {
+        const disarm = patientClock.after(ms, () => {
           isAway = false
         })
         ends.push(disarm)

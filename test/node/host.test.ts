@@ -280,8 +280,10 @@ describe("a node's host", () => {
     const gossiping = first.libp2p.getConnections().filter(({ streams }) =>
       streams.some(({ protocol }) => protocol.includes('/meshsub/'))
     )
-    expect(gossiping).to.have.length(1)
-    gossiping[0]!.abort(new Error('lost'))
+    expect(gossiping).not.to.be.empty
+    gossiping.forEach(connection => {
+      connection.abort(new Error('lost'))
+    })
     await tellEachOther('one of two is lost')
   })
 

@@ -25,6 +25,8 @@ const REQUESTS_MAX = 32
 const REQUESTS_A_TURN = 8
 const FIRST_REQUEST_MS = 10_000
 const IDLE_MS = 10 * 60_000
+/** how long a client may take to send the rest of a request, whose memory is reserved meanwhile */
+const INCOMPLETE_MS_MAX = 30_000
 /** how long a client may leave a response unread */
 const UNREAD_MS_MAX = 60_000
 
@@ -71,6 +73,7 @@ export class Connection {
   #inFlightBytes = 0
   /** releases the memory of the first request in `#chunks`, once it is counted */
   #releaseFirst: (() => void) | undefined
+  #stopIncomplete: (() => void) | undefined
   /** a quota or a full node stops the reading until a timer or another request ends */
   #isWaiting = false
   #stopTimer: () => void
@@ -98,6 +101,7 @@ export class Connection {
       this.#stopTimer()
       this.#endLogin()
       this.#end.abort()
+      this.#stopIncomplete?.()
       this.#releaseFirst?.()
       this.#releaseFirst = undefined
     })
@@ -134,15 +138,22 @@ export class Connection {
   #receive (): void {
     const { socket, memory, budget, clock } = this.#options
     const { isStranger } = this
+    let isHeldBack = false
     const isBusy = (): boolean =>
-      this.#inFlight >= (isStranger ? 1 : REQUESTS_MAX) || this.#inFlightBytes >= REQUEST_BYTES_MAX
+      isHeldBack || this.#inFlight >= (isStranger ? 1 : REQUESTS_MAX) || this.#inFlightBytes >= REQUEST_BYTES_MAX
     try {
       while (this.#bytes >= 4 && !this.#isWaiting && !this.#end.signal.aborted) {
         const length = this.#peek(4).readInt32BE()
         if (length < HEADER_BYTES_MIN || length > (isStranger ? STRANGER_BYTES_MAX : REQUEST_BYTES_MAX)) {
           throw new ProtocolError(`A request has ${length} bytes`)
         }
-        if (this.#releaseFirst == null && memory.isFullFor(this.#peer)) {
+        // every connection may have one small request, so that heartbeats and logins continue
+        const isExempt = this.#inFlight === 0 && length <= STRANGER_BYTES_MAX
+        if (this.#releaseFirst == null && !isExempt && memory.isFullFor(this.#peer)) {
+          if (length <= STRANGER_BYTES_MAX) {
+            isHeldBack = true // until this connection's other requests are answered
+            break
+          }
           this.#isWaiting = true
           memory.onFree(this.#peer, () => {
             this.#continue()
@@ -151,8 +162,17 @@ export class Connection {
         }
         this.#releaseFirst ??= memory.take(this.#peer, 4 + length)
         if (this.#bytes < 4 + length) {
+          this.#stopIncomplete ??= clock.every(INCOMPLETE_MS_MAX, () => {
+            if (!socket.isPaused()) {
+              this.#fail(
+                new ProtocolError(`A request of ${length} bytes was not complete after ${INCOMPLETE_MS_MAX} ms`)
+              )
+            }
+          })
           break
         }
+        this.#stopIncomplete?.()
+        this.#stopIncomplete = undefined
         if (this.#begun === REQUESTS_A_TURN) {
           this.#isWaiting = true
           clock.defer(() => {

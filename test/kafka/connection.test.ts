@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
+import { mock } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect } from 'chai'
 import fc from 'fast-check'
@@ -159,18 +160,24 @@ describe("a Kafka client's connection", () => {
     expect(most).to.equal(1)
   })
 
-  it('counts a request from its first bytes until it is answered or the connection closes', async () => {
+  it('counts an incomplete request for 30 s at most, while only small ones of the same client pass', async () => {
     const length = Buffer.alloc(4)
     length.writeInt32BE(REQUEST_BYTES_MAX)
+    client.write(request(API_VERSIONS, 0))
+    await responses(1)
     client.write(length)
     await eventually('it is counted', () => memory.isFullFor('nobody'))
 
     const first = client
+    const waits = mock.method(memory, 'onFree')
     client = connect((server.address() as AddressInfo).port, '127.0.0.1')
-    client.write(request(API_VERSIONS, 0, undefined, 9))
-    first.destroy()
+    client.write(Buffer.concat([7, 8].map(id => request(API_VERSIONS, 0, undefined, id))))
+    expect(await responses(2)).to.deep.equal([7, 8])
+    client.write(request(API_VERSIONS, 0, Buffer.alloc(STRANGER_BYTES_MAX), 9))
+    await eventually('the large one waits', () => waits.mock.callCount() === 1)
 
-    expect(await responses(1)).to.deep.equal([9])
+    const [ids] = await Promise.all([responses(1), once(first.resume(), 'close'), clock.advance(30_000)])
+    expect(ids).to.deep.equal([9])
   })
 
   it('leaves the node time for others between many small requests', async () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { KAFKA } from '../../src/kafka/errors.js'
-import { ASSIGNMENTS_BYTES_MAX, GROUPS_MAX, MEMBERS_BYTES_MAX } from '../../src/kafka/groups/coordinator.js'
+import { GROUP_BYTES_MAX, GROUPS_MAX } from '../../src/kafka/groups/coordinator.js'
 import { Groups } from '../../src/kafka/groups/groups.js'
 import { KeyedLog } from '../../src/kafka/groups/keyed-log.js'
 import { KafkaGroup } from '../../src/kafka/groups/pb/kafka-group.pb.js'
@@ -103,8 +103,8 @@ describe('groups of Kafka clients', () => {
   })
 
   it('are limited in the size of their names, members and assignments', async () => {
-    const large = [{ name: 'range', metadata: new Uint8Array(MEMBERS_BYTES_MAX) }]
-    const assignments = [{ member: 'a', assignment: new Uint8Array(ASSIGNMENTS_BYTES_MAX + 1) }]
+    const large = [{ name: 'range', metadata: new Uint8Array(GROUP_BYTES_MAX) }]
+    const assignments = [{ member: 'a', assignment: new Uint8Array(GROUP_BYTES_MAX) }]
 
     expect(await join('x'.repeat(256))).to.include({ error: KAFKA.invalidGroupId })
     expect(await join('team', { instance: 'x'.repeat(256) })).to.include({ error: KAFKA.invalidRequest })

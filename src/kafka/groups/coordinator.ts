@@ -14,9 +14,8 @@ import type { Change, KeyedLog } from './keyed-log.js'
 const STATE_BYTES_MAX = 15 * 1024 * 1024
 /** most groups in one stream, including those that aren't stored yet */
 export const GROUPS_MAX = 10_000
-/** most bytes of a group's members, and of their assignments: together they must fit into a block */
-export const MEMBERS_BYTES_MAX = 512 * 1024
-export const ASSIGNMENTS_BYTES_MAX = 384 * 1024
+/** most bytes of a group's members with their assignments, which must fit into a block */
+export const GROUP_BYTES_MAX = 896 * 1024
 /** how long a group without members keeps its offsets, in ms */
 const OFFSETS_KEPT_MS = 7 * 24 * 60 * 60_000
 const CLEAN_EVERY_MS = 60_000
@@ -106,19 +105,20 @@ export class Coordinator {
     if (this.#isStopped) {
       throw new KafkaError(KAFKA.notCoordinator, 'Another node coordinates the group')
     }
+    const members = this.#groups.get(group)?.state.members
     if (event.type === 'join') {
-      const others = [...this.#groups.get(group)?.state.members.values() ?? []].filter(({ id, instance }) =>
+      const all = [...members?.values() ?? []]
+      const others = all.filter(({ id, instance }) =>
         id !== event.member && (instance == null || instance !== event.instance)
       )
       const added = bytesOf({ ...event, id: event.newId, instance: event.instance ?? undefined })
-      checkGroupSize(group, others.reduce((sum, member) => sum + bytesOf(member), added), MEMBERS_BYTES_MAX)
+      checkGroupSize(group, others, all, added)
       this.#checkSpace(group, added)
-    } else if (!this.#groups.has(group)) {
+    } else if (members == null) {
       // the error of an empty group, without keeping one
       return step(emptyGroup(), { ...event, request: 0 }, this.#clock.nowMs()).answers[0]!
-    } else if (event.type === 'sync') {
-      const added = event.assignments.reduce((sum, { assignment }) => sum + assignment.length, 0)
-      checkGroupSize(group, added, ASSIGNMENTS_BYTES_MAX)
+    } else if (event.type === 'sync' && event.assignments.length > 0) {
+      checkGroupSize(group, [...members.values()], event.assignments)
     }
     const request = ++this.#requests
     const { promise, resolve } = Promise.withResolvers<Answer>()
@@ -286,8 +286,14 @@ function bytesOf (
   )
 }
 
-function checkGroupSize (group: string, bytes: number, bytesMax: number): void {
-  if (bytes > bytesMax) {
+function checkGroupSize (
+  group: string,
+  members: readonly Member[],
+  assignments: ReadonlyArray<Pick<Member, 'assignment'>>,
+  added = 0
+): void {
+  const membersBytes = members.reduce((sum, member) => sum + bytesOf(member), added)
+  if (assignments.reduce((sum, { assignment }) => sum + assignment.length, membersBytes) > GROUP_BYTES_MAX) {
     throw new KafkaError(KAFKA.groupMaxSizeReached, `Group ${group} is too large`)
   }
 }

@@ -53,6 +53,19 @@ describe('a request to erase blocks', () => {
     expect(await stream.erasures.confirmedDue(signal)).to.have.length(1)
   })
 
+  it('is forwarded without a majority of the shards only if all other nodes agree', async () => {
+    const { cluster, log, stream } = all
+    const { signal } = new AbortController()
+    const erasure = { height: 9, ranges: [], blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
+    log.seal(cluster.shards.slice(0, 1))
+    cluster.node(0).isDown = true
+
+    cluster.erasures = [{ ...erasure, nodes: [cluster.node(1).peerId] }]
+    expect(await stream.erasures.confirmedDue(signal)).to.have.length(0)
+    cluster.erasures = [erasure]
+    expect(await stream.erasures.confirmedDue(signal)).to.have.length(1)
+  })
+
   it('is not listed without end', async () => {
     const page = Array<Erasure>(1_000).fill({ height: 1 } as Erasure)
 

@@ -357,6 +357,24 @@ describe('reading a stream', () => {
     expect(await read('start')).to.have.length(29)
   })
 
+  it('gives shards that are behind a second chance to confirm an erasure', async () => {
+    const { cluster, connector } = all
+    cluster.nodes.forEach(node => {
+      garble(node, (bytes, height) => {
+        if (height === 4) {
+          bytes.set(withErased(new Frame(bytes), 0).bytes)
+        }
+      })
+    })
+    const erasure = { height: 9, blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
+    cluster.erasures = [{ ...erasure, ranges: [{ from: 4, to: 5 }] }]
+    const list = connector.listErasures.bind(connector)
+    connector.listErasures = async (peer, request, signal) =>
+      request.heights == null ? await list(peer, request, signal) : []
+
+    expect(await read('start')).to.have.length(29)
+  })
+
   it('does not let a node confirm its own erasure by calling itself the only shard', async () => {
     const { cluster } = all
     const [, liar] = cluster.shards

@@ -47,8 +47,13 @@ export class ErasureCheck {
   async #confirm (erased: readonly HeightRange[], signal: AbortSignal): Promise<CatenaryError | undefined> {
     const { from } = erased[0]!
     const heights = { from, to: Math.max(erased.at(-1)!.to, from + ASKED_HEIGHTS) }
-    const { lists, needed, silent } = await erasureVotes(this.#context, signal, heights)
-    const confirming = lists.map(dueHeightsIn).filter(due => without(erased, due).length === 0)
+    const confirms = (list: readonly Erasure[]): boolean => without(erased, dueHeightsIn(list)).length === 0
+    const quick = await erasureVotes(this.#context, signal, { heights, confirms })
+    // a shard may be behind the node that sent the frames: for a complete list, it catches up first
+    const { lists, needed, silent } = quick.lists.filter(confirms).length >= quick.needed
+      ? quick
+      : await erasureVotes(this.#context, signal, { confirms })
+    const confirming = lists.filter(confirms).map(dueHeightsIn)
     if (confirming.length >= needed) {
       // only the heights that all of them list: any one may add others
       this.#confirmed = confirming.reduce((common, due) => without(common, without(common, due)), [heights])

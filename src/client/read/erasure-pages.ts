@@ -1,6 +1,6 @@
 /** Reads a stream's list of erasures, which nodes return in pages. */
-import { withTimeout } from '../../base/deadline.js'
-import { ProtocolError } from '../../base/errors.js'
+import { TimeLimit } from '../../base/deadline.js'
+import { ClosedError, ProtocolError } from '../../base/errors.js'
 import { majority } from '../../chain/index.js'
 import { provenTail } from './proven-tail.js'
 import type { Height, HeightRange } from '../../chain/index.js'
@@ -19,8 +19,15 @@ export interface ErasureVotes {
   readonly lists: ReadonlyArray<readonly Erasure[]>
   /** number of lists that must agree */
   readonly needed: number
-  /** number of shards that haven't answered, and that no other node has replaced */
+  /** number of shards that haven't answered */
   readonly silent: number
+}
+
+interface ListOptions {
+  /** only erasures of blocks in this range are listed, by nodes that don't catch up with the catalog first */
+  readonly heights?: HeightRange | undefined
+  /** returns true once no further node is waited for */
+  readonly isEnough?: (lists: ReadonlyArray<readonly Erasure[]>) => boolean
 }
 
 /**
@@ -40,58 +47,64 @@ export async function allErasures (pageAfter: (height: Height) => Promise<Erasur
   return all
 }
 
-/**
- * Asks nodes concurrently, and returns the unverified list of each one that answers.
- *
- * @param heights - only erasures of blocks in this range are listed
- */
+/** Asks nodes concurrently, and returns the unverified list of each one that answers. */
 export async function erasuresAt (
   { connector, metadata, options: { clock, requestTimeoutMs }, stream }: ReaderContext,
   nodes: Iterable<string>,
   signal: AbortSignal | undefined,
-  heights?: HeightRange
+  { heights, isEnough }: ListOptions = {}
 ): Promise<Erasure[][]> {
-  const answers = await Promise.allSettled(Array.from(nodes, async node => {
+  const lists: Erasure[][] = []
+  const limit = new TimeLimit(clock, LIST_TIMEOUT_MS, signal)
+  await Promise.allSettled(Array.from(nodes, async node => {
     const peer = metadata.peer(node)
-    return await withTimeout(
-      clock,
-      LIST_TIMEOUT_MS,
-      signal,
-      async signal =>
-        await allErasures(async after =>
-          await metadata.nodeHealth.ask(
-            peer,
-            requestTimeoutMs,
-            signal,
-            async signal => await connector.listErasures(peer, { stream, after, heights }, signal)
-          )
+    lists.push(
+      await allErasures(async after =>
+        await metadata.nodeHealth.ask(
+          peer,
+          requestTimeoutMs,
+          limit.signal,
+          async signal => await connector.listErasures(peer, { stream, after, heights }, signal)
         )
+      )
     )
+    if (isEnough?.(lists) === true) {
+      limit.abort(new ClosedError('Enough nodes have answered'))
+    }
   }))
+  limit.release()
   signal?.throwIfAborted()
 
-  return answers.flatMap(answer => answer.status === 'fulfilled' ? [answer.value] : [])
+  return lists
 }
 
 /**
  * Asks the shards of the stream's newest segment, which seals prove: a malicious node could name any other peers, or
- * only itself. Other nodes are asked only if no majority of the shards answers, as when these have left the cluster.
+ * only itself. If no majority of the shards answers, as when these have left the cluster, all known nodes are asked.
+ * Then they must all agree, because some of them may not be members.
  *
+ * @param confirms - returns true for a list that has what the caller needs: a majority of these ends the wait
  * @throws {StreamUnavailableError} if no node has the stream's genesis
  */
 export async function erasureVotes (
   context: ReaderContext,
   signal: AbortSignal,
-  heights?: HeightRange
+  { heights, confirms }: Pick<ListOptions, 'heights'> & { readonly confirms?: (list: readonly Erasure[]) => boolean } =
+    {}
 ): Promise<ErasureVotes> {
   const { descriptor } = await provenTail(context, SHARDS_KEPT_MS, signal)
   const shards = new Set(descriptor.shards.map(({ peerId }) => peerId))
   const needed = majority(shards.size)
-  const lists = await erasuresAt(context, shards, signal, heights)
-  if (lists.length < needed) {
-    const others = context.metadata.peers.map(({ peerId }) => peerId).filter(peerId => !shards.has(peerId))
-    lists.push(...await erasuresAt(context, others, signal, heights))
+  const lists = await erasuresAt(context, shards, signal, {
+    heights,
+    isEnough: lists => confirms != null && lists.filter(confirms).length >= needed
+  })
+  if (lists.length >= needed) {
+    return { lists, needed, silent: shards.size - lists.length }
   }
+  const others = context.metadata.peers.map(({ peerId }) => peerId).filter(peerId => !shards.has(peerId))
+  const silent = shards.size - lists.length
+  lists.push(...await erasuresAt(context, others, signal, { heights }))
 
-  return { lists, needed, silent: Math.max(0, shards.size - lists.length) }
+  return { lists, needed: Math.max(needed, lists.length), silent }
 }

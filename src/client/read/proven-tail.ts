@@ -49,7 +49,12 @@ export async function provenTail (
   }
 
   const known = before?.tail ?? await genesisSegment(context, signal)
-  const tail = await sealWalkOf(context).newestAfter(known, signal) ?? known
+  const tail = await sealWalkOf(context).newestAfter(known, signal, tail => {
+    // a long stream may have more seals than one call has time for
+    if (tail.descriptor.number > (proven.get(stream)?.tail.descriptor.number ?? 0)) {
+      proven.set(stream, { tail, atMs: -Infinity })
+    }
+  }) ?? known
   signal.throwIfAborted()
   proven.set(stream, { tail, atMs: clock.nowMs() })
 

@@ -185,6 +185,14 @@ export class BackupFolder {
     return files
   }
 
+  /** Deletes the files of a stream that an interrupted run has begun. */
+  async removeUnfinished (stream: StreamId): Promise<void> {
+    const folder = this.#streamPath(stream)
+    for (const name of (await list(folder)).filter(name => name.endsWith('.part'))) {
+      await rm(join(folder, name), { force: true })
+    }
+  }
+
   /** Returns a writer for the file of a segment, which continues `existing`. */
   async writeSegment (
     stream: StreamId,

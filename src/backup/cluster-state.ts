@@ -9,10 +9,11 @@ import { applyBlock, decodeState, encodeState, foundCatalog, partOf } from '../c
 import { erasures } from '../cluster/state/erasures.js'
 import { streams } from '../cluster/state/streams.js'
 import { encodeGroupBlock } from '../groups/codec.js'
+import { without } from '../groups/heights.js'
 import { snapshotOf } from '../groups/snapshot.js'
 import { readOffsets } from '../kafka/groups/offsets.js'
 import { verifySignature } from '../transport/signatures.js'
-import { eraseInFiles } from './erase-files.js'
+import { eraseInRemoved } from './erase-files.js'
 import type { GrantedRight } from '../access/rules.js'
 import type { CatalogCommand, StreamId } from '../chain/index.js'
 import type { Client, Stream } from '../client/index.js'
@@ -33,20 +34,25 @@ export async function readCatalog (client: Client, folder: BackupFolder, signal:
   const state = (saved == null ? undefined : savedState(saved, folder.cluster)) ?? foundCatalog(catalog.genesis!)
   // kept beside the state, which forgets the erasures of a stream when it is purged
   const due = new Map(partOf(state, erasures).due)
+  const done = new Map(withoutStream(due, state))
   await applyNew(catalog, state, signal, ({ change }) => {
     if (change.erasureRequested != null || change.erasuresDue != null) {
       partOf(state, erasures).due.forEach((runs, stream) => due.set(stream, runs))
     }
   })
-  const present = new Set(namedStreams(state).map(({ stream }) => stream))
-  for (const [stream, runs] of due) {
-    if (!present.has(stream)) {
-      await eraseInFiles(folder, stream, runs.map(({ from, to }) => [from, to]), [])
-    }
+  for (const [stream, runs] of withoutStream(due, state)) {
+    await eraseInRemoved(folder, stream, without(runs, done.get(stream) ?? []))
   }
   await folder.writeCatalog(encodeState(state))
 
   return state
+}
+
+/** Returns the entries whose stream doesn't exist in a state. */
+function withoutStream<T> (byStream: ReadonlyMap<StreamId, T>, state: CatalogState): Array<[StreamId, T]> {
+  const present = new Set(namedStreams(state).map(({ stream }) => stream))
+
+  return [...byStream].filter(([stream]) => !present.has(stream))
 }
 
 /** Applies the catalog's blocks after a state to it, and calls `onApplied` with each valid command. */

@@ -1,5 +1,5 @@
 /** Copies the new blocks of a stream into a backup. */
-import { decodeCertificate, encodeCertificate, fromBase64, PRODUCER_BYTES, toBase64 } from '../chain/index.js'
+import { decodeCertificate, encodeCertificate, fromBase64, hashToId, PRODUCER_BYTES, toBase64 } from '../chain/index.js'
 import { BrokenChainError, InvalidBackupError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
 import { findEnd } from './backup-folder.js'
 import { framesIn } from './frame-file.js'
@@ -77,7 +77,7 @@ export async function copyStream (
   context: CopyContext
 ): Promise<Omit<BackedUpStream, 'erased'>> {
   const { folder, signal } = context
-  const { stream, isLocked, firstSegment, from, end, receipt, seals } = cut
+  const { stream, isLocked, firstSegment, from, end, receipt } = cut
   const { genesis, id, settings: { name, ...settings } } = stream
   if (genesis == null) {
     throw new StreamUnavailableError(name)
@@ -86,12 +86,14 @@ export async function copyStream (
   if (receipt == null) {
     return described
   }
-  if (seals != null && seals.length > 0) {
+  const stored = cut.seals == null ? await storedSeals(folder, receipt) : undefined
+  const seals = cut.seals ?? stored ?? (await stream.prove({ height: end, count: 0, receipt, signal })).seals
+  if (stored == null && seals.length > 0) {
     await folder.writeSeals(id, seals)
   }
 
   try {
-    const lastBytes = await copyMissing(cut, before, context)
+    const lastBytes = await copyMissing({ ...cut, seals }, before, context)
     return { ...described, lastBytes, receipt: toBase64(encodeCertificate(receipt)) }
   } catch (err) {
     const first = err instanceof TrimmedError ? await stream.provenStart(signal) : undefined
@@ -107,6 +109,15 @@ export async function copyStream (
       context
     )
   }
+}
+
+/** Returns the seals in the backup if they lead to the receipt: their file may be damaged, or have been deleted. */
+async function storedSeals (folder: BackupFolder, { stream, segment }: Receipt): Promise<CertifiedSeal[] | undefined> {
+  const seals = await folder.seals(stream).catch(() => [])
+
+  return segment === stream || seals.some(({ certificate }) => hashToId(certificate.hash) === segment)
+    ? seals
+    : undefined
 }
 
 /** The end of what a file contains: a longer file is cut there before it is continued. */
@@ -181,7 +192,7 @@ async function copyRange (
   let writer: SegmentFileWriter | undefined
   let at = from
   let lastHash: Uint8Array = new Uint8Array(0)
-  const certificates = [...(seals ?? await folder.seals(stream.id)).map(({ certificate }) => certificate), receipt!]
+  const certificates = [...seals!.map(({ certificate }) => certificate), receipt!]
   const signed = new Map(certificates.map(({ end, hash }) => [end, hash]))
   const checkSigned = (): void => {
     if (writer != null && Buffer.compare(signed.get(at) ?? new Uint8Array(0), lastHash) !== 0) {

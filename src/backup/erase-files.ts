@@ -1,3 +1,5 @@
+import { rm } from 'node:fs/promises'
+import { InvalidBackupError } from '../base/errors.js'
 import { eraseInPlace } from '../chain/index.js'
 import { joined, without } from '../groups/heights.js'
 import { framesIn } from './frame-file.js'
@@ -29,6 +31,30 @@ export async function eraseInFiles (
       await rewrite(folder, stream, file, added)
     }
     from = file.end
+  }
+}
+
+/**
+ * Destroys the data of erased blocks in the files of a stream that no run will copy again. Also deletes what an
+ * interrupted run has left, and a file that is too damaged to be rewritten.
+ */
+export async function eraseInRemoved (folder: BackupFolder, stream: StreamId, runs: readonly Run[]): Promise<void> {
+  if (runs.length === 0) {
+    return
+  }
+  await folder.removeUnfinished(stream)
+  const files = await folder.segments(stream)
+  for (const [index, file] of files.entries()) {
+    // the last file may continue beyond its end
+    const [from, to] = [files[index - 1]?.end ?? 0, index === files.length - 1 ? Infinity : file.end]
+    if (runs.some(run => from < run.to && run.from < to)) {
+      await rewrite(folder, stream, file, runs).catch(async (err: unknown) => {
+        if (!(err instanceof InvalidBackupError)) {
+          throw err
+        }
+        await rm(file.path)
+      })
+    }
   }
 }
 

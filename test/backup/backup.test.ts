@@ -135,6 +135,13 @@ describe('a backup of a cluster', () => {
     expect((await verifyBackup(folder)).errors).to.have.length(0)
   })
 
+  it('copies an unchanged stream again after its folder was deleted', async () => {
+    await rm(join(folder, 'streams', orders.id), { recursive: true })
+    await backup(client, folder)
+
+    expect((await verifyBackup(folder)).errors).to.have.length(0)
+  })
+
   it('has no erased data in any file after the next run', async () => {
     const marker = 'a personal record'
     const filesWithMarker = async (): Promise<string[]> => {

@@ -28,7 +28,7 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 /** the ALPN value if no muxer is negotiated in the handshake */
 const NO_MUXER = 'libp2p'
 
-/** With neither stateless tickets nor a session cache, no session is resumed, so a peer proves its key in every handshake. */
+/** Without stateless tickets or a cache, no session is resumed: a peer proves its key in every handshake. */
 const SETTINGS = { minVersion: 'TLSv1.3', maxVersion: 'TLSv1.3', secureOptions: constants.SSL_OP_NO_TICKET } as const
 
 /** The properties of a TCP connection that aren't in its interface. */

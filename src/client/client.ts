@@ -1,4 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
+import PQueue from 'p-queue'
 import { onAbort } from '../base/abort.js'
 import { decodeGenesis, idToHash, isHashId, isStreamName, parseToken, streamIdOf } from '../chain/index.js'
 import {
@@ -41,6 +42,12 @@ import type {
 } from './options.js'
 import type { NodeConnector } from './ports.js'
 
+/**
+ * most streams that are looked up concurrently. The others wait before their request's time limit begins: otherwise
+ * all requests of a large burst would time out together, again and again
+ */
+export const OPENING_MAX = 64
+
 /** default limit for pending writes when a client is closed, in ms */
 const CLOSE_TIMEOUT_MS = 5000
 
@@ -48,6 +55,7 @@ const CLOSE_TIMEOUT_MS = 5000
 export class Client {
   readonly #context: ClientContext
   readonly #sessions: Sessions
+  readonly #opening = new PQueue({ concurrency: OPENING_MAX })
   readonly #streams = new Map<StreamId, Stream>()
   readonly #reports: NodeReports
   readonly #catalog: CatalogClient
@@ -359,7 +367,7 @@ export class Client {
 
   async #openBy (key: LookupKey, signal: AbortSignal): Promise<Stream> {
     const { metadata } = this.#context
-    const answer = await metadata.lookup({ key, limit: 1 }, signal)
+    const answer = await this.#opening.add(async () => await metadata.lookup({ key, limit: 1 }, signal), { signal })
     const { stream } = answer
     if ('stream' in key && key.stream !== stream) {
       throw new ProtocolError(`requested stream ${key.stream}, but got ${stream}`)

@@ -4,7 +4,7 @@ import { resolveSettings } from '../../src/client/options.js'
 import { InvalidDescriptorError, StreamExistsError } from '../../src/base/errors.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { dialCalls } from '../../src/protocols/wire/calls.js'
-import { giveUpSignal, patienceMs } from '../patience.js'
+import { giveUpSignal } from '../patience.js'
 import { startPeer } from './clients.js'
 import { LocalCluster } from './local-cluster.js'
 
@@ -37,7 +37,7 @@ describe('names of streams', () => {
   it('can be requested by any number of concurrent calls over a connection that has just opened', async () => {
     const { id } = await (await cluster.connect()).createStream('popular')
     // one node, asked by a client that isn't connected to it
-    const client = await cluster.connect([0], { requestTimeoutMs: patienceMs(20_000), deadlineMs: patienceMs() })
+    const client = await cluster.connect([0])
     const streams = await Promise.all(Array.from({ length: 500 }, async () => await client.openStream('popular')))
 
     expect(new Set(streams.map(stream => stream.id))).to.deep.equal(new Set([id]))

@@ -105,6 +105,7 @@ interface FrameHeader {
   readonly length: number
 }
 
+const HEADER_BYTES = 12
 /** a type of yamux frame */
 const WINDOW_UPDATE = 1
 const SYN = 1
@@ -283,6 +284,8 @@ export class ConnectionGuard {
 
     // a single packet can open a thousand streams, and the requests of others wait meanwhile
     let opened = 0
+    /** ids of the streams that are reset once all received bytes are handled */
+    const refused: number[] = []
     muxer.onData = bytes => {
       if (opened >= STREAMS_AT_ONCE) {
         muxer.decoder.buffer.append(bytes)
@@ -296,6 +299,11 @@ export class ConnectionGuard {
         }
       }
       opened = 0
+      // in one write, and not at all if the connection was closed for them: a write costs more than a reset
+      const ids = refused.splice(0)
+      if (ids.length > 0 && !isCutOff && !muxer.maConn.send(resetFrames(ids))) {
+        reading.unread(ids.length)
+      }
     }
     const handleRest = (): void => {
       opened = 0
@@ -315,7 +323,7 @@ export class ConnectionGuard {
       const why = this.#whyNoStream(who, own, reading)
       if (why != null) {
         this.refusals.count(why, peer)
-        muxer.sendFrame({ type: WINDOW_UPDATE, flag: RESET, streamID: id, length: 0 })
+        refused.push(id)
         // programs that share a key may have too many streams without any of them being at fault
         if (why !== TOO_MANY_STREAMS && this.#refusedStreams.use(`${peer} ${connection.id}`) < 0) {
           // not an offence: others at the same address may have used up the rate
@@ -409,9 +417,10 @@ class ReadThrottle {
     })
   }
 
-  /** Counts a response that waits for the peer to read. */
-  unread (): void {
-    if (++this.#unreadFrames > UNREAD_FRAMES_MAX && !this.#isBlocked) {
+  /** Counts responses that wait for the peer to read. */
+  unread (frames = 1): void {
+    this.#unreadFrames += frames
+    if (this.#unreadFrames > UNREAD_FRAMES_MAX && !this.#isBlocked) {
       this.#isBlocked = true
       this.#disarm = this.#clock.after(UNREAD_TIMEOUT_MS, this.#onSilence)
       this.#update()
@@ -450,6 +459,18 @@ class ReadThrottle {
       this.#connection.resume()
     }
   }
+}
+
+/** Encodes a yamux frame for each stream that resets it. */
+function resetFrames (ids: readonly number[]): Uint8Array {
+  const frames = Buffer.alloc(ids.length * HEADER_BYTES)
+  ids.forEach((id, index) => {
+    frames.writeUInt8(WINDOW_UPDATE, index * HEADER_BYTES + 1)
+    frames.writeUInt16BE(RESET, index * HEADER_BYTES + 2)
+    frames.writeUInt32BE(id, index * HEADER_BYTES + 4)
+  })
+
+  return frames
 }
 
 /**

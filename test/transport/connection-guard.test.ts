@@ -1,5 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { connect } from 'node:net'
+import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'
 import { createLibp2p } from 'libp2p'
 import { peerIdFromString } from '@libp2p/peer-id'
@@ -8,7 +9,7 @@ import { RejectionLog } from '../../src/base/rejection-log.js'
 import { FairBoundedSet } from '../../src/transport/fair-bounded-set.js'
 import {
   ConnectionGuard,
-  REFUSED_STREAMS_MAX,
+  PEER_STREAMS_MAX,
   SILENT_STREAMS_MAX,
   STREAMS_BURST,
   UNREAD_TIMEOUT_MS
@@ -240,6 +241,26 @@ describe('the connection guard', () => {
     await until(() => libp2p.getConnections().length === 0)
   })
 
+  it('tells a peer which of its streams are too many, and keeps its connection', async () => {
+    const libp2p = await node()
+    const connection = await (await peer()).dial(libp2p.getMultiaddrs())
+    await answers(connection)
+    const muxer = rawMuxer(connection) as RawMuxer & { handleFrame: (frame: { header: unknown }) => void }
+    const received: unknown[] = []
+    muxer.handleFrame = ({ header }) => received.push(header)
+    const lastId = 10_001 + 2 * PEER_STREAMS_MAX
+    for (let streamID = 10_001; streamID <= lastId; streamID += 2) {
+      muxer.sendFrame({ type: 1, flag: 1, streamID, length: 0 })
+    }
+
+    await until(() =>
+      received.some(header => isDeepStrictEqual(header, { type: 1, flag: 8, streamID: lastId, length: 0 }))
+    )
+    expect(connection.status).to.equal('open')
+    connection.abort(new Error('enough'))
+    await until(() => libp2p.getConnections().length === 0)
+  })
+
   it('resets the streams of an address beyond its budget before they take memory, however many peers open them', async () => {
     const clock = new ManualClock()
     refusals = new RejectionLog({ report: () => {} })
@@ -306,7 +327,8 @@ describe('the connection guard', () => {
       await clock.advance(1_000)
     }
     expect(silent()).to.equal(SILENT_STREAMS_MAX)
-    expect([closed, resets]).to.deep.equal([39, 39 * (REFUSED_STREAMS_MAX + 1)])
+    // no single reset is written to a connection that is closed for them
+    expect([closed, resets]).to.deep.equal([39, 0])
 
     // streams that name their protocol make way for others
     streams.forEach(stream => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { GroupCoordinator } from '../../src/actors/groups/coordinator.js'
+import { GroupCoordinator, UNDONE_RUNS } from '../../src/actors/groups/coordinator.js'
 import { NotMasterError, StreamNotFoundError, TailMismatchError, UnreachableError } from '../../src/base/errors.js'
 import { BLOCK_BYTES_MAX } from '../../src/chain/index.js'
 import { systemClock } from '../../src/base/clock.js'
@@ -210,6 +210,39 @@ describe('the coordinator of a group', () => {
 
     const next = await start(log)
     expect([next.state.deadLetters.size, next.state.isLeft(1), next.state.isLeft(2)]).to.deep.equal([1, false, true])
+  })
+
+  it('makes members wait that return more runs than a second allows, but not those that finish them', async () => {
+    const log = new FakeGroupLog()
+    log.blocks[0] = encodeGroupBlock({
+      commands: [{
+        type: 'created',
+        settings: { source: STREAM, order: 'any', sessionTimeoutMs: 30_000, maxDeliveries: 0, fenceBase: 0 },
+        start: { height: 0, hash: HASH }
+      }],
+      snapshotAt: 0
+    })
+    const clock = new ManualClock()
+    const coordinator = await GroupCoordinator.start({ ...optionsFor(log), clock }, new AbortController().signal)
+    started.push(coordinator)
+    const runs = Array.from({ length: 2 * UNDONE_RUNS.perSecond }, (_, at) => ({ from: 2 * at, to: 2 * at + 1 }))
+    const settleMs = async (how: 'done' | 'returned'): Promise<number> => {
+      const beganMs = clock.nowMs()
+      let isSettled = false
+      const settled = coordinator.settle({ session: SESSION, credit: 0, leases: [{ lease: 1, runs, how, reason: '' }] })
+        .finally(() => {
+          isSettled = true
+        })
+      while (!isSettled) {
+        await clock.advance(1)
+      }
+      await settled
+
+      return clock.nowMs() - beganMs
+    }
+
+    expect(await settleMs('done')).to.be.below(200)
+    expect(await settleMs('returned')).to.be.within(800, 1_200)
   })
 
   it('lists a dead letter as uncertain until another block succeeds', async () => {

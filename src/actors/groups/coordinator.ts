@@ -1,4 +1,5 @@
 import { BusyError, ClosedError, InvalidArgumentError, NotMasterError } from '../../base/errors.js'
+import { RateLimiter } from '../../base/rate-limiter.js'
 import { holdings, nextDueMs, step, takeOver } from '../../groups/step.js'
 import { GroupLogWriter, readHistory, stateOf } from './group-log.js'
 import { MemberSessions } from './member-sessions.js'
@@ -20,6 +21,11 @@ import type { SourceFeedOptions } from './source-feed.js'
 const TURN_VISITS = 65_536
 /** most runs that a member's message settles in one turn, which takes some milliseconds */
 const TURN_RUNS = 512
+/**
+ * Runs of blocks that members can fail or return per second, and without waiting. Such blocks are handed out again, so
+ * one member could keep the node busy without end.
+ */
+export const UNDONE_RUNS = { perSecond: 8_192, most: 8_192 }
 
 export interface CoordinatorOptions extends SourceFeedOptions {
   readonly log: GroupLog
@@ -56,8 +62,10 @@ export class GroupCoordinator {
   #turnBegan = 0
   /** runs that may still be settled in this turn */
   #runsLeft = TURN_RUNS
+  readonly #undone: RateLimiter
 
   private constructor (options: CoordinatorOptions, history: GroupHistory) {
+    this.#undone = new RateLimiter({ clock: options.clock, ...UNDONE_RUNS })
     const { stream, log, clock, logger } = options
     this.#options = options
     this.state = stateOf(history, clock)
@@ -217,6 +225,7 @@ export class GroupCoordinator {
   ): Promise<Run[]> {
     return await this.#inTurn(async () => {
       this.#runsLeft -= leases.reduce((sum, { runs }) => sum + runs.length, 0)
+      this.#undone.use('', leases.reduce((sum, { runs, how }) => sum + (how === 'done' ? 0 : runs.length), 0))
       this.#checkOpen()
       this.#time()
       const id = ++this.#asked
@@ -242,15 +251,27 @@ export class GroupCoordinator {
           work().then(resolve, reject)
         }) === 1
       ) {
-        this.#options.clock.defer(() => {
-          this.#beginTurn()
-        })
+        this.#awaitTurn()
       }
     })
   }
 
+  #awaitTurn (): void {
+    const { clock } = this.#options
+    const waitMs = this.#undone.backInMs('')
+    const begin = (): void => {
+      this.#beginTurn()
+    }
+    if (waitMs === 0) {
+      clock.defer(begin)
+    } else {
+      clock.after(waitMs, begin)
+    }
+  }
+
   get #hasTimeLeft (): boolean {
-    return this.#runsLeft > 0 && this.state.spans.visited - this.#turnBegan < TURN_VISITS
+    return this.#runsLeft > 0 && this.state.spans.visited - this.#turnBegan < TURN_VISITS &&
+      this.#undone.backInMs('') === 0
   }
 
   #beginTurn (): void {
@@ -260,9 +281,7 @@ export class GroupCoordinator {
       this.#queue.shift()!()
     }
     if (this.#queue.length > 0) {
-      this.#options.clock.defer(() => {
-        this.#beginTurn()
-      })
+      this.#awaitTurn()
     }
   }
 

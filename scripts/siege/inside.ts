@@ -206,7 +206,10 @@ async function groupOf (client: Client, name: string, blocks: number): Promise<s
 
 async function attack (attack: AttackOptions): Promise<AttackOutcome | undefined> {
   const [program, ...before] = [...network?.command(STRANGER) ?? [], process.execPath, ATTACKER]
-  const child = spawn(program, [...before, JSON.stringify(attack)], { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+  const child = spawn(program, [...before, JSON.stringify(attack)], {
+    stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    detached: true // a session of its own, whose priority it can lower
+  })
   let outcome: AttackOutcome | undefined
   child.on('message', message => {
     outcome = message as AttackOutcome

@@ -8,8 +8,11 @@
  * away
  */
 export const LEAP_MAX = 2 ** 20
-/** how much of that comes back each second: elections need less */
-const LEAP_PER_SECOND = 10
+/**
+ * How much of that comes back each second. A restart refills it, so one honest node can be a whole leap ahead of the
+ * others, which must catch up within seconds. At this rate, the safe integers last for a thousand years.
+ */
+const LEAP_PER_SECOND = 2 ** 18
 /**
  * how far the time of another node may be ahead of this one's: a node whose clock is as wrong can't connect to others
  */

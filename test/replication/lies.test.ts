@@ -323,6 +323,18 @@ describe('a number that only grows', () => {
     expect(shardStatus(state)).to.include({ epoch, master: 2 })
   })
 
+  it('is reached within seconds if a liar has raised it twice at a shard that restarted in between', () => {
+    const state = createFollower()
+    append(state, { epoch: Number.MAX_SAFE_INTEGER }, 1)
+    const epoch = state.hard.epoch + LEAP_MAX
+    for (let nowMs = 0; nowMs <= 5_000; nowMs += 500) {
+      step(state, { type: 'tick', nowMs })
+      append(state, { epoch }, 2)
+    }
+
+    expect(shardStatus(state)).to.include({ epoch, master: 2 })
+  })
+
   it("counts for no round that wasn't requested yet", () => {
     const state = createMaster()
     step(state, { type: 'flush' })

@@ -69,6 +69,12 @@ export class SimErasures {
       for (const { peerId, asOf } of report.statements) {
         this.#checkDisk(peerId, due.filter(erasure => erasure.due! < asOf).flatMap(({ ranges }) => ranges))
       }
+      for (const { peerId, reason } of report.missing) {
+        // as docs/operations.md asks of an operator: a file without a valid header may belong to any stream
+        for (const [, path] of reason.matchAll(/ (quarantined\/[^,]+)/g)) {
+          this.#world.machines.find(machine => machine.peerId === peerId)!.disk.files.delete(path!)
+        }
+      }
       isGone = report.missing.length === 0
       await this.#process.delay(PAUSE_MS * 10)
     }

@@ -23,11 +23,6 @@ const args = await yargs(hideBin(process.argv))
     default: false,
     describe: 'Syncs keep nothing: the run must fail, which shows that it would notice'
   })
-  .option('erasures', {
-    type: 'boolean',
-    default: true,
-    describe: 'Erases a record before each cut, and cuts once more when all nodes state that the data is gone'
-  })
   .option('json', { type: 'boolean', default: false, describe: 'The report as one line of JSON' })
   .check(({ cuts }) =>
     (Number.isInteger(cuts) && cuts >= 1 && cuts <= CUTS_MAX) || `cuts must be an integer from 1 to ${CUTS_MAX}`
@@ -65,7 +60,6 @@ async function powercut (): Promise<number> {
       cuts: args.cuts,
       seed,
       lies: args.lyingDisks,
-      erases: args.erasures,
       signal: interrupt.signal,
       say: text => {
         process.stderr.write(`${text}\n`)

@@ -36,6 +36,7 @@ function release (version) {
   const before = JSON.parse(readFileSync('package.json', 'utf8')).version
   const installing = run('git', 'ls-files', ...INSTALLING).split('\n').filter(file => file !== '')
   show('npm', 'test')
+  show('npm', 'run', 'test:faults')
 
   try {
     writeFileSync(CHANGELOG, changes)

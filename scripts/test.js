@@ -1,6 +1,8 @@
-// Runs all tests that are built, each file in a process that runs no other meanwhile, several processes side by side.
+// Runs the tests that are built, each file in a process that runs no other meanwhile, several processes side by side.
 //
-//   node scripts/test.js [OPTION OF MOCHA ...]
+//   node scripts/test.js [--faults] [OPTION OF MOCHA ...]
+//
+// With --faults it runs the long searches for faults, and without it all other tests.
 import { spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -8,18 +10,24 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
+/** simulated clusters, the model and real power cuts: a fifth of all CPU time */
+const FAULTS = ['simulation/node/simulation.', 'powercut/unsynced.', 'model/model.', 'simulation/core/simulation.']
 /** what takes longest begins first, so that nothing is left alone at the end */
 const LONGEST = [
+  ...FAULTS,
   'checkout/style',
   'simulation/',
-  'model/',
   'docs/',
-  'powercut/',
+  'storage/level-key-values',
+  'actors/missing-segment-finder',
+  'client/pipelines',
   'kafka/clients',
   'console/console',
   'backup/',
   'cluster/',
   'cli/',
+  'actors/',
+  'client/',
   'storage/',
   'checkout/'
 ]
@@ -40,9 +48,12 @@ const V8 = [
   '--max-semi-space-size=32'
 ]
 
+const args = process.argv.slice(2)
+const isForFaults = args[0] === '--faults'
 const rank = file => (LONGEST.findIndex(start => file.startsWith(start)) + LONGEST.length + 1) % (LONGEST.length + 1)
 // by their sources: what was built of one that is gone stays behind
 const files = readdirSync(join(root, 'test'), { recursive: true }).filter(file => file.endsWith('.test.ts'))
+  .filter(file => FAULTS.some(start => file.startsWith(start)) === isForFaults)
   .sort((one, other) => rank(one) - rank(other) || (one < other ? -1 : 1))
 
 const { status, error } = spawnSync(process.execPath, [
@@ -51,7 +62,7 @@ const { status, error } = spawnSync(process.execPath, [
   '--parallel',
   '--jobs',
   PROCESSES,
-  ...process.argv.slice(2),
+  ...args.slice(isForFaults ? 1 : 0),
   ...files.map(file => join('dist/test', file.replace(/ts$/, 'js')))
 ], { cwd: root, stdio: 'inherit' })
 if (error != null) {

@@ -44,8 +44,6 @@ export interface PowercutOptions {
   readonly seed: number
   /** the disks say that they have synced, and haven't: something must be wrong then */
   readonly lies: boolean
-  /** a record is erased before each cut */
-  readonly erases: boolean
   readonly signal: AbortSignal
   readonly say: (text: string) => void
 }
@@ -113,7 +111,7 @@ async function withClient (
       await client.createStream(name, { replication: NODES, segmentBytes: SEGMENT_BYTES })
     )
   )
-  const secrets = options.erases ? await Secrets.create(client, NODES) : undefined
+  const secrets = await Secrets.create(client, NODES)
   const load = await LoadProcess.start(
     { cluster, peers, file, streams: STREAMS, requestTimeoutMs: REQUEST_TIMEOUT_MS },
     join(folder, 'writers.log')
@@ -130,7 +128,7 @@ async function withClient (
     for (; report.cuts < cuts; report.cuts++) {
       await recovered({ streams: STREAMS.map(({ name }) => name), acked, signal })
       await delay(dice.between(0, CALM_MS_MAX), undefined, { signal })
-      await secrets?.eraseOne(signal)
+      await secrets.eraseOne(signal)
       await delay(dice.between(0, REWRITE_MS), undefined, { signal })
       const some = dice.next() < 0.5 ? victims : dice.shuffled(victims).slice(0, 2)
       const { pages, names } = await powerFails(some, folders, dice)
@@ -141,11 +139,9 @@ async function withClient (
       report.names += names
     }
     await load.stop()
-    if (secrets != null) {
-      say('waiting until all nodes state that the erased data is gone, and cutting their power once more')
-      await secrets.gone(AbortSignal.any([signal, AbortSignal.timeout(ERASED_MS)]))
-      await powerFails(victims, folders, dice)
-    }
+    say('waiting until all nodes state that the erased data is gone, and cutting their power once more')
+    await secrets.gone(AbortSignal.any([signal, AbortSignal.timeout(ERASED_MS)]))
+    await powerFails(victims, folders, dice)
   } catch (err) {
     // a node that doesn't start again, or writes that don't go on
     load.kill()
@@ -164,13 +160,13 @@ async function withClient (
       ...load.failure == null ? [] : [load.failure],
       ...notWhole == null ? [] : [`not whole after ${WHOLE_MS} ms: ${notWhole}`],
       ...wrong,
-      ...await secrets?.wrong(victims.map(({ data }) => data)) ?? [],
+      ...await secrets.wrong(victims.map(({ data }) => data)),
       ...await watcher.differing(),
       ...watcher.quarantined,
       ...victims.flatMap(({ deaths }) => deaths)
     ]
 
-    return { ...report, acknowledged, found, erased: secrets?.erased ?? 0, wrong: all }
+    return { ...report, acknowledged, found, erased: secrets.erased, wrong: all }
   } finally {
     await asking.close()
   }

@@ -28,7 +28,12 @@ describe('a release', () => {
   const write = async (test: string): Promise<void> => {
     await writeFile(
       join(folder, 'package.json'),
-      JSON.stringify({ name: 'example', version: '0.1.0', files: ['CHANGELOG.md'], scripts: { test } })
+      JSON.stringify({
+        name: 'example',
+        version: '0.1.0',
+        files: ['CHANGELOG.md'],
+        scripts: { test, 'test:faults': test }
+      })
     )
     await writeFile(
       join(folder, 'package-lock.json'),

@@ -53,20 +53,6 @@ export const SCENARIOS: readonly Scenario[] = [
     reaches: [...DEATHS, ...DOUBT]
   },
   {
-    name: 'a machine that loses its power, with or without a mark',
-    bounds: {
-      heights: [1],
-      elections: [1],
-      deaths: 1,
-      syncs: 0,
-      seals: false,
-      oldWords: false,
-      lazy: true,
-      marks: 'sometimes'
-    },
-    reaches: [...DEATHS, ...DOUBT]
-  },
-  {
     name: 'a segment handed over',
     bounds: { heights: [1, 1], elections: [1, 1], deaths: 0, syncs: 0, seals: true, oldWords: false },
     reaches: [...ELECTIONS, ...SEALS, ...OPENS, 'won in the successor']
@@ -129,6 +115,20 @@ export const QUICK: readonly Scenario[] = [
     name: 'a death, with or without a mark',
     bounds: { heights: [1], elections: [1], deaths: 1, syncs: 1, seals: false, oldWords: false, marks: 'sometimes' },
     reaches: DEATHS
+  },
+  {
+    name: 'a machine that loses its power, with or without a mark',
+    bounds: {
+      heights: [1],
+      elections: [1],
+      deaths: 1,
+      syncs: 0,
+      seals: false,
+      oldWords: false,
+      lazy: true,
+      marks: 'sometimes'
+    },
+    reaches: [...DEATHS, ...DOUBT]
   },
   {
     name: 'a segment handed over',

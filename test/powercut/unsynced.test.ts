@@ -82,7 +82,7 @@ describe('a power cut', () => {
   })
 
   it('loses nothing that three nodes have acknowledged; where there is no compiler, the command says so', async () => {
-    const { code, stdout, stderr } = await run(['--cuts', '1', '--seed', '1', '--no-erasures', '--json'])
+    const { code, stdout, stderr } = await run(['--cuts', '1', '--seed', '1', '--json'])
     if (await whyNoPowercut() != null) {
       expect(code).to.equal(2)
       expect(stderr).to.match(/no power cuts here: .*(?:compiler|Linux)/)

@@ -2,6 +2,7 @@
  * Serves Kafka clients on a node, alongside libp2p. A client is a peer like any other: the gateway calls the node's own
  * services on its behalf, so that order, durability, permissions and quotas are those of every other client.
  */
+import { addWithin } from '../base/add-within.js'
 import { Acceptor } from './acceptor.js'
 import { ANONYMOUS } from './anonymous.js'
 import { Connection, versionsOf } from './connection.js'
@@ -194,12 +195,9 @@ export class KafkaGateway {
       this.#connections.delete(connection)
       this.#strangers.delete(connection)
     })
-    if (connection.isStranger && this.#strangers.add(connection).size > STRANGERS_MAX) {
-      const [oldest] = this.#strangers
-      this.#strangers.delete(oldest!)
-      if (oldest!.isStranger) {
-        void oldest!.close()
-      }
+    const oldest = connection.isStranger ? addWithin(this.#strangers, connection, STRANGERS_MAX) : undefined
+    if (oldest?.isStranger === true) {
+      void oldest.close()
     }
   }
 

@@ -1,6 +1,7 @@
 /** Serves health checks and metrics over HTTP. It doesn't depend on nodes. */
 import { createServer } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
+import { addWithin } from '../base/add-within.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
@@ -122,7 +123,7 @@ export class HttpEndpoint {
   }
 
   #connected (socket: Socket): void {
-    addWithin(this.#silent, socket, CONNECTIONS_MAX)
+    addWithin(this.#silent, socket, CONNECTIONS_MAX)?.destroy()
     const firstByte = setTimeout(() => {
       // after the next poll: if this process has stalled, the request may be waiting to be read
       setImmediate(() => {
@@ -154,7 +155,7 @@ export class HttpEndpoint {
   /** Waits until the node can be stopped, for up to `waitMs`, and returns the remaining reasons against it. */
   async #untilStoppable (socket: Socket, waitMs: number): Promise<readonly string[]> {
     if (waitMs > 0) {
-      addWithin(this.#waiting, socket, WAITING_MAX)
+      addWithin(this.#waiting, socket, WAITING_MAX)?.destroy()
       this.#closeAfter(socket, waitMs + CONNECTION_TIMEOUT_MS)
     }
     for (const endsAtMs = performance.now() + waitMs;; await delay(ASK_AGAIN_MS)) {
@@ -190,7 +191,7 @@ export class HttpEndpoint {
         const { contentType, text } = await this.#options.metrics.read(request.headers.accept)
         // the other answers fit into the system's buffers, however many there are at a time
         response.once('prefinish', () => {
-          addWithin(this.#unread, request.socket, UNREAD_MAX)
+          addWithin(this.#unread, request.socket, UNREAD_MAX)?.destroy()
         })
         response.once('finish', () => {
           this.#unread.delete(request.socket)
@@ -220,16 +221,6 @@ function hangUp (socket: Socket): void {
     Error.stackTraceLimit = stackTraceLimit
   })
   socket.destroy()
-}
-
-/** Adds a connection, and closes the oldest one if there are too many. */
-function addWithin (sockets: Set<Socket>, socket: Socket, most: number): void {
-  sockets.add(socket)
-  if (sockets.size > most) {
-    const [oldest] = sockets
-    sockets.delete(oldest!)
-    oldest!.destroy()
-  }
 }
 
 /** Returns the value of `wait=SECONDS` in a query, in ms. */

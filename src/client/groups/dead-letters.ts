@@ -28,6 +28,7 @@ import {
   TrimmedError
 } from '../../base/errors.js'
 import { runsOf } from '../../groups/heights.js'
+import { producerNameInSeries } from '../pipelines/derived.js'
 import { ErasureForwarder } from '../pipelines/erasure-forwarder.js'
 import { recordOrigin, openOrCreate, openPipelineStream } from '../pipelines/own-stream.js'
 import { AppendQueue } from '../write/append-queue.js'
@@ -179,7 +180,7 @@ export class DeadLetters {
       // read for each attempt: another member may have copied the letter after its data was erased
       const data = await this.#dataOf(letter, signal)
       try {
-        await this.#append(row === 0 ? first : `${first}\0${row}`, letter.height + 1, data, signal)
+        await this.#append(producerNameInSeries(first, row), letter.height + 1, data, signal)
         return
       } catch (err) {
         if (!(err instanceof SequenceTakenError)) {

@@ -25,6 +25,11 @@ export interface DerivedBlock {
   readonly sourceHeight: Height
 }
 
+/** Returns the name of one of the producers that write a dead-letter stream. Row 0 is the first one's own name. */
+export function producerNameInSeries (first: string, row: number): string {
+  return row === 0 ? first : `${first}\0${row}`
+}
+
 /** Returns the blocks in `target` that were made of these blocks. Reads all of the target, if there is a pipeline. */
 export async function derivedFrom (
   { source, ranges, pipelines }: Origin,
@@ -36,7 +41,7 @@ export async function derivedFrom (
   const ends = new Map<string, number>()
   const lookAhead = (first: string, from: number): void => {
     for (let row = ends.get(first) ?? 0; row < from + PRODUCERS_AHEAD; ends.set(first, ++row)) {
-      producers.set(toHex(pipelineProducerId(row === 0 ? first : `${first}\0${row}`)), { first, row })
+      producers.set(toHex(pipelineProducerId(producerNameInSeries(first, row))), { first, row })
     }
   }
   pipelines.forEach(pipeline => {

@@ -6,8 +6,9 @@ import { pause } from '../../base/deadline.js'
 import { NotAllowedError } from '../../base/errors.js'
 import { SerialQueue } from '../../base/serial-queue.js'
 import { warn } from '../../base/warn.js'
-import { countOf, isIn, joined, without } from '../../groups/heights.js'
+import { countOf, isIn, without } from '../../groups/heights.js'
 import { DELAY_MS, dueOf } from '../admin/erasures.js'
+import { rangesOfErasures } from '../read/erasure-pages.js'
 import { isRetryable } from '../routing/attempts.js'
 import { derivedFrom } from './derived.js'
 import type { Clock } from '../../base/clock.js'
@@ -105,9 +106,13 @@ export class ErasureForwarder {
       return
     }
 
-    const copies = await derivedFrom({ source: source.id, ranges: rangesOf(ready), pipelines: [name] }, target, signal)
+    const copies = await derivedFrom(
+      { source: source.id, ranges: rangesOfErasures(ready), pipelines: [name] },
+      target,
+      signal
+    )
     const requests = await target.erasures.list({ signal })
-    const requested = rangesOf(requests)
+    const requested = rangesOfErasures(requests)
     const canceled = new Set(requests.flatMap(request => request.canceled == null ? [] : [request.reference]))
     const left = copies.filter(({ height }) => !isIn(requested, height))
     let failure: { readonly err: unknown } | undefined
@@ -167,8 +172,4 @@ export class ErasureForwarder {
       }
     }
   }
-}
-
-function rangesOf (erasures: readonly Erasure[]): HeightRange[] {
-  return joined(erasures.flatMap(({ ranges }) => ranges).sort((a, b) => a.from - b.from))
 }

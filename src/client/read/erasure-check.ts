@@ -4,8 +4,8 @@
  */
 import { erasedRanges, headersOf } from '../../chain/index.js'
 import { BrokenChainError, BusyError, CatenaryError } from '../../base/errors.js'
-import { joined, without } from '../../groups/heights.js'
-import { erasureVotes } from './erasure-pages.js'
+import { without } from '../../groups/heights.js'
+import { erasureVotes, rangesOfErasures } from './erasure-pages.js'
 import type { HeightRange } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { ReaderContext } from './read-plan.js'
@@ -70,9 +70,7 @@ export class ErasureCheck {
 
 /** Returns the heights of the erasures that are due, ascending. */
 function dueHeightsIn (erasures: readonly Erasure[]): HeightRange[] {
-  return joined(
-    erasures.filter(({ due }) => due != null).flatMap(({ ranges }) => ranges).sort((a, b) => a.from - b.from)
-  )
+  return rangesOfErasures(erasures.filter(({ due }) => due != null))
 }
 
 /** Yields the length and the erased heights of each frame. Ends at a damaged one: verifying it reports the damage. */

@@ -2,6 +2,8 @@
 import { TimeLimit } from '../../base/deadline.js'
 import { ClosedError, ProtocolError } from '../../base/errors.js'
 import { majority } from '../../chain/index.js'
+import { joined } from '../../groups/heights.js'
+import { ERASURES_MAX } from '../../protocols/admin/status-codec.js'
 import { provenTail } from './proven-tail.js'
 import type { Height, HeightRange } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
@@ -9,8 +11,6 @@ import type { ReaderContext } from './read-plan.js'
 
 /** time for all pages of one node's list, in ms */
 const LIST_TIMEOUT_MS = 30_000
-/** as many erasures as a catalog can have: a malicious node's list may have no end */
-const LISTED_MAX = 65_536
 /** how long the shards of a stream's newest segment are asked before the client looks for a newer one, in ms */
 const SHARDS_KEPT_MS = 60_000
 
@@ -30,6 +30,11 @@ interface ListOptions {
   readonly isEnough?: (lists: ReadonlyArray<readonly Erasure[]>) => boolean
 }
 
+/** Returns the heights of the blocks that these erasures name, ascending. */
+export function rangesOfErasures (erasures: readonly Erasure[]): HeightRange[] {
+  return joined(erasures.flatMap(({ ranges }) => ranges).sort((a, b) => a.from - b.from))
+}
+
 /**
  * Returns the erasures of all pages.
  *
@@ -39,8 +44,8 @@ interface ListOptions {
 export async function allErasures (pageAfter: (height: Height) => Promise<Erasure[]>): Promise<Erasure[]> {
   const all: Erasure[] = []
   for (let page = await pageAfter(0); page.length > 0; page = await pageAfter(all.at(-1)!.height)) {
-    if (all.push(...page) > LISTED_MAX) {
-      throw new ProtocolError(`A node lists more than ${LISTED_MAX} erasures`)
+    if (all.push(...page) > ERASURES_MAX) {
+      throw new ProtocolError(`A node lists more than ${ERASURES_MAX} erasures`)
     }
   }
 

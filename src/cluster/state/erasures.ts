@@ -14,14 +14,14 @@ import { HASH_BYTES, hashToId, idToHash, isInternalStreamName, toSafeInteger } f
 import { ErasuresPart as PbErasuresPart } from '../../chain/pb/catalog.pb.js'
 import { countOf, joined } from '../../groups/heights.js'
 import { decodeRuns, encodeRuns } from '../../groups/run-codec.js'
+import { ERASURES_MAX } from '../../protocols/admin/status-codec.js'
 import { access } from './access.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Height, StreamId, Timestamp } from '../../chain/index.js'
 import type { Run } from '../../groups/heights.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
 
-/** maximum number of erasures in a catalog, and of bytes for the heights of their blocks: every node keeps them */
-export const ERASURES_MAX = 65_536
+/** maximum number of bytes for the heights of all erased blocks: every node keeps them */
 export const RUNS_BYTES_MAX = 16 * 1024 * 1024
 /** maximum number of runs in one request */
 export const RUNS_MAX = 16_384

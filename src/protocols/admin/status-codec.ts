@@ -6,6 +6,8 @@ import type { NodeStatus, ShardStatus } from './service.js'
 
 /** most streams in a page of a list, and most nodes and shards in a status */
 export const LISTED_MAX = 16_384
+/** maximum number of erasures in a catalog, and so in a node's list: every node keeps them */
+export const ERASURES_MAX = 65_536
 export const ADDRESSES_MAX = 16
 export const FORKS_MAX = 64
 /** as many as a catalog can have */

@@ -13,7 +13,7 @@ import type { Listener } from './listener.js'
 /** until a client has sent its first byte and, with TLS, completed its handshake */
 const OPENING_MS = 10_000
 /** most connections that haven't done so yet */
-const OPENING_MAX = 512
+const UNOPENED_MAX = 512
 const RELOAD_MS = 60_000
 /** of a TLS handshake; a Kafka request begins with its length, whose first byte is 0 */
 const HANDSHAKE = 22
@@ -114,7 +114,7 @@ export class Acceptor {
     })
     this.#sockets.add(socket)
     this.#opening.set(endpoint, { socket, disarm })
-    if (this.#opening.size > OPENING_MAX) {
+    if (this.#opening.size > UNOPENED_MAX) {
       // a flood of connections must not keep clients out
       const [key, oldest] = this.#opening.entries().next().value!
       oldest.socket.destroy()

@@ -84,7 +84,7 @@ export class MemberSessions {
   ): AsyncGenerator<MemberMessage, void, undefined> {
     const { signal: ending } = this.#owner
     ending.throwIfAborted()
-    const message: MemberMessage[] = []
+    const messages: MemberMessage[] = []
     let waiting = 0
     let isDeaf = false
     let wake = Promise.withResolvers<void>()
@@ -98,11 +98,11 @@ export class MemberSessions {
       if (isDeaf) {
         return
       }
-      message.push(one)
+      messages.push(one)
       waiting += 1 + ('runs' in one ? one.runs.length : 0)
       if (waiting > TOLD_RUNS_MAX) {
         isDeaf = true
-        message.length = 0
+        messages.length = 0
         leave()
       }
       wake.resolve()
@@ -136,12 +136,12 @@ export class MemberSessions {
     try {
       while (!signal.aborted) {
         waiting = 0
-        yield* message.splice(0)
+        yield* messages.splice(0)
         ending.throwIfAborted()
         if (isDeaf) {
           throw new BusyError(`session ${session} does not read its events`)
         }
-        if (message.length === 0) {
+        if (messages.length === 0) {
           await wake.promise
           wake = Promise.withResolvers()
         }

@@ -23,18 +23,21 @@ const BLOCKS = 1_500
 
 /** The group's stream, in memory. */
 class FakeGroupLog implements GroupLog {
-  readonly blocks: Uint8Array[] = [encodeGroupBlock({
-    commands: [{
-      type: 'created',
-      settings: { source: STREAM, order: 'any', sessionTimeoutMs: 30_000, maxDeliveries: 0, fenceBase: 0 },
-      start: { height: 0, hash: HASH }
-    }],
-    snapshotAt: 0
-  })]
-
+  readonly blocks: Uint8Array[]
   /** when each was written, in microseconds */
   readonly timestamps: number[] = []
   nowMicros = (): number => 0
+
+  constructor ({ order = 'any', maxDeliveries = 0 }: { order?: 'any' | 'strict', maxDeliveries?: number } = {}) {
+    this.blocks = [encodeGroupBlock({
+      commands: [{
+        type: 'created',
+        settings: { source: STREAM, order, sessionTimeoutMs: 30_000, maxDeliveries, fenceBase: 0 },
+        start: { height: 0, hash: HASH }
+      }],
+      snapshotAt: 0
+    })]
+  }
 
   async last (): Promise<{ height: number, data: Uint8Array }> {
     return { height: this.blocks.length - 1, data: this.blocks.at(-1)! }
@@ -91,15 +94,7 @@ describe('the coordinator of a group', () => {
   })
 
   it('does not acknowledge a block after a failed one of its key, in whatever order a member reports both', async () => {
-    const log = new FakeGroupLog()
-    log.blocks[0] = encodeGroupBlock({
-      commands: [{
-        type: 'created',
-        settings: { source: STREAM, order: 'strict', sessionTimeoutMs: 30_000, maxDeliveries: 0, fenceBase: 0 },
-        start: { height: 0, hash: HASH }
-      }],
-      snapshotAt: 0
-    })
+    const log = new FakeGroupLog({ order: 'strict' })
     const coordinator = await start(log)
     const leases: number[] = []
     for await (
@@ -214,14 +209,6 @@ describe('the coordinator of a group', () => {
 
   it('makes members wait that return more runs than a second allows, but not those that finish them', async () => {
     const log = new FakeGroupLog()
-    log.blocks[0] = encodeGroupBlock({
-      commands: [{
-        type: 'created',
-        settings: { source: STREAM, order: 'any', sessionTimeoutMs: 30_000, maxDeliveries: 0, fenceBase: 0 },
-        start: { height: 0, hash: HASH }
-      }],
-      snapshotAt: 0
-    })
     const clock = new ManualClock()
     const coordinator = await GroupCoordinator.start({ ...optionsFor(log), clock }, new AbortController().signal)
     started.push(coordinator)
@@ -246,15 +233,7 @@ describe('the coordinator of a group', () => {
   })
 
   it('lists a dead letter as uncertain until another block succeeds', async () => {
-    const log = new FakeGroupLog()
-    log.blocks[0] = encodeGroupBlock({
-      commands: [{
-        type: 'created',
-        settings: { source: STREAM, order: 'any', sessionTimeoutMs: 30_000, maxDeliveries: 1, fenceBase: 0 },
-        start: { height: 0, hash: HASH }
-      }],
-      snapshotAt: 0
-    })
+    const log = new FakeGroupLog({ maxDeliveries: 1 })
     const coordinator = await start(log)
     const subscription = coordinator.subscribe(
       { session: SESSION, blocks: 2, peer: 'a peer' },

@@ -1,6 +1,6 @@
 /**
  * Runs every `*.txt` of a folder: commands, `----`, the expected trace. With REWRITE=1 in the environment the traces
- * are written anew instead; the difference is for a person to read.
+ * are rewritten instead; the difference is for a person to read.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

@@ -1,6 +1,6 @@
 /**
  * Nodes that come and go under load, by the commands that an operator has: they join with tickets, drain, are resumed,
- * removed, killed for good and replaced by others with an empty disk, while any of them may be killed and started
+ * removed, killed permanently and replaced by others with an empty disk, while any of them may be killed and started
  * again. Afterwards everything that was acknowledged is looked for, and every segment must have as many copies as it
  * should.
  */

@@ -29,7 +29,7 @@ describe('the segments that still need a node', () => {
   let asked: string[]
 
   /**
-   * Three nodes, and one that was removed: it was started with an empty folder, and waits for a catalog that nobody
+   * Three nodes, and one that was removed: it was started with an empty folder, and waits for a catalog that no node
    * shows it.
    */
   const cluster = (segments: readonly HeldSegment[]): Cluster => {

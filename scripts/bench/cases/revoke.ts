@@ -1,6 +1,6 @@
 /**
- * How long somebody goes on who is revoked: from the command to the end of his read that follows, of his long poll and
- * of his writer.
+ * Measures how long a client continues after its permissions are revoked: from the command until its following read,
+ * its long poll and its writer have ended.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,7 +1,7 @@
 /**
  * A producer that numbers its blocks and sends each until it is acknowledged, two frames at a time, which it may cut
- * anew when it sends them again; now and then it reads with a fresh read. It knows nothing but which machine answered
- * last.
+ * differently when it sends them again; now and then it reads with a fresh read. It knows nothing but which machine
+ * answered last.
  */
 import { FrameBuilder, parseFrame } from '../../../src/chain/index.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
@@ -84,8 +84,8 @@ export class SimClient {
   }
 
   /**
-   * The blocks of frames that follow on one another, in frames of other sizes. Answers to what was sent of them count
-   * no more.
+   * The blocks of frames that follow on one another, in frames of other sizes. Answers to what was sent of them no
+   * longer count.
    */
   #cutAnew (): void {
     const { world } = this

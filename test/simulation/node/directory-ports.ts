@@ -1,5 +1,5 @@
 /**
- * Gossip and DHT without libraries: a record reaches whoever can be reached, and is judged there as it would be by a
+ * Gossip and DHT without libraries: a record reaches every reachable node, and is judged there as it would be by a
  * real one.
  */
 import { random } from '../../../src/replication/random.js'

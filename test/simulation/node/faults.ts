@@ -245,7 +245,7 @@ export class Faults {
   }
 
   /**
-   * A snapshot of its volume is restored after the node has gone on; somebody sees to it, and gives it a new folder.
+   * A snapshot of its volume is restored after the node has gone on; the operator then gives it a new folder.
    */
   async rollBack (machine: Machine): Promise<void> {
     const { incarnation } = machine

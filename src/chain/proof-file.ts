@@ -17,7 +17,7 @@ import type { Proof, Proven, VerifyProofOptions } from './proof.js'
 
 /** most bytes of a proof's file: a chain of some forty thousand seals of three shards, or frames of half a segment */
 export const PROOF_FILE_BYTES_MAX = 64 * 1024 * 1024
-const VERSION = 2
+const VERSION = 3
 /** the start of the checksum's line; the checksum covers all bytes before it */
 const CHECKSUM_LINE = '  "sha256": '
 const FILE_END = '\n}\n'

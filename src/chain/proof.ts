@@ -43,26 +43,57 @@ export interface Proof {
   readonly path: readonly Uint8Array[]
 }
 
-/** bytes of a block in a proof, before its data or hash: its header without `dataHash` and `prevHash` */
-const BLOCK_HEADER_BYTES = HASHED.prevHash - HASHED.producer
+/**
+ * Offsets of a block's fields in a proof. The height is left out, because it follows from the block's position, and so
+ * are the high bytes of the timestamp, the sequence and the kind, which are always zero. Then the proof of a record of
+ * 1 KiB fits into 5 KB.
+ */
+const PROVEN = { producer: 0, timestamp: 16, sequence: 23, length: 30, kind: 34, body: 35 } as const
 
 /** Encodes the block at a cursor's position for a proof: with its data and salt, or only with their hash. */
 export function encodeProofBlock (cursor: BlockCursor, hasData: boolean): Uint8Array {
-  const { frame, height, sequence, dataBytes, isErased } = cursor
-  const header = new Uint8Array(BLOCK_HEADER_BYTES)
-  const view = new DataView(header.buffer)
-  header.set(frame.producer)
-  writeUint64(view, HASHED.timestamp - HASHED.producer, frame.timestamp)
-  writeUint64(view, HASHED.height - HASHED.producer, height)
-  writeUint64(view, HASHED.sequence - HASHED.producer, sequence)
-  view.setUint32(HASHED.kind - HASHED.producer, frame.kind, true)
-  view.setUint32(
-    HASHED.length - HASHED.producer,
-    dataBytes + (isErased ? LENGTH_ERASED : hasData ? 0 : LENGTH_LEFT_OUT),
-    true
-  )
+  const { frame, sequence, dataBytes, isErased } = cursor
+  const fields = new Uint8Array(PROVEN.body)
+  const view = new DataView(fields.buffer)
+  fields.set(frame.producer)
+  // each field overwrites the eighth byte of the one before
+  writeUint64(view, PROVEN.timestamp, frame.timestamp)
+  writeUint64(view, PROVEN.sequence, sequence)
+  view.setUint32(PROVEN.length, dataBytes + (isErased ? LENGTH_ERASED : hasData ? 0 : LENGTH_LEFT_OUT), true)
+  fields[PROVEN.kind] = frame.kind
 
-  return concat(hasData && !isErased ? [header, cursor.salt, cursor.data] : [header, cursor.dataHash])
+  return concat(hasData && !isErased ? [fields, cursor.salt, cursor.data] : [fields, cursor.dataHash])
+}
+
+/** Returns the 112 bytes that the hash of the block at a cursor's position covers. */
+export function hashedHeaderOf (cursor: BlockCursor): Uint8Array {
+  const { frame, index, height, dataHash } = cursor
+
+  return hashedHeader(
+    encodeProofBlock(cursor, false),
+    height,
+    dataHash,
+    index === 0 ? frame.prevHash : frame.hashOf(index - 1)
+  )
+}
+
+/** Completes a block's fields from a proof to the header that its hash covers. */
+function hashedHeader (fields: Uint8Array, height: Height, dataHash: Uint8Array, prevHash: Uint8Array): Uint8Array {
+  const header = new Uint8Array(HASHED_HEADER_BYTES)
+  const view = new DataView(header.buffer)
+  header.set(dataHash, HASHED.dataHash)
+  header.set(fields.subarray(PROVEN.producer, PROVEN.sequence), HASHED.producer)
+  writeUint64(view, HASHED.height, height)
+  header.set(fields.subarray(PROVEN.sequence, PROVEN.length), HASHED.sequence)
+  view.setUint32(HASHED.kind, fields[PROVEN.kind]!, true)
+  view.setUint32(HASHED.length, flaggedLengthOf(fields) & LENGTH_MASK, true)
+  header.set(prevHash, HASHED.prevHash)
+
+  return header
+}
+
+function flaggedLengthOf (fields: Uint8Array): number {
+  return new DataView(fields.buffer, fields.byteOffset).getUint32(PROVEN.length, true)
 }
 
 /** Returns the height after the next leaf of the segment's tree, starting with the block at `height`. */
@@ -217,20 +248,17 @@ function chainOf (
   segment: SegmentId
 ): { readonly blocks: ProvenBlock[], readonly end: Height, readonly hash: Uint8Array } {
   const blocks: ProvenBlock[] = []
-  const header = new Uint8Array(HASHED_HEADER_BYTES)
-  const view = new DataView(header.buffer)
   let hash = prevHash
   let height = from
 
   for (let at = 0; at < blocksBytes.length; height++) {
-    header.set(take(blocksBytes, at, BLOCK_HEADER_BYTES, height), HASHED.producer)
-    at += BLOCK_HEADER_BYTES
-    const flagged = view.getUint32(HASHED.length, true)
+    const fields = take(blocksBytes, at, PROVEN.body, height)
+    at += PROVEN.body
+    const flagged = flaggedLengthOf(fields)
     const length = flagged & LENGTH_MASK
-    const kind = view.getUint32(HASHED.kind, true)
     const hasData = flagged === length
     if (
-      readUint64(view, HASHED.height) !== height || (hasData && (kind !== BlockKind.data || height >= to)) ||
+      (hasData && (fields[PROVEN.kind] !== BlockKind.data || height >= to)) ||
       flagged >= LENGTH_ERASED + LENGTH_LEFT_OUT
     ) {
       throw new InvalidProofError(`its block at height ${height} is not what belongs there`)
@@ -239,15 +267,13 @@ function chainOf (
     const body = take(blocksBytes, at, hasData ? saltBytes + length : HASH_BYTES, height)
     at += body.length
 
-    header.set(hasData ? sha256(body) : body, HASHED.dataHash)
-    view.setUint32(HASHED.length, length, true)
-    header.set(hash, HASHED.prevHash)
+    const header = hashedHeader(fields, height, hasData ? sha256(body) : body, hash)
     hash = sha256(header)
     if (hasData) {
       blocks.push({
         token: `${segment}.${hashToId(hash)}`,
         height,
-        timestamp: readUint64(view, HASHED.timestamp),
+        timestamp: readUint64(new DataView(header.buffer), HASHED.timestamp),
         producer: header.slice(HASHED.producer, HASHED.producer + PRODUCER_BYTES),
         data: body.subarray(saltBytes)
       })

@@ -3,7 +3,7 @@ import {
   bytesEqual,
   concat,
   decodeRecord,
-  encodeProofBlock,
+  hashedHeaderOf,
   HASH_BYTES,
   rootOfPath,
   sha256,
@@ -24,8 +24,6 @@ import type { LogFiles } from './log-files.js'
 
 /** bytes of a block's header that the line `extra` contains: all but the hash of the data */
 const EXTRA_HEADER_BYTES = 80
-/** of these, the ones before the previous block's hash */
-const FIELDS_BYTES = EXTRA_HEADER_BYTES - HASH_BYTES
 
 export interface LogOptions {
   /** the log's URL or directory, or its files */
@@ -125,16 +123,18 @@ async function readBlock (
     for (const frame of frames) {
       for (const cursor = frame.cursor(); frame.kind === BlockKind.data && cursor.next();) {
         if (cursor.height === height && !cursor.isErased) {
-          const { index, salt, dataHash } = cursor
-          const prevHash = index === 0 ? frame.prevHash : frame.hashOf(index - 1)
-          const header = concat([encodeProofBlock(cursor, true).subarray(0, FIELDS_BYTES), prevHash])
+          const header = hashedHeaderOf(cursor)
           const data = stream.settings.content === 'records'
             ? decodeRecord(cursor.data).value ?? new Uint8Array()
             : cursor.data
 
           return {
-            entry: sha256(concat([dataHash, header])),
-            extra: concat([header, salt, cursor.data.subarray(0, cursor.data.length - data.length)]),
+            entry: sha256(header),
+            extra: concat([
+              header.subarray(HASH_BYTES),
+              cursor.salt,
+              cursor.data.subarray(0, cursor.data.length - data.length)
+            ]),
             data: Uint8Array.from(data)
           }
         }

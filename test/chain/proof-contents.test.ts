@@ -6,6 +6,7 @@ import { decodeProof, encodeProof, LEAF_EVERY } from '../../src/chain/index.js'
 import { SignedStream } from './signed-stream.js'
 
 const FORMATS = join(import.meta.dirname, '../../../docs/formats.md')
+const SEGMENT_BYTES = 64 * 1024 * 1024
 const RECORD_BYTES = [100, 1024, 16 * 1024]
 /** what a segment has before and after each record that is proven */
 const OTHERS_PER_FRAME = 8192
@@ -15,7 +16,7 @@ describe('a proof of one block', () => {
   it('has the sizes that are documented, for any block size, position and segment', async () => {
     const others = Array.from({ length: OTHERS_PER_FRAME }, () => 'x')
     const records = RECORD_BYTES.map(bytes => 'r'.repeat(bytes))
-    const stream = new SignedStream(64 * 1024 * 1024)
+    const stream = new SignedStream(SEGMENT_BYTES)
     const rows: string[] = []
     for (let segment = 0; segment < 3; segment++) {
       const places = { first: stream.end, middle: 0, last: 0 }
@@ -39,6 +40,19 @@ describe('a proof of one block', () => {
     }
 
     expect(readFileSync(FORMATS, 'utf8')).to.contain(rows.join('\n'))
+  })
+
+  it('has at most 5 KB for a record of 1 KiB, at the worst position of a full first segment', async () => {
+    const stream = new SignedStream(SEGMENT_BYTES)
+    const record = 'r'.repeat(1024)
+    // only the number of the other blocks matters, not their size
+    stream.append(Array.from({ length: LEAF_EVERY }, () => 'x'))
+    stream.append([record])
+    while (stream.end + OTHERS_PER_FRAME < SEGMENT_BYTES / record.length) {
+      stream.append(Array.from({ length: OTHERS_PER_FRAME }, () => 'x'))
+    }
+
+    expect(encodeProof(await stream.proof(LEAF_EVERY, LEAF_EVERY + 1)).length).to.be.within(4900, 5000)
   })
 
   it("contains no other block's data or salt", async () => {

@@ -135,8 +135,8 @@ describe('a proof', () => {
         ) => [height, String(Buffer.from(data))])
       ).to.deep.equal([[height, texts[height]]])
       // no more than that, and the headers of 15 others
-      expect(Buffer.from(proof.blocksBytes).includes('block', 48 + 16 + texts[height]!.length + 16)).to.equal(false)
-      expect(proof.blocksBytes.length).to.be.below(48 + 40 + 15 * 80)
+      expect(Buffer.from(proof.blocksBytes).includes('block', 35 + 16 + texts[height]!.length + 16)).to.equal(false)
+      expect(proof.blocksBytes.length).to.be.below(35 + 40 + 15 * 67)
     }
   })
 
@@ -219,7 +219,7 @@ describe('a proof', () => {
   it('is rejected if its blocks are incomplete, or not those of the receipt', async () => {
     const proof = await stream.proof(5, 7)
     const { blocksBytes } = proof
-    const first = 48 + 32 // header, salt and data
+    const first = 35 + 32 // header, salt and data
 
     expect(await refusal({ ...proof, blocksBytes: blocksBytes.subarray(0, -1) })).to.match(/height 7 is incomplete/)
     expect(await refusal({ ...proof, blocksBytes: blocksBytes.subarray(0, first) })).to.match(
@@ -233,10 +233,10 @@ describe('a proof', () => {
         ...proof,
         blocksBytes: Buffer.concat([blocksBytes.subarray(first), blocksBytes.subarray(0, first)])
       })
-    ).to.match(/height 5 is not what belongs there/)
+    ).to.match(/height 7 is not what belongs there/)
     expect(await refusal({ ...proof, prevHash: proof.receipt.hash })).to.match(/another hash than the receipt/)
     expect(await refusal({ ...proof, path: [proof.receipt.hash] })).to.match(/another hash than the receipt/)
-    expect(await refusal({ ...proof, from: 4 })).to.match(/height 4 is not what belongs there/)
+    expect(await refusal({ ...proof, from: 6, to: 8 })).to.match(/do not lead to the receipt's root/)
     expect(await refusal({ ...proof, to: 9 })).to.match(/from 5 to 9/)
     expect(await refusal({ ...proof, to: 6 })).to.match(/height 6 is not what belongs there/) // it has data that it doesn't speak of
   })
@@ -306,10 +306,10 @@ describe("a proof's file", () => {
     expect(await changed(text => `${text}\n`)).to.match(/as it would be written|checksum/)
     expect(await changed(text => ` ${text}`)).to.match(/byte 0 .* as it would be written/)
     expect(await changed(text => text.slice(0, -1))).to.match(/checksum/)
-    expect(await changed(text => text.replace('"version": 2', '"version": 2.0'))).to.match(/as it would be written/)
-    expect(await changed(text => text.replace('"version": 2', '"version": 3'))).to.match(/version 3 is not 2/)
+    expect(await changed(text => text.replace('"version": 3', '"version": 3.0'))).to.match(/as it would be written/)
+    expect(await changed(text => text.replace('"version": 3', '"version": 4'))).to.match(/version 4 is not 3/)
     expect(await changed(text => text.replace('{\n', '{\n  "more": 1,\n'))).to.match(/as it would be written/)
-    expect(await changed(text => text.replace('{\n', '{\n  "version": 2,\n'))).to.match(/as it would be written/)
+    expect(await changed(text => text.replace('{\n', '{\n  "version": 3,\n'))).to.match(/as it would be written/)
     expect(await changed(text => JSON.stringify(JSON.parse(text)))).to.match(/as it would be written/)
     expect(await changed(text => text.replace('"seals": [', '"seals": {'))).to.match(/not JSON/)
     expect(await changed(text => text.replace(/"seals": \[.*?\n {2}\]/s, '"seals": 3'))).to.match(
@@ -324,7 +324,7 @@ describe("a proof's file", () => {
     expect(await changed(text => text.replace('"receipt": {', '"receipt": [{').replace('  "from"', '"f"'))).to.match(
       /not JSON/
     )
-    expect(await changed(text => text.replace('"from": 6', '"from": 5'))).to.match(/height 5/)
+    expect(await changed(text => text.replace('"from": 6', '"from": 5'))).to.match(/blocks from 5 to/)
     expect(await check(new Uint8Array(PROOF_FILE_BYTES_MAX + 1))).to.be.instanceOf(InvalidProofError)
   })
 

@@ -1,5 +1,5 @@
 /**
- * `catenary/client`: a client over a libp2p that is there already, where `connect` of `catenary` makes one of its own.
+ * `catenary/client`: a client over an existing libp2p node, whereas `connect` of `catenary` creates its own.
  */
 import './base/polyfill.js'
 import { InvalidArgumentError } from './base/errors.js'

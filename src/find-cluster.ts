@@ -13,7 +13,7 @@ import { isPeerId } from './chain/index.js'
 import { OPERATOR_KEY_FILE } from './transport/keys.js'
 import type { CatalogPlace } from './client/index.js'
 
-/** name of the file that tells where a testnet's nodes are */
+/** name of the file that lists the addresses of a testnet's nodes */
 export const TESTNET_FILE = 'testnet.json'
 /** directory of a testnet, unless another one is named */
 export const TESTNET_FOLDER = 'testnet'
@@ -155,7 +155,7 @@ export function contextsFile (env: Surroundings['env']): string {
 }
 
 /**
- * The choice with what the context says: the one named by `--context` or `CATENARY_CONTEXT`, or the one in use, unless
+ * Completes the choice from a context: the one named by `--context` or `CATENARY_CONTEXT`, or the one in use, unless
  * the choice or the environment names nodes.
  *
  * @throws {InvalidArgumentError} if there is none of this name
@@ -233,7 +233,7 @@ export async function parseAddresses (texts: readonly string[], from: string, cw
   )).flat()
 }
 
-/** True if the address says whose it is. */
+/** Returns true if the address contains a peer id. */
 export function hasPeerId (address: string): boolean {
   return multiaddr(address).getComponents().at(-1)?.name === 'p2p'
 }

@@ -80,7 +80,7 @@ interface Subjects {
   readonly named: ReadonlySet<string>
 }
 
-/** The object of a request: a stream, a stream that is to be created, or, without either, the cluster. */
+/** The object of a request: a stream, a stream to create, or, without either, the cluster. */
 export interface Asked {
   readonly stream?: StreamId
   readonly name?: string

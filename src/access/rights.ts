@@ -30,7 +30,7 @@ export type Right =
   /** calls between nodes of the cluster */
   | 'replicate'
 
-/** A right and its object: a stream, a stream that is to be created, a segment, or, if none is named, the cluster. */
+/** A right and its object: a stream, a stream to create, a segment, or, if none is named, the cluster. */
 export interface Need {
   readonly right: Right
   readonly stream?: StreamId
@@ -45,7 +45,7 @@ export const NEEDED: Record<
   Right,
   { readonly words: string, readonly granted: readonly GrantedRight[], readonly byName?: boolean }
 > = {
-  describe: { words: 'be told of', granted: ['read', 'append', 'create', 'observe'] },
+  describe: { words: 'describe', granted: ['read', 'append', 'create', 'observe'] },
   observe: { words: 'observe', granted: ['observe'] },
   find: { words: 'look for', granted: ['read', 'append', 'observe'] },
   create: { words: 'make', granted: ['create'] },

@@ -10,7 +10,7 @@ import { MODULE_URL } from './module-url.js'
 export interface Addon {
   /** hashes the blocks of a frame; missing where this Node lends no SHA-256 */
   readonly chain?: unknown
-  /** makes indexes beside the main thread; missing where this Node lends no SHA-256 */
+  /** builds indexes off the main thread; missing where this Node lends no SHA-256 */
   readonly index?: unknown
   /** parts of files as memory */
   readonly maps?: unknown

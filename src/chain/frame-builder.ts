@@ -120,7 +120,7 @@ export class FrameBuilder {
   }
 
   /**
-   * Lets `write` write blocks without their own sequences behind the present ones: it receives the frame's memory and
+   * Lets `write` write blocks without their own sequences after the present ones: it receives the frame's memory and
    * where to begin, and returns the number of blocks and where they end. Returns false, and does nothing, if it returns
    * undefined.
    */

@@ -97,6 +97,6 @@ function link (
   leaves?: Uint8Array
 ): void {
   if (!frameChain.link(frame, lastHash, prefixes, hashes, leaves)) {
-    throw new InvariantError(`${frame.length} bytes whose blocks aren't what their header says were taken for a frame`)
+    throw new InvariantError(`${frame.length} bytes were treated as a frame, but their blocks don't match their header`)
   }
 }

@@ -249,7 +249,7 @@ function jsonOf (bytes: Uint8Array): unknown {
     const end = nextEnd(bytes, 0)
     throw new InvalidProofError(
       end !== -1 && end < bytes.length
-        ? 'the file has several proofs side by side, or something behind one: verifyProofFiles checks those'
+        ? 'the file has several proofs side by side, or other data after a proof: verifyProofFiles checks those'
         : `the file is not JSON: ${(err as Error).message}`,
       { cause: err }
     )

@@ -35,7 +35,7 @@ export interface StreamRecord {
   /** undefined in a tombstone, which deletes the key */
   readonly value?: Uint8Array
   /**
-   * the record's own time in milliseconds since 1970, if its producer has set one; the block's `timestamp` tells when
+   * the record's own time in milliseconds since 1970, if its producer has set one; the block's `timestamp` records when
    * it was written
    */
   readonly time?: number
@@ -176,7 +176,7 @@ class RecordCursor {
   value (hasValue: boolean): Uint8Array | undefined {
     if (!hasValue && this.#at < this.#bytes.length) {
       throw new MalformedRecordError(
-        `${this.#bytes.length - this.#at} bytes behind a tombstone, which has no value`,
+        `${this.#bytes.length - this.#at} bytes after a tombstone, which has no value`,
         this.#at
       )
     }

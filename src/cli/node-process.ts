@@ -94,7 +94,7 @@ export class NodeProcess {
       ]
       const [program, ...before] = [...command, process.execPath, MAIN]
       // in a group of its own, so that a terminal's Ctrl-C reaches this process alone, which then stops its nodes;
-      // the channel tells a node when this process is gone, however it ended
+      // the channel notifies a node when this process is gone, however it ended
       const child = spawn(program, [...before, ...args], {
         stdio: ['ignore', 'pipe', log.fd, 'ipc'],
         detached: true,

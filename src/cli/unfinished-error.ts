@@ -1,4 +1,4 @@
-/** A command failed after part of its work was done. Says what was done, and how to continue. */
+/** A command failed after part of its work was done. States what was done, and how to continue. */
 export class UnfinishedError extends Error {
   override readonly name = 'UnfinishedError'
   /** lines of text */

@@ -260,7 +260,7 @@ export function resolveSettings (name: string, settings: StreamSettings, creator
 }
 
 /**
- * What of a stream's settings is to change. @throws {InvalidArgumentError} naming what is wrong, or if it is nothing
+ * Validates a change of a stream's settings. @throws {InvalidArgumentError} if a setting is invalid or none is given
  */
 export function resolveChange (settings: ChangeableSettings): SettingsChange {
   const { retention, ...resolved } = CHANGED_SETTINGS.of(settings)
@@ -326,7 +326,7 @@ export const TRIM_OPTIONS = new Options(
   { before: place.needed, signal: abortSignal } satisfies OptionTable<TrimOptions>
 )
 
-/** longest time in which a removed stream can be restored, and what it is unless told otherwise */
+/** longest time in which a removed stream can be restored, which is also the default */
 const GRACE_MS_MAX = 365 * 24 * 3_600_000
 export const GRACE_MS_DEFAULT = 24 * 3_600_000
 

@@ -13,7 +13,7 @@ import type { Ack } from '../replication/types.js'
 export type From = string | number | Date | 'start' | 'end'
 
 /**
- * A block whose data is to be erased: its token, its height, or the block itself, as returned by a read or an append. A
+ * A block to erase: its token, its height, or the block itself, as returned by a read or an append. A
  * height means the block that has it at the moment of the call.
  */
 export type BlockToErase = string | Height | { readonly height: Height, readonly token: string }

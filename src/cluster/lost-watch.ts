@@ -77,7 +77,10 @@ export class LostWatch extends Job {
     for (const { peerId } of silent) {
       // a command without effect would stay in the catalog forever, too
       if (mayBeLost(lost, members.all().length) && await this.#isSilentToAll(peerId)) {
-        log('declaring %s lost: no node has heard of it for a long time. Other nodes take over its data', peerId)
+        log(
+          'declaring %s lost: no node has had contact with it for a long time. Other nodes take over its data',
+          peerId
+        )
         await catalogStream.append(
           await signCommand(
             { nodeLost: { peerId } },

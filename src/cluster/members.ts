@@ -92,7 +92,7 @@ export function parseCluster (text: string): ClusterFile {
 
   const nodes = listed.map((node: unknown, index) => checkNode(node, `nodes[${index}]`, joined === true))
   if (new Set(nodes.map(node => node.peerId)).size !== nodes.length) {
-    throw new InvalidArgumentError('nodes: a peer id is there twice')
+    throw new InvalidArgumentError('nodes: a peer id is listed twice')
   }
   for (const [index, { peerId, incarnation, zone }] of genesis.descriptor.shards.entries()) {
     zoneOf(zone, `genesis: the zone of shard ${index}`)

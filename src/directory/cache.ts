@@ -1,7 +1,8 @@
 /**
  * Caches announcements of streams: the newest tail of each, and lists of their segments. All of them are hints. The
- * format is compact, because a node hears of every stream of its cluster: 500 streams of 100 segments with 3 shards
- * each fit into 11 MiB (`segment-table.ts` contains the columns; shards and sets of shards are stored once).
+ * format is compact, because a node receives announcements of every stream of its cluster: 500 streams of 100 segments
+ * with 3 shards each fit into 11 MiB (`segment-table.ts` contains the columns; shards and sets of shards are stored
+ * once).
  */
 import { BoundedMap } from '../base/bounded-map.js'
 import { Interner } from './interner.js'

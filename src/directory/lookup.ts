@@ -264,7 +264,7 @@ export class Lookup {
       this.#failed.delete(peer)
       if (this.#stream != null && answer.stream !== this.#stream) {
         this.#ports.onError(
-          new Error(`asked for ${this.#stream}, was told of ${answer.stream}`),
+          new Error(`asked for ${this.#stream}, but received ${answer.stream}`),
           `the answer of ${peer}`
         )
         return

@@ -334,7 +334,7 @@ export class GroupState {
     const isKeyed = this.settings.order === 'key'
     invariant(
       to.height >= this.next.height && (!isKeyed || keys.length === countOf(runs)),
-      () => `blocks up to ${to.height} are taken behind ${this.next.height}, with ${keys.length} keys`
+      () => `blocks up to ${to.height} are taken after ${this.next.height}, with ${keys.length} keys`
     )
     for (const run of runs) {
       invariant(

@@ -164,7 +164,7 @@ export interface Suspension {
   readonly lease: number
   /**
    * A single block that became a dead letter because it had failed `maxDeliveries` times before. If the next one, which
-   * is tried immediately, succeeds, this one is to blame; otherwise it comes back
+   * is tried immediately, succeeds, this one caused the failures; otherwise it comes back
    */
   readonly setAside?: Height
 }

@@ -90,7 +90,7 @@ export async function initCluster (dir: string, options: InitOptions): Promise<C
   const operatorKey = join(dir, OPERATOR_KEY_FILE)
   for (const path of [file, ...folders, ...operators == null ? [operatorKey] : []]) {
     if (await exists(path)) {
-      throw new WrongDirectoryError(dir, `${path} is there already; nothing is made, and nothing changed`)
+      throw new WrongDirectoryError(dir, `${path} already exists; nothing was created or changed`)
     }
   }
 

@@ -303,9 +303,9 @@ async function findCluster (newcomer: Newcomer): Promise<ClusterFile> {
             if (refusals.get(peerId) !== message) {
               refusals.set(peerId, message)
               if (err instanceof NotAdmittedError) {
-                log.error('%s is there, and has another join secret', peerId)
+                log.error('%s is reachable, but has a different join secret', peerId)
               } else {
-                log('%s is there, and does not say how it stands: %s', peerId, message)
+                log('could not get the founding state of %s: %s', peerId, message)
               }
             }
             return []

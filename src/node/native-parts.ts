@@ -9,7 +9,7 @@ export interface NativeParts {
   readonly maps: MapKind
   /** how blocks are hashed */
   readonly chain: 'native' | 'JavaScript'
-  /** how a full segment's index is built: native code runs beside the main thread, JavaScript on it */
+  /** how a full segment's index is built: native code runs off the main thread, JavaScript on it */
   readonly index: 'native' | 'JavaScript'
 }
 

@@ -85,7 +85,7 @@ export function registerMetrics (
   )
   meter.gauge(
     'catenary_room_bytes',
-    'Room that may still be promised to segments',
+    'Disk space that can still be reserved for segments',
     () => Math.max(0, storage.roomBytes)
   )
   meter.gauge(
@@ -105,12 +105,12 @@ export function registerMetrics (
   )
   meter.gauge(
     'catenary_erasures_pending',
-    'Segments and damaged files here with data that is to be destroyed',
+    'Segments and damaged files here with data that awaits erasure',
     () => eraser.pending.count
   )
   meter.gauge(
     'catenary_erasures_oldest_seconds',
-    'Time for which this node has had data that is to be destroyed',
+    'Time for which this node has had data that awaits erasure',
     () => eraser.pending.ms / 1000
   )
   meter.gauge(

@@ -61,7 +61,7 @@ export interface NodeParts {
   readonly endpoint?: Service & { readonly url: string | undefined }
   /** serves Kafka clients @default no */
   readonly kafka?: {
-    /** each `HOST:PORT` that clients are told */
+    /** each `HOST:PORT` that is advertised to clients */
     readonly addresses: readonly string[],
     readonly create: (runtime: GatewayRuntime) => Service
   }

@@ -78,8 +78,8 @@ export interface NodeOptions {
   readonly http?: string | undefined
   /**
    * where to serve Kafka clients: each `[HOST:]PORT`, by default on loopback, or `[HOST:]PORT=HOST:PORT` with the
-   * address at which clients reach it. Other nodes' listeners are told to clients by their position in this list, at
-   * most 8
+   * address at which clients reach it. Other nodes' listeners are advertised to clients by their position in this list,
+   * at most 8
    *
    * @default not at all
    */

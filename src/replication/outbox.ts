@@ -1,6 +1,6 @@
 /**
  * All writes to disk and all messages go through these functions, which keep track of what is durable.
- * Every change of log or promises belongs to the Ready with the id `currentId`; `synced` tells which are on disk.
+ * Every change of log or promises belongs to the Ready with the id `currentId`; `synced` reports which are on disk.
  */
 import { CommittedBlocksLostError, invariant } from '../base/errors.js'
 import { isBroken, isDoubtful, newOutbox } from './shard-state.js'

@@ -55,7 +55,7 @@ export async function initFolder (folder: string, options: FolderOptions = {}): 
   try {
     await disk.makeFolder(STREAMS_FOLDER)
     await disk.makeFolder(RESERVED_FOLDER)
-    // an interrupted initialisation has told no one its incarnation
+    // an interrupted initialisation has not revealed its incarnation to any node
     incarnation = (await NodeState.open(values))?.incarnation ?? newIncarnation()
     await NodeState.init(
       values,

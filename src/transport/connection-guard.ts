@@ -216,7 +216,7 @@ export class ConnectionGuard {
       this.#connections,
       connection,
       hostOf(connection.remoteAddr),
-      'connections for which there is no more room'
+      'connections over the limit'
     )
   }
 

@@ -122,7 +122,7 @@ class DirectTls implements ConnectionEncrypter {
       await handshake(socket, signal)
       const remotePeer = await verifyPeerCertificate(socket.getPeerCertificate().raw, undefined, connection.log)
       if (expected != null && !remotePeer.equals(expected)) {
-        throw new UnexpectedPeerError(`another peer is there: ${remotePeer.toString()}`)
+        throw new UnexpectedPeerError(`a different peer answered: ${remotePeer.toString()}`)
       }
 
       return {

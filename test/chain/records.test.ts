@@ -45,7 +45,7 @@ const WRONG: ReadonlyArray<readonly [hex: string, message: string]> = [
   ['00 00 01 00', 'the name of header 0 has 0 bytes of UTF-8, not 1 to 255 (at byte 3)'],
   ['00 00 01 80 02', 'the name of header 0 has 256 bytes of UTF-8, not 1 to 255 (at byte 3)'],
   ['00 00 01 01 ff 00', 'the name of header 0 is not UTF-8 (at byte 4)'],
-  ['01 00 00 61', '1 bytes behind a tombstone, which has no value (at byte 3)']
+  ['01 00 00 61', '1 bytes after a tombstone, which has no value (at byte 3)']
 ]
 
 describe('a record', () => {

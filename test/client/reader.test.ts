@@ -273,10 +273,10 @@ describe('reading a stream', () => {
     const [what, change, reason] of [
       ['data', (bytes: Buffer) => {
         bytes[135] = 0xff
-      }, /other hashes/],
+      }, /hashes of the blocks/],
       ['a hash', (bytes: Buffer) => {
         bytes[96 + 5] = (bytes[96 + 5] ?? 0) ^ 1
-      }, /other hashes|prevHash/],
+      }, /hashes of the blocks|prevHash/],
       ['a height', (bytes: Buffer) => {
         bytes.writeBigUInt64LE(1000n, 16)
       }, /height/],
@@ -442,7 +442,7 @@ describe('reading a stream', () => {
         ? { ...event, descriptorBytes: other?.descriptorBytes ?? event.descriptorBytes }
         : event
 
-    expect((await rejection(read('start'))).message).to.contain('is not what the chain says')
+    expect((await rejection(read('start'))).message).to.contain('does not match the chain')
   })
 
   it('rejects a segment that ends without a seal', async () => {
@@ -600,7 +600,7 @@ describe('reading a stream', () => {
     const [, second] = all.log.segments.map(({ id }) => id)
     all.cluster.node(0).lacks.add(second!)
     all.cluster.nodes.forEach(node => {
-      // nobody says which segment it is in
+      // no node reports which segment it is in
       node.lookupAs = answer => ({ ...answer, segments: answer.segments.filter(({ number }) => number !== 1) })
     })
 
@@ -675,7 +675,7 @@ describe('reading a stream', () => {
     all.log.seal(all.cluster.shards)
     await appendNumbers(all.stream, 2, 5)
     await Promise.all(polls)
-    // behind a block that is the last one of its segment
+    // after a block that is the last one of its segment
     const there = async (limit: number): Promise<string[]> =>
       (await all.stream.longPoll({ after: token, limit, waitMs: 600_000 })).map(block => block.text())
     expect(await there(100)).to.deep.equal(numbers(1, 5))
@@ -757,7 +757,7 @@ describe('reading a stream', () => {
     expect(await rejection(all.stream.fetch(tokens[3] as string))).to.be.instanceOf(BrokenChainError)
   })
 
-  it('knows the tail: the end, and the last data block even behind control blocks', async () => {
+  it('knows the tail: the end, and the last data block even if control blocks follow it', async () => {
     expect(await all.stream.tail()).to.include({ end: 33, token: tokens[29], height: 32 })
     all.log.seal(all.cluster.shards)
     expect(await all.stream.tail()).to.include({ end: 34, token: tokens[29], height: 32 })
@@ -977,7 +977,7 @@ describe('reading a stream', () => {
       const err = await rejection(all.stream.verify())
       expect(err).to.be.instanceOf(InvalidCertificateError)
       expect(err.message).to.match(reason).and.contain(`of segment 1 (${segment.id})`)
-      // whoever only reads isn't held up
+      // a client that only reads isn't held up
       expect(await read('start')).to.deep.equal(numbers(0, 30))
 
       // one node that has it is enough

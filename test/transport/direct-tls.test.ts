@@ -118,7 +118,10 @@ describe('TLS on the socket', () => {
     await from.dial(multiaddr(`${address}/p2p/${other.toString()}`)).catch((err: unknown) => {
       refused = err
     })
-    expect(refused).to.be.instanceOf(Error).with.property('message', `another peer is there: ${to.peerId.toString()}`)
+    expect(refused).to.be.instanceOf(Error).with.property(
+      'message',
+      `a different peer answered: ${to.peerId.toString()}`
+    )
     expect((await echoed(await from.dialProtocol(to.getMultiaddrs(), ECHO), BYTES)).length).to.equal(BYTES.length)
   })
 
@@ -208,7 +211,7 @@ describe('TLS on the socket', () => {
 
   it('aborts a handshake that takes too long', async () => {
     const libp2p = await start(directTls)
-    // agrees to speak TLS, and then says nothing more
+    // agrees to speak TLS, and then sends nothing more
     const server = createServer(socket => {
       socket.resume().on('error', () => undefined).write('\x13/multistream/1.0.0\n\x0b/tls/1.0.0\n')
     }).listen(0, '127.0.0.1')

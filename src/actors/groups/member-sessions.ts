@@ -130,7 +130,7 @@ export class MemberSessions {
       this.#owner.settle({ session, ...said }).then(runs => {
         unheard -= size
         send({ type: 'settled', id, runs })
-      }, () => {/* it ends, and the member hears why */})
+      }, () => {/* it ends, and the member receives the reason */})
     })
 
     try {

@@ -53,7 +53,7 @@ export interface ErasureState {
   readonly left: readonly string[]
 }
 
-/** A sealed segment with data that is to be destroyed. */
+/** A sealed segment with data that must be destroyed. */
 interface Concerned {
   readonly record: ShardRecord
   readonly ranges: readonly HeightRange[]
@@ -91,7 +91,7 @@ export class Eraser extends Job {
     })
   }
 
-  /** number of segments and files here with data that is to be destroyed, and how long there have been some */
+  /** number of segments and files here with data that must be destroyed, and how long there have been some */
   get pending (): { readonly count: number, readonly ms: number } {
     const { count, sinceMs } = this.#late
 
@@ -220,7 +220,7 @@ export class Eraser extends Job {
     try {
       // if no disk has space for the next segment, this one continues
       await owner.sealing.prepare()
-      log('sealing segment %d of %s early, because data in it is to be erased', owner.descriptor.number, owner.stream)
+      log('sealing segment %d of %s early, because data in it must be erased', owner.descriptor.number, owner.stream)
       await owner.seal(SealReason.erased, SEAL_TIMEOUT_MS)
     } catch (err) {
       log('could not seal segment %s: %e', owner.segment, err)

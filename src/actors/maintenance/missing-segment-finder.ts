@@ -1,5 +1,5 @@
 /**
- * Finds sealed segments that are assigned to this node but that it has never heard of: its data directory is new, or it
+ * Finds sealed segments that are assigned to this node but that it doesn't know about: its data directory is new, or it
  * was offline while a stream moved on. Asks the other nodes for each stream's list of segments. The lists are hints: a
  * segment is only accepted once its descriptor is proven, seal by certified seal, from a known segment or from the
  * stream's genesis, so that a malicious node causes a few requests but can't use up disk space. The `Repairer` copies
@@ -432,7 +432,7 @@ export class MissingSegmentFinder extends Job {
         const holders = members.filter(member =>
           same?.holders.includes(member) === true || shards.some(shard => shard.peerId === member)
         )
-        // a node that has only heard of a segment names its original shards, not the current holders
+        // a node that knows a segment only from announcements names its original shards, not the current holders
         byNumber.set(number, [...known.filter(hint => hint !== same), { segment, holders }])
         next = number + 1
       }

@@ -35,7 +35,7 @@ export abstract class Job {
     this.#clock = clock
     this.#log = log
     this.signal = this.#stop.signal
-    setMaxListeners(Infinity, this.signal) // each task beside a run adds a listener
+    setMaxListeners(Infinity, this.signal) // each task alongside a run adds a listener
   }
 
   start (): void {
@@ -62,7 +62,7 @@ export abstract class Job {
   /** Does the job's pending work. Ends early when the signal aborts. */
   protected abstract run (signal: AbortSignal): void | Promise<void>
 
-  /** Adds work that continues beside the runs; `stop` waits for it. */
+  /** Adds work that continues alongside the runs; `stop` waits for it. */
   protected beside (work: Promise<void>): void {
     const tracked = work
       .catch((err: unknown) => {

@@ -217,7 +217,7 @@ export class Sealing<A extends ParkedAppend> {
     this.#grow()
       .catch((err: unknown) => {
         if (err instanceof QuotaError) {
-          log('could not create a successor of segment %s yet: %s', store.header.segment, err.message) // its writers are told
+          log('could not create a successor of segment %s yet: %s', store.header.segment, err.message) // its writers get the error
         } else {
           log.error('could not reserve a successor of segment %s: %e', store.header.segment, err)
         }

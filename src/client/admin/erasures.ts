@@ -55,7 +55,7 @@ const SIGNAL_OPTIONS = {
 }
 const blocksToErase = listOf(blockToErase)
 
-/** What the nodes state about data that is to be destroyed. */
+/** What the nodes state about data that must be destroyed. */
 export interface ErasureReport {
   /** signed statements of the nodes that have destroyed everything that was due in the stream */
   readonly statements: ReadonlyArray<ErasureStatement & { readonly signed: Uint8Array }>
@@ -248,7 +248,7 @@ export class StreamErasures {
   }
 
   /**
-   * Returns the height of a block that is to be erased, or already is. Unlike `Stream.heightOf`, fails for a trimmed
+   * Returns the height of a block to erase, which may already be erased. Unlike `Stream.heightOf`, fails for a trimmed
    * block: the first one that is kept is another one. @internal
    */
   async heightOf (token: string, signal: AbortSignal | undefined): Promise<Height> {

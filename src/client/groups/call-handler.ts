@@ -50,7 +50,7 @@ function settleDone (
   taken: readonly Delivery[],
   onError: NonNullable<ConsumeOptions['onError']>
 ): void {
-  // a handler that was told to stop may not have finished
+  // a handler that was asked to stop may not have finished
   const isStopped = ({ isAborted, isSettled }: Delivery): boolean => isAborted && !isSettled
   const stopped = taken.some(isStopped) ? taken.filter(isStopped) : []
   const done = stopped.length === 0 ? taken : taken.filter(delivery => !stopped.includes(delivery))

@@ -150,7 +150,7 @@ export class Delivery {
     this.#ending?.abort(this.#lost)
   }
 
-  /** true if its handler has been told to stop */
+  /** true if its handler has been asked to stop */
   get isAborted (): boolean {
     return this.#ending?.signal.aborted === true
   }

@@ -292,7 +292,7 @@ export class Member implements Holder {
         this.#watchHandlers()
       },
       lose: runs => {
-        this.#leased.lose(runs, 'the group took it back, because it was moved or this member was not heard from')
+        this.#leased.lose(runs, 'the group took it back, because it was moved or this member was silent for too long')
       },
       end: () => {
         this.#hasEnded = true
@@ -528,7 +528,7 @@ export class Member implements Holder {
       this.#link.resubscribe()
       this.#leased.lose(
         joined(parts),
-        `the group hasn't heard from this member for ${this.#options.group.sessionTimeoutMs} ms`
+        `the group has received nothing from this member for ${this.#options.group.sessionTimeoutMs} ms`
       )
     }
   }

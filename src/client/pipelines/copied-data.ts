@@ -25,7 +25,7 @@ export function copyBetween ({ settings: source }: Described, { settings: target
     const { value } = block.record()
     if (value == null) {
       throw new InvalidArgumentError(
-        `block ${block.height} of ${source.name} is a tombstone, which ${target.name}, a stream of bytes, can't hold: write to a stream with content records, or give a map that says what becomes of tombstones`
+        `block ${block.height} of ${source.name} is a tombstone, which ${target.name}, a stream of bytes, can't hold: write to a stream with content records, or give a map that handles tombstones`
       )
     }
     return value

@@ -73,7 +73,7 @@ export class PipelineLock {
         throw new PipelineStoppedError(
           log.name,
           '',
-          'its target was recovered, and has its blocks without their numbers: look which one is the last there, delete the pipeline, and begin it behind that'
+          'its target was recovered, and its blocks have lost their sequence numbers: find the last block in the target, delete the pipeline, and start it again after that block'
         )
       }
       if (last == null || last.released || isSilent || last.run === run || (isStart && last.peer === peer)) {

@@ -124,7 +124,7 @@ export class ChainVerifier {
 
     const expected = this.#descriptorBytes ?? (event.segment === this.#stream ? this.#genesisDescriptor : undefined)
     if (expected != null && !bytesEqual(expected, event.descriptorBytes)) {
-      throw new BrokenChainError(`the descriptor of segment ${event.segment} is not what the chain says`, at)
+      throw new BrokenChainError(`the descriptor of segment ${event.segment} does not match the chain`, at)
     }
 
     const descriptor = decodeDescriptor(event.descriptorBytes)
@@ -246,7 +246,7 @@ export class ChainVerifier {
       throw broken(`time ${frame.timestamp} is before that of its segment`)
     }
     if (!verifyFrame(frame)) {
-      throw broken('the blocks have other hashes than the frame says')
+      throw broken('the hashes of the blocks do not match the frame')
     }
     if (this.#end == null) {
       if (first.height < height || first.height >= frame.end) {

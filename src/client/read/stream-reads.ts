@@ -198,7 +198,7 @@ export class StreamReads {
   }
 
   /**
-   * Yields frames that are known to be committed; a node that hasn't heard of them yet will soon.
+   * Yields frames that are known to be committed; a node that doesn't know about them yet soon will.
    *
    * @param last - the batch that was read before: another position in its segment needs no search
    */

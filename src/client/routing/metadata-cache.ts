@@ -351,7 +351,7 @@ export class MetadataCache {
   }
 
   /**
-   * Completes an answer without a descriptor, which a node gives that has only heard of the stream. The descriptor
+   * Completes an answer without a descriptor, from a node that knows the stream only from announcements. The descriptor
    * contains the settings and the first height that is kept; the shards of the newest segment have it. If one is
    * silent, the next is soon asked in parallel. Returns the original answer if none is reachable.
    */
@@ -492,7 +492,7 @@ export class MetadataCache {
 
   /**
    * Returns the shard that rejected a client which may append but not read, and so can't read the seal of a stream that
-   * is said to be locked.
+   * is reported as locked.
    */
   #whoRefuses ({ locked, tail: { shards } }: LookupAnswer, err: unknown): PeerAddresses | undefined {
     if (!(err instanceof StreamUnavailableError && err.cause instanceof NotAllowedError)) {
@@ -535,7 +535,7 @@ export class MetadataCache {
   }
 }
 
-/** Returns a stream's current settings; undefined if the node has only heard of it. */
+/** Returns a stream's current settings; undefined if the node knows it only from announcements. */
 export function currentSettingsOf ({ descriptorBytes, lists }: LookupAnswer): Settings | undefined {
   return descriptorBytes == null ? undefined : { ...decodeDescriptor(descriptorBytes).settings, ...lists }
 }

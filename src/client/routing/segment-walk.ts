@@ -146,7 +146,7 @@ export class SegmentWalk {
       }
     }
 
-    throw new BrokenChainError(`${holder.peerId} says that segment ${at.segment} is sealed and has no seal`, end - 1)
+    throw new BrokenChainError(`${holder.peerId} reports segment ${at.segment} as sealed, but has no seal`, end - 1)
   }
 }
 

@@ -135,7 +135,7 @@ function judge (state: CatalogState, { change, signed }: CatalogCommand): Catena
   const module = MODULES.find(({ commands }) => name != null && commands[name] != null)
   if (name == null || module == null || more.length > 0) {
     return new InvalidDescriptorError(
-      more.length > 0 ? 'a command says one thing only' : 'a command that is not known here'
+      more.length > 0 ? 'a command must contain exactly one operation' : 'the command is unknown to this node'
     )
   }
   if (signed == null && name !== 'streamNamed') {

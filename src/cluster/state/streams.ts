@@ -101,7 +101,7 @@ export const streams: CatalogModule<Streams> = {
       const before = holder?.stream === ancestor ? holder : undefined
       if (ancestor != null && (before == null || ancestor === standing.cluster)) {
         return before == null
-          ? new StreamNotFoundError(`${ancestor}, in whose place ${name} is to go on,`)
+          ? new StreamNotFoundError(`${ancestor}, which ${name} would replace,`)
           : new InvalidArgumentError('Nothing goes on in the place of the catalog')
       }
       if (holder != null && before == null) {
@@ -175,7 +175,7 @@ export const streams: CatalogModule<Streams> = {
     streamRemoved: (part, { streamId, graceMs }, standing) => {
       const named = byHash(part, streamId)
       if (named == null || named.purgeAt != null) {
-        return new StreamNotFoundError(named?.name ?? 'that is to be removed')
+        return new StreamNotFoundError(named?.name ?? 'to remove')
       }
       if (named.stream === standing.cluster) {
         return new InvalidArgumentError("The catalog can't be removed")
@@ -270,7 +270,7 @@ export const streams: CatalogModule<Streams> = {
       }
       if (named == null || roomBytes > ROOM_BYTES_MAX) {
         return named == null
-          ? new StreamNotFoundError('that is to have more room')
+          ? new StreamNotFoundError('to reserve space for')
           : new InvalidArgumentError(`No stream has ${roomBytes} bytes of room`)
       }
       const wanted = Number(roomBytes)

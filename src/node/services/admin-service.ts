@@ -515,7 +515,7 @@ export class NodeAdminService implements AdminService {
 
     // a client that recovers a stream doesn't need the right to create one, but must not learn about other streams
     throw ancestor != null && !this.#status.mayFind(peer, named)
-      ? new StreamNotFoundError(`${ancestor}, in whose place ${named.name} is to go on,`)
+      ? new StreamNotFoundError(`${ancestor}, which ${named.name} would replace,`)
       : new StreamExistsError(named.name, named.stream)
   }
 

@@ -151,7 +151,7 @@ export class NodeDirectoryService implements DirectoryService {
     const isComplete = certificate != null || owner?.role === 'master'
     const isBeyond = isComplete && height >= store.end
     if (isBeyond && certificate != null && store.header.stream === stream && await successorOf(store) != null) {
-      // the client has asked a node that hasn't heard of the next segment yet
+      // the client has asked a node that doesn't know about the next segment yet
       throw new StreamUnavailableError(stream, [])
     }
     if (store.header.stream !== stream || height < baseHeight || isBeyond) {

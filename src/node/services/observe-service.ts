@@ -1,4 +1,4 @@
-/** Tells observers, such as the web console, what changes on this node. */
+/** Notifies observers, such as the web console, of changes on this node. */
 import { GrowthHistory } from '../../observe/growth-history.js'
 import { Job } from '../../actors/runtime/job.js'
 import { HISTORY_INTERVALS_MAX, HISTORY_STREAMS_MAX } from '../../protocols/observe/calls.js'

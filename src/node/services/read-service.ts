@@ -110,7 +110,7 @@ export class NodeReadService implements ReadService {
     const until = Math.min(end, request.until ?? Infinity, request.limit === 0 ? Infinity : height + request.limit)
     const deadlineMs = this.#options.clock.nowMs() + request.waitMs
     let next = height
-    /** when the reader must be told again that there are no more blocks; undefined before the first time */
+    /** when the reader must be notified again that there are no more blocks; undefined before the first time */
     let sendTailAtMs: number | undefined
     let unknownUntilMs: number | undefined
     /** when the current wait for the quota began */

@@ -138,7 +138,7 @@ export interface NodeSeen {
   readonly connected: boolean
   /** its failure domain @default none reported */
   readonly zone?: string
-  /** height in the catalog at which it was told to drain, if it was */
+  /** height in the catalog at which it was ordered to drain, if it was */
   readonly draining?: Height
   /** height in the catalog at which it was declared lost, if it was: other nodes now hold its segments */
   readonly lost?: Height

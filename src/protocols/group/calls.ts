@@ -269,7 +269,7 @@ const controlGroup = defineCall<PbRequest, PbReply, ControlRequest, void>({
       }
     }
     if (!resume && pause === '') {
-      throw new ProtocolError('a group is to do nothing')
+      throw new ProtocolError('A request to change a group contains no change')
     }
     return resume ? { stream, resume } : { stream, pause }
   },
@@ -317,7 +317,7 @@ export const SUBSCRIBE: BidiStream<CreditRequest, SubscriptionEvent, SubscriberM
     PbSaid.encode({ id: BigInt(id), leases: leases.map(leaseToPb), credit }),
   decodeClientMessage: bytes => {
     const { id, leases, credit } = decodeWith(
-      'What a member says',
+      "A member's message",
       () => PbSaid.decode(bytes, { limits: { leases: SETTLED_MAX } })
     )
 

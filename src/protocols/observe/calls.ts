@@ -69,7 +69,7 @@ const history = defineCall<PbRequest, PbAnswer, { readonly afterMs: number }, Wr
   decodeAnswer: ({ history }) => {
     const { endMs, everyMs, count, streams } = history!
     if (count > HISTORY_INTERVALS_MAX || streams.some(({ blocks }) => blocks.length !== count * 4)) {
-      throw new ProtocolError('A history has another length than it says')
+      throw new ProtocolError('A history does not have its declared length')
     }
 
     return {

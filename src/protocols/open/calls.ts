@@ -16,7 +16,7 @@ const open = defineCall<PbRequest, PbAnswer, OpenRequest, void>({
   // besides a ProtocolError, throws the errors of an invalid certificate
   decodeRequest: ({ segmentId, openProof }) => {
     if (openProof == null) {
-      throw new ProtocolError('An Open says nothing of what is to be opened')
+      throw new ProtocolError('An Open has no proof of the segment to open')
     }
 
     return { segment: idField(segmentId, 'segment id'), openProof: openProofFromPb(openProof) }

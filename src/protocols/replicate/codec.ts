@@ -246,7 +246,7 @@ function decodeMessage (
     return { type: 'quarantined', epoch: integerField(quarantined.epoch, 'epoch') }
   }
 
-  throw new ProtocolError('A replicate message says nothing')
+  throw new ProtocolError('A replicate message is empty')
 }
 
 function decodeClaim ({ end, hash, signature }: PbSignedClaim): SignedClaim {

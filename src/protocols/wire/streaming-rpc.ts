@@ -132,7 +132,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
         earlyBytes += message.length
         // until there is a listener, the caller has to wait
         if (earlyBytes > definition.requestBytesMax) {
-          throw new ProtocolError(`${peer} said more than ${definition.requestBytesMax} bytes before it was answered`)
+          throw new ProtocolError(`${peer} sent more than ${definition.requestBytesMax} bytes before it was answered`)
         }
         early.push(definition.decodeClientMessage(message))
       } else {

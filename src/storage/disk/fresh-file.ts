@@ -1,6 +1,6 @@
 /**
  * Creates files atomically: either complete and durable when the call resolves, or not at all. Never overwrites a file
- * unless told to.
+ * unless that is requested.
  */
 import { randomBytes } from 'node:crypto'
 import { link, mkdir, open, rename, stat, unlink } from 'node:fs/promises'

@@ -215,7 +215,7 @@ export class Journal {
         })
       }
     })
-    this.#restoring = restored.catch(() => {/* who asked for it is told */})
+    this.#restoring = restored.catch(() => {/* the caller gets the error */})
     await restored
   }
 
@@ -272,7 +272,7 @@ export class Journal {
       const writes = [...this.#forgotten].map(([path, number]) => ({ path, at: number, pieces: [] }))
       await writeWhole(this.#disk, FORGOTTEN_FILE, encodeBatch({ number: 0, writes }))
     })
-    this.#forgetting = written.catch(() => {/* who asked for it is told */})
+    this.#forgetting = written.catch(() => {/* the caller gets the error */})
     await written
   }
 

@@ -218,7 +218,7 @@ class JournaledFile implements DiskFile, Journaled {
     const writing = this.file.write(pieces, at)
     this.#before = this.#before.then(async () => {
       await writing
-    }).catch(() => {/* who writes is told */})
+    }).catch(() => {/* the writer gets the error */})
     const [written, journaled] = await Promise.allSettled([writing, this.journal.write(this, pieces, at)])
     if (written.status === 'rejected') {
       throw written.reason
@@ -238,7 +238,7 @@ class JournaledFile implements DiskFile, Journaled {
     const synced = this.#before.then(async () => {
       await this.#durably(sync)
     })
-    this.#before = synced.catch(() => {/* who asked for it is told */})
+    this.#before = synced.catch(() => {/* the caller gets the error */})
     await synced
   }
 

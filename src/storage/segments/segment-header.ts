@@ -128,7 +128,7 @@ export function decodeSegmentHeader (bytes: Buffer, file: string): SegmentHeader
     ] as const
   ) {
     if (readUint64(view, at) !== value) {
-      throw wrong(`${readUint64(view, at)} is not what the descriptor says: ${value}`, at)
+      throw wrong(`${readUint64(view, at)} does not match the descriptor: ${value}`, at)
     }
   }
 

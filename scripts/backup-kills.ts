@@ -1,5 +1,5 @@
 /**
- * Kills backups and restores at random points, and checks that the next ones complete them: everything is there once.
+ * Kills backups and restores at random points, and checks that the next ones complete them: every record exists once.
  *
  *   npm run build && node dist/scripts/backup-kills.js [KILLS] [SEED]
  */
@@ -109,7 +109,7 @@ try {
     const { next, floor } = await (await operator.openStream(name)).group('readers').info()
     console.log(`${name}: ${texts.length} blocks; its group continues at ${floor} of ${next}`)
   }
-  console.log(`everything is there once after ${2 * kills} kills`)
+  console.log(`every record exists exactly once after ${2 * kills} kills`)
 } finally {
   await Promise.all([source.stop(), target.stop()])
   await rm(folder, { recursive: true })

@@ -1,6 +1,6 @@
 /**
- * `npm run bench`: measures over real processes, real TCP and data on disk, beside the machine's limits and beside
- * peers.
+ * `npm run bench`: measures over real processes, real TCP and data on disk, and compares the results with the machine's
+ * limits and with peers.
  */
 import '../src/base/polyfill.js'
 import { readFile, writeFile } from 'node:fs/promises'
@@ -40,7 +40,7 @@ const options = await yargs(hideBin(process.argv))
   .option('scraped', {
     type: 'boolean',
     default: false,
-    describe: 'beside the same with metrics scraped every second, instead of peers'
+    describe: 'compare with the same case while metrics are scraped every second, instead of with peers'
   })
   .option('json', { type: 'boolean', default: false, describe: 'a line of JSON for each figure, instead of tables' })
   .option('write', { type: 'string', describe: 'a document whose figures are replaced, such as docs/performance.md' })

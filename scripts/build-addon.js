@@ -1,6 +1,6 @@
 // Builds the native part with a C compiler and nothing else: the headers are the package `node-api-headers`, and one
-// binary serves every version of Node. Where there is no compiler it says so and succeeds: Catenary does the same
-// without, slower.
+// binary serves every version of Node. Without a compiler it prints a notice and succeeds: Catenary works without the
+// native part, but more slowly.
 //
 //   node scripts/build-addon.js [--if-changed]   for this checkout: build/Release/catenary.node
 //   node scripts/build-addon.js --prebuilds      for a package: prebuilds/<platform>-<arch>/catenary.node, as far as

@@ -121,7 +121,7 @@ async function bundle () {
 
 /**
  * The library for `require`, with the same declarations as for `import`: TypeScript takes them for CommonJS in a folder
- * that says so.
+ * that is marked as such.
  */
 async function writeCommonJs () {
   const { outputFiles: [library] } = await build({
@@ -216,7 +216,7 @@ async function writeConsole () {
   return Object.keys(metafile.inputs)
 }
 
-/** What to do about each alert, by its name: the console shows it beside the problem. */
+/** What to do about each alert, by its name: the console shows it next to the problem. */
 function runbooks () {
   const sections = readFileSync(runbookFile, 'utf8').split(/^#+ /m).map(section => section.split(/\n\n([^]*)/))
 

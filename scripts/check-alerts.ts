@@ -76,7 +76,7 @@ async function checkScrape (): Promise<void> {
     }
 
     await writer.flush()
-    // the catalog has a block that names the stream, and one for each node that tells its addresses
+    // the catalog has a block that names the stream, and one for each node that announces its addresses
     await prometheus.until('sum(catenary_appended_blocks_total)', blocks => blocks === acknowledged + 1 + nodes.length)
     await prometheus.until('count(ALERTS) or vector(0)', alerts => alerts === 0)
   } finally {

@@ -26,7 +26,7 @@ const NPMS = ['10', '12']
 const COMPILERS = isQuick ? [false] : [false, true]
 /** what npm, a command's first line and the tests need of a system */
 const TOOLS = ['sh', 'env', 'dd']
-/** what the tests need of a checkout, beside themselves */
+/** the files of a checkout that the tests need, besides the tests themselves */
 const TEST_PACKAGES = ['chai', 'fast-check', 'mocha']
 const FAST = 'dist/test/{chain,client,directory,placement,protocols,replication,storage}/**/*.test.js'
 const SMOKE = 'dist/test/{chain,replication,storage}/{chain-contract,file-storage,finish-index,maps,script}*.test.js'
@@ -178,7 +178,7 @@ async function test (installed, env) {
   return JSON.parse(stdout.slice(stdout.indexOf('{\n'))).stats.passes
 }
 
-/** This process's environment, without what npm has told it of this checkout. */
+/** This process's environment, without the variables that npm has set for this checkout. */
 function environment () {
   return Object.fromEntries(
     Object.entries(process.env).filter(([name]) =>

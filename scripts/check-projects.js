@@ -1,6 +1,6 @@
-// Checks that the package works in projects as people have them: packs it, installs it beside TypeScript, Jest, esbuild
-// and webpack in a temporary folder, and appends a block from each kind of project to a node. Exits with 1 if any of
-// them fails.
+// Checks that the package works in projects as people have them: packs it, installs it alongside TypeScript, Jest,
+// esbuild and webpack in a temporary folder, and appends a block from each kind of project to a node. Exits with 1 if
+// any of them fails.
 //
 //   node scripts/check-projects.js
 import { spawn } from 'node:child_process'

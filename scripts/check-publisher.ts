@@ -122,7 +122,7 @@ async function killAmidWrites (changes: number): Promise<void> {
   const [code] = await exited as [number | null]
   watcher.close()
   if (code != null) {
-    throw new Error(`The publisher ended by itself, with status ${code}`)
+    throw new Error(`The publisher ended unexpectedly, with status ${code}`)
   }
 }
 

@@ -1,4 +1,4 @@
-// Generates a `.pb.ts` beside every `.proto` of src/.
+// Generates a `.pb.ts` next to every `.proto` of src/.
 //
 //   node scripts/generate.js [--check]
 //

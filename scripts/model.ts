@@ -46,7 +46,7 @@ async function main (): Promise<number> {
   return await runAll(jobs, workers, broken !== 'all')
 }
 
-/** Runs the jobs, so many at a time, and says what came of them. Returns the exit code. */
+/** Runs the jobs, a limited number at a time, and prints their results. Returns the exit code. */
 async function runAll (jobs: readonly Job[], workers: number, withSteps: boolean): Promise<number> {
   const startedMs = performance.now()
   const waiting = [...jobs]

@@ -29,7 +29,7 @@ const NODES = 5
 /** a run that takes so much longer than it was to hangs */
 const GRACE_MS = 12 * 60_000
 const STOP_TIMEOUT_MS = 30_000
-/** what nodes log of themselves: kept with a run that failed. Pods are told by their command line */
+/** the nodes' debug log, which is kept if a run fails. Pods get this setting on their command line */
 const NODES_LOG = 'catenary:node,catenary:members,catenary:*:error'
 
 const args = await yargs(hideBin(process.argv))

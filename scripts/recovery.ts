@@ -1,6 +1,6 @@
 /**
  * Backs up a cluster of three nodes under load, destroys it, and restores it as a cluster of five. Checks that every
- * acknowledged record is there once, and that groups continue where they were, those of Kafka clients included.
+ * acknowledged record exists once, and that groups continue where they were, those of Kafka clients included.
  *
  *   npm run build && node dist/scripts/recovery.js
  */

@@ -1,6 +1,6 @@
 // Makes a release of this checkout, all of it but publishing: runs the tests, gives the changelog's unreleased part its
-// version, and the same to what installs the package or its image; commits, tags, and packs. Says what is left to do.
-// If anything fails before the commit, the files are as they were.
+// version, and the same to what installs the package or its image; commits, tags, and packs. Prints the remaining
+// steps. If anything fails before the commit, the files are as they were.
 //
 //   npm run release -- 0.2.0
 import { execFileSync } from 'node:child_process'

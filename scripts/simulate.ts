@@ -30,7 +30,7 @@ const PROFILES: readonly ProfileName[] = [
 ]
 const RULES = Object.keys(BROKEN) as BrokenName[]
 const LEVELS = ['node', 'core'] as const
-/** in a longer run it is said after each so many seeds how far it is */
+/** a longer run prints its progress after this many seeds */
 const SEEDS_PER_NEWS = 1000
 /** with so many seeds of whole nodes everything must have happened at least once */
 const SEEDS_FOR_EVERYTHING = 200

@@ -51,7 +51,7 @@ const V8 = [
 const args = process.argv.slice(2)
 const isForFaults = args[0] === '--faults'
 const rank = file => (LONGEST.findIndex(start => file.startsWith(start)) + LONGEST.length + 1) % (LONGEST.length + 1)
-// by their sources: what was built of one that is gone stays behind
+// found by their sources, because the build output of a deleted test remains
 const files = readdirSync(join(root, 'test'), { recursive: true }).filter(file => file.endsWith('.test.ts'))
   .filter(file => FAULTS.some(start => file.startsWith(start)) === isForFaults)
   .sort((one, other) => rank(one) - rank(other) || (one < other ? -1 : 1))

@@ -25,7 +25,7 @@ export class Prometheus {
 
   /**
    * @param targets - URLs of the nodes' health and metrics
-   * @param isHasty - alerts fire as soon as their condition holds, however long it is to hold before
+   * @param isHasty - alerts fire as soon as their condition holds, regardless of their `for` duration
    */
   static async start (targets: readonly string[], isHasty: boolean): Promise<Prometheus> {
     const folder = await mkdtemp(join(tmpdir(), 'catenary-prometheus-'))

@@ -250,7 +250,7 @@ export async function provokeSlowDisk (): Promise<void> {
   }
 }
 
-/** As much as there is room for, until the writer is told to end. */
+/** Writes as much as fits, until the writer is stopped. */
 async function flood (writer: Writer): Promise<void> {
   const block = Buffer.alloc(250_000, 'x')
   while (writer.failure == null) {

@@ -1,6 +1,6 @@
 /*
  * A disk that takes long to sync, for the process that this is preloaded into: as many milliseconds as stand in the file
- * SLOW_SYNC_FILE, if it is there. A write to a file that was opened so that each write waits for the disk is a sync, too.
+ * SLOW_SYNC_FILE, if it exists. A write to a file that was opened so that each write waits for the disk is a sync, too.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

@@ -14,8 +14,7 @@ const DIAL_TIMEOUT_MS = 5_000
 let count = 0
 
 /**
- * An append that is sent to one node and to no other, whatever becomes of it: what a client does that hasn't heard of a
- * new master.
+ * Sends an append to one node only, regardless of the outcome, like a client that doesn't know about a new master.
  */
 export class LateAppend {
   /** if the node acknowledged it */

@@ -29,7 +29,7 @@ for (let seed = firstSeed; performance.now() < endsAtMs; seed++) {
   alone.set(frame)
   const isBody = nativeChain.isBody(alone)
   if (isBody !== pureChain.isBody(alone)) {
-    throw new Error(`seed ${seed}: the native chain says ${isBody}, the other one doesn't: ${frame.toString('hex')}`)
+    throw new Error(`seed ${seed}: the native chain returns ${isBody}, the other one doesn't: ${frame.toString('hex')}`)
   }
   if (isBody) {
     const count = alone.readUInt32LE(12)

@@ -1,4 +1,4 @@
-// Loads the addon that was built with sanitizers in place of the one that is there.
+// Loads the addon that was built with sanitizers in place of the regular one.
 const Module = require('node:module')
 
 const load = Module._extensions['.node']

@@ -48,7 +48,7 @@ class Churn implements Changing {
     this.#signal = signal
   }
 
-  /** @param others - how many join at once */
+  /** @param others - how many join concurrently */
   async found (others: number): Promise<void> {
     const first = await this.#start(['--init'])
     this.operator = await connect({

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 
 const TIMEOUT_MS = 15_000
 
-/** Runs a program; resolves with what it prints. @throws with what it says if it fails */
+/** Runs a program; resolves with its output. @throws with its error output if it fails */
 export async function run (program: string, args: readonly string[], input = ''): Promise<string> {
   return await new Promise((resolve, reject) => {
     const child = execFile(program, args, { timeout: TIMEOUT_MS }, (err, stdout, stderr) => {
@@ -20,7 +20,7 @@ export async function run (program: string, args: readonly string[], input = '')
       }
     })
     child.stdin?.on('error', () => {
-      // a program that ended without reading says why in its exit
+      // a program that ended without reading reports the reason when it exits
     })
     child.stdin?.end(input)
   })

@@ -21,7 +21,7 @@ export interface Fault {
   end(): Promise<void>
 }
 
-/** What there is to torment. */
+/** The targets of faults. */
 export interface Scene {
   readonly dice: Dice
   readonly victims: readonly Victim[]

@@ -12,7 +12,7 @@ const CONCURRENCY = 4
 const HANDLE_MS_MAX = 10
 const RETRY_MS = 200
 const DEADLINE_MS = 120_000
-/** several of these begin at once, on a machine that has much to do */
+/** several of these start concurrently, on a busy machine */
 const REQUEST_MS = 10_000
 
 const { cluster, peers, file, pipeline } = JSON.parse(process.argv[2]!) as FlowOptions

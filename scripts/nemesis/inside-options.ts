@@ -6,7 +6,7 @@
 export const SCENARIOS = ['faults', 'groups', 'churn', 'growth', 'pods', 'kafka'] as const
 export type Scenario = typeof SCENARIOS[number]
 
-/** What the process outside tells the one inside the network. */
+/** The options that the outer process passes to the one inside the network. */
 export interface InsideOptions {
   readonly scenario: Scenario
   readonly minutes: number
@@ -21,7 +21,9 @@ export interface InsideOptions {
   readonly whyLoopback?: string
 }
 
-/** What this process was told by the one outside, and a signal to end: by a person, or because that one is gone. */
+/**
+ * Returns the options from the outer process, and a signal that aborts on an interrupt or when that process is gone.
+ */
 export function startedInside (): { readonly options: InsideOptions, readonly interrupted: AbortSignal } {
   const interrupt = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {

@@ -1,6 +1,6 @@
 /**
- * The run itself, as a process of its own among the clients of its network: starts the nodes and the writers, torments,
- * heals, and reads everything. What it leaves behind when it fails is removed by who started it.
+ * The run itself, as a process of its own among the clients of its network: starts the nodes and the writers, injects
+ * faults, heals, and reads everything. If it fails, its parent cleans up.
  */
 import '../../src/base/polyfill.js'
 import { mkdir } from 'node:fs/promises'
@@ -110,7 +110,7 @@ async function withClient (
     { cluster: testnet.cluster, peers: testnet.peers, file, streams: STREAMS },
     join(options.folder, 'writers.log')
   )
-  // one after the other: all that start at once on a busy machine wait for one another
+  // one after the other: nodes that start together on a busy machine wait for one another
   while (load.failure == null && !interrupted.aborted && STREAMS.some(({ name }) => load.acked(name) === 0)) {
     await delay(LOOK_EVERY_MS / 10)
   }

@@ -24,7 +24,7 @@ export interface LineFindings {
   readonly outOfOrder: readonly string[]
 }
 
-/** findings of a kind that are told one by one; the rest are counted */
+/** findings of a kind that are reported individually; the rest are counted */
 const EXAMPLES_MAX = 20
 
 /** One stream's lines: first all that were acknowledged, then all that were found, as they were read. */
@@ -49,7 +49,7 @@ export class LineChecker {
     const before = this.#before
     this.#before = line
     if (before != null && height <= before.height) {
-      this.#outOfOrder.push(`${describe(line)} comes behind height ${before.height}`)
+      this.#outOfOrder.push(`${describe(line)} comes after height ${before.height}`)
     }
     if (after != null && after !== (before?.token ?? 'empty')) {
       this.#outOfOrder.push(
@@ -66,7 +66,7 @@ export class LineChecker {
 
     const last = this.#last.get(writer) ?? 0
     if (sequence < last) {
-      this.#outOfOrder.push(`${describe(line)} comes behind line ${last}`)
+      this.#outOfOrder.push(`${describe(line)} comes after line ${last}`)
     }
     this.#last.set(writer, Math.max(last, sequence))
   }

@@ -10,7 +10,7 @@ const STOP_TIMEOUT_MS = 120_000
 export interface LoadOptions {
   readonly cluster: string
   readonly peers: readonly string[]
-  /** file of the key that says who writes @default a fresh one */
+  /** the writer's key file @default a fresh one */
   readonly key?: string
   /** as the client has it @default the client's */
   readonly requestTimeoutMs?: number
@@ -25,7 +25,7 @@ export interface LoadOptions {
   readonly streams: ReadonlyArray<{ readonly name: string, readonly writers: number, readonly conditional: boolean }>
 }
 
-/** What the process says of itself. */
+/** The status that the process reports. */
 export interface LoadMessage {
   /** lines acknowledged in each stream */
   readonly acked: Readonly<Record<string, number>>
@@ -35,7 +35,7 @@ export interface LoadMessage {
 
 /** The process of the writers. */
 export class LoadProcess {
-  /** why it ended before it was told to */
+  /** why it ended before it was stopped */
   failure: string | undefined
   readonly #child: ChildProcess
   readonly #exited: Promise<number | NodeJS.Signals>
@@ -68,7 +68,7 @@ export class LoadProcess {
     }
   }
 
-  /** lines acknowledged so far, as far as it has said */
+  /** lines acknowledged so far, according to its last report */
   acked (stream: string): number {
     return this.#said.acked[stream] ?? 0
   }

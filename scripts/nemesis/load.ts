@@ -1,6 +1,6 @@
 /**
- * The writers, as a process of their own: whatever happens to the nodes and to the process that torments them, every
- * acknowledgement is in this process's file before it counts. Started with a channel; ends when it is told `stop`, or
+ * The writers, as a process of their own: whatever happens to the nodes and to the process that injects faults, every
+ * acknowledgement is in this process's file before it counts. Started with a channel; ends when it receives `stop`, or
  * the channel closes.
  */
 import '../../src/base/polyfill.js'
@@ -96,7 +96,7 @@ async function write (client: Client, name: string, writerName: string): Promise
 }
 
 /**
- * One line at a time, each behind the one that was last when it was looked: others may be faster, and then it isn't
+ * Appends one line at a time, each on condition that the tail is unchanged: if another writer is faster, the line isn't
  * written.
  */
 async function writeConditionally (client: Client, name: string, writerName: string): Promise<void> {

@@ -45,7 +45,7 @@ export class Network {
     return new Network(`nemesis${pid}`, nodes)
   }
 
-  /** Makes the namespaces. @throws if the kernel refuses; what was made is there then, for `remove` */
+  /** Makes the namespaces. @throws if the kernel refuses; `remove` then deletes those that were created */
   async make (): Promise<void> {
     const hub = this.#hub
     await run('ip', ['netns', 'add', hub])
@@ -98,7 +98,7 @@ export class Network {
     }
   }
 
-  /** Removes all that is there. Idempotent. */
+  /** Removes everything that was created. Idempotent. */
   async remove (): Promise<void> {
     const names = new Set((await run('ip', ['netns', 'list'])).split('\n').map(line => line.split(' ')[0]))
     for (const name of [...Array.from({ length: this.nodes + 1 }, (_, index) => this.#namespace(index)), this.#hub]) {

@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { NodeProcess } from '../../src/cli/node-process.js'
 import type { Watched } from './watcher.js'
 
-/** how long a container waits that ended by itself */
+/** delay before a container that exited is restarted */
 const RESTART_MS = 1_000
 const LOOK_EVERY_MS = 50
 const READY_TIMEOUT_MS = 120_000
@@ -56,7 +56,7 @@ export class Pod implements Watched {
     this.#running = this.#keepRunning()
   }
 
-  /** SIGTERM lets it end by itself, as when a pod is deleted; SIGKILL is the end of its machine. */
+  /** SIGTERM lets it shut down cleanly, as when a pod is deleted; SIGKILL is the end of its machine. */
   async end (signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     this.#isWanted = false
     await (signal === 'SIGTERM' ? this.#process.stop() : this.#process.kill(signal))
@@ -67,7 +67,7 @@ export class Pod implements Watched {
     await rm(this.data, { recursive: true, force: true })
   }
 
-  /** Resolves when it takes part. @throws with what it says if it doesn't for long */
+  /** Resolves when it takes part. @throws with its output if that takes too long */
   async untilReady (signal: AbortSignal): Promise<void> {
     const giveUpAt = performance.now() + READY_TIMEOUT_MS
     let reasons = ''

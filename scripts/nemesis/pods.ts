@@ -99,7 +99,7 @@ class StatefulSet implements Changing {
     return this.#all.flatMap(({ name, deaths }) => deaths.map(how => `${name} ended: ${how}`))
   }
 
-  /** The first pods, at once, with empty volumes. */
+  /** Starts the first pods concurrently, with empty volumes. */
   async begin (): Promise<void> {
     const fromMs = performance.now()
     const pods = this.#all.slice(0, REPLICAS)
@@ -168,7 +168,7 @@ class StatefulSet implements Changing {
     await this.#ready(pods)
   }
 
-  /** As operators are told to do it. */
+  /** Follows the procedure that is documented for operators. */
   async #scaleDown (): Promise<void> {
     const { signal } = this.#options
     for (const pod of this.#all.slice(REPLICAS).toReversed()) {
@@ -184,7 +184,7 @@ class StatefulSet implements Changing {
     }
   }
 
-  /** Their machines are gone at once, and they come back one after the other, each where another one may have been. */
+  /** Kills their machines together. They come back one at a time, each possibly at another one's former address. */
   async #moveAll (): Promise<void> {
     const { signal } = this.#options
     const pods = this.nodes

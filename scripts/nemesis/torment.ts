@@ -1,4 +1,4 @@
-/** One fault after another, with calm times between, sometimes two at once, until the time is over. */
+/** One fault after another, with calm times between, sometimes two at a time, until the time is over. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { FAULTS } from './faults.js'
 import type { Fault, Scene } from './faults.js'

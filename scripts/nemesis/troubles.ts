@@ -1,7 +1,7 @@
 import { NO_TROUBLE } from './network.js'
 import type { Network, Trouble } from './network.js'
 
-/** Several troubles of one network at once. */
+/** Several simultaneous faults of one network. */
 export class Troubles {
   readonly #network: Network
   readonly #troubles = new Set<Trouble>()

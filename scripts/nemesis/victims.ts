@@ -1,4 +1,4 @@
-/** The nodes as they are tormented: what is done to each is known, so that a node that ends by itself shows. */
+/** The nodes that faults are injected into. Tracks what is done to each, so that an unexpected exit is noticed. */
 import type { Testnet, TestnetNode } from '../../src/cli/testnet.js'
 
 export class Victim {
@@ -57,7 +57,7 @@ export class Victim {
   #watch (): void {
     this.#node.exited.then(() => {
       if (!this.#expected) {
-        this.deaths.push(`${this.name} ended by itself`)
+        this.deaths.push(`${this.name} ended unexpectedly`)
       }
     }).catch((err: unknown) => {
       this.deaths.push(String(err))

@@ -1,4 +1,4 @@
-/** What `unsynced.c` notes of a node: 32 bytes and what belongs to them, little-endian, one behind the other. */
+/** What `unsynced.c` notes of a node: 32 bytes and what belongs to them, little-endian, one entry after the other. */
 import { readFile } from 'node:fs/promises'
 
 const HEADER_BYTES = 32

@@ -3,9 +3,10 @@
  * is done, and every sync that ends, in a file outside of the folder. Undoes nothing itself: that is done once the process is
  * dead, by who reads the notes (`notes.ts`, which has the format).
  *
- * Knows files by their inodes. One that loses its last name keeps another one beside the notes, so no number is used twice.
+ * Knows files by their inodes. One that loses its last name keeps another one next to the notes, so no number is used
+ * twice.
  *
- * CATENARY_POWERCUT_DATA    the data directory, as the node is told it
+ * CATENARY_POWERCUT_DATA    the data directory, as passed to the node
  * CATENARY_POWERCUT_NOTES   a folder on the same file system: `notes`, `gone/` for what was removed, `boot` with the id of this boot
  */
 #define _GNU_SOURCE

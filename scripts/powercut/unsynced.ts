@@ -55,7 +55,7 @@ export class UnsyncedFolder {
 
   /**
    * @param notes a folder of its own, on the same file system
-   * @param lies the disk says that it has synced, and hasn't
+   * @param lies the disk reports syncs that it hasn't done
    */
   constructor (library: string, data: string, notes: string, lies = false) {
     this.#lies = lies
@@ -64,7 +64,7 @@ export class UnsyncedFolder {
     this.#notes = notes
   }
 
-  /** What the node's process is to be started by. */
+  /** The command prefix that starts the node's process. */
   get command (): string[] {
     return [
       'env',
@@ -74,7 +74,7 @@ export class UnsyncedFolder {
     ]
   }
 
-  /** From now on all that is there is on disk, and the machine is in another boot. The node must not run. */
+  /** Treats all existing data as synced, and starts a new boot of the machine. The node must not be running. */
   async begin (): Promise<void> {
     await rm(this.#notes, { recursive: true, force: true })
     await mkdir(join(this.#notes, 'gone'), { recursive: true })
@@ -146,7 +146,7 @@ export class UnsyncedFolder {
       notes.findLast(({ kind }) => kind === 'page' || kind === 'cut page' || kind === 'size')?.inode === inode
     const odd = [
       ...[...expected.keys()].filter(path => !now.has(path)).map(path => `${path} is gone`),
-      ...[...now.keys()].filter(path => !expected.has(path)).map(path => `${path} is there`),
+      ...[...now.keys()].filter(path => !expected.has(path)).map(path => `${path} should not exist`),
       ...[...now].filter(([, { inode, bytes }]) => bytes != null && bytes !== (sizes.get(inode) ?? 0) && !isLast(inode))
         .map(([path, { inode, bytes }]) => `${path} has ${bytes} bytes, not ${sizes.get(inode) ?? 0}`)
     ]

@@ -1,6 +1,6 @@
 /**
- * What a stranger did once, and what came of it then: each a bounded loop over libp2p as anybody has it. Each resolves
- * with how often it was tried, and how often that was refused, as far as he is told.
+ * Attacks that were found earlier, and their effect at the time: each is a bounded loop over stock libp2p. Each
+ * resolves with the number of attempts and the number of refusals that the attacker could see.
  */
 import { randomBytes } from 'node:crypto'
 import { connect as connectSocket } from 'node:net'
@@ -34,10 +34,10 @@ import { bombKafka, ignoreKafka, scanKafka } from './kafka-attacks.js'
 import { GROUPED, GROUPED_MAX, GUESTS, GUESTS_MAX } from './options.js'
 import type { AttackOptions, AttackOutcome } from './options.js'
 
-/** between two tries that fail at once */
+/** between two tries that fail immediately */
 const PAUSE_MS = 20
 /**
- * streams that one peer opens and says nothing on, and how many such peers there are at a time: 480 KB of frames in all
+ * streams that one peer opens and leaves silent, and the number of such peers at a time: 480 KB of frames in all
  */
 const SILENT_STREAMS = 1_024
 const SILENT_PEERS = 40
@@ -63,7 +63,7 @@ interface RawMuxer {
 const soon = (): AbortSignal => AbortSignal.timeout(15_000)
 const rawMuxer = (connection: Connection): RawMuxer => (connection as unknown as { muxer: RawMuxer }).muxer
 
-/** Does it again and again, at several nodes in turn and so many at once. */
+/** Repeats it at several nodes in turn, with the given concurrency. */
 async function again (
   { nodes, goesOn }: Scene,
   atOnce: number,
@@ -340,10 +340,11 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   'names, addresses and readers': async ({ stream, ...scene }) => {
     const asks: Array<(client: Client) => Promise<unknown>> = [
       async client =>
-        (await client.listStreams()).find(listed => listed.stream === stream) ?? Promise.reject(new Error('not told')),
+        (await client.listStreams()).find(listed => listed.stream === stream) ??
+          Promise.reject(new Error('not disclosed')),
       async client =>
         (await client.status()).flatMap(({ status }) => status?.shards ?? []).find(shard => shard.stream === stream) ??
-          Promise.reject(new Error('not told')),
+          Promise.reject(new Error('not disclosed')),
       async client => await client.openStream('written'),
       async client => await (await client.openStream('catalog')).poll()
     ]

@@ -1,5 +1,5 @@
 /**
- * Loaded into the nodes: collects their garbage when told to by a signal, so that what is measured is what they hold,
+ * Loaded into the nodes: collects their garbage on a signal, so that what is measured is what they hold,
  * and not what V8 has put off.
  */
 import { setFlagsFromString } from 'node:v8'

@@ -27,13 +27,13 @@ import type { AttackOptions, AttackOutcome, SiegeOptions } from './options.js'
 const ATTACKER = fileURLToPath(new URL('attacker.js', import.meta.url))
 const COLLECT = new URL('collect.js', import.meta.url).href
 const MIB = 2 ** 20
-/** the stranger's first address, behind all others */
+/** the stranger's first address, after all others */
 const FIRST_HOST = 150
 /** initial share of the time without attacks */
 const QUIET_SHARE = 0.2
 /** what a stranger may write to a stream that is open to all, at each node */
 const GUESTS_BLOCKS_PER_SECOND = 50_000
-/** what the writer may wait, beside when it is quiet */
+/** maximum factor by which the writer may be slower than on a quiet cluster */
 const SLOWER_MAX = 5
 
 const options = JSON.parse(process.argv[2]!) as SiegeOptions
@@ -90,7 +90,7 @@ async function siege (testnet: Testnet): Promise<string[]> {
   const group = await groupOf(client, 'jobs', CREDIT_MAX)
   const readGroup = await groupOf(client, 'read-jobs', 1_000)
   const pipeline = await client.createStream('open/pipelines/own', { writers: [client.peerId] })
-  // a cluster as it is unless told otherwise, but for what strangers are invited to
+  // a cluster with default settings, except for what strangers are granted
   await operator.access.revoke({ subject: '*', streams: '*' })
   await operator.access.grant({
     subject: '*',
@@ -223,7 +223,7 @@ async function attack (attack: AttackOptions): Promise<AttackOutcome | undefined
   return outcome
 }
 
-/** What the nodes have said of whom they turned away, added up. */
+/** Sums up the rejections that the nodes have logged. */
 async function turnedAway ({ nodes }: Testnet): Promise<Array<[string, number]>> {
   const counts = new Map<string, number>()
   for (const { data } of nodes) {

@@ -15,11 +15,11 @@ const PRODUCE = { key: 0, version: 3 }
 /** a scanner or an attacker waits so long for the node to close the connection */
 const STAY_MS = 1_000
 const ANSWER_MS = 15_000
-/** between two writes of requests whose responses nobody reads */
+/** between two writes of requests whose responses are never read */
 const PAUSE_MS = 10
-/** zeros that a record batch of a quarter of a megabyte says it has */
+/** zeros that a record batch of a quarter of a megabyte claims to contain */
 const BOMB_BYTES = 256 * 1024 * 1024
-/** requests whose responses nobody reads, with each write */
+/** requests whose responses are never read, with each write */
 const UNREAD_REQUESTS = 1_000
 
 /** The part of an attack's scene that these need. */
@@ -77,7 +77,7 @@ export async function ignoreKafka (scene: Scene): Promise<AttackOutcome> {
   })
 }
 
-/** Connects again and again, to one node after the other, so many times at once. */
+/** Connects repeatedly, to one node after the other, with the given concurrency. */
 async function eachAgain (
   { kafka, goesOn }: Scene,
   atOnce: number,

@@ -11,7 +11,7 @@ const LOOK_EVERY_MS = 500
 /** for the collection, and to give back what it freed */
 const COLLECT_MS = 2_000
 
-/** Of each node, what no file stands behind. */
+/** Returns the anonymous memory of each node. */
 export class Memory {
   readonly #testnet: Testnet
   #timer: NodeJS.Timeout | undefined

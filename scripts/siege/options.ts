@@ -1,7 +1,7 @@
 export const NODES = 3
-/** the stranger's, behind the nodes' */
+/** the stranger's, after the nodes' */
 export const STRANGER = NODES
-/** beside that of the writer and the reader */
+/** in addition to that of the writer and the reader */
 export const NAMESPACES = NODES + 1
 
 /** how names begin of the streams that anybody may make, and how many of them there may be */
@@ -12,7 +12,7 @@ export const GUESTS_MAX = 50
 export const GROUPED = 'grouped.'
 export const GROUPED_MAX = 10
 
-/** What the process outside tells the one among the clients. */
+/** The options that the outer process passes to the one among the clients. */
 export interface SiegeOptions {
   readonly minutes: number
   /** what the names of the attacks contain */
@@ -23,7 +23,7 @@ export interface SiegeOptions {
   readonly pid?: number
 }
 
-/** What the stranger is told. */
+/** The stranger's options. */
 export interface AttackOptions {
   readonly name: string
   readonly seconds: number

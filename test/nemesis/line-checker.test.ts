@@ -26,7 +26,7 @@ describe('the checker of lines', () => {
     expect(check(LINES)).to.deep.equal({ acknowledged: 4, found: 4, lost: [], duplicated: [], outOfOrder: [] })
   })
 
-  it('takes lines that nobody acknowledged', () => {
+  it('accepts lines that were not acknowledged', () => {
     const { lost, duplicated, outOfOrder } = check(LINES, LINES.slice(0, 2))
     expect([...lost, ...duplicated, ...outOfOrder]).to.deep.equal([])
   })
@@ -41,12 +41,12 @@ describe('the checker of lines', () => {
     expect(check([...LINES.slice(0, -1), { ...LINES[3]!, token: 'other' }]).lost).to.have.length(1)
   })
 
-  it('notices a line that nobody acknowledged and that is skipped', () => {
+  it('notices an unacknowledged line that is skipped', () => {
     const { lost } = check(LINES.filter(line => line.token !== 't3'), [LINES[3]!])
     expect(lost).to.deep.equal(["a line 2 isn't there, and line 3 is"])
   })
 
-  it('notices a line that is there twice, or was acknowledged at two places', () => {
+  it('notices a line that exists twice, or was acknowledged at two positions', () => {
     expect(check([...LINES, { ...LINES[1]!, height: 9, token: 't9' }]).duplicated).to.have.length(1)
     expect(check(LINES, [...LINES, { ...LINES[1]!, height: 9, token: 't9' }]).duplicated).to.have.length(1)
   })
@@ -54,7 +54,7 @@ describe('the checker of lines', () => {
   it('notices lines of a writer in another order, and heights that fall', () => {
     const [first, second, third, fourth] = LINES as [FoundLine, FoundLine, FoundLine, FoundLine]
     const swapped = [first, second, { ...fourth, height: 3 }, { ...third, height: 4 }]
-    expect(check(swapped, []).outOfOrder).to.deep.equal(['a line 2 at height 4 comes behind line 3'])
+    expect(check(swapped, []).outOfOrder).to.deep.equal(['a line 2 at height 4 comes after line 3'])
     expect(check([first, { ...second, height: 0 }], []).outOfOrder).to.have.length(1)
   })
 
@@ -69,7 +69,7 @@ describe('the checker of lines', () => {
     expect(check([lines[0]!, lines[1]!, { ...lines[2]!, after: 't0' }], []).outOfOrder).to.have.length(1)
   })
 
-  it('tells some of many', () => {
+  it('reports only some of many findings', () => {
     expect(examplesOf(['a', 'b'])).to.deep.equal(['a', 'b'])
     expect(examplesOf(Array.from({ length: 30 }, () => 'x')).at(-1)).to.equal('and 10 more')
   })

@@ -22,7 +22,7 @@ export const chain: BenchCase = {
 
   async run ({ quick, runs, report }) {
     if (nativeChain == null) {
-      report.note('chain: the native chain is left out, because it is not there: `npm run build` says why')
+      report.note('chain: the native chain is left out, because it is not built: `npm run build` shows why')
     }
 
     for (const size of quick ? SIZES.slice(0, 1) : SIZES) {
@@ -75,7 +75,7 @@ function fillIn (chain: FrameChain, frame: Uint8Array, count: number): void {
   }
 }
 
-/** As another shard does: the blocks are what the header says, and their chain. */
+/** Checks a frame as a follower does: the blocks must match the header, and so must their chain. */
 function checkAll (chain: FrameChain, frame: Uint8Array, count: number): void {
   if (!chain.isBody(frame)) {
     throw new Error('the frame was refused')

@@ -79,7 +79,7 @@ export const churn: BenchCase = {
   }
 }
 
-/** Appends all the time, so many at once, and notes how long each took. */
+/** Appends continuously with a fixed concurrency, and records how long each append took. */
 class Load {
   readonly #stream: Stream
   readonly #running: Promise<unknown>

@@ -42,7 +42,7 @@ const OPENED_MS = 3_000
 const QUIET_STREAMS = 1_000
 const QUICK_STREAMS = 100
 const CREATED_AT_ONCE = 16
-/** the DHT hears of four new streams a second from each node: until it has, nodes aren't quiet */
+/** each node announces four new streams a second to the DHT, and isn't quiet until all are announced */
 const SETTLE_MS = 85_000
 const QUIET_SECONDS_MIN = 8
 /** % of a core that the pages take of each node */
@@ -290,7 +290,7 @@ async function measureQuiet (
   const during = processes.map((): number[] => [])
   await withBrowser(async browser => {
     const windows = await open(browser, url, QUIET_PAGES)
-    // in this order, because the nodes become quieter: the DHT hears of new streams one after the other
+    // in this order, because the nodes become quieter: new streams are announced to the DHT one at a time
     for (
       const [page, percents] of [
         ['about:blank', before],

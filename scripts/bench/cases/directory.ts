@@ -1,7 +1,7 @@
 /**
- * What a node knows of many streams: the memory of it, and how long it takes to learn and to find. What it has only
- * heard of is columns of numbers, what it has shards of a list of objects. In this process alone, without the network
- * or a disk.
+ * Measures a node's directory of many streams: its memory, and the time to insert and to look up. Streams that are
+ * known only from announcements are stored as columns of numbers, those with local shards as a list of objects. Runs in
+ * this process alone, without the network or a disk.
  */
 import { randomBytes } from 'node:crypto'
 import { generateKeyPair } from '@libp2p/crypto/keys'
@@ -133,7 +133,7 @@ function segmentsOf (streamId: StreamId, name: string, peers: readonly string[])
   let predecessor = streamId as SegmentId
 
   return Array.from({ length: SEGMENTS }, (_, index) => {
-    // each as if it had come from the wire by itself
+    // each as if it had arrived in a message of its own
     const shards = peers.map(peerId => ({
       peerId: Buffer.from(peerId).toString(),
       incarnation: '0'.repeat(32),

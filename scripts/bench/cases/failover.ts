@@ -29,7 +29,7 @@ export const failover: BenchCase = {
   summary: 'how long writes pause when a master is killed or stalled, and whether anything is lost by it',
 
   async run ({ quick, isNamed, report, fleet }) {
-    // nothing else may run beside it: elections are about time
+    // nothing else may run at the same time: elections depend on timing
     await fleet.stop()
     const { pauses, findings, lateAcks } = await benchFailover(
       quick ? QUICK : isNamed ? ALONE : AMONG_OTHERS,

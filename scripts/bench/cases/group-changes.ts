@@ -279,7 +279,7 @@ async function framesRead (clients: readonly Client[], ports: readonly number[])
   return (await readBytes() - before) / bytes - 1
 }
 
-/** What they cost beside what nodes cost without them. */
+/** Measures their cost compared with that of nodes without them. */
 async function idle (testnet: Testnet, clients: readonly Client[]): Promise<number> {
   const used = async (): Promise<number> => {
     const meter = await CpuMeter.start(
@@ -344,7 +344,7 @@ async function beginGroups (
   }
 }
 
-/** Of a coordinator whose members have as much as there may be at once. */
+/** Measures the memory of a coordinator whose members have the maximum in flight. */
 async function memory (): Promise<Figure[]> {
   /** once what others have left is gone, too */
   const used = async (): Promise<number> => {

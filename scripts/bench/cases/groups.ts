@@ -38,7 +38,7 @@ interface Reading {
 export const groups: BenchCase = {
   name: 'groups',
   summary:
-    'records handled by a consumer group, beside a plain reader and a pull consumer, and how long one acknowledgement takes',
+    'records handled by a consumer group, compared with a plain reader and a pull consumer, and how long one acknowledgement takes',
 
   async run ({ quick, runs, seconds, report, fleet }) {
     const [own, ...peers] = await fleet.need({ copies: COPIES, load: 'consume', peers: true })

@@ -20,7 +20,7 @@ const COPIES = 3
 const SEGMENT_BYTES = 64 * 1024
 const AT_ONCE = 16
 const DEADLINE_MS = 120_000
-/** what follows from making the streams is over by then: last the DHT, which a node tells of four streams a second */
+/** the work that follows stream creation is over by then; the DHT is last, with four streams a second from each node */
 const SETTLED_A_SECOND = 4
 const SETTLE_MS = 25_000
 const KIB = 2 ** 10
@@ -32,7 +32,7 @@ interface Build {
 }
 
 export const idle = idling({ name: 'idle', most: 1_500, nodes: 3 })
-/** takes some twenty minutes: the DHT hears of each stream by itself */
+/** takes some twenty minutes: each stream is announced to the DHT separately */
 export const idleMany = idling({ name: 'idle-many', most: 10_000, nodes: 5 })
 
 interface Idling {
@@ -96,7 +96,7 @@ async function measure ({ name, most, nodes }: Idling, { quick, seconds, report 
       const memory = await anonymous()
       report.add(
         { ...common, unit: '% of a core', runs: [...cpu.values()].map(used => used / lasted * 100) },
-        { ...common, unit: 'MiB that no file stands behind', runs: memory.map(bytes => bytes / MIB) },
+        { ...common, unit: 'MiB of anonymous memory', runs: memory.map(bytes => bytes / MIB) },
         {
           ...common,
           unit: 'KiB of it an open shard',
@@ -117,7 +117,7 @@ async function measure ({ name, most, nodes }: Idling, { quick, seconds, report 
       await eachStream(build, again, streams, async (client, name) => {
         await (await client.openStream(name)).append('again')
       })
-      const setting = `${streams} open streams, ${nodes} nodes at once`
+      const setting = `${streams} open streams, ${nodes} nodes together`
       report.add(
         { ...common, setting, unit: 's to start', runs: [(servingMs - restartedMs) / 1000] },
         {

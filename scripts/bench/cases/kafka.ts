@@ -42,7 +42,7 @@ const execute = promisify(execFile)
 
 export const kafka: BenchCase = {
   name: 'kafka',
-  summary: 'records written and read by librdkafka, beside the native client',
+  summary: 'records written and read by librdkafka, compared with the native client',
 
   async run (context) {
     const { report, fleet } = context
@@ -232,7 +232,7 @@ async function idleConsumers ({ quick, report }: BenchContext, testnet: Testnet,
   }
 }
 
-/** Kills a topic's master under an idempotent producer, and checks that each record is there once and in order. */
+/** Kills a topic's master under an idempotent producer, and checks that each record is stored once and in order. */
 async function kills ({ quick, report }: BenchContext, testnet: Testnet, python: string): Promise<void> {
   const client = await connect({ cluster: testnet.cluster, peers: testnet.peers })
   const pauses: number[] = []
@@ -251,7 +251,7 @@ async function kills ({ quick, report }: BenchContext, testnet: Testnet, python:
       let next = 0
       for await (const block of stream.stream()) {
         if (Buffer.from(block.record().value!).toString() !== String(next++)) {
-          report.fail(`kafka: record ${next - 1} is missing, or there twice, after a master was killed`)
+          report.fail(`kafka: record ${next - 1} is missing or duplicated after a master was killed`)
           break
         }
       }

@@ -16,7 +16,7 @@ import type { Report } from '../harness/report.js'
 import type { CatenaryMode, CatenaryTarget } from '../peers/catenary.js'
 
 const GIB = 2 ** 30
-/** of what is read cold, beside the appends */
+/** size of the cold read that runs during the appends */
 const READ_BYTES = GIB
 const QUICK_READ_BYTES = GIB / 8
 const READ_SIZE = 16_384
@@ -32,7 +32,7 @@ interface Phase {
 
 export const loopDelayCase: BenchCase = {
   name: 'loop-delay',
-  summary: "how late a node's event loop is while it serves a large cold read beside live appends",
+  summary: "how late a node's event loop is while it serves a large cold read during live appends",
 
   async run ({ quick, runs, seconds, report, fleet }) {
     if (!await canDropPageCache()) {

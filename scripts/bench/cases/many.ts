@@ -8,12 +8,12 @@ const COPIES = 3
 const SIZE = 100
 const STREAMS = 500
 const QUICK_STREAMS = 50
-/** room is promised for whole segments: small ones, so that any disk has it */
+/** disk space is reserved for whole segments: small ones, so that they fit on any disk */
 const SEGMENT_BYTES = 4 * 1024 * 1024
 
 export const many: BenchCase = {
   name: 'many',
-  summary: '500 streams written to at once',
+  summary: '500 streams written to concurrently',
 
   async run ({ quick, runs, seconds, report, fleet }) {
     const topics = quick ? QUICK_STREAMS : STREAMS

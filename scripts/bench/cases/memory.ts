@@ -30,7 +30,7 @@ export const memory: BenchCase = {
     const everyMs = minutes * 60_000 / samples
     const stop = new AbortController()
     const load = keepLoaded(member!, await bytesPerSecondMax(minutes * 60), stop.signal)
-    // it ends when it is told to; what it fails with meanwhile is thrown below
+    // it runs until it is stopped; an earlier failure is thrown below
     load.catch(() => {
       stop.abort()
     })

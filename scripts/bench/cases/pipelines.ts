@@ -7,7 +7,7 @@ import type { Member } from '../harness/member.js'
 const COPIES = 3
 const SIZE = 100
 const RECORDS = 1_000_000
-/** left out by a pipeline that is started again behind them */
+/** records that a pipeline filters out before it is restarted */
 const FILTERED = 10_000_000
 const WAIT_MS = 60_000
 
@@ -55,7 +55,7 @@ export const pipelines: BenchCase = {
       }
       report.add({
         ...common,
-        setting: `started again behind ${FILTERED.toLocaleString('en')} that it left out`,
+        setting: `restarted after ${FILTERED.toLocaleString('en')} that it left out`,
         unit: 'ms to its first block',
         runs: (await restarts(member!, topic, runs + 1)).slice(1),
         goals: [{ atMost: 1_000 }]

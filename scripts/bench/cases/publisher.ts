@@ -23,7 +23,7 @@ interface Run {
 
 export const publisher: BenchCase = {
   name: 'publisher',
-  summary: 'records appended while a publisher follows, beside a plain follower, and the CPU time of both',
+  summary: 'records appended while a publisher follows, compared with a plain follower, and the CPU time of both',
 
   async run ({ runs, seconds, report, fleet }) {
     const [member] = await fleet.need({ copies: COPIES, load: 'publish', peers: false })
@@ -85,11 +85,11 @@ export const publisher: BenchCase = {
         {
           ...common,
           subject: PLAIN,
-          unit: 'ms behind the last append',
+          unit: 'ms after the last append',
           isReference: true,
           runs: plain!.map(run => run.behindMs)
         },
-        { ...common, subject: PUBLISHER, unit: 'ms behind the last append', runs: published!.map(run => run.behindMs) }
+        { ...common, subject: PUBLISHER, unit: 'ms after the last append', runs: published!.map(run => run.behindMs) }
       )
     } finally {
       await rm(directory, { recursive: true, force: true })

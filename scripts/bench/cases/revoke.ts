@@ -12,7 +12,7 @@ import { SELF } from '../harness/figure.js'
 import type { Client } from '../../../src/client/index.js'
 import type { BenchCase } from '../harness/case.js'
 
-/** pause between two appends of the writer that is to be ended */
+/** pause between two appends of the writer whose permission is revoked */
 const WRITE_EVERY_MS = 5
 const STREAM = 'revoked'
 
@@ -67,7 +67,7 @@ async function revoked (operator: Client, client: Client): Promise<Map<string, n
   const ends = new Map<string, number>()
   const until = async (what: string, work: Promise<unknown>): Promise<void> => {
     await work.then(() => {
-      throw new Error(`${what} ended by itself`)
+      throw new Error(`${what} ended unexpectedly`)
     }, () => {
       ends.set(what, performance.now())
     })

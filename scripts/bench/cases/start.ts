@@ -33,7 +33,7 @@ const PROGRAMS = {
 
 export const start: BenchCase = {
   name: 'start',
-  summary: 'CPU time of an import and of a command, beside that of bare Node and of libp2p',
+  summary: 'CPU time of an import and of a command, compared with that of bare Node and of libp2p',
 
   async run ({ runs, report }) {
     const folder = await mkdtemp(join(tmpdir(), 'catenary-bench-'))

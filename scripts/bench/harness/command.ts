@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 
 /** the command line */
 export const MAIN = fileURLToPath(new URL('../../../src/bin/catenary.js', import.meta.url))
-/** says at the end what the process took of the processors: how long it had to wait for one is no cost of its own */
+/** reports the process's CPU time at exit: time spent waiting for a processor is not its own cost */
 const METER = `data:text/javascript,${
   encodeURIComponent(
     "import { writeSync } from 'node:fs'; process.on('exit', () => { const { user, system } = process.cpuUsage(); writeSync(3, String((user + system) / 1000)) })"

@@ -34,11 +34,11 @@ export interface Row extends Measured {
   /** medians of the runs, by process, in CPU seconds per million records */
   readonly cpuSecondsPerMillion: Readonly<Record<string, number>> | undefined
   readonly note: string | undefined
-  /** how it stands to its goals, as far as that can be said */
+  /** how it compares with its goals, as far as that is known */
   readonly goals: readonly Verdict[]
 }
 
-/** the subject that others are held against, where no figure says that it is the reference */
+/** the subject that others are compared with, unless a figure is marked as the reference */
 export const SELF = 'Catenary'
 /** the subject that another build is, where one was named */
 export const BUILD_BEFORE = 'the build before'

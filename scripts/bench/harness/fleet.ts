@@ -1,5 +1,5 @@
 /**
- * The systems that run at a time. A case says which it needs; what it doesn't need is stopped, so that it is no burden.
+ * The systems that run at a time. A case declares which it needs; the others are stopped, so that they cause no load.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -67,7 +67,8 @@ export class Fleet {
   }
 
   /**
-   * Starts what is needed, if it doesn't run yet, and stops all else. What isn't installed is left out, and said so.
+   * Starts what is needed, if it doesn't run yet, and stops all else. Systems that aren't installed are skipped, with a
+   * note.
    */
   async need (needs: Needs): Promise<readonly Member[]> {
     const { copies, load } = needs
@@ -91,7 +92,7 @@ export class Fleet {
     return crews.flatMap(crew => crew?.members.filter(member => member.canRun(load)) ?? [])
   }
 
-  /** Each subject that is wanted, just started, with nothing else beside it; driven as is usual. */
+  /** Runs each selected subject freshly started and alone, with its usual load. */
   async eachAlone (needs: Needs, visit: (member: Member) => Promise<void>): Promise<void> {
     for (const subject of this.#wanted(needs)) {
       await this.stop()

@@ -1,6 +1,6 @@
 /**
- * What a figure should be. Where it can be, that is said of another figure of the same run: a ratio says much the same
- * on any machine.
+ * The goal for a figure. Where possible, it is relative to another figure of the same run: a ratio is much the same on
+ * any machine.
  */
 import type { Summary } from './statistics.js'
 

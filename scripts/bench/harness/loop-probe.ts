@@ -1,4 +1,4 @@
-/** Loaded into a node with `--import`: keeps how late its event loop is, and tells it when it gets SIGUSR2. */
+/** Loaded into a node with `--import`: records its event loop delay, and reports it on SIGUSR2. */
 import { renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'

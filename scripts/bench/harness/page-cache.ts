@@ -17,8 +17,7 @@ export async function canDropPageCache (): Promise<boolean> {
 }
 
 /**
- * Has the kernel write what is to be written, and forget all it holds of files; but for what a process has mapped and
- * used.
+ * Makes the kernel write dirty pages and drop its page cache, except for pages that a process has mapped and used.
  */
 export async function dropPageCache (): Promise<void> {
   await execute('sync')

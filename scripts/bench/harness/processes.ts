@@ -1,4 +1,4 @@
-/** What the kernel says of processes: CPU time, memory, bytes read from disk. Linux only. */
+/** Reads the kernel's statistics of processes: CPU time, memory, bytes read from disk. Linux only. */
 import { readFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -11,7 +11,7 @@ export interface NamedProcess {
 export interface MemoryUse {
   /** all that is resident, mapped files included */
   readonly residentBytes: number
-  /** what no file stands behind: heaps, buffers, stacks */
+  /** anonymous memory: heaps, buffers, stacks */
   readonly anonymousBytes: number
 }
 
@@ -24,7 +24,7 @@ const IDLE_TIMEOUT_MS = 120_000
 
 /** CPU time, user and system, in seconds, from the text of /proc/<pid>/stat. */
 export function cpuSecondsIn (stat: string): number {
-  // behind the name, which may have spaces and parentheses: the 12th and 13th fields are user and system time
+  // after the name, which may have spaces and parentheses: the 12th and 13th fields are user and system time
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
 
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND
@@ -72,7 +72,7 @@ export class CpuMeter {
 }
 
 /**
- * Resolves once these processes have done what a start leaves to be done beside everything else.
+ * Resolves once these processes have finished the background work that follows a start.
  *
  * @throws {Error} if that takes minutes
  */

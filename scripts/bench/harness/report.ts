@@ -1,4 +1,4 @@
-/** Takes figures as they come, prints them at once, and makes the tables of the end. */
+/** Collects figures, prints each immediately, and builds the final tables. */
 import Table from 'cli-table3'
 import { toRows } from './figure.js'
 import type { Figure, Row } from './figure.js'
@@ -42,7 +42,7 @@ export class Report {
     }
   }
 
-  /** Something that a reader of the figures has to know, such as a peer that was left out. Said once. */
+  /** Something that a reader of the figures has to know, such as a peer that was left out. Printed once. */
   note (text: string): void {
     if (!this.#notes.includes(text)) {
       this.#notes.push(text)

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 
 export interface Helper<Ready> {
-  /** what it said once it could be reached */
+  /** what it reported once it could be reached */
   readonly ready: Ready
   stop(): Promise<void>
 }
@@ -19,7 +19,7 @@ export async function startHelper<Ready> (module: string, ...args: readonly stri
     throw new Error(`${module} ended before it was ready`)
   })
   const [ready] = await Promise.race([once(child, 'message'), ended]) as [Ready]
-  // from now on it ends when it is told to
+  // from now on it runs until it is stopped
   ended.catch(() => {})
 
   return {

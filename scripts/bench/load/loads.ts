@@ -16,7 +16,7 @@ export interface ReadLoad {
 export interface GroupLoad {
   readonly topic: string
   readonly group: string
-  /** `any` unless told otherwise */
+  /** `any` by default */
   readonly order?: 'any' | 'key'
 }
 
@@ -149,7 +149,7 @@ export const loads = {
 function followersOf (topic: string): Arrivals {
   const following = arrivals.get(topic)
   if (following == null) {
-    throw new Error(`nobody follows ${topic}`)
+    throw new Error(`no reader follows ${topic}`)
   }
 
   return following

@@ -39,7 +39,7 @@ export async function createMany (
   return (performance.now() - startedMs) / topics
 }
 
-/** A producer for each topic, each with a small batch in flight, all at once. */
+/** Runs a producer for each topic concurrently, each with a small batch in flight. */
 export async function appendToMany (
   connection: Connection,
   { prefix, topics, size, ack, seconds }: ManyTopicsLoad

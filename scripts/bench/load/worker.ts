@@ -1,4 +1,4 @@
-/** A client as a process of its own: told over the channel to its parent what to do, one thing after the other. */
+/** A client in a process of its own. Runs the commands that its parent sends over the IPC channel, one at a time. */
 import '../../../src/base/polyfill.js'
 import { loads } from './loads.js'
 import type { Connection, OpenConnection } from './connection.js'

@@ -11,7 +11,7 @@ export interface CatenaryTarget {
   readonly peers: readonly string[]
 }
 
-/** What its client can be told. */
+/** The options of its client. */
 export interface CatenaryMode {
   /** a reader verifies and counts, and makes no object for each record */
   readonly wholeFrames: boolean
@@ -50,7 +50,7 @@ export const catenary: Subject = {
   start: async (copies, folder) => await startCatenary(copies, folder)
 }
 
-/** @param settings - what the command line of node `index` says besides @default nothing */
+/** @param settings - additional command-line arguments of node `index` @default none */
 export async function startCatenary (
   copies: number,
   folder: string,

@@ -6,7 +6,7 @@ import type { ServerProcess } from './server-process.js'
 export interface Drive {
   /** which of the servers leads the topic */
   leader(): Promise<number>
-  /** To be told before server `index` is killed. */
+  /** Must be called before server `index` is killed. */
   avoid(index: number): Promise<void>
   /** Appends one record at the current leader. Rejects after a short time without an acknowledgement. */
   append(): Promise<void>

@@ -6,7 +6,7 @@ import type { NatsTarget } from './nats-wire.js'
 
 const IN_FLIGHT = 8_000
 const HEARTBEAT_NANOSECONDS = 5_000_000_000
-/** records asked for at once by a member of a group, of which there are two questions */
+/** records that a member of a group asks for in one request; it keeps two requests open */
 const PULLED = 5_000
 const ACK = Buffer.from('+ACK')
 const LOOK_EVERY_MS = 1
@@ -155,8 +155,7 @@ export const open: OpenConnection<NatsTarget> = async ({ ports }): Promise<Conne
 }
 
 /**
- * Takes what a pull consumer has until it has no more, and acknowledges each record. Resolves once all of that has
- * arrived.
+ * Fetches from a pull consumer until it is empty, and acknowledges each record. Resolves once all of that has arrived.
  */
 async function pull (client: Nats, topic: string, group: string, onRecord: OnRecord): Promise<number> {
   const done = Promise.withResolvers<void>()

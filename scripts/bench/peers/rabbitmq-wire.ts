@@ -5,7 +5,7 @@ export interface RabbitTarget {
   readonly ports: readonly number[]
 }
 
-/** What its client can be told. */
+/** The options of its client. */
 export interface RabbitMode {
   /** records that share one entry of the log, and one confirmation; 1: none do */
   readonly subEntry: number
@@ -48,7 +48,7 @@ export interface StreamPlace {
 
 export class Rabbit {
   readonly wire: Wire
-  /** most bytes of a frame, as the server has it; 0 before it said so */
+  /** maximum size of a frame, as set by the server; 0 until it has sent that */
   frameBytesMax = 0
   readonly #answers = new Map<number, (frame: Buffer) => void>()
   readonly #handlers = new Map<number, OnFrame>()
@@ -60,7 +60,7 @@ export class Rabbit {
   }
 
   static async connect (port: number): Promise<Rabbit> {
-    // the server says nothing before it is asked
+    // the server sends nothing before it is asked
     const wire = await Wire.connect(port, bytes => rabbit.#take(bytes))
     const rabbit = new Rabbit(wire)
 
@@ -86,7 +86,7 @@ export class Rabbit {
     this.wire.send(Buffer.concat([uint32(length), uint16(command), uint16(VERSION), ...payload]))
   }
 
-  /** Resolves with what is behind the response's code. @throws {Error} with the code if it isn't OK */
+  /** Resolves with the bytes after the response's code. @throws {Error} with the code if it isn't OK */
   async ask (command: number, ...payload: readonly Buffer[]): Promise<Buffer> {
     const correlation = ++this.#lastCorrelation
     const { promise, resolve } = Promise.withResolvers<Buffer>()

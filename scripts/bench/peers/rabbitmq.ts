@@ -9,7 +9,7 @@ import type { RunningSubject, Subject } from './subject.js'
 
 /** Debian's package has its command in the path change the user; this is what that one runs */
 const SERVER = '/usr/lib/rabbitmq/bin/rabbitmq-server'
-/** a folder in it has the version in its name; the commands that tell it leave a process behind */
+/** a folder in it has the version in its name; the commands that print it leave a process running */
 const LIBRARY = '/usr/lib/rabbitmq/lib'
 const PLUGINS = '[rabbitmq_stream].\n'
 

@@ -110,7 +110,7 @@ export const open: OpenConnection<RedisTarget> = async ({ port, copies }): Promi
 
 /**
  * All that was added when it is called has reached a replica when it settles. `WAIT` is about writes of its own
- * connection and all before them, so it comes behind a small one. Goes on while there is more.
+ * connection and all before them, so it follows a small write. Goes on while there is more.
  */
 function waitForReplica (redis: Redis, topic: string, added: () => number, settle: (acked: number) => void): void {
   const upTo = added()

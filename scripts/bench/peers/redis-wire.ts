@@ -67,7 +67,7 @@ export function encodeCommand (words: ReadonlyArray<string | number>): string {
 }
 
 class ReplyParser {
-  /** behind the reply that was parsed last */
+  /** offset after the reply that was parsed last */
   end = 0
 
   /** The reply at `at`; undefined if it hasn't come as a whole. */
@@ -111,7 +111,7 @@ class ReplyParser {
   }
 }
 
-/** Of the digits in `[from, to)`, perhaps behind a minus; without making a string of them. */
+/** Parses the digits in `[from, to)`, with an optional minus sign, without creating a string. */
 function integerIn (bytes: Buffer, from: number, to: number): number {
   const isNegative = bytes[from] === MINUS
   let value = 0

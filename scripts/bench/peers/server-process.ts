@@ -58,7 +58,7 @@ export class ServerProcess {
   }
 
   /**
-   * Resolves when `look` says true, which is asked again and again.
+   * Polls `look` and resolves when it returns true.
    *
    * @throws {Error} with the server's last words if it ends, or takes too long
    */
@@ -126,7 +126,7 @@ function endGroup (pid: number): void {
   try {
     process.kill(-pid, 'SIGKILL')
   } catch {
-    // it has ended by itself
+    // it has already exited
   }
 }
 
@@ -136,7 +136,7 @@ export async function isInstalled (command: string): Promise<boolean> {
     await execute('which', [command])
     return true
   } catch {
-    // it says so by its exit code
+    // its exit code reports that
     return false
   }
 }

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 
 /** what is sent in one turn of the event loop leaves as pieces of at least this size, and the rest at its end */
 const PIECE_BYTES = 64 * 1024
-/** unsent bytes at which a producer is told to wait */
+/** unsent bytes at which a producer must wait */
 const BUFFER_BYTES = 1024 * 1024
 
 /**
@@ -53,7 +53,7 @@ export class Wire {
     return this.#socket.writableLength < BUFFER_BYTES
   }
 
-  /** Room for `length` bytes of the next piece, to be written to at once; the rest is at `at`. */
+  /** Reserves `length` bytes of the next piece, which must be written immediately; the rest is at `at`. */
   reserve (length: number): { readonly piece: Buffer, readonly at: number } {
     if (this.#length + length > this.#piece.length) {
       this.flush()

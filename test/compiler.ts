@@ -18,7 +18,7 @@ const OPTIONS = [
   '--skipLibCheck'
 ]
 
-/** What the compiler has to say against a file; it is compiled beside it. */
+/** Returns the compiler's errors for a file. The output is written next to the file. */
 export async function compile (file: string, ...options: readonly string[]): Promise<string> {
   return await promisify(execFile)(process.execPath, [COMPILER, ...OPTIONS, ...options, file]).then(
     () => '',

@@ -36,7 +36,7 @@ function sockets (): string {
 
 export const mochaHooks = {
   async beforeAll () {
-    // the timer that ends a hook that takes too long is there from the next turn on, here and below
+    // the timer that ends a hook that takes too long exists from the next turn on, here and below
     await turn()
     before = getActiveResourcesInfo()
   },

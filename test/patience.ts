@@ -8,7 +8,7 @@ export function patienceMs (ms = 60_000): number {
   return Math.ceil(ms * Math.max(1, loadavg()[0]! / availableParallelism()))
 }
 
-/** Ends what never ends by itself. */
+/** Ends calls that would otherwise never end. */
 export function giveUpSignal (): AbortSignal {
   return AbortSignal.timeout(patienceMs(10_000))
 }

@@ -13,7 +13,7 @@ export interface Player {
   run(line: string): string[]
 }
 
-/** What the script's commands lead to, beside the commands. */
+/** What the script's commands lead to, listed together with the commands. */
 function play (text: string, player: Player): string {
   const played: string[] = []
   let isTrace = false

@@ -122,7 +122,7 @@ describe('permissions', () => {
     const lost = accessTo(rulesOf([['*', 'read', '*']]), {
       isFollowed: () => false,
       catchUp: async () => {
-        throw new Error('nobody answers')
+        throw new Error('no node answers')
       }
     })
     expect(await lost.check('friend', 'read', { stream: ORDERS }).catch((err: unknown) => err)).to.be.instanceOf(

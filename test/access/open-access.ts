@@ -1,4 +1,4 @@
-/** Rights of a cluster on paper, for tests of what stands behind them. */
+/** Permissions of a simulated cluster, for tests of the services that they protect. */
 import { Events } from '../../src/base/events.js'
 import { Access } from '../../src/access/access.js'
 import { ruleKey } from '../../src/access/rules.js'

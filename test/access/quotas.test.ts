@@ -63,7 +63,7 @@ describe('a rate quota', () => {
     expect(access.rates.over('a', 'append', ORDERS)).to.include({ what: 'blocks a second', limit: 10 })
   })
 
-  it("is the stream maker's where nobody but its own admins lets somebody write", () => {
+  it("is that of the stream's creator if only the stream's own admins grant write access", () => {
     const lists = rules.lists.get(ORDERS)!
     rules.lists.set(ORDERS, { ...lists, writers: [...lists.writers, 'guest'], admins: ['friend'] })
     access = accessTo(rules, { clock, quotaOwnerOf: () => 'a' })

@@ -9,7 +9,7 @@ import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
 
 const INTERVAL_MS = 30_000
 
-/** As much of a master's shard as is told of. */
+/** The part of a master's shard that is announced. */
 function mastered (number: number): SegmentOwner {
   const segment = hashToId(Buffer.alloc(32, number))
 

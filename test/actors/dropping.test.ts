@@ -7,7 +7,7 @@ import type { SegmentId, Statement, StreamId } from '../../src/chain/index.js'
 import type { WorldNode } from './shard-world.js'
 
 const DROP_EVERY_MS = 20
-/** looks for what nobody needs, in which a copy that goes would be gone */
+/** number of checks for surplus copies; a copy that can be dropped is gone after them */
 const LOOKS = 10
 /** where a sealed file has frames for sure */
 const IN_FRAMES = 20_000
@@ -141,7 +141,7 @@ describe('surplus copies of segments', () => {
     })
     world.drain(nodes[2], false)
     for (let look = 0; look < LOOKS; look++) {
-      await eventually('it has said so, and gone', () => !nodes[1].isUp)
+      await eventually('the node has reported it and stopped', () => !nodes[1].isUp)
       await turn()
       expect(nodes[3].state(segment)).to.equal('sealed')
       nodes[1].isUp = true

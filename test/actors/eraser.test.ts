@@ -10,7 +10,7 @@ import type { QuarantinedFile, ShardRecord } from '../../src/storage/segment-sto
 const LOOK_MS = 10_000
 const DUE = 7
 
-describe('a node with data that is to be destroyed', () => {
+describe('a node with data that must be destroyed', () => {
   let clock: ManualClock
   let isClockGood: boolean
   let isJournalWiped: boolean

@@ -1,7 +1,7 @@
 import type { Logger } from '../../src/base/log.js'
 import type { ShardPeers } from '../../src/actors/ports.js'
 
-/** A log that keeps what was said. */
+/** A logger that records its lines. */
 export function memoryLog (): Logger & { readonly lines: string[] } {
   const lines: string[] = []
   const say = (format: string, ...args: unknown[]): void => {

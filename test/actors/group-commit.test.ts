@@ -10,7 +10,7 @@ import type { Durability } from '../../src/chain/index.js'
 import type { Ready } from '../../src/replication/index.js'
 import type { SegmentStore, ShardRecord } from '../../src/storage/segment-store.js'
 
-/** A shard's files and its groupCommit, and what the groupCommit told. */
+/** A shard's files, its `GroupCommit`, and the events that this reported. */
 class Bench {
   readonly told: string[] = []
   readonly failures: Error[] = []
@@ -68,7 +68,7 @@ class Bench {
     return bench
   }
 
-  /** Stages a block, as a Ready of the core that asks for a sync at once or doesn't, and begins a round. */
+  /** Stages a block, as a Ready of the core that asks for a sync immediately or doesn't, and begins a round. */
   append (text: string, syncNow: boolean): number {
     const frame = frameAfter(tipOf(this.store), [text])
     this.groupCommit.stage(readyOf(++this.#writeId, [frame], syncNow))

@@ -4,7 +4,7 @@ import { systemClock } from '../../src/base/clock.js'
 import { memoryLog } from './fixtures.js'
 import type { Clock } from '../../src/base/clock.js'
 
-/** Runs when it is told to, and ends each run when it is told to. */
+/** A job whose runs the test starts and ends. */
 class Work extends Job {
   runs = 0
   end = (): void => {}
@@ -47,7 +47,7 @@ describe('a job of a node', () => {
     })
   }
 
-  it('runs at the start, at intervals and when woken, but never twice at once', async () => {
+  it('runs at the start, at intervals and when woken, but never twice concurrently', async () => {
     const work = new Work(clock)
     work.wake()
     expect(work.runs, 'before it is started').to.equal(0)
@@ -67,7 +67,7 @@ describe('a job of a node', () => {
     await work.stop()
   })
 
-  it('ends after its run and the work beside it', async () => {
+  it('ends after its run and its background work', async () => {
     const work = new Work(clock)
     const { promise, resolve } = Promise.withResolvers<void>()
     let isOver = false

@@ -143,7 +143,7 @@ describe('a node that has just started', () => {
   })
 })
 
-describe('a segment that belongs on a node that never heard of it', () => {
+describe("a segment that is assigned to a node which doesn't know about it", () => {
   let world: ShardWorld
   let stream: StreamId
   let nodes: readonly [WorldNode, WorldNode, WorldNode, WorldNode]
@@ -208,7 +208,7 @@ describe('a segment that belongs on a node that never heard of it', () => {
     expect(isWhole()).to.equal(true)
   })
 
-  it('is copied though no shard of the stream is opened there any more', async () => {
+  it('is copied although that node no longer opens any shard of the stream', async () => {
     nodes[2].finder.add(stream)
     await isWhole()
   })
@@ -321,10 +321,10 @@ describe('a segment that belongs on a node that never heard of it', () => {
     nodes[2].finder.add(stream)
     await inTime('the node has looked at those', () => asks === 1)
 
-    // it is to have a shard in the place of the fourth node, and is never told to open it
+    // it is assigned a shard in place of the fourth node, and never receives the request to open it
     const open = nodes[2].runtime.traffic.open.bind(nodes[2].runtime.traffic)
     nodes[2].runtime.traffic.open = async () => {
-      throw new Error('never heard')
+      throw new Error('never received')
     }
     await nodes[3].stop()
     const named = await eventually('a segment names the node', () => {
@@ -361,7 +361,7 @@ describe('a segment that belongs on a node that never heard of it', () => {
 })
 
 describe('a segment that a node holds in place of a leaving one', () => {
-  it('is found though the others had not heard yet of the departure when they were asked', async () => {
+  it("is found although the other nodes didn't know about the departure yet when they were asked", async () => {
     const clock = new ManualClock()
     const world = await ShardWorld.start(5, { repairDelayMs: 300, finderClock: clock })
     const nodes = world.nodes

@@ -35,7 +35,7 @@ describe('open shards that are lost', () => {
     })
   }
 
-  /** All that was appended is there, in order, on these nodes. */
+  /** Checks that these nodes have all appended blocks, in order. */
   async function holdAll (on: readonly WorldNode[], count: number): Promise<void> {
     for (const node of on) {
       await eventually(`${node.peerId} has all`, async () => {
@@ -136,7 +136,7 @@ describe('open shards that are lost', () => {
     await nodes[2].wipe()
     await nodes[2].start()
 
-    // one shard of three: no majority, whatever the node with the other folder says
+    // one shard of three: no majority, whatever the node with the other data directory answers
     await eventually('the master steps down', () => nodes[0].tail(stream)?.role !== 'master')
     const tail = nodes[0].tail(stream)!
     const epoch = tail.epoch
@@ -183,7 +183,7 @@ describe('open shards that are lost', () => {
     }
     fail()
     expect([...tail.lost]).to.deep.equal([[tail.shardIndexOf(peerId), 'is quarantined']])
-    // it says so to each Append, and a master that took that for news would send the next one at once
+    // it answers each Append with that, and a master that treated it as news would send the next one immediately
     fail()
     expect(posted).to.deep.equal(['disconnected'])
     traffic.onUp(peerId, 'another start', storage.incarnation)
@@ -226,7 +226,7 @@ describe('open shards that are lost', () => {
     await world.append(stream, 'block 5')
     expect(world.masterOf(stream)!.tail(stream)!.descriptor.number).to.equal(0)
     await nodes[2].start()
-    await eventually('nothing is missed any more', () => nodes[0].runtime.shardReplacer.shortage(tail) == null)
+    await eventually('no shard is missing', () => nodes[0].runtime.shardReplacer.shortage(tail) == null)
     await holdAll(world.nodes, 6)
   })
 

@@ -22,7 +22,7 @@ class OpeningRuntime extends TestRuntime {
   override readonly certificateVerifier = new ForkWatch(this)
 }
 
-describe('a node that is to open a segment', () => {
+describe('a node that is asked to open a segment', () => {
   let stream: SignedStream
   let storage: MemoryStorage
   let runtime: OpeningRuntime

@@ -6,7 +6,7 @@ describe('a shard of an idle segment', () => {
   let nowMs: number
   let heartbeats: Map<number, Heartbeat>
   let watchedShards: number[] | undefined
-  /** shards that take part no more though their nodes live */
+  /** shards that no longer take part although their nodes are alive */
   let lost: Set<number>
   let quiescence: Quiescence
 

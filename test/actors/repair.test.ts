@@ -292,7 +292,7 @@ describe('a damaged sealed shard', () => {
     index[offsets + (frames >> 1) * 4]! ^= 8
     expect(await failureOf(copy())).to.be.instanceOf(CorruptSegmentError)
 
-    await eventually('it is made anew', () => node!.file(stream, 0, 'index').equals(before))
+    await eventually('the index is rebuilt', () => node!.file(stream, 0, 'index').equals(before))
     expect(node!.state(segment)).to.equal('sealed')
     expect(node!.log.lines.some(line => line.includes('quarantined segment'))).to.equal(false)
     await copy()

@@ -81,7 +81,7 @@ describe('the master of a sealed segment', () => {
 describe('an Open of the next segment', () => {
   const clock = new ManualClock()
 
-  /** The first segment is sealed, and the next one is to be on these. */
+  /** The first segment is sealed, and the next one is assigned to these nodes. */
   async function rollTo (
     next: readonly number[],
     peers: Partial<ShardPeers>,

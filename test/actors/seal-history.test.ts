@@ -125,7 +125,7 @@ describe('the newest segment, found by the seals', () => {
     storage.values.set(`trimmed/${ours.stream}/${'0'.repeat(16)}`, Buffer.from('damaged'))
     const again = makeSealHistory()
     await again.fill(ours.stream, 3, signal)
-    // whoever asks for it has it from another one, and the next one from here
+    // a caller that asks for it gets it from another node, and the next one from here
     expect(await again.list(ours.stream, 0, 9)).to.have.length(0)
     await again.fill(ours.stream, 3, signal)
     expect(await again.list(ours.stream, 0, 9)).to.have.length(3)

@@ -189,7 +189,7 @@ describe("a segment whose successor exceeds the stream's quota", () => {
   it('is sealed for a reason that was requested before the quota check failed', async () => {
     sealing.start(SealReason.settings, replyAs('settings') as Reply<undefined>, keptFrom(2))
     await clock.advance(0)
-    // the segment waits anew, and has not asked yet
+    // the segment waits again, and has not asked yet
     sealing.start(SealReason.locked, replyAs('lock') as Reply<undefined>)
     await clock.advance(500)
     expect(seals).to.deep.equal([SealReason.locked])

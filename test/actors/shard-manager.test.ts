@@ -26,7 +26,7 @@ import type { NamedStream } from '../../src/cluster/catalog.js'
 const SEAL_TIMEOUT_MS = 60_000
 const { peerId, privateKey, incarnation, zone } = signer(0)
 
-/** A cluster of one: nobody else is asked. */
+/** A cluster of one: no other node is asked. */
 const ALONE = {
   send: () => false,
   isUp: () => false,

@@ -64,7 +64,7 @@ describe('quiesced shards of a node', () => {
     await pass(400)
     expect(owners.find(({ isQuiesced }) => !isQuiesced)!.ticks - ticks).to.be.at.least(7)
     expect(awake()).to.be.within(first + 1, SHARDS - 1)
-    // by then nobody is told any more that the node has just fallen silent
+    // by then no further shard is notified that the node has just fallen silent
     await pass(10_000)
     expect(awake()).to.equal(SHARDS)
   })

@@ -118,7 +118,7 @@ export class WorldNode {
     this.storage = await this.storage.reopen()
   }
 
-  /** Its data directory is lost: what is there is another one, with nothing in it. */
+  /** Loses its data directory, and replaces it with an empty one. */
   async wipe (): Promise<void> {
     await this.stop()
     await this.storage.close()
@@ -212,9 +212,9 @@ export class ShardWorld {
   readonly listLies = new Map<string, (answer: LookupAnswer) => LookupAnswer>()
   /** what a node's statements are turned into on the way, by peer id */
   readonly statementLies = new Map<string, (statement: Statement) => Statement>()
-  /** height in the catalog behind the last change of the members */
+  /** height in the catalog after the last change of the members */
   membersAsOf = 0
-  /** who was asked for copies, in order */
+  /** the nodes that were asked for copies, in order */
   readonly asked: string[] = []
   readonly #beats: NodeJS.Timeout
   /** of the one producer, so that a block that is tried again is written once */
@@ -248,7 +248,7 @@ export class ShardWorld {
     }))
   }
 
-  /** Has a node drain, or stay; everybody hears of it. */
+  /** Starts or cancels the drain of a node, and notifies all nodes. */
   drain (node: WorldNode, isDraining: boolean): void {
     node.isDraining = isDraining
     this.membersAsOf++
@@ -321,7 +321,7 @@ export class ShardWorld {
     return this.nodes.find(node => node.isUp && node.tail(stream)?.role === 'master')
   }
 
-  /** Appends a block, at whoever is master, until it is acknowledged. */
+  /** Appends a block, at the current master, until it is acknowledged. */
   async append (stream: StreamId, text: string): Promise<void> {
     const sequence = ++this.#sequence
     await eventually(`${text} is appended`, async () => {
@@ -383,7 +383,7 @@ export class ShardWorld {
       .flatMap(frame => [...frame.data()].map(data => Buffer.from(data).toString()))
   }
 
-  /** What a node says of a stream, as `directory/1` would. */
+  /** Returns a node's answer about a stream, as `directory/1` would. */
   async lookedUp (peer: string, request: LookupRequest): Promise<LookupAnswer> {
     const lie = this.listLies.get(peer) ?? (answer => answer)
     const { runtime: { shards, segments, sealHistory } } = this.nodes.find(node => node.peerId === peer && node.isUp)!

@@ -89,11 +89,11 @@ describe('a supervisor', () => {
   it("reports a first start's failure to the caller", async () => {
     let failure: Error | undefined
     await supervisor.supervise('child', async () => {
-      throw new Error('at once')
+      throw new Error('immediate failure')
     }).catch((err: Error) => {
       failure = err
     })
-    expect(failure).to.have.property('message', 'at once')
+    expect(failure).to.have.property('message', 'immediate failure')
     expect(supervisor.names).to.deep.equal([])
   })
 

@@ -230,7 +230,7 @@ describe('expired data', () => {
     await eventually('it is removed', () => nodes.slice(0, 2).every(node => files(node)[0] === 2))
     await nodes[2]!.start()
     await eventually(
-      'the shard takes part no more',
+      'the shard no longer takes part',
       () => nodes[2]!.tail(stream)?.segment !== first && nodes[2]!.state(first) !== 'opened'
     )
     await eventually('the node follows the stream', () => newest(nodes[2]!) === newest(nodes[0]!))
@@ -316,7 +316,7 @@ describe('expired data', () => {
     expect(files(nodes[0]!)).to.deep.equal([0, 1, 2])
 
     await trim(2)
-    await eventually('the segment that says so is open', () => newest(nodes[0]!) === 3)
+    await eventually('the segment that records the trim is open', () => newest(nodes[0]!) === 3)
     await trimmer.reserve(reservation)
     expect(files(nodes[0]!)[0]).to.be.greaterThan(0)
   })

@@ -23,7 +23,7 @@ describe('the native addon', () => {
     await rm(folder, { recursive: true })
   })
 
-  /** What the build says in a checkout with this compiler. */
+  /** Returns the output of the build in a checkout with this compiler. */
   async function build (compiler: string, ...options: string[]): Promise<string> {
     cpSync(join(root, 'native'), join(folder, 'native'), { recursive: true })
     cpSync(join(root, 'scripts/build-addon.js'), join(folder, 'scripts/build-addon.js'))

@@ -32,7 +32,7 @@ describe("the system's clock", () => {
     expect(timers.length).to.equal(3)
   })
 
-  it("follows the machine's, whoever sets that", () => {
+  it("follows the machine's clock when that is set", () => {
     const { now } = Date
     const hourMs = 3_600_000
     try {
@@ -65,7 +65,7 @@ describe("the system's clock", () => {
     systemClock.defer(() => {
       done.push('first')
       queueMicrotask(() => {
-        done.push('behind all')
+        done.push('after all')
       })
     })
     const takeBack = systemClock.defer(() => {
@@ -79,7 +79,7 @@ describe("the system's clock", () => {
       systemClock.defer(resolve)
     })
 
-    expect(done).to.deep.equal(['first', 'last', 'behind all'])
+    expect(done).to.deep.equal(['first', 'last', 'after all'])
   })
 
   it('runs the other deferred calls if one of them throws', () => {

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { CpuMeter, cpuSecondsIn, memoryIn, memoryOf } from '../../scripts/bench/harness/processes.js'
 
 describe('bench processes', () => {
-  it('finds the CPU time behind whatever the process is called', () => {
+  it("finds the CPU time regardless of the process's name", () => {
     const stat = '42 (a (b) 1 2 3) S 1 42 42 0 -1 4194560 900 0 0 0 150 50 7 7 20 0 11 0 12345 1000 200'
 
     expect(cpuSecondsIn(stat)).to.equal(2)

@@ -120,13 +120,13 @@ describe(isInstalled ? 'nodes by etcd' : 'nodes by etcd (left out: no etcd is in
       'ECONNREFUSED'
     )
     await eventually(
-      'the node says that it is not there',
+      'the node logs that it is not registered',
       () => said.some(line => line.startsWith('could not register in etcd: '))
     )
 
     await startEtcd()
     await finds(two, addressOf(1))
-    await eventually('the node says that it is there again', () => said.includes('registered in etcd again'))
+    await eventually('the node logs that it is registered again', () => said.includes('registered in etcd again'))
     two.announce!([addressOf(2)])
     await finds(two, addressOf(1), addressOf(2))
     two.announce!([addressOf(2, 5000)])
@@ -191,17 +191,17 @@ describe(isInstalled ? 'nodes by etcd' : 'nodes by etcd (left out: no etcd is in
     etcd!.kill('SIGSTOP')
     said.length = 0
     await eventually(
-      'the node says that it is not there',
+      'the node logs that it is not registered',
       () => said.some(line => line.startsWith('could not register in etcd: '))
     )
     etcd!.kill('SIGCONT')
-    await eventually('the node says that it is there again', () => said.includes('registered in etcd again'))
+    await eventually('the node logs that it is registered again', () => said.includes('registered in etcd again'))
     await finds(source, addressOf(1))
 
     await killEtcd()
     said.length = 0
     await eventually(
-      'the node says that it is not there',
+      'the node logs that it is not registered',
       () => said.some(line => line.startsWith('could not register in etcd: '))
     )
     await startEtcd()

@@ -91,7 +91,7 @@ type Happening =
 
 const NODE = fc.integer({ min: 0, max: 3 })
 /**
- * every answer is of a moment of its own, and what it says may be out of date when the node acts by it; clocks differ
+ * every answer is from a different moment, and may be out of date when the node acts on it; clocks differ
  */
 const HAPPENINGS = fc.array(
   fc.oneof(

@@ -7,7 +7,7 @@ import { mdnsSource } from '../../src/bootstrap/mdns.js'
 import { somePeer } from '../protocols/world.js'
 
 const PROGRAM = fileURLToPath(new URL('mdns-program.js', import.meta.url))
-/** a network of its own, with nothing but loopback, so that nobody else hears of it */
+/** a network of its own, with nothing but loopback, so that no other host receives its announcements */
 const ALONE = [
   '--net',
   'sh',

@@ -69,7 +69,7 @@ function may (
   return findGrant(partOf(state, access), peer, right, { pattern: name, stream }, { at: START, ...options }) != null
 }
 
-/** A stream that is to go on in the place of another one. */
+/** A stream that replaces another one. */
 function goesOn (creator: string, name: string, ancestor: StreamId): CatalogCommand {
   const { descriptorBytes: _, ...genesis } = decodeGenesis(streamGenesis(creator, name, {}, GOES_ON))
 
@@ -300,7 +300,7 @@ describe("the catalog's state", () => {
       .instanceOf(InvalidDescriptorError)
   })
 
-  it('takes no command that was void, when somebody puts it there again', () => {
+  it('rejects a rejected command again when it is replayed', () => {
     const command = grant(ALICE, STRANGER, 'read', 'a')
 
     expect(apply(state, command)[0]).to.be.instanceOf(NotAllowedError)
@@ -378,7 +378,7 @@ describe('streams in the catalog', () => {
     )
   })
 
-  it('one that is removed frees its name at once, comes back within its grace, and never after', () => {
+  it('a removed stream frees its name immediately, and can be restored within its grace period but not later', () => {
     const { streamId, id } = hashOf(streamGenesis(ALICE, 'a'))
     const removed = (): CatalogCommand => signed(ALICE, { streamRemoved: { streamId, graceMs: 1000n } })
     apply(state, streamNamed(ALICE, 'a'))
@@ -499,7 +499,7 @@ describe('quotas in the catalog', () => {
     expect(apply(state, group('third'))[0]).to.be.instanceOf(QuotaError).that.includes({ what: 'room' })
   })
 
-  it('a stream has a limited number of consumer groups, whoever pays for them', () => {
+  it('a stream has a limited number of consumer groups, regardless of whose quota they count against', () => {
     const groups = Array.from(
       { length: GROUPS_OF_STREAM_MAX + 1 },
       (_, n) => streamNamed(NODE, groupStreamName('a', `${n}`))
@@ -553,7 +553,7 @@ describe('quotas in the catalog', () => {
     expect(hex(decodeState(encodeState(state)))).to.equal(hex(state))
   })
 
-  it('room that a stream takes no more is for others of its quota', () => {
+  it('space that a stream no longer uses is available to other streams of its quota', () => {
     const { streamId } = hashOf(streamGenesis(ALICE, 'a'))
     const grown = (roomBytes: bigint): CatalogCommand => signed(NODE, { streamGrown: { streamId, roomBytes } })
     apply(state, bounded(ALICE, '*', { roomBytes: 4n * ofFirst }), streamNamed(ALICE, 'a'), grown(4n * ofFirst))
@@ -565,7 +565,7 @@ describe('quotas in the catalog', () => {
     expect(apply(state, grown(3n * ofFirst), streamNamed(ALICE, 'b'))).to.deep.equal([undefined, undefined])
   })
 
-  it('the last one goes on for the streams that there are, once nobody lets their maker make any more', () => {
+  it('the last quota still applies to existing streams after their creator has lost the permission to create', () => {
     const grown = (name: string, roomBytes: bigint): CatalogCommand =>
       signed(NODE, { streamGrown: { streamId: hashOf(streamGenesis(ALICE, name)).streamId, roomBytes } })
     apply(
@@ -589,7 +589,7 @@ describe('quotas in the catalog', () => {
       `Quota of ${ALICE} on a exceeded: at most ${4n * ofFirst} bytes of storage`,
       `Quota of ${ALICE} on b exceeded: at most ${4n * ofFirst} bytes of storage`
     ])
-    // who may make them without any quota is bound by none
+    // a creator with a grant that has no quota is not limited by any
     apply(state, grant(OPERATOR, ALICE, 'create', '*'))
     expect(mustAsk(9n * ofFirst)).to.equal(false)
   })
@@ -622,7 +622,7 @@ describe('grants in the catalog', () => {
     state = closedCatalog()
   })
 
-  it('nobody but the operator may do anything in a new cluster', () => {
+  it('only the operator has permissions in a new cluster', () => {
     expect(
       [ALICE, STRANGER, NODE].some(peer =>
         (['create', 'append', 'read', 'admin', 'operate'] as const).some(right => may(state, peer, right, 'a'))
@@ -748,7 +748,7 @@ describe('grants in the catalog', () => {
     expect([may(again, ALICE, 'admin', 'pay'), may(again, NODE, 'read', 'pay')]).to.deep.equal([false, true])
   })
 
-  it("what a stream's own admin grants stands beside what others have granted, and takes none of that away", () => {
+  it("a grant by a stream's own admin adds to the grants of others, and revokes none of them", () => {
     apply(
       state,
       grant(OPERATOR, ALICE, 'create', 'pay'),
@@ -774,7 +774,7 @@ describe('grants in the catalog', () => {
     expect([START, START + 2 * SECOND].map(at => may(state, BOB, 'append', 'pay', { at }))).to.deep.equal([true, false])
   })
 
-  it('the own stream of a pipeline is for those who may append to its target', () => {
+  it("a pipeline's own stream is accessible to peers that may append to its target", () => {
     apply(state, grant(OPERATOR, ALICE, 'create', '*'), grant(OPERATOR, BOB, 'create', '*'))
     expect(
       apply(
@@ -817,7 +817,7 @@ describe('grants in the catalog', () => {
     expect(bounds(ALICE)).to.deep.equal([])
   })
 
-  it('what somebody grants ends no later than the right to grant it', () => {
+  it("a grant expires no later than the grantor's permission to grant it", () => {
     const until = (author: string, rights: string, seconds: number | undefined, pattern = '*'): CatalogCommand =>
       signed(author, {
         granted: {
@@ -841,7 +841,7 @@ describe('grants in the catalog', () => {
     })
     expect(apply(state, listed, signed(ALICE, { keyGroup: { name: '@team', peers: [ALICE] } })).map(err => err?.name))
       .to.deep.equal(['InvalidArgumentError', 'InvalidArgumentError'])
-    // taking somebody off them has
+    // removing a peer from them has
     const nobody = signed(ALICE, {
       streamListed: { streamId: hashOf(streamGenesis(BOB, 'own')).streamId, admins: { peers: [] } }
     })
@@ -955,7 +955,7 @@ describe('grants in the catalog', () => {
     expect([may(state, OPERATOR, 'read', 'a'), may(state, BOB, 'read', 'a')]).to.deep.equal([false, true])
   })
 
-  it('says what is wrong with a command', () => {
+  it('an invalid command is rejected with the reason', () => {
     const wrong: Array<[CatalogCommand, string]> = [
       [grant(OPERATOR, 'alice', 'read', 'a'), 'invalid subject alice'],
       [grant(OPERATOR, '@nobody', 'read', 'a'), 'invalid subject @nobody'],
@@ -1026,7 +1026,7 @@ function parts (state: CatalogState): string[] {
 }
 
 describe('a stream that goes on in the place of another one', () => {
-  it('has its name, if an admin of that one says so; what is left of that one stays by its id', () => {
+  it('takes over the name if an admin of the old stream requests it; the old stream stays available by its id', () => {
     const state = closedCatalog()
     const old = hashOf(streamGenesis(ALICE, 'a'))
     apply(

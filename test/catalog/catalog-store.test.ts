@@ -19,7 +19,7 @@ import type { CatalogSnapshotPart } from '../../src/protocols/admin/service.js'
 describe('what a node has followed of the catalog', () => {
   const genesis = catalogGenesis()
 
-  it('is there again after every start, whatever was written last', async () => {
+  it('is restored after every start, regardless of what was written last', async () => {
     const values = new Map<string, Uint8Array>()
     let writes = 0
     const storage = {

@@ -70,7 +70,7 @@ describe('erasures in the catalog', () => {
     )
   })
 
-  it('are due only when their delay is over by the catalog, whatever a node says before', () => {
+  it("are due only when their delay is over by the catalog's time, even if a node reports them earlier", () => {
     expect(apply(state, request(BOB))).to.deep.equal([undefined])
     const [{ height }] = all() as [Erasure]
     expect(applyAt(state, START + DAY - SECOND, due(NODE, START + DAY - SECOND))).to.be.instanceOf(InvalidArgumentError)

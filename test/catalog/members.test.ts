@@ -68,7 +68,7 @@ describe('the members of a cluster, in its catalog', () => {
     expect(apply(state, signed(NODE, { nodeDescribed: told('ab') }))[0]).to.be.instanceOf(InvalidArgumentError)
   })
 
-  it('are admitted by a ticket as often as it says, and a retry uses nothing up', () => {
+  it("are admitted by a ticket as often as it allows, and a retry doesn't count as a use", () => {
     expect(apply(state, admit(TICKET, ALICE))[0]).to.be.instanceOf(NotAllowedError)
     expect(apply(state, ticket(), admit(TICKET, ALICE), admit(TICKET, ALICE))).to.deep.equal([
       undefined,
@@ -79,7 +79,7 @@ describe('the members of a cluster, in its catalog', () => {
 
     expect(messages(apply(state, admit(TICKET, STRANGER))).join()).to.match(/already used/)
     expect(applyAt(state, START + 60 * SECOND, admit(TICKET, ALICE))).to.equal(undefined)
-    // whoever has a ticket could make others of the nodes that there are otherwise
+    // otherwise the holder of a ticket could replace the identity of existing nodes
     expect(applyAt(state, START + 60 * SECOND, admit(TICKET, ALICE, OTHER_FOLDER))).to.be.instanceOf(
       InvalidArgumentError
     ).with.property('message').that.includes('only the node itself can report its data directory')
@@ -89,7 +89,7 @@ describe('the members of a cluster, in its catalog', () => {
     expect(partOf(state, members).tickets.get(TICKET)?.uses).to.equal(0)
   })
 
-  it('are not admitted by a ticket that has expired, or that nobody who may has issued', () => {
+  it('are not admitted by a ticket that has expired, or whose issuer lacked the permission', () => {
     expect(
       apply(
         state,
@@ -104,7 +104,7 @@ describe('the members of a cluster, in its catalog', () => {
     )
   })
 
-  it('are not admitted by a ticket of somebody who operates the cluster no more', () => {
+  it('are not admitted by a ticket whose issuer is no longer an operator', () => {
     apply(
       state,
       grant(OPERATOR, ALICE, 'operate', '*'),
@@ -142,7 +142,7 @@ describe('the members of a cluster, in its catalog', () => {
     expect([[...removed.keys()], [...forgotten]]).to.deep.equal([[ALICE], [ALICE]])
   })
 
-  it('leave after a drain that nobody took back, and no ticket admits them again', () => {
+  it('leave after a drain that was not canceled, and no ticket admits them again', () => {
     expect(apply(state, drain(OPERATOR, NODE))[0]).to.be.instanceOf(InvalidArgumentError).with.property('message').that
       .includes('no other node')
     apply(state, ticket(2), admit(TICKET, ALICE))
@@ -184,14 +184,14 @@ describe('the members of a cluster, in its catalog', () => {
     expect(apply(state, admit(TICKET, ALICE))[0]).to.have.property('message').that.includes('was removed')
   })
 
-  it('that are resumed stay, whoever was to come in their place', () => {
+  it('stay if they are resumed, even if another node was going to replace them', () => {
     apply(state, ticket(), admit(TICKET, ALICE), drain(OPERATOR, ALICE), ticket(1, undefined, ALICE))
     expect(apply(state, signed(OPERATOR, { nodeResumed: { peerId: ALICE } }), admit(TICKET, STRANGER))[1]).to.have
       .property('message').that.includes('already used')
     expect(names()).to.deep.equal([NODE, ALICE].sort())
   })
 
-  it('are not only such as drain: somebody must take what they have', () => {
+  it("can't all drain: some node must take over their data", () => {
     apply(state, ticket(), admit(TICKET, ALICE), drain(OPERATOR, ALICE))
     expect(apply(state, remove(OPERATOR, NODE, 0))[0]).to.be.instanceOf(InvalidArgumentError).with.property('message')
       .that.includes('resume another node')
@@ -238,7 +238,7 @@ describe('the members of a cluster, in its catalog', () => {
 })
 
 describe('a node that has just joined', () => {
-  it('goes by who it was told belongs to the cluster, until it has read where it was admitted', () => {
+  it('uses the member list that it was given, until it has read its own admission from the catalog', () => {
     const state = closedCatalog()
     const admittedAt = 7
     const list = new MemberList([NODE, ALICE].map(peerId => ({ peerId, incarnation: FOLDER, zone: '', addresses: [] })))

@@ -65,7 +65,7 @@ describe('a certificate', () => {
     const reborn = await sign(signer(1), claim, 'ff'.repeat(16))
     expect(await refusal({ ...claim, signatures: [first, reborn] })).to.match(/not a shard/)
 
-    // nor if somebody puts the old incarnation beside the new signature
+    // nor if the old incarnation is combined with the new signature
     expect(await refusal({ ...claim, signatures: [first, { ...reborn, incarnation: second.incarnation }] })).to.match(
       /wrong/
     )

@@ -1,4 +1,4 @@
-/** One contract for the native chain and the pure one, and the two beside one another over anything that may come. */
+/** One contract for the native chain and the pure one, and a comparison of the two over arbitrary input. */
 import { expect } from 'chai'
 import { createHash } from 'node:crypto'
 import fc from 'fast-check'
@@ -227,7 +227,7 @@ for (const [name, chain] of chains) {
   })
 }
 
-/** Bytes behind a header that is almost right: torn, flipped, with hostile lengths and counts. */
+/** Bytes after a header that is almost right: torn, flipped, with hostile lengths and counts. */
 const hostile = fc.record({
   data: fc.array(fc.oneof(fc.uint8Array({ maxLength: 24 }), fc.uint8Array({ minLength: 1900, maxLength: 2000 })), {
     minLength: 1,

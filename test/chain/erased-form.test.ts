@@ -32,7 +32,7 @@ describe('blocks without their data', () => {
     expect(withoutData(frame.bytes, [run(0, height), run(end, end + 9)])).to.equal(frame.bytes)
   })
 
-  it('are told apart from those that are to have data', () => {
+  it('are distinguished from blocks that must have data', () => {
     const frame = withErased(filledFrame(blocks), 0, 1, 3)
     const { height } = frame
     expect(erasedRanges(frame)).to.deep.equal([run(height, height + 2), run(height + 3, height + 4)])

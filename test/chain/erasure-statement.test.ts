@@ -4,7 +4,7 @@ import { hashToId, readErasureStatement, sha256, signErasureStatement } from '..
 import { signer, verifySignature } from './examples.js'
 
 describe('a statement of what a node has destroyed', () => {
-  it('tells if it has data in more segments than it can name: their streams are unknown then', async () => {
+  it('reports that it has data in more segments than it can name, whose streams are then unknown', async () => {
     const cluster = hashToId(sha256(Buffer.from('a cluster')))
     const stream = hashToId(sha256(Buffer.from('a stream')))
     const { peerId, privateKey } = signer(1)

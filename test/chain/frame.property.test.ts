@@ -65,7 +65,7 @@ function write (data: readonly Uint8Array[], numbers: readonly number[], builder
   return { frame: builder.finish(), data, numbers }
 }
 
-/** True if somebody who knows what the frame must follow on finds nothing wrong with the bytes. */
+/** True if a reader that knows the frame's predecessor finds nothing wrong with the bytes. */
 function isAccepted (bytes: Uint8Array, place: FramePosition): boolean {
   try {
     const frame = parseFrame(bytes)

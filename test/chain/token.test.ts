@@ -112,7 +112,7 @@ describe('tokens', () => {
     ['a short block', `${segment}.${block.slice(0, -1)}`, TOKEN_LENGTH - 1],
     ['a long block', `${segment}.${block}a`, TOKEN_LENGTH],
     ['bits beyond the hash', `${segment}.${block.slice(0, -1)}b`, TOKEN_LENGTH - 1],
-    ['a space behind', `${segment}.${block} `, TOKEN_LENGTH]
+    ['a trailing space', `${segment}.${block} `, TOKEN_LENGTH]
   ]
 
   for (const [name, text, at] of cases) {

@@ -127,7 +127,7 @@ describe('layers', function () {
     const expected = Object.entries(modules).flatMap(([path, imports]) =>
       imports.filter(entry => entry.includes('!')).map(entry => `${path} ${entry.split('!')[1]}`)
     )
-    // a cycle is told once, from any of its modules
+    // a cycle is reported once, from any of its modules
     const found = (await violationsOf(tree)).flatMap(({ from, rule, cycle }) =>
       rule.name === 'no-cycle' ? (cycle ?? []).map(({ name }) => `${name} no-cycle`) : [`${from} ${rule.name}`]
     )

@@ -44,7 +44,7 @@ describe('catenary append', () => {
   }
 
   describe('takes bytes as they are', () => {
-    it('and keeps carriage returns, unless it is told to take them off', async () => {
+    it('and keeps carriage returns, unless an option strips them', async () => {
       await write('crlf.csv', 'one,1\r\n\r\ntwo,\r2\r\n')
       await shell.run('append orders crlf.csv')
       expect(await lines()).to.deep.equal(['one,1\r', '\r', 'two,\r2\r'])
@@ -55,7 +55,7 @@ describe('catenary append', () => {
       expect((await shell.run('append orders --crlf --binary')).stderr).to.match(/^catenary: Usage: .*--crlf/)
     })
 
-    it('of a file whose name begins with a dash, behind two dashes', async () => {
+    it('of a file whose name begins with a dash, after two dashes', async () => {
       await write('-dash.txt', 'one\n')
       await write('-1', 'two\n')
       await write('--json', 'three\n')
@@ -109,7 +109,7 @@ describe('catenary append', () => {
   })
 
   describe('that ends in the middle', () => {
-    it('says which lines of a pipe are there and how to go on, which then does', async () => {
+    it('reports which lines of a pipe were appended, and prints a command that appends the rest', async () => {
       const input = `one\ntwo\n${TOO_LONG}\nfour\n`
       const { code, stdout, stderr } = await shell.run('append orders', input)
 
@@ -130,7 +130,7 @@ describe('catenary append', () => {
       expect(await lines()).to.deep.equal(['one', 'two', 'four'])
     })
 
-    it('says which line of which file was the last, with an object of all of it for programs', async () => {
+    it('reports the last appended line and its file, also as a JSON object', async () => {
       await write('a', 'one\ntwo')
       await write('b', `three\nfour\n${TOO_LONG}`)
       const { code, stderr } = await shell.run('append orders a b --json')
@@ -171,7 +171,7 @@ describe('catenary append', () => {
       expect(await lines()).to.deep.equal(['one', 'two', 'three'])
     })
 
-    it('says that nothing was appended when it is interrupted before it begins', async () => {
+    it('reports that nothing was appended when it is interrupted before it begins', async () => {
       shell.interrupt.abort()
       const { code, stderr } = await shell.run('append orders', 'one\n')
       shell.interrupt = new AbortController()
@@ -180,14 +180,14 @@ describe('catenary append', () => {
       expect(stderr).to.match(/\nnothing was appended\n$/)
     })
 
-    it('appends no part of a line when it is interrupted, and says so', async () => {
+    it('appends no part of a line when it is interrupted, and reports that', async () => {
       const appending = shell.run('append orders')
       shell.stdin.write('one\ntwo\nthr')
       await written(2)
       shell.interrupt.abort()
       const { code, stderr } = await appending
 
-      // whoever types, or follows something, has no other end
+      // a user who types, or follows a source, has no other way to end the input
       expect(code).to.equal(0)
       expect(stderr).to.match(
         /^interrupted\nappended 2 blocks at heights 0 to 1, up to line 2 of standard input; .*\n.*incomplete.*\n.* --skip-lines 2\n$/
@@ -196,7 +196,7 @@ describe('catenary append', () => {
       expect(await lines()).to.deep.equal(['one', 'two'])
     })
 
-    it('proves what is there all the same', async () => {
+    it('still writes the proof of what was appended', async () => {
       const { code, stderr } = await shell.run('append orders --proof r.json', `one\n${TOO_LONG}\n`)
 
       expect(code).to.equal(1)
@@ -204,7 +204,7 @@ describe('catenary append', () => {
       expect((await shell.run('verify-proof r.json')).stdout).to.match(/^r\.json is consistent: 1 block .* orders/)
     })
 
-    it('says so when all is there but its proof', async () => {
+    it('reports it if everything was appended but the proof is missing', async () => {
       shell.cluster.nodes.forEach(node => {
         node.certifiesWith = []
       })
@@ -226,7 +226,7 @@ describe('catenary append', () => {
       expect(stderr).to.match(/^catenary: NotAllowed: [^\n]*\nnothing was appended\n$/)
     })
 
-    it('does not know of what nobody acknowledged', async () => {
+    it('does not count lines that were not acknowledged', async () => {
       shell.cluster.nodes.forEach(node => {
         node.ackAs = ack => ({ ...ack, lastHash: Buffer.alloc(32) })
       })
@@ -249,9 +249,9 @@ describe('catenary append', () => {
         ['lines whose carriage returns were taken off', '--crlf', 'one,1\r\n\r\ntwo,2\r\n'],
         ['a last line without an end', '', 'one\ntwo'],
         ['records', '--binary', Buffer.concat(['one\n', '', 'two'].map(record))],
-        ['what comes behind lines that were left out', '--skip-lines 1', 'one\ntwo\nthree\n'],
+        ['the input after skipped lines', '--skip-lines 1', 'one\ntwo\nthree\n'],
         [
-          'what comes behind records that were left out',
+          'the input after skipped records',
           '--binary --skip-records 2',
           Buffer.concat(['one', 'two', 'three'].map(record))
         ]
@@ -268,7 +268,7 @@ describe('catenary append', () => {
       })
     }
 
-    it('several files, and says which line is another one', async () => {
+    it('several files, and reports which line differs', async () => {
       await write('a', 'one\ntwo')
       await write('b', 'three\n')
       await shell.run('append orders a b --proof r.json')

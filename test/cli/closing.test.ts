@@ -6,7 +6,7 @@ import { rejection, setup } from '../client/support.js'
 import { ManualClock } from '../manual-clock.js'
 
 describe('the end of an append on the command line', () => {
-  it('comes five seconds after an interruption, though the cluster is gone, and says what is not acknowledged', async () => {
+  it('comes five seconds after an interruption, though the cluster is gone, and reports what is not acknowledged', async () => {
     const { client, cluster, stream } = await setup({ requestTimeoutMs: 60_000, deadlineMs: 60_000 })
     const clock = new ManualClock()
     const interrupt = new AbortController()
@@ -61,7 +61,7 @@ describe('the end of an append on the command line', () => {
     await client.close()
   })
 
-  it('tells what was given up while something else was waited for', async () => {
+  it('reports appends that timed out while the command waited for something else', async () => {
     const { client, cluster, stream } = await setup({ requestTimeoutMs: 60_000, deadlineMs: 60_000 })
     const clock = new ManualClock()
     const interrupt = new AbortController()
@@ -80,7 +80,7 @@ describe('the end of an append on the command line', () => {
     await client.close()
   })
 
-  it('is that of its writer when nobody interrupts it', async () => {
+  it('is the end of its writer if the command is not interrupted', async () => {
     const { client, stream } = await setup()
     const interrupt = new AbortController()
     const writer = stream.writer()

@@ -27,7 +27,7 @@ describe('cluster init', () => {
     expect(places({ hosts: ['a'] })).to.deep.equal(['/dns/a/tcp/4001 a'])
   })
 
-  it('shares hosts among more nodes, which have ports beside one another', () => {
+  it('distributes more nodes than hosts, with adjacent ports on each host', () => {
     expect(places({ hosts: ['a', 'b'], nodes: 3, port: 4000 })).to.deep.equal([
       '/dns/a/tcp/4000 a',
       '/dns/b/tcp/4000 b',
@@ -41,7 +41,7 @@ describe('cluster init', () => {
     expect(places({ nodes: 2, port: 4000 })).to.deep.equal(['/ip4/127.0.0.1/tcp/4000 ', '/ip4/127.0.0.1/tcp/4001 '])
   })
 
-  it('takes zones for hosts or for nodes, and free ports of this machine where nothing is said', () => {
+  it('takes zones for hosts or for nodes, and free ports of this machine by default', () => {
     expect(places({ hosts: ['a', 'b'], zones: ['x', 'y'], nodes: 3, port: 1 })).to.deep.equal([
       '/dns/a/tcp/1 x',
       '/dns/b/tcp/1 y',

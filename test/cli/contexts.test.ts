@@ -23,7 +23,7 @@ describe('contexts', () => {
     await rm(home, { recursive: true, force: true })
   })
 
-  it('say where to go, the first one where nothing else is said', async () => {
+  it('select the cluster, and the first one is the default', async () => {
     const [first, second] = peers.split(',') as [string, string]
     expect(await shell.run('stream list')).to.have.property('code', 2)
 
@@ -56,7 +56,7 @@ describe('contexts', () => {
     await shell.run(`context add prod --peer ${peers} --key prod.key`)
     expect(await keys('stream list')).to.equal('/nowhere/key')
     expect(await keys('stream list --key mine')).to.equal('mine')
-    // a variable that is there and empty says nothing
+    // an empty variable counts as unset
     Object.assign(shell.env, { CATENARY_KEY: '', CATENARY_CONTEXT: '', CATENARY_CREDENTIAL: '' })
     expect(await keys('stream list')).to.equal('/nowhere/prod.key')
     expect(shell.came).to.have.property('credential', undefined)
@@ -73,7 +73,7 @@ describe('contexts', () => {
     expect(await listed()).to.deep.equal(peers.split(','))
   })
 
-  it('are those of a testnet, or of the environment, where that is said', async () => {
+  it('yield to a testnet or the environment if one of those is specified', async () => {
     const [first, second] = peers.split(',') as [string, string]
     const named = join(home, 'named')
     for (const [folder, peer] of [[named, first], [join(home, 'testnet'), second]] as const) {

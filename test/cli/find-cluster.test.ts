@@ -10,7 +10,7 @@ import { ManualClock } from '../manual-clock.js'
 import { signer } from '../chain/examples.js'
 
 describe("a person's own files", () => {
-  it('are where the environment says, and in the home folder where it says nothing', () => {
+  it('are where the environment specifies, and in the home directory by default', () => {
     expect(ownKeyFile({ HOME: '/home/ada' })).to.equal('/home/ada/.config/catenary/key')
     expect(ownKeyFile({ HOME: '/home/ada', XDG_CONFIG_HOME: '/config' })).to.equal('/config/catenary/key')
     expect(ownKeyFile({ HOME: '/home/ada', CATENARY_KEY: '/keys/ada' })).to.equal('/keys/ada')

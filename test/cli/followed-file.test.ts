@@ -107,7 +107,7 @@ describe('a log file that is followed', () => {
     await comes('one', 'two', 'three')
   })
 
-  it('goes on behind several rotations while nobody read it', async () => {
+  it('continues after several rotations that happened while it was not read', async () => {
     await writeFile(path, 'one\n')
     await comes('one')
     await stop()

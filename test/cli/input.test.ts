@@ -71,7 +71,7 @@ describe('the input of an append', () => {
     expect(input.leftUnfinished).to.equal(true)
   })
 
-  it('says that a line has no end if its end never comes, not where somebody stopped reading a file', async () => {
+  it('reports an unterminated line if its end never comes, but not if reading a file was stopped', async () => {
     for (const bytes of [undefined, 100]) {
       const controller = new AbortController()
       const piped = new PassThrough()
@@ -90,7 +90,7 @@ describe('the input of an append', () => {
       .deep.equal({ blocks: ['one', 'two', 'three'] })
   })
 
-  it('ends at once when it is interrupted, in whatever source, and begins no other', async () => {
+  it('ends immediately when it is interrupted, in any source, and starts no further source', async () => {
     const controller = new AbortController()
     const first = new PassThrough()
     first.write('one\n')

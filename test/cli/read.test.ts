@@ -22,7 +22,7 @@ describe('catenary read', () => {
 
   const read = async (options: string): Promise<string> => (await shell.run(`read orders ${options}`)).stdout
 
-  it('begins behind a token, at the last few blocks, or at a time as --json prints it', async () => {
+  it('begins after a token, at the last few blocks, or at a time as --json prints it', async () => {
     expect(await read(`--after ${blocks[0]!.token}`)).to.equal('two\nthree\n')
     expect(await read('--last 2')).to.equal('two\nthree\n')
     expect(await read(`--from ${blocks[0]!.timestamp}`)).to.equal('one\ntwo\nthree\n')
@@ -35,7 +35,7 @@ describe('catenary read', () => {
     expect(await shell.run('follow orders')).to.include({ code: 0, stderr: '' })
   })
 
-  it('says so when a place is beyond the end, whether the stream is locked or not', async () => {
+  it('reports a position beyond the end, whether the stream is locked or not', async () => {
     for (const place of ['900', '2200-01-01', '7258118400000000']) {
       const open = await shell.run(`read orders --from ${place}`)
       expect(open).to.include({ code: 0, stdout: '' })

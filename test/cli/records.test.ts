@@ -66,7 +66,7 @@ describe('catenary with a stream of records', () => {
     ).that.matches(/^catenary: InvalidArgument: .*--content records\n$/)
   })
 
-  it('says of a record that is none that it was not written, and how to leave it out', async () => {
+  it('reports that an invalid record was not written, and how to skip it', async () => {
     const blocks = ['00000076', '0900', '00000077'].map(hex => Buffer.from(hex, 'hex'))
     const input = Buffer.concat(blocks.flatMap(block => [Buffer.from([block.length, 0, 0, 0]), block]))
     const { code, stderr } = await shell.run('append users --binary', input)
@@ -77,7 +77,7 @@ describe('catenary with a stream of records', () => {
     expect((await shell.run('read users')).stdout).to.equal('v\nw\n')
   })
 
-  it('says what is wrong on the command line', async () => {
+  it('reports invalid arguments', async () => {
     expect((await shell.run('append users --header nothing')).stderr).to.contain('--header: invalid value nothing')
     expect((await shell.run('read users --format %x')).stderr).to.contain('--format: invalid field %x')
     expect((await shell.run('read users --format %')).stderr).to.contain('--format: invalid field %')

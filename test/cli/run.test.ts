@@ -99,7 +99,7 @@ describe('the command line', () => {
       })
     }
 
-    it('says so as an object with --json', async () => {
+    it('reports the error as an object with --json', async () => {
       const { code, stderr } = await shell.run('nope --json')
 
       expect(code).to.equal(2)
@@ -142,14 +142,14 @@ describe('the command line', () => {
     expect(create).to.contain('64MiB').and.contain('replication')
   })
 
-  it('says what holds where an option is left out', async () => {
+  it('shows the default of an option', async () => {
     const help = async (line: string): Promise<string> => (await shell.run(line)).stdout.replaceAll(/\s+/g, ' ')
 
     expect(await help('--help')).to.contain('[default: CATENARY_PEERS,').and.contain('[default: CATENARY_KEY,')
     expect(await help('node --help')).to.contain('with --init, --join or --expect a free port of 127.0.0.1')
   })
 
-  it('says which version it is, of what runs it and of every protocol', async () => {
+  it('prints its own version, and those of its runtime and of every protocol', async () => {
     const { code, stdout } = await shell.run('--version')
 
     expect(code).to.equal(0)
@@ -263,7 +263,7 @@ describe('the command line', () => {
       expect((await shell.run('stream list')).stdout).to.match(/^longer +open +\d+ +\S+ 1\.0 MiB /m)
     })
 
-    it('makes a key once, and says whose the one is that is there', async () => {
+    it('creates a key once, and prints the peer id of an existing one', async () => {
       const folder = await mkdtemp(join(tmpdir(), 'catenary-key-'))
       try {
         const made = await shell.run(`key new ${folder}/mine`)
@@ -278,7 +278,7 @@ describe('the command line', () => {
       }
     })
 
-    it('says whose a stream is that somebody without a key makes', async () => {
+    it('explains who owns a stream that is created without a key', async () => {
       expect(await shell.run('stream create mine')).to.include({ stderr: 'created mine\n' })
       delete shell.env.CATENARY_KEY
       shell.env.XDG_CONFIG_HOME = '/nowhere'
@@ -360,7 +360,7 @@ describe('the command line', () => {
       }
     })
 
-    it('appends records behind their lengths, and prints them so', async () => {
+    it('appends length-prefixed records, and prints them in the same format', async () => {
       const records = Buffer.from([2, 0, 0, 0, 0xff, 0x0a, 0, 0, 0, 0])
       expect((await shell.run('append orders --binary', records)).code).to.equal(0)
       expect(Buffer.from((await shell.run('read orders --binary')).stdout, 'latin1')).to.deep.equal(records)
@@ -509,7 +509,7 @@ describe('the command line', () => {
       }
     })
 
-    it('writes a proof, and checks it when nobody is there any more', async () => {
+    it('writes a proof, and verifies it after the cluster has stopped', async () => {
       shell.cwd = await mkdtemp(join(tmpdir(), 'catenary-proof-'))
       try {
         const appended = await shell.run('append orders --proof r.json --tokens', 'one\ntwo\n')
@@ -588,7 +588,7 @@ describe('the command line', () => {
       expect(fork).to.deep.include({ stream: log!.stream, height: 0, second: receiptToJson(second) })
     })
 
-    it('says which nodes do not answer while it is still trying, and goes on for as long as --timeout says', async () => {
+    it('reports nodes that do not answer while it retries, and retries until --timeout is over', async () => {
       for (const node of shell.cluster.nodes) {
         node.isDown = true
       }
@@ -614,7 +614,7 @@ describe('the command line', () => {
     })
   })
 
-  it('has nodes read their segments anew, all of them or those named, and waits until they have', async () => {
+  it('scrubs the segments of all nodes or of the named ones, and waits until they are done', async () => {
     const { code, stdout } = await shell.run('scrub --json')
     const { nodes } = JSON.parse(stdout) as { nodes: object[] }
 

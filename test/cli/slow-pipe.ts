@@ -2,7 +2,7 @@ import { Writable } from 'node:stream'
 import { Output } from '../../src/cli/terminal.js'
 import type { Terminal } from '../../src/cli/terminal.js'
 
-/** Takes one write at a time, and each only when it is told to. */
+/** Takes one write at a time, and completes each only when the test allows it. */
 export class SlowPipe extends Writable {
   taken = 0
   #done: (() => void) | undefined

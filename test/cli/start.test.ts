@@ -1,4 +1,4 @@
-/** What is said without loading what would say it, and what an import may load. */
+/** What is printed without loading the code that would generate it, and what an import may load. */
 import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -33,7 +33,7 @@ async function loadedBy (...args: readonly string[]): Promise<string> {
 }
 
 describe('what is quick to start', () => {
-  it('says the help that the parser has', async () => {
+  it('prints the same help as the parser', async () => {
     const { help: text = '' } = await parse(['--help'])
     if (process.env.REWRITE === '1') {
       const escaped = text.replaceAll(/[\\`]|\$\{/g, '\\$&')
@@ -86,7 +86,7 @@ describe('what is quick to start', () => {
     }
   })
 
-  it('says whose code the command line brings along, and on which terms', () => {
+  it('lists the third-party code that the command line bundles, and its licenses', () => {
     const texts = readFileSync(new URL('../../src/bin/LICENSES.txt', import.meta.url), 'utf8').split(
       `\n${'-'.repeat(120)}\n\n`
     )
@@ -95,7 +95,7 @@ describe('what is quick to start', () => {
     expect(named.every(found => found.length === 2)).to.equal(true)
   })
 
-  it('is there for who requires it', async () => {
+  it('can be loaded with require', async () => {
     const { stdout } = await run(process.execPath, [
       '--eval',
       "console.log(typeof require('catenary').connect, typeof require('catenary/chain').verifyFrame, typeof require('catenary/client').Client)"

@@ -32,7 +32,7 @@ function report (index: number, connected: readonly number[], shards: Status['sh
 }
 
 describe('the status of a cluster', () => {
-  it('fits 100 columns, whatever the names, and says what is wrong beside the table', () => {
+  it('fits 100 columns with names of any length, and lists problems outside the table', () => {
     const shard: Status['shards'][number] = {
       stream: someId(2),
       name: 'n'.repeat(255),
@@ -81,7 +81,7 @@ describe('the status of a cluster', () => {
     ).and.not.contain('…')
   })
 
-  it('says of a node that does not answer here whether it is there for the others', () => {
+  it('shows whether other nodes can reach a node that does not answer the client', () => {
     const away = { peerId: peers[2]!, addresses, error: new Error('connection refused') }
 
     expect(describeStatus([report(0, [0, 1, 2]), report(1, [0, 1, 2]), away], NOW, { isTerminal: true })).to.match(

@@ -24,7 +24,7 @@ class Screen extends Writable {
 }
 
 describe('the output of a command', () => {
-  it('leaves no listener behind a write that had to wait', async () => {
+  it('removes its listeners after a write that had to wait', async () => {
     const pipe = new SlowPipe()
     const output = outputTo(pipe)
     const idle = pipe.listening
@@ -55,7 +55,7 @@ describe('the output of a command', () => {
     expect(pipe.listening).to.equal(idle)
   })
 
-  it('waits no longer when whoever reads has gone, or fails', async () => {
+  it('stops waiting when its reader has gone or fails', async () => {
     const closed = new SlowPipe()
     const written = outputTo(closed).write('.')
     closed.destroy()

@@ -26,7 +26,7 @@ describe("a testnet's folder", () => {
     JSON.parse(await readFile(join(data, 'testnet.json'), 'utf8')) as TestnetFile
   const failure = async (starting: Promise<unknown>): Promise<Error | undefined> =>
     starting.then(() => undefined, (err: Error) => err)
-  /** every file but what a running node writes by itself, with its content's age */
+  /** every file but those that a running node writes in the background, with its content's age */
   const files = async (): Promise<unknown[]> =>
     Promise.all((await readdir(data)).map(async name => [name, (await stat(join(data, name))).mtimeMs]))
 
@@ -51,7 +51,7 @@ describe("a testnet's folder", () => {
     expect(await readdir(data), 'nothing is left of a start that is refused').to.not.include('testnet.json')
   })
 
-  it('is of an open cluster, which is said, unless it was made closed', async () => {
+  it('belongs to an open cluster, with a notice about that, unless it was created as closed', async () => {
     const said = async (): Promise<string> => {
       const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]
       const terminal = { stdin, stdout, stderr, env: {}, cwd: data, startedAtMs: 0, interrupt: AbortSignal.abort() }
@@ -115,7 +115,7 @@ describe("a testnet's folder", () => {
     }
   })
 
-  it('is not started while one of its nodes runs by itself, which is named', async () => {
+  it('is not started while one of its nodes runs separately, and the error names that node', async () => {
     await (await startTestnet({ nodes: 1, data })).stop()
     const node = await createNode({
       cluster: await readClusterFile(join(data, 'cluster.json')),
@@ -134,7 +134,7 @@ describe("a testnet's folder", () => {
     } finally {
       await node.stop()
     }
-    expect(await readdir(join(data, 'node-1')), 'a node that has stopped has the folder no more').to.not.include(
+    expect(await readdir(join(data, 'node-1')), 'a stopped node has released its directory').to.not.include(
       'lock-holder.json'
     )
   })

@@ -33,7 +33,7 @@ const CALLS = `
 `
 
 describe('V8 in a process of Catenary', () => {
-  it('optimizes no later than by itself, and sooner in Node.js 20 unless the process lacks cores', async () => {
+  it('optimizes no later than by default, and sooner in Node.js 20 unless the process lacks cores', async () => {
     const [soon, starved, byItself] = await Promise.all([['soon'], ['soon', 'starved'], []].map(async args => {
       const { stdout, stderr } = await promisify(execFile)(process.execPath, [
         '--allow-natives-syntax',

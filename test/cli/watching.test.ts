@@ -52,7 +52,7 @@ describe('watching on the command line', () => {
     expect(await shell.run('status --watch --json')).to.include({ code: 0, stdout: '' })
   })
 
-  it('finds the busiest streams, from what the shard says that knows most', () => {
+  it('finds the busiest streams, using the most advanced shard of each', () => {
     const before = streamsOf([
       reportOf('a', [{ stream: 's', commitEnd: 10, bytes: 100 }, { stream: 't', commitEnd: 5, bytes: 50 }])
     ])

@@ -33,7 +33,7 @@ export function fakeReceipt (claim: DurableClaim, shards: readonly Shard[]): Rec
     signatures: shards.map(({ peerId, incarnation }) => {
       const key = keys.get(peerId)
       if (key == null) {
-        throw new Error(`nobody made the key of ${peerId}`)
+        throw new Error(`no key was created for ${peerId}`)
       }
       return { peerId, incarnation, signature: sign(null, claimBytes(claim, incarnation), key) }
     })

@@ -246,7 +246,7 @@ export class FakeLog {
     })
   }
 
-  /** Whoever waits for more looks again. */
+  /** Wakes the readers that wait for more. */
   wake (): void {
     for (const wake of [...this.#waiters]) {
       wake()

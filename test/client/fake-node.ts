@@ -87,7 +87,7 @@ export class FakeNode {
   breakAfter = Number.POSITIVE_INFINITY
   /** knows of nothing from this height on */
   behindFrom = Number.POSITIVE_INFINITY
-  /** lets nobody wait longer, in ms */
+  /** longest time that a read waits, in ms */
   patienceMs = Number.POSITIVE_INFINITY
   /** has just started: of the open segment it knows nothing to be decided from this height on */
   unknownFrom = Number.POSITIVE_INFINITY
@@ -262,7 +262,7 @@ export class FakeNode {
       unknownUntil = endKnown ? Infinity : Math.min(unknownUntil, patientClock.nowMs() + UNKNOWN_WAIT_MS)
       const leftMs = Math.min(waitUntil, unknownUntil) - patientClock.nowMs()
       if (leftMs <= 0) {
-        // so that whoever asks again and again lets others have their turn
+        // so that a caller that asks repeatedly lets others have their turn
         await new Promise(resolve => {
           setImmediate(resolve)
         })
@@ -512,7 +512,7 @@ export class FakeConnector implements NodeConnector {
   lostCreates = 0
   groupsAsked = 0
   readonly nonces: string[] = []
-  /** what nodes were asked to read anew */
+  /** what nodes were asked to scrub */
   readonly scrubs: Array<ScrubRequest & { readonly peerId: string }> = []
   isClosed = false
 

@@ -297,7 +297,7 @@ describe('followers of one stream in one process', () => {
     expect(seen[late]!.length).to.be.below(900)
   })
 
-  /** What nodes send to whoever asks from now on. */
+  /** Records what nodes send to readers from now on. */
   function readsAs (
     change: (
       events: AsyncGenerator<ReadEvent, void, undefined>,

@@ -72,7 +72,7 @@ function batchOf (frame: Frame, commitEnd = frame.end): VerifiedBatch {
   })
 }
 
-/** Its coordinator decides at once what it is told, unless `connector` does something else. */
+/** Creates a member whose coordinator commits each message immediately, unless `connector` does something else. */
 function memberOf (
   clock: ManualClock,
   connector: object,
@@ -86,7 +86,7 @@ function memberOf (
 /** a batch of one key that takes more than one question to settle */
 const BLOCKS = 5_000
 
-/** It has every second block of a key, and what it says of them is heard once `back` is resolved. */
+/** Creates a member with every second block of a key. Its messages about them arrive once `back` is resolved. */
 function memberOfManyPieces (
   clock: ManualClock
 ): {
@@ -331,7 +331,7 @@ describe('a member that returns blocks, or waits with them', () => {
         how: 'returned',
         runs: [{ from: 2, to: 4 }]
       }])
-      // the coordinator has handed out another one before it heard that
+      // the coordinator has handed out another one before it received that
       tell({ type: 'leased', lease: 2, fence: 2, deliveries: 1, runs: [{ from: 4, to: 5 }] })
       await turns()
       const taking = member.take(1, { firstMs: 10 })
@@ -483,7 +483,7 @@ describe('a member that returns blocks, or waits with them', () => {
           listen?: (say: (one: never) => void) => void
         ) {
           if (subscriptions++ > 0) {
-            await silence(signal) // it takes a while until it listens anew
+            await silence(signal) // it takes a while until it subscribes again
           }
           listen?.(() => {})
           yield { type: 'whole' }

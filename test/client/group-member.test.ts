@@ -16,7 +16,7 @@ import type { NodeConnector } from '../../src/client/ports.js'
 
 const STREAM = `b${'a'.repeat(52)}`
 const SESSION_TIMEOUT_MS = 5_000
-/** so long that it isn't known yet whether the coordinator is there when the lease may be over */
+/** so long that it isn't known yet whether the coordinator is alive when the lease may be over */
 const REQUEST_TIMEOUT_MS = 60_000
 
 /** @param away - the error of the cache if no node answers */
@@ -52,10 +52,10 @@ describe('a member of a group', () => {
     fillFrame(frame, { height: 0, timestamp: 1, prevHash: new Uint8Array(32) })
     const clock = new ManualClock()
     let subscriptions = 0
-    // what becomes of the first block isn't known before the member listens anew
+    // what becomes of the first block isn't known before the member subscribes again
     const decided = Promise.withResolvers<Run[]>()
     const connector: Pick<NodeConnector, 'subscribe' | 'settleLeases'> = {
-      // it answers nothing that it is told, as if its node were stalled
+      // it answers no message, as if its node were stalled
       async *subscribe (_peer, _request, signal, listen) {
         subscriptions++
         listen?.(() => {})
@@ -106,7 +106,7 @@ describe('a member of a group', () => {
     }
   })
 
-  for (const [what, isDoneFirst] of [['handles', false], ['says before that they are done', true]] as const) {
+  for (const [what, isDoneFirst] of [['handles', false], ['acknowledges them first', true]] as const) {
     it(`that ${what} what it is handed goes on once its cluster serves again, however long it didn't`, async () => {
       const builder = new FrameBuilder()
       builder.add(Buffer.from('a job'))

@@ -86,7 +86,7 @@ describe('the leased blocks of a group member', () => {
       holdings.take(lease([20, 21]))
       holdings.fill(read(2))
       expect(next()).to.deep.equal([20])
-      // what another one gave back, and a block of the same key behind it, whose frame is here
+      // what another one gave back, and a block of the same key after it, whose frame is here
       holdings.take(lease([1, 2], [21, 22]))
       expect(next()).to.deep.equal([])
       expect(holdings.toRead()).to.deep.equal({ from: 1, to: 22 })

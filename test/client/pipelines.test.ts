@@ -203,7 +203,10 @@ describe('a pipeline that is stopped, or can not write', () => {
     }
     await eventually('it looks', () => isLooking)
     await appendNumbers(source, 1, 4)
-    await eventually('it says how far it is', async () => (await target.pipeline('p').info()).upTo === first + 4)
+    await eventually(
+      'the pipeline reports its position',
+      async () => (await target.pipeline('p').info()).upTo === first + 4
+    )
     ending.abort()
     await piping
   })

@@ -11,7 +11,7 @@ import type { From, ReadOptions, StreamBlock } from '../../src/client/index.js'
 import type { FakeLog } from './fake-log.js'
 import type { Setup } from './support.js'
 
-/** how long a read that follows may take for what is there, in ms */
+/** how long a read that follows may take for existing blocks, in ms */
 const PATIENCE_MS = 3000
 const RUNS = 150
 /** µs between frames, times 0 to 3: a place in time is in ms */
@@ -43,7 +43,7 @@ interface Case {
   readonly fresh?: boolean
   /** heights that nodes 1 and 2 have at first */
   readonly behindFrom: readonly number[]
-  /** nodes that let nobody wait, or break off */
+  /** nodes that let no read wait, or break off */
   readonly impatient: readonly boolean[]
   readonly breakAfter: readonly number[]
 }
@@ -171,7 +171,7 @@ class Reading {
         seen.push(block)
       }
     })()
-    // told below
+    // reported below
     reading.catch(() => {})
 
     for (const step of after) {
@@ -198,7 +198,7 @@ class Reading {
       await reading
     }
 
-    expect(connector.scrubs, 'nobody is accused').to.deep.equal([])
+    expect(connector.scrubs, 'no node is accused').to.deep.equal([])
     const heights = seen.map(({ height }) => height)
     const expected = wanted.map(({ height }) => height)
     if (place.type === 'end') {

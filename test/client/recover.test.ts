@@ -26,7 +26,7 @@ describe('a recovery that was interrupted', () => {
       return begun
     },
     create: async () => {
-      throw new Error('it is there')
+      throw new Error('it exists')
     },
     isAtNone: async () => false,
     status: async () => ['first', 'second'].map(peerId => ({

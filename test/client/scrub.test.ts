@@ -23,7 +23,7 @@ describe("a scrub of a node's segments", () => {
     await all.client.close({ timeoutMs: 0 }).catch(() => {})
   })
 
-  /** What the node says, one after the other; an error is thrown. */
+  /** The node's answers, in order; an error is thrown. */
   const scrub = async (
     answers: Array<ScrubProgress | Error>
   ): Promise<{ readonly progress?: ScrubProgress, readonly error?: Error, readonly starts: boolean[] }> => {

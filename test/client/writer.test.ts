@@ -64,7 +64,7 @@ describe('a writer', () => {
         ;(count === 1 ? first : second).resolve()
       }
     })
-    setImmediate(() => { // behind the first frame's end
+    setImmediate(() => { // after the first frame's end
       writer.write(Buffer.from('block 1'))
       writer.write(Buffer.from('block 2'))
     })

@@ -1,4 +1,4 @@
-/** Who may do what, with real nodes: a stranger is refused, somebody granted it may, and somebody revoked is ended. */
+/** Permissions with real nodes: a stranger is refused, a grant gives access, and a revocation ends it. */
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { expect } from 'chai'
@@ -67,7 +67,7 @@ describe('a cluster with permissions', () => {
     expect(new Set(told)).to.deep.equal(new Set(['orders']))
   })
 
-  it('accepts granted requests at every node, and lists the grant behind them', async () => {
+  it('accepts granted requests at every node, and lists the grant that allows them', async () => {
     await operator.access.grant({ subject: stranger.peerId, rights: ['create'], streams: 'team.*' })
     const mine = await stranger.createStream('team.a')
     await mine.append('mine')
@@ -160,7 +160,10 @@ describe('a cluster with permissions', () => {
   it('reports that the stream has data to a client that may only append', async () => {
     await (await operator.createStream('once')).append('first')
     await operator.access.grant({ subject: stranger.peerId, rights: ['append'], streams: 'once' })
-    const appending = await eventually('he may', async () => await stranger.openStream('once').catch(() => undefined))
+    const appending = await eventually(
+      'the grant is in effect',
+      async () => await stranger.openStream('once').catch(() => undefined)
+    )
 
     expect(await failureOf(appending.append('second', { expectTail: 'empty' }))).to.have.property(
       'name',

@@ -1,6 +1,6 @@
 /**
- * A user's program, as a process of its own: with everything that a client can wait for under way it is told to close,
- * and must end by itself afterwards. Says on its channel to its parent what became of what.
+ * A user's program in a process of its own. It is asked to close while every kind of call is pending, and must then
+ * exit without being killed. Reports the outcome of each call to its parent over the IPC channel.
  */
 import { once } from 'node:events'
 import { connect } from '../../src/index.js'
@@ -30,7 +30,7 @@ while (seen < followers.length) {
 
 process.send!({ waiting: true })
 await once(process, 'message')
-// the nodes answer nothing any more
+// the nodes no longer answer
 const append = outcome(stream.append(Buffer.from('block 1')))
 const create = outcome(client.createStream('invoices'))
 const status = outcome(client.status())

@@ -133,14 +133,14 @@ describe('a node whose disk is damaged', () => {
         status.shards.some(shard => shard.stream === stream.id && shard.state === 'opened')
       )
     await node.restart()
-    await eventually('the others have heard of it since', isUp)
+    await eventually('the others have seen the node since', isUp)
 
     await node.kill('SIGKILL')
     await rm(node.data, { recursive: true })
     await rename(copy, node.data)
     await node.restart()
     await eventually(
-      'it says what it is',
+      'the node reports its state',
       async () => (await readFile(`${node.data}.log`, 'utf8')).includes('Stale data directory')
     )
     expect(
@@ -150,7 +150,7 @@ describe('a node whose disk is damaged', () => {
     ).to.equal(true)
     await (await client.openStream('ledger')).tail()
     await eventually(
-      'it takes no more of what it has alone',
+      'it stops accepting blocks for streams that only it stores',
       async () =>
         await alone.append('forgetful').then(() => false, (err: unknown) => err instanceof StaleDirectoryError)
     )

@@ -94,7 +94,7 @@ describe('dead letters', function () {
     const failing = ['job 1', 'job 5', 'job 9']
     const group = jobs.group('workers', { from: 'start', maxDeliveries: 1 })
     await group.create()
-    // the last ones first, so that the next ones come behind them
+    // the last ones first, so that the next ones come after them
     await group.moveTo(9)
     await Promise.all([consume(jobs, 'jobs.dead', failing), consume(jobs, 'jobs.dead', failing)])
     const dead = await client.openStream('jobs.dead')

@@ -43,7 +43,7 @@ describe('finding a stream', () => {
     expect((await found.append(Buffer.from('line next'))).height).to.be.greaterThan(LINES)
   })
 
-  it('succeeds at any node: one without a shard has heard where the stream is', async () => {
+  it('succeeds at any node: one without a shard knows the stream from its announcement', async () => {
     cluster = await LocalCluster.start(4)
     const { stream, outside } = await longStream(cluster)
     const { host, network } = await startPeer()

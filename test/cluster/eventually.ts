@@ -45,7 +45,7 @@ export async function failureOf (promise: Promise<unknown>): Promise<Error> {
 }
 
 /**
- * What a call fails with once it is refused: what the catalog says is known to every node within a moment, not at once.
+ * Returns the error of a call once it is refused: changes of the catalog reach every node soon, but not immediately.
  */
 export async function refusalOf (call: () => Promise<unknown>): Promise<Error> {
   return await eventually(

@@ -42,7 +42,7 @@ describe('the effects of a group in PostgreSQL', function () {
       await database.query(EFFECT, { token, height: String(height), amount: Buffer.from(data).toString() })
       again += deliveries > 1 ? 1 : 0
       if (deliveries === 1 && Number(Buffer.from(data).toString()) % 4 === 0) {
-        // as if it had died before the group heard of it
+        // as if it had died before the group received the acknowledgement
         throw new Error('the effect is there, and the acknowledgement is not')
       }
     }

@@ -29,7 +29,7 @@ describe('nodes that start with empty data directories', () => {
   const options = (number: number): Parameters<typeof startTogether>[1] & { sources: string[] } => ({
     name: `pod-${number}`,
     listen: [`/ip4/127.0.0.1/tcp/${ports[number]}`],
-    // one of them is told where others reach it
+    // one of them is configured with the address at which others reach it
     ...number === 3 ? { announce: [`localhost:${ports[number]}`] } : {},
     sources: ports.map(port => `/ip4/127.0.0.1/tcp/${port}`),
     joinSecret: join(root, 'secret'),
@@ -87,7 +87,7 @@ describe('nodes that start with empty data directories', () => {
   it('wait for all founders, log the missing ones, and then form one cluster that only the operator may use', async () => {
     const first = start(0)
     await eventually(
-      'the first one says for whom it waits',
+      'the first one logs which nodes it waits for',
       () => log.some(({ message }) => message === 'waits for pod-1, pod-2')
     )
     await Promise.all([first, start(1), start(2)])
@@ -196,7 +196,7 @@ describe('nodes that start with empty data directories', () => {
       .property('message').that.includes('different operators')
     stop.abort()
     await Promise.allSettled(differing)
-    // the first that hears that all are there begins; the other one would find it as a node
+    // the first node that sees all others starts; the other one would then find it as a running node
     const begun = new AbortController()
     const agreeing = begin([right, right], begun.signal)
     expect((await Promise.race(agreeing)).genesis.founding!.operators).to.deep.equal([right])

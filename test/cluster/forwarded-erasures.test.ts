@@ -120,7 +120,7 @@ describe('an erasure in the source of a pipeline', function () {
     expect(erasure).to.include({ by: other.peerId, blocks: 1 })
   })
 
-  it('is forwarded by a pipeline that ends at once, because its source is locked and copied', async () => {
+  it('is forwarded by a pipeline that ends immediately, because its source is locked and copied', async () => {
     await copy()
     await source.erase([heights[1]!], { delayMs: 0 })
     await source.pipe(target, { name: 'copy' })
@@ -199,7 +199,7 @@ describe('an erasure in the source of a pipeline', function () {
     expect(await valuesOf(target)).to.deep.equal(['of another writer', 'alan', 'grace'])
   })
 
-  it("is forwarded although the source's catalog has gone back behind the pipeline's checkpoint", async () => {
+  it("is forwarded although the source's catalog has been rolled back to before the pipeline's checkpoint", async () => {
     await copy()
     await source.erase([heights[0]!], { delayMs: 0 })
     await forwarder(target, [], { erasedTo: 1_000_000, openErasures: 0 }).forward(signal)

@@ -122,9 +122,9 @@ describe('disks of different small sizes', () => {
     return numbers
   }
 
-  /** Every line that wasn't trimmed is there, once, in order. */
+  /** Checks that every line that wasn't trimmed exists once, in order. */
   async function expectAll (isTrimmed: boolean): Promise<void> {
-    // a read may begin at a node that hasn't heard of the trim yet
+    // a read may begin at a node that doesn't know about the trim yet
     const numbers = await eventually(
       'it is read from its start',
       async () =>

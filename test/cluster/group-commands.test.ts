@@ -74,7 +74,7 @@ describe('the commands of groups and pipelines', () => {
     const shown = JSON.parse((await catenary(['group', 'info', 'jobs', 'workers', '--json'])).stdout) as object
     expect(shown).to.include({ floor: 2, end: 3, leased: 0, paused: '' })
 
-    // the first time it fails, and the second time it is told so
+    // the first time it fails, and the second time it sees that
     const script = 'read line; [ "$CATENARY_DELIVERIES" = 2 ] && [ "$line" = three ] || { echo not yet >&2; exit 1; }'
     const consumed = await catenary(['consume', 'jobs', ...order, '--limit', '1', '--exec', script])
     expect(consumed).to.include({ code: 0, stdout: '' })

@@ -54,7 +54,7 @@ describe('a consumer group whose members and coordinator are killed', () => {
     const { stream: id } = await group.create()
     await write(stream, 0, BLOCKS / 3)
 
-    // a member that is a process, and dies with blocks in its hands; its commands end when nobody reads what they say
+    // a member that is a process, and dies while it holds blocks; its commands end when their output is no longer read
     const command = 'while sleep 0.2; do echo busy >&2; done'
     const peers = cluster.nodes.flatMap(({ addresses }) => addresses).join()
     const doomed = spawn(process.execPath, [

@@ -402,7 +402,7 @@ describe('a consumer group', () => {
     await group.consume(async delivery => {
       tries.push(`${text(delivery)} ${delivery.deliveries}`)
       if (text(delivery) === '0' && delivery.deliveries === 1) {
-        // hangs, and hears that it is in vain
+        // hangs, and is notified that it has lost the block
         await new Promise<void>(resolve => {
           delivery.signal.addEventListener('abort', () => {
             resolve()
@@ -439,7 +439,7 @@ describe('a consumer group', () => {
     const deleted = (await client.createStream('deleted')).group('billing')
     await deleted.create()
     const waiting = deleted.next().catch((err: unknown) => err)
-    await eventually('somebody takes part', async () => (await deleted.members()).length > 0)
+    await eventually('a member has joined', async () => (await deleted.members()).length > 0)
     const { stream: id } = await deleted.info()
     await deleted.delete()
     expect(await waiting).to.be.instanceOf(StreamRemovedError).with.property('message').that.contains(

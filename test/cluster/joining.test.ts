@@ -163,7 +163,7 @@ describe('a cluster that grows and shrinks', () => {
       nodes.map(({ peerId }) => peerId)
     )
     const late = await startAgain.get(lost!)!()
-    await late.removed // it was away then, and nobody lets it in any more
+    await late.removed // it was away then, and no node admits it now
     await late.stop()
     await eventually(
       'what was sealed is whole again',
@@ -189,7 +189,7 @@ describe('a cluster that grows and shrinks', () => {
       await stream.append(Buffer.alloc(1000, number))
     }
     await eventually(
-      'nothing needs it any more',
+      'no segment needs the node',
       async () => (await operator.cluster.needed(first!.peerId)).length === 0,
       90_000
     )

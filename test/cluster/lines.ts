@@ -41,7 +41,7 @@ export async function expectLines (stream: Stream, count: number): Promise<Strea
   return blocks
 }
 
-/** A writer that writes one line after the other until it is told to stop. */
+/** A writer that writes one line after the other until it is stopped. */
 export class LineWriter {
   /** lines that were acknowledged */
   acked = 0

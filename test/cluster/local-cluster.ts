@@ -20,7 +20,7 @@ export type LocalOptions =
     readonly roomBytes?: (index: number) => number | undefined,
     /** port of 127.0.0.1 at which each node serves Kafka clients @default none */
     readonly kafkaPorts?: readonly number[],
-    /** nobody but the operator may do anything @default everybody may do everything */
+    /** only the operator has permissions @default all clients have all permissions */
     readonly closed?: boolean
   }
 

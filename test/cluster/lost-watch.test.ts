@@ -73,7 +73,7 @@ describe('a silent node', () => {
     expect(new Set(said)).to.deep.equal(new Set([silent]))
   })
 
-  it('is not lost if it was heard meanwhile', async () => {
+  it('is not lost if it sent a message meanwhile', async () => {
     await clock.advance(LOST_AFTER_MS / 2)
     up.add(silent)
     await clock.advance(LOST_AFTER_MS / 4)
@@ -83,7 +83,7 @@ describe('a silent node', () => {
     expect(said).to.deep.equal([])
   })
 
-  it('is not lost if another node hears it, or most do not answer', async () => {
+  it('is not lost if another node has contact with it, or most do not answer', async () => {
     seenBy.set(third, [self, silent])
     await clock.advance(2 * LOST_AFTER_MS)
     seenBy.clear()

@@ -92,7 +92,7 @@ describe('a pipeline that is killed, and whose nodes are killed', () => {
     await arrived(500)
     await kill(pipe)
     await write(200)
-    // of the same key: it goes on at once
+    // of the same key: it continues immediately
     pipe = start('one.key')
     await arrived(1_200)
 

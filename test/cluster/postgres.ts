@@ -83,7 +83,7 @@ export class Postgres {
       'ON_ERROR_STOP=1',
       ...named
     ])
-    // before the server is there nobody reads it
+    // it isn't read before the server has started
     asking.child.stdin?.on('error', () => {})
     asking.child.stdin?.end(sql)
 

@@ -51,7 +51,7 @@ export class ProcessCluster {
     return client
   }
 
-  /** A client that may look after the nodes, which nobody else may. Closed with the cluster. */
+  /** Returns a client with the operator's key, the only one that may manage the nodes. Closed with the cluster. */
   async connectOperator (): Promise<Client> {
     return await this.connect({ privateKey: await loadKey(join(this.#dir, OPERATOR_KEY_FILE)) })
   }

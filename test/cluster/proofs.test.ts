@@ -81,7 +81,7 @@ describe('proofs', () => {
     expect(blocks).to.have.length(1)
   })
 
-  it('are refused at once for heights after the end of a locked stream, also by nodes that have restarted', async () => {
+  it('are refused immediately for heights after the end of a locked stream, also by nodes that have restarted', async () => {
     await stream.lock()
     for (const index of cluster.file.nodes.keys()) {
       await cluster.stopNode(index)

@@ -1,4 +1,4 @@
-/** Quotas with real nodes: who is over one is told which, and nobody else notices. */
+/** Quotas with real nodes: a client over a quota gets an error that names it, and other clients are unaffected. */
 import { expect } from 'chai'
 import { QuotaError } from '../../src/base/errors.js'
 import { eventually, failureOf } from './eventually.js'

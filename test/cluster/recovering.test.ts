@@ -1,4 +1,4 @@
-/** A stream whose last segment has lost most of its shards for good: it goes on as another one, with what is left. */
+/** A stream whose last segment has permanently lost most of its shards continues as a new stream, with what is left. */
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { InvalidArgumentError, StreamLockedError, StreamUnavailableError } from '../../src/base/errors.js'

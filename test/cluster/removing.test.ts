@@ -1,4 +1,4 @@
-/** A stream that is removed: refused at once, restored as it was, deleted from all disks once the grace is over. */
+/** A stream that is removed: refused immediately, restored as it was, deleted from all disks once the grace is over. */
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -53,7 +53,7 @@ describe('a removed stream', () => {
     expect(await refusalOf(async () => await alice.openStream('orders'))).to.be.instanceOf(StreamNotFoundError)
     expect(await failureOf(orders.remove())).to.be.instanceOf(StreamNotFoundError)
     await eventually(
-      'it is listed no more',
+      'the stream is no longer listed',
       async () => (await alice.listStreams()).every(({ name }) => !name.startsWith('orders'))
     )
     expect((await alice.listRemoved()).map(({ name }) => name)).to.include('orders')
@@ -94,7 +94,7 @@ describe('a removed stream', () => {
     await cluster.stopNode(2)
     await gone.remove({ graceMs: 0 })
     await eventually(
-      'the catalog says that it is gone for good',
+      'the catalog records the stream as purged',
       async () => (await refusalOf(async () => await gone.append('late')) as StreamRemovedError).until === 0
     )
     await cluster.startNode(2)

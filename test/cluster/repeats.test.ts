@@ -27,7 +27,7 @@ describe('a producer that repeats blocks that may have been written', () => {
 
   const dataOf = (name: string, sequence: number): Buffer => Buffer.alloc(BLOCK_BYTES, `${name} ${sequence}.`)
 
-  /** Writes blocks, from a sequence up to another, in frames of these sizes, all on their way at once. */
+  /** Writes blocks, from a sequence up to another, in frames of these sizes, all in flight together. */
   const write = async (writer: Writer, to: number, sizes: readonly number[]): Promise<void> => {
     const flushed: Array<Promise<void>> = []
     for (let frame = 0; writer.lastSequence < to; frame++) {

@@ -93,7 +93,7 @@ describe('nodes that restart after a kill', () => {
       while (!isOver) {
         const answer = await call().catch((err: unknown) => {
           expect(err).to.be.instanceOf(CatenaryError)
-          // the test has failed, and its clients are closed: calls that fail at once would leave nothing else a turn
+          // the test has failed, and its clients are closed: calls that fail immediately would starve everything else
           isOver ||= err instanceof ClosedError
           return (err as CatenaryError).retryable ? 10 : String(err)
         })

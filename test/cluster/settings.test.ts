@@ -71,7 +71,7 @@ describe('changed settings', () => {
   it('are visible to clients that open the stream later', async () => {
     const small = await client.createStream('grown', { frameBytesMax: 8 * KiB })
     await small.alter({ frameBytesMax: 256 * KiB, durability: 'interval' })
-    // a node that hasn't heard of the new segment yet tells what it knows
+    // a node that doesn't know about the new segment yet returns the old settings
     const later = await eventually('the new settings are known', async () => {
       const opened = await (await cluster.connect()).openStream('grown')
       return opened.settings.frameBytesMax === 256 * KiB && opened

@@ -44,7 +44,7 @@ describe('trimming', () => {
   const files = async (index: number): Promise<string[]> =>
     (await readdir(join(cluster.data(index), 'streams', stream.id))).filter(name => name.endsWith('.data')).sort()
 
-  it('deletes whole segments before a position, and tells readers of deleted blocks where the stream begins now', async () => {
+  it('deletes whole segments before a position, and returns the new start to readers of deleted blocks', async () => {
     const proof = await stream.prove({ height: blocks[0]!.height })
     const before = blocks[30]!
     expect(await failureOf(stream.trim({ before: new Date(Date.now() + 2 * 24 * 60 * 60_000) }))).to.be.instanceOf(

@@ -32,8 +32,8 @@ describe('monitoring a cluster', () => {
 
   it('counts exactly the written and read blocks', async () => {
     const stream = await client.createStream('counted')
-    // the catalog's blocks count too: one for the stream, and one for each node, which tells its addresses after its
-    // start
+    // the catalog's blocks count too: one for the stream, and one for each node, which announces its addresses after
+    // its start
     const before = await eventually('a catalog that is at rest', async () => {
       const texts = await scrape()
       return sum(texts, 'catenary_appended_blocks_total') === cluster.size + 1 && texts
@@ -51,7 +51,7 @@ describe('monitoring a cluster', () => {
     expect(sum(written, 'catenary_sync_seconds_count')).to.be.above(sum(before, 'catenary_sync_seconds_count'))
 
     // nodes read their catalog from one another now and then, which counts like any reading: not in each interval
-    await eventually('exactly what was read, where nobody else reads', async () => {
+    await eventually('exactly what was read, with no other reader', async () => {
       const quiet = await scrape()
       let blocks = 0
       let bytes = 0

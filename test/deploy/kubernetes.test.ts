@@ -55,7 +55,7 @@ describe('the chart', () => {
       writeFileSync(fileOf(MANIFEST), manifest)
     }
 
-    expect(read(MANIFEST), 'REWRITE=1 writes the manifests anew').to.equal(manifest)
+    expect(read(MANIFEST), 'REWRITE=1 regenerates the manifests').to.equal(manifest)
   })
 
   it('starts nodes with a command line that they take', async () => {
@@ -96,7 +96,7 @@ describe('the chart', () => {
     expect((podsOf(1) as Fields)['spec'].containers[0].args).to.include('--expect=1')
   })
 
-  it('tells nodes where others reach them, and by which etcd they find one another', () => {
+  it('configures the address at which each node is reached, and the etcd through which nodes find one another', () => {
     const { spec } = manifestsOf({
       announce: '$(POD_NAME).example:4001',
       etcd: { url: 'https://etcd.example:2379/orders', secretName: 'etcd' }

@@ -58,7 +58,7 @@ describe('directories of three nodes', () => {
     }))
   })
 
-  /** A shard says what it knows; who isn't one says nothing. */
+  /** A shard answers with what it knows; other nodes return nothing. */
   function answerOf (index: number, key: object): LookupAnswer {
     const answer = directories[index]?.local({ key: key as never, limit: 1 })
     if (answer == null || !answer.tail.shards.some(shard => shard.peerId === live.nodes[index]?.host.peerId)) {
@@ -77,7 +77,7 @@ describe('directories of three nodes', () => {
     })
 
     const next = await nextTail(tail, [first as never, second as never], [second as never])
-    // the second node may not have heard yet that the third one listens
+    // the second node may not know yet that the third one listens
     await eventually('the second master', async () => {
       await directories[1]?.announce(next)
       return directories[2]?.masterOf(tail.stream)?.peerId === second?.peerId

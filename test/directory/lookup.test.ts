@@ -12,7 +12,7 @@ import type { LookupStart } from '../../src/directory/lookup.js'
 import type { Tail } from '../../src/directory/tail-record.js'
 import type { TestNode } from './world.js'
 
-/** A cluster as a lookup sees it: who is up, who is connected, and which segments each node's shards know. */
+/** A cluster as a lookup sees it: which nodes are up or connected, and which segments each node's shards know. */
 class FakeCluster implements DirectoryDialer {
   readonly asked: string[] = []
   readonly remembered = new Map<string, readonly string[]>()
@@ -171,7 +171,7 @@ describe('a lookup', () => {
       const before = chain[chain.length - 1] as Tail
       chain.push(await nextTail(before, owners.filter(node => node.peerId === before.master).slice(0, 1), [owner]))
     }
-    // everyone knows its own segments and the successor of each, no more
+    // each node knows only its own segments and the successor of each
     for (const node of [a, b, c, d, e, f]) {
       const last = chain.findLastIndex(tail => tail.master === node.peerId)
       cluster.teach(node, ...chain.filter(tail => tail.master === node.peerId), ...chain.slice(last + 1, last + 2))

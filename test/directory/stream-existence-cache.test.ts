@@ -61,7 +61,7 @@ describe('the check whether a stream exists', () => {
       catalog: { isNamed: () => false },
       catalogStream: {
         catchUp: async () => {
-          throw new Error('nobody has it')
+          throw new Error('no node has it')
         }
       }
     })

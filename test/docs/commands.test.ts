@@ -4,7 +4,7 @@ import { parse } from '../../src/cli/parse.js'
 
 const PAGES = ['README.md', 'docs/tour.md', 'docs/guide.md', 'docs/operations.md']
 
-/** The command lines that a page tells people to enter, without what the shell does with them. */
+/** Returns the command lines on a page, without their shell syntax. */
 function commandsOf (page: string): string[] {
   const blocks = [...page.matchAll(/^```(\w*)[^\n]*\n(.*?)^```$/gms)].filter(([, language]) =>
     ['', 'sh', 'ini'].includes(language!)

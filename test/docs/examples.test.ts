@@ -13,7 +13,7 @@ import { Postgres } from '../cluster/postgres.js'
 
 const FOLDER = join(import.meta.dirname, '../../../examples')
 
-/** What each prints, as it is promised in its first lines. */
+/** The output of each example, as described in its first lines. */
 const printed: Readonly<Record<string, readonly string[]>> = {
   'produce-and-consume.js': ['went on at order 11, 990 were left'],
   'compare-and-set.js': ['the balance is 540'],
@@ -36,7 +36,7 @@ describe('examples', () => {
     expect((await readdir(FOLDER)).filter(name => name.endsWith('.js'))).to.have.members(Object.keys(printed))
   })
 
-  it('import what comes with the package, or is named beside them', async () => {
+  it('import only what comes with the package, or what is listed with them', async () => {
     const { dependencies } = JSON.parse(await readFile(join(FOLDER, '../package.json'), 'utf8')) as {
       dependencies: object
     }
@@ -57,7 +57,7 @@ describe('examples', () => {
   })
 
   for (const [name, lines] of Object.entries(printed)) {
-    it(`${name} does what it says`, async () => {
+    it(`${name} prints what its first lines describe`, async () => {
       const { stdout } = await promisify(execFile)(process.execPath, ['--test-reporter=tap', join(FOLDER, name)], {
         env: { ...process.env, CATENARY_PEERS: cluster.file.nodes.flatMap(({ addresses }) => addresses).join() }
       })

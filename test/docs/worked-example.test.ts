@@ -8,7 +8,7 @@ import { encodeQuestion } from '../../src/protocols/wire/calls.js'
 const PAGE = readFileSync(new URL('../../../docs/protocol.md', import.meta.url), 'utf8')
 const STREAM = Buffer.alloc(32, 0xab)
 
-/** The bytes of a block of the page, without what is said about them. */
+/** The bytes of a block of the page, without their annotations. */
 function shown (name: string): string {
   const [, lines = ''] = new RegExp(`\`\`\`hex ${name}\\n(.*?)\`\`\``, 's').exec(PAGE) ?? []
 

@@ -2,7 +2,7 @@
 import { CatenaryError, InternalError, InvariantError } from '../../src/base/errors.js'
 import { mutated } from './mutate.js'
 
-/** a decoder that takes more CPU time for one input costs whoever runs it more than the sender */
+/** a decoder that takes more CPU time for one input costs the receiver more than the sender */
 const SLOW_MS = 1_000
 
 export interface Target {

@@ -406,7 +406,7 @@ export const TARGETS: readonly Target[] = [
       try {
         decodeTally(bytes)
       } catch (err) {
-        // whoever opens the database says which one it is
+        // the code that opens the database specifies which one it is
         throw (err as Error).message.startsWith('damaged') ? new StorageError((err as Error).message) : err
       }
     }

@@ -120,7 +120,7 @@ describe('a group at its limits', () => {
 
     expect(state.blocks + state.backlog.length).to.equal(0)
     expect(readers.reduce((sum, { size }) => sum + size, 0) / frames).to.be.lessThan(2)
-    // until nobody finds another one
+    // until no member finds another one
     expect(Math.max(...readers.slice(0, frames - members).map(({ size }) => size))).to.equal(1)
   })
 
@@ -321,7 +321,7 @@ describe('a group at its limits', () => {
     has({ type: 'credit', session: A, blocks: 10 })
     const done = new Set<number>()
     let isStuck = true
-    /** answers what it is told, for as long as something comes */
+    /** answers each message, for as long as messages arrive */
     const handle = ({ answers }: GroupReady): void => {
       const told = [...answers]
       for (let answer = told.shift(); answer != null; answer = told.shift()) {

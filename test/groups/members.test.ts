@@ -1,4 +1,4 @@
-/** Members beside a real coordinator: only what lies between them is made up. */
+/** Members with a real coordinator: only the transport between them is faked. */
 import { expect } from 'chai'
 import { GroupCoordinator } from '../../src/actors/groups/coordinator.js'
 import { onAbort, unlessAborted } from '../../src/base/abort.js'
@@ -204,7 +204,7 @@ describe('members of a group', () => {
   it('still get later blocks after another one has waited in vain', async () => {
     const { member } = await start('any', 1)
     const [only] = await member.take(1)
-    const late = new Error('nobody waits any more')
+    const late = new Error('the caller no longer waits')
     const waiting = new AbortController()
     const vain = member.take(1, { signal: waiting.signal }).catch((err: unknown) => err)
     waiting.abort(late)

@@ -1,7 +1,7 @@
 /**
  * A group through everything that can happen to it, on a virtual clock: members that die, stall, come back late,
- * acknowledge twice and to whoever coordinated before; coordinators that are replaced while they decide. What comes of
- * it is compared with a model that knows only what was decided and what members were told.
+ * acknowledge twice and to a former coordinator; coordinators that are replaced while they decide. What comes of
+ * it is compared with a model that knows only what was decided and what members received.
  */
 import { decodeGroupBlock, encodeGroupBlock } from '../../src/groups/codec.js'
 import { GroupState } from '../../src/groups/group-state.js'
@@ -13,7 +13,7 @@ import type { GroupRule } from '../../src/groups/work.js'
 import type { GroupAnswer, GroupCommand, GroupEvent, GroupOrder } from '../../src/groups/types.js'
 import type { Random } from '../../src/replication/random.js'
 
-/** Rules of who drives the group, beside those of the group itself. */
+/** Rules for the driver of the group, in addition to those of the group itself. */
 export type DriverRule = 'early-answers' | 'unproven-answers' | 'no-fence' | 'growing-fences' | 'whole-snapshot'
 export const BROKEN_RULES: ReadonlyArray<GroupRule | DriverRule> = [
   'lost-lease',
@@ -107,7 +107,7 @@ export function simulate (seed: number, broken?: GroupRule | DriverRule): Outcom
   const log = [encodeGroupBlock({ commands: [{ type: 'created', settings, start: place(0) }], snapshotAt: 0 })]
   const rules = broken as GroupRule | undefined
 
-  // the model: who has what by the log alone
+  // the model: which member holds which block, according to the log alone
   const holder = new Map<number, string>()
   const lastHolder = new Map<number, string>()
   const done = new Map<number, 'acked' | 'deadLettered'>()
@@ -143,7 +143,7 @@ export function simulate (seed: number, broken?: GroupRule | DriverRule): Outcom
           if (holder.has(height) || done.has(height)) {
             complain(
               `block ${height} is leased to ${command.session.slice(-3)} while ${
-                holder.get(height)?.slice(-3) ?? 'nobody'
+                holder.get(height)?.slice(-3) ?? 'no member'
               } has it`
             )
           }
@@ -184,7 +184,7 @@ export function simulate (seed: number, broken?: GroupRule | DriverRule): Outcom
             lower < height && keyOf(lower) === keyOf(height) && keyOf(height) !== 0 && holder.get(lower) !== by
           )
           if (waiting != null) {
-            complain(`block ${height} is done, and block ${waiting} of its key is to be handed out again`)
+            complain(`block ${height} is done, and block ${waiting} of its key awaits redelivery`)
           }
           done.set(height, 'acked')
           holder.delete(height)
@@ -208,7 +208,7 @@ export function simulate (seed: number, broken?: GroupRule | DriverRule): Outcom
 
   const tell = (answer: GroupAnswer): void => {
     if (answer.type === 'settled') {
-      // until then it is said again
+      // until then it is sent again
       const { member, height, lease } = questions.get(answer.id)!
       if (member.holds.get(height)?.lease === lease) {
         member.holds.delete(height)
@@ -235,7 +235,7 @@ export function simulate (seed: number, broken?: GroupRule | DriverRule): Outcom
         complain(`block ${early[0]} has a smaller fence than block ${height}, which comes before it in its key`)
       }
       if (holder.get(height) !== answer.session && !done.has(height) && member != null) {
-        complain(`${answer.session.slice(-3)} is told that it has block ${height}, which isn't decided`)
+        complain(`${answer.session.slice(-3)} was given block ${height}, which isn't decided`)
       }
       member?.holds.set(height, { lease: answer.lease, fence: answer.fence, doneAt: nowMs + below(1_000) })
     }
@@ -277,7 +277,7 @@ export function simulate (seed: number, broken?: GroupRule | DriverRule): Outcom
   const snapshotBefore = (to: Coordinator): number =>
     decodeGroupBlock(to.pending.findLast(({ bytes }) => bytes != null)?.bytes ?? log.at(-1)!).snapshotAt
 
-  /** The group's stream takes a block only behind the one that its writer knows. */
+  /** The group's stream accepts a block only directly after the last one that its writer knows. */
   const decide = (from: Coordinator): void => {
     for (const { bytes, answers, by } of from.pending.splice(0)) {
       if (bytes != null) {
@@ -346,7 +346,7 @@ export function simulate (seed: number, broken?: GroupRule | DriverRule): Outcom
         if (member.stalledUntil > nowMs) {
           continue
         }
-        // sometimes what it says arrives at one that coordinates no more
+        // sometimes its message arrives at a former coordinator
         const to = old.length > 0 && below(4) === 0 ? old[below(old.length)]! : coordinator
         send(to, { type: 'credit', session: member.session, blocks: member.credit })
         const ready = [...member.holds].filter(([, { doneAt }]) => doneAt <= nowMs)

@@ -1,4 +1,4 @@
-/** A door that has turned away 20 000 strangers, for whom there was no more room. */
+/** A connection guard that has rejected 20 000 strangers because it was full. */
 import { multiaddr } from '@multiformats/multiaddr'
 import { RejectionLog } from '../../src/base/rejection-log.js'
 import { ConnectionGuard } from '../../src/transport/connection-guard.js'

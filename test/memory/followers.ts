@@ -1,4 +1,6 @@
-/** Followers that wait together: each has read its first batch by itself, and every frame came in a buffer of 1 MiB. */
+/**
+ * Followers that wait together: each has read its first batch separately, and every frame came in a buffer of 1 MiB.
+ */
 import { appendNumbers, setup } from '../client/support.js'
 import { reportGrowth, usedBytes } from './heap.js'
 

@@ -22,11 +22,11 @@ describe('memory', () => {
   it('holds nothing of the blocks that a group has done while the handler of another one takes long', async () => {
     expect(await heldBytes('group')).to.be.below(MIB)
   })
-  it('holds no frame whose sender was told that a shard is missing', async () => {
+  it('holds no frame after its sender was notified that a shard is missing', async () => {
     expect(await heldBytes('missing-shard')).to.be.below(8 * MIB)
   })
 
-  it('holds nothing of strangers for whom a node has no more room', async () => {
+  it('holds nothing of strangers that a full node has rejected', async () => {
     expect(await heldBytes('door')).to.be.below(MIB)
   })
 

@@ -1,4 +1,4 @@
-/** A batch of events for one shard: steps, writes that are staged, what is said now and what waits for a sync. */
+/** A batch of events for one shard: steps, writes that are staged, what is sent now and what waits for a sync. */
 import { InvariantError } from '../../src/base/errors.js'
 import { cloneShard, hasCommitNotice, shardStatus, step } from '../../src/replication/index.js'
 import { FAKE_ROOT, fakeSignature } from '../replication/fixtures.js'
@@ -44,7 +44,7 @@ export interface Outcome {
   readonly marks: readonly Mark[]
   /** the seal that the segment was opened after */
   readonly opened?: BlockId
-  /** the log below what a producer was told is decided */
+  /** the log below the end that was acknowledged to a producer */
   readonly acknowledged?: BlockId
   /** epoch that this shard has just become master of */
   readonly won?: number
@@ -192,7 +192,7 @@ export class Batch {
     return this.#shared.messages.intern(from, first + to, segment, content)
   }
 
-  /** A certified seal opens its successor, and whoever lacks blocks can copy them here. */
+  /** A certified seal opens its successor, and a shard that lacks blocks can copy them here. */
   #handOver (log: BlockId, { certificate }: Ready): void {
     const { opening, index } = this.#of
     const mayOpen = certificate != null ||

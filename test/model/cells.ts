@@ -63,7 +63,7 @@ export class Cells {
     return this.#all[id] as Cell
   }
 
-  /** The cell of this shard and these messages, without those that can't do anything any more. */
+  /** The cell of this shard and these messages, without those that can no longer have an effect. */
   of (slot: number, local: Local | undefined, inbox: readonly number[]): Cell {
     const live = local == null ? inbox : inbox.filter(id => !this.#isDead(local, this.#machine.messages.at(id)))
     const key = `${slot} ${local?.id ?? -1} ${live.join()}`
@@ -129,7 +129,7 @@ export class Cells {
       if (writeId == null && (core.syncedId === core.writeId || disk.logWrites.length !== 0)) {
         break
       }
-      // where only promises were written, a sync has nothing to do, and is done at once
+      // where only promises were written, a sync has nothing to do, and is done immediately
       settled = followedBy(
         settled,
         this.#bounds.lazy === true && writeId != null
@@ -220,7 +220,7 @@ export class Cells {
       return true
     }
     if (disk.certificate != null || content.type === 'copies' || content.type === 'sealed') {
-      return disk.certificate != null // whoever asks is told that it is sealed, and has been
+      return disk.certificate != null // every request is answered with "sealed", as before
     }
 
     const { epoch, votedFor } = disk.hard
@@ -245,7 +245,7 @@ export class Cells {
   }
 }
 
-/** True if this master knows as much, and looks for nothing any more. */
+/** True if this master already knows that, and is no longer probing. */
 function isOld (core: ShardState, from: number, { conflict, durableEnd, proof }: AppendAnswer): boolean {
   const progress = core.progress[from]
 

@@ -15,7 +15,7 @@ export class Violation extends Error {
 export interface Facts {
   /** the longest log that was ever decided; -1 until the segment is opened */
   readonly decided: BlockId
-  /** for each block of it, the epoch in which somebody first knew */
+  /** for each block of it, the epoch in which a shard first knew */
   readonly epochs: readonly number[]
   /** epochs that had a master, as bits */
   readonly won: number
@@ -40,7 +40,7 @@ export class Histories {
   readonly #all: History[] = []
   readonly #ids = new Map<string, History>()
   readonly #blocks: Blocks
-  /** also says what would be wrong before anything comes of it */
+  /** also reports a violation before it has an effect */
   readonly #strict: boolean
 
   constructor (blocks: Blocks, strict: boolean) {

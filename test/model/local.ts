@@ -46,7 +46,7 @@ export interface Local extends Running {
   readonly adopted: boolean
 }
 
-/** Fields that are the same for all, or of which only time, chance, rounds or what a shard says of its end depend. */
+/** Fields that are the same for all, or that only affect time, chance, rounds or the end that a shard reports. */
 const LEFT_OUT: ReadonlySet<string> = new Set([
   'settings',
   'random',
@@ -72,7 +72,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   'restoredEnd',
   'masterStart'
 ])
-/** Fields that are told in a way of their own; all others are told as they are. */
+/** Fields with a custom description; all others are printed as they are. */
 const IN_WORDS: ReadonlySet<string> = new Set([
   'role',
   'hard',
@@ -201,7 +201,7 @@ export class Locals {
       core.certificate != null && disk.certificate != null && held.length + syncs.length === 0 &&
       core.settings.faults.size === 0
     ) {
-      return `sealed e${hard.epoch} l${hard.logEpoch} [${this.#blocks.at(log).text}]` // nothing comes of it any more, whatever it was
+      return `sealed e${hard.epoch} l${hard.logEpoch} [${this.#blocks.at(log).text}]` // its other state no longer matters
     }
     const promise = ({ epoch, votedFor, logEpoch, ...others }: typeof hard): string =>
       `e${epoch} v${votedFor ?? '-'} l${logEpoch}${Object.values(others).join()}`
@@ -265,7 +265,7 @@ function ranked (core: ShardState, rank: (writeId: number) => number): ShardStat
   }
 }
 
-/** What waits for the same sync leaves together: in which order it was said doesn't matter. */
+/** Messages that wait for the same sync leave together, so their order doesn't matter. */
 function gathered (held: readonly Held[]): Held[] {
   const writeIds = [...new Set(held.map(({ writeId }) => writeId))]
 

@@ -27,7 +27,7 @@ export const NODES: readonly (readonly number[])[] = [[0, 1, 2], [1, 2, 3]]
 const ROOM_BYTES = 1024 * 1024
 /** Later than any election. */
 const LATE_MS = 1_000_000
-/** One frame in an Append: what could arrive at once may also arrive bit by bit. */
+/** One frame in an Append: what could arrive together may also arrive separately. */
 const LIMITS = { appendBytes: 1 }
 const SUCCESSOR = { shards: (NODES[1] as number[]).map(shardOf), master: 0, capacity: 64 * 1024 }
 
@@ -190,8 +190,8 @@ export class Machine implements Shared {
   }
 
   /**
-   * Every way in which the process, or the machine under it, may die and come back. What it had written may be there or
-   * not; what is there is made durable before anything is said, unless that rule is broken.
+   * Every way in which the process, or its machine, may die and come back. Its writes may or may not survive; those
+   * that do are made durable before anything is sent, unless that rule is broken.
    */
   crashes (local: Local): { readonly text: string, readonly outcome: Outcome }[] {
     const { disk, slot, of, core } = local

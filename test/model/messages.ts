@@ -9,14 +9,14 @@ import type { InboundMessage, OutboundMessage } from '../../src/replication/inde
 import type { Opening } from '../simulation/core/opening.js'
 import type { BlockId, Blocks } from './blocks.js'
 
-/** The successor's shards are told to open it. */
+/** The successor's shards are asked to open it. */
 export interface Open {
   readonly type: 'open'
   readonly epoch: number
   readonly opening: Opening
   readonly seal: BlockId
 }
-/** A sealed segment's certificate, and its blocks for whoever lacks some then. */
+/** A sealed segment's certificate, and its blocks for shards that lack some. */
 export interface Copies {
   readonly type: 'copies'
   readonly epoch: number

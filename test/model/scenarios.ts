@@ -83,7 +83,7 @@ export const SCENARIOS: readonly Scenario[] = [
     reaches: [...SEALS, ...OPENS]
   },
   {
-    name: 'a seal behind data',
+    name: 'a seal after data',
     bounds: { heights: [2], elections: [1], deaths: 0, syncs: 0, seals: true, oldWords: false },
     reaches: [...ELECTIONS, ...SEALS]
   },
@@ -137,7 +137,7 @@ export const QUICK: readonly Scenario[] = [
   }
 ]
 
-/** What should have happened and didn't: an exploration that never gets where it is to go shows nothing. */
+/** What should have happened and didn't: an exploration that never reaches its goal shows nothing. */
 export function missed ({ reaches }: Scenario, marks: Readonly<Record<Mark, number>>): Mark[] {
   return reaches.filter(mark => marks[mark] === 0)
 }

@@ -212,7 +212,7 @@ describe('the file of a cluster', () => {
     expect(fresh.self.peerId).to.equal(before.self.peerId)
     expect(fresh.storage.incarnation).to.not.equal(before.storage.incarnation)
 
-    // from now on it is the node's folder, with or without being told
+    // from now on it is the node's data directory, with or without the option
     for (const newDirectory of [false, true]) {
       const again = await openNodeFolder(folder, cluster, { newDirectory })
       await again.storage.close()

@@ -25,7 +25,7 @@ describe('the recorded lives of data directories', () => {
     )
   })
 
-  /** A process of a node on that folder; `hello` is what it says to others. */
+  /** A process of a node on that folder; `hello` is what it sends to others. */
   async function start (values: Values): Promise<{ generations: DataDirGenerations, hello: () => Hello }> {
     const startId = `process ${processes++}`
     const generations = new DataDirGenerations({
@@ -64,7 +64,7 @@ describe('the recorded lives of data directories', () => {
     }
   }
 
-  /** The process says something that others rely on, for so many times ten seconds. */
+  /** Lets the process send something that others rely on, for this many periods of ten seconds. */
   async function work (generations: DataDirGenerations, times: number): Promise<void> {
     for (let time = 0; time < times; time++) {
       generations.promised()

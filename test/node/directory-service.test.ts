@@ -47,7 +47,7 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
       directory: {
         local: () => undefined,
         lookup: async () => {
-          throw new StreamNotFoundError('what nobody has')
+          throw new StreamNotFoundError('unknown')
         }
       }
     })

@@ -428,7 +428,7 @@ describe('a read that waits for new blocks', () => {
     }
   }
 
-  it('is told every five seconds that there are none, and ends after its time', async () => {
+  it('is notified every five seconds that there are none, and ends after its timeout', async () => {
     const { seen } = follow({ waitMs: 12_000 })
     await clock.advance(0)
     await clock.advance(4_999)
@@ -439,7 +439,7 @@ describe('a read that waits for new blocks', () => {
     expect(seen).to.deep.equal(['segment', 'tail', 'tail', 'tail', 'timeout'])
   })
 
-  it('is told so in time, whatever wakes it meanwhile', async () => {
+  it('is notified on time, even if it is woken in between', async () => {
     const { seen } = follow()
     await clock.advance(0)
     await clock.advance(4_000)

@@ -65,7 +65,7 @@ class Written {
     })
   }
 
-  /** Heights of a block that is written again, and of those behind it; undefined if it was looked for too long. */
+  /** Heights of a block that is written again, and of those after it; undefined if it was looked for too long. */
   async again (producer: number, first: number, blocks: number): Promise<Height[] | undefined> {
     const repeated = { height: this.heights[producer]!.at(-1)!, exact: false, first, until: first + blocks - 1 }
     try {

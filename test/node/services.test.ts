@@ -37,7 +37,7 @@ import { memoryLog } from '../actors/fixtures.js'
 
 const HEADER = segmentHeader()
 const { stream, segment } = HEADER
-/** what the core says of a frame of one block that was appended before */
+/** the core's result for a frame of one block that was appended before */
 const REPEATED = { height: 4, exact: true, first: 1, until: 1 }
 const DAMAGE = new CorruptSegmentError('the file', "can't be read: EIO", 0)
 
@@ -52,7 +52,7 @@ function damaged (complaints: string[]): object {
     load: refuse,
     loadBlock: refuse,
     read: () => {
-      throw new Error('a map was touched that nobody has read')
+      throw new Error('a map was touched before it was read')
     },
     heightOf: () => {
       throw new Error('so it was')
@@ -331,7 +331,7 @@ describe('the group service', () => {
     const service = serviceFor({
       name: 'mine',
       tail: async () => {
-        throw new Error('nobody reads it')
+        throw new Error('it must not be read')
       }
     }, () => 'master')
     expect(await failure(service.groupInfo(stream, 'a client'))).to.be.instanceOf(StreamNotFoundError)

@@ -119,7 +119,7 @@ describe('the check whether a node can be stopped now', () => {
     owners = [{ role: 'master', master: 'a', shards: ['a'], lag: [0], replication: 1 }]
     expect(await settled(check('a').ownObstacles())).to.deep.equal([])
     owners = [{ role: 'master', master: 'a', shards: ['a', 'b'], lag: [0, 0], replication: 3 }]
-    expect(await settled(check('a').ownObstacles()), 'it is to have three soon').to.deep.equal([{
+    expect(await settled(check('a').ownObstacles()), 'it will have three shards soon').to.deep.equal([{
       stream: 'orders',
       number: 2,
       nodes: []

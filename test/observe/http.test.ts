@@ -131,7 +131,7 @@ describe('health and metrics over HTTP', () => {
       expect(await everything(await open())).to.equal('')
     })
 
-    it('serve one request per connection, however many are sent at once', async () => {
+    it('serve one request per connection, however many are sent together', async () => {
       await everything(await open('GET /readyz HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(1_000)))
       expect(asked).to.equal(1)
       expect(await everything(await open('GET /readyz HTTP/1.1\r\nhost: x\r\n\r\n'))).to.match(

@@ -157,7 +157,7 @@ describe('placement', () => {
       room: async () => ({ roomBytes: 2 ** 30 }),
       reserve: async (peerId: string) => {
         if (away.includes(peerId)) {
-          throw new Error('nobody is there')
+          throw new Error('no node is reachable')
         }
         return { incarnation: '0'.repeat(32) }
       }

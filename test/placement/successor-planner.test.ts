@@ -12,12 +12,12 @@ import type { RoomPeers } from '../../src/placement/ports.js'
 const INCARNATION = '0'.repeat(32)
 
 interface Change {
-  /** that it is to have */
+  /** the master that the successor must have */
   readonly master?: Shard
   readonly replication?: number
   /** peer id of a node that doesn't answer */
   readonly away?: string
-  /** of the nodes by now, where that isn't what the present segment says */
+  /** the nodes' current zones, if they differ from those in the present segment */
   readonly zones?: string
 }
 
@@ -57,7 +57,7 @@ describe('the shards of the next segment', () => {
       room: async () => ({ roomBytes: 2 ** 30, masterships: 0 }),
       reserve: async (peerId: string) => {
         if (peerId === away) {
-          throw new Error('nobody is there')
+          throw new Error('no node is reachable')
         }
         return { incarnation: INCARNATION }
       }

@@ -81,7 +81,7 @@ describe('a power cut', () => {
     expect(names.size).to.be.greaterThan(2)
   })
 
-  it('loses nothing that three nodes have acknowledged; where there is no compiler, the command says so', async () => {
+  it('loses nothing that three nodes have acknowledged; without a compiler, the command reports that', async () => {
     const { code, stdout, stderr } = await run(['--cuts', '1', '--seed', '1', '--json'])
     if (await whyNoPowercut() != null) {
       expect(code).to.equal(2)
@@ -97,7 +97,7 @@ describe('a power cut', () => {
     expect(pages).to.be.a('number')
   })
 
-  it('needs a compiler, and says so', async () => {
+  it('reports that it needs a compiler', async () => {
     const { code, stderr } = await run([], { ...process.env, PATH: '' })
     expect(code).to.equal(2)
     expect(stderr).to.match(/no power cuts here: .*(?:compiler|Linux)/)

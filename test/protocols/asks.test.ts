@@ -51,7 +51,7 @@ function plain<T> (value: T): unknown {
 }
 
 const notAsked = async (): Promise<never> => {
-  throw new Error('nobody asks for a receipt here')
+  throw new Error('no receipt is expected here')
 }
 
 describe('unary calls', () => {

@@ -28,7 +28,7 @@ export class MemoryLog implements AppendService, ReadService {
     const last = this.frames.at(-1)
     const prevHash = last?.lastHash ?? idToHash(stream)
     if (expectTail != null && (expectTail === 'empty' ? last != null : !bytesEqual(expectTail, prevHash))) {
-      throw new TailMismatchError('what was expected', 'what is there')
+      throw new TailMismatchError('what was expected', 'the actual tail')
     }
 
     fillFrame(frame, { height: this.end, timestamp: 1_700_000_000_000_000 + this.frames.length, prevHash })

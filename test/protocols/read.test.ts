@@ -50,7 +50,7 @@ async function all<T> (events: AsyncIterable<T>): Promise<T[]> {
   return list
 }
 
-/** Pieces without end; how many were asked for, and whether it was told to stop. */
+/** Pieces without end; how many were asked for, and whether it was stopped. */
 class Endless implements ReadService {
   pieces = 0
   stopped = false
@@ -254,7 +254,7 @@ describe('read/1', () => {
 
   it('reuses the stream for consecutive reads, however they end and however much they returned', async () => {
     const log = new MemoryLog()
-    await fill(log, 40, 100 * KiB) // more than is granted at once: credit is on its way when the last answer comes
+    await fill(log, 40, 100 * KiB) // more than is granted initially: credit is on its way when the last answer comes
     const { node, client, read } = await serve(log)
     await all(read())
     const [first] = streams(client)

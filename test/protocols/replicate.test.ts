@@ -58,7 +58,7 @@ function append (frames: readonly Uint8Array[], round = 0): Append {
   }
 }
 
-/** What a node was told. */
+/** What a node has received. */
 class Told implements ReplicateService {
   readonly messages: Array<{ readonly peer: string, readonly segment: SegmentId, readonly message: InboundMessage }> =
     []
@@ -135,7 +135,7 @@ describe('replicate/1', () => {
     return { node, hub, told, hello: mine, errors }
   }
 
-  /** Two nodes, the one that dials first; the second's hello as told. */
+  /** Two nodes, the one that dials first; the second one sends the given hello. */
   async function pair (second: Partial<Hello> = {}): Promise<[Side, Side]> {
     const [low, high] = [await world.node(), await world.node()].sort((a, b) => a.peerId < b.peerId ? -1 : 1) as [
       TestNode,

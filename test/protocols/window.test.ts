@@ -40,7 +40,7 @@ describe('windows', () => {
     expect(window.bytes).to.equal(100)
   })
 
-  it('wakes waiting senders when it ends, and lets none wait any more', async () => {
+  it('wakes waiting senders when it ends, and lets no further sender wait', async () => {
     const window = new SendWindow(0)
     const waiting = window.opened()
     window.end()

@@ -36,7 +36,7 @@ export interface TestNode {
   members: Set<string> | undefined
 }
 
-/** What is to be closed when the test is over. */
+/** What must be closed when the test is over. */
 export class World {
   readonly #nodes: TestNode[] = []
 
@@ -102,12 +102,12 @@ export async function channelPair (messageBytesMax = MiB): Promise<[Channel, Cha
 /** Lets everybody do everything. */
 export const allowAll: Guard = async () => {}
 
-/** These peers as a cluster's members, who may change. */
+/** Returns a member list of these peers, which can change. */
 export function memberList (peers: readonly PeerAddresses[]): MemberList {
   return new MemberList(peers.map(peer => ({ incarnation: '', zone: '', ...peer })))
 }
 
-/** Of a folder that tells nothing, and believes everybody. */
+/** Generations of a data directory that reports nothing and trusts every peer. */
 export const noGenerations: Generations = {
   announce: () => [],
   age: 0,
@@ -132,7 +132,7 @@ export function someId (number: number): HashId {
   return hashToId(Buffer.alloc(32, number))
 }
 
-/** A peer id of nobody. */
+/** A peer id that belongs to no peer. */
 export function somePeer (number: number): string {
   return base58btc.baseEncode(Uint8Array.of(0, 0x24, 8, 1, 0x12, 0x20, ...Buffer.alloc(32, number)))
 }

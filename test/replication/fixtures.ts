@@ -3,7 +3,7 @@ import { base58btc } from 'multiformats/bases/base58'
 import { encodeDescriptor, encodeGenesis, majority, streamIdOf } from '../../src/chain/index.js'
 import type { Certificate, Descriptor, Durability, DurableClaim, Shard } from '../../src/chain/index.js'
 
-/** A shard of node `node`: a peer id that is well formed, and nobody's. */
+/** A shard of node `node`: a peer id that is well formed, but belongs to no peer. */
 export function shardOf (node: number): Shard {
   const peerId = base58btc.baseEncode(Uint8Array.from([0, 36, 8, 1, 18, 32, ...new Array<number>(32).fill(node + 1)]))
 

@@ -1,4 +1,4 @@
-/** One shard of a script: its core, and a disk on which nothing is safe until the script says so. */
+/** One shard of a script: its core, and a disk on which nothing is safe until the script syncs it. */
 import { createShard, step } from '../../src/replication/index.js'
 import type { Certificate, Frame } from '../../src/chain/index.js'
 import type { HardState, Outbound, Ready, ShardEvent, ShardInit, ShardState } from '../../src/replication/index.js'
@@ -86,7 +86,7 @@ export class ScriptShard {
   }
 
   /**
-   * The process dies. What it wrote is there when it comes back, synced or not; with `power`, only what was synced, and
+   * The process dies. What it wrote survives, synced or not; with `power`, only what was synced, and
    * if there was more, and the stream's durability allowed for that, the shard is in doubt.
    */
   crash (power: boolean): void {

@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import type { Finding, Task } from './worker.js'
 
-/** seeds a thread is given at once */
+/** seeds a thread is given at a time */
 const SEEDS_AT_ONCE = 5
 /** room for what lives as long as a message or a call, so that less of it is copied */
 const YOUNG_MB = 64

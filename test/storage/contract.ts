@@ -323,7 +323,7 @@ export function storageContract (make: (clock: Clock) => Promise<Bench>): void {
       appendSeal(store)
       expect(() => append(store, 'b')).to.throw(InvariantError, 'after the seal')
       await store.seal()
-      // nothing is left to be written, which whoever learns late that it is sealed may ask for
+      // nothing is left to write, but a caller that learns of the seal late may still ask for a write
       await store.write()
       await store.sync()
     })
@@ -443,7 +443,7 @@ export function storageContract (make: (clock: Clock) => Promise<Bench>): void {
       expect(bench.storage.roomBytes).to.equal(ROOM_BYTES)
     })
 
-    it('is reserved once for each segment, whoever requests it', async () => {
+    it('is reserved once for each segment, regardless of which caller requests it', async () => {
       await bench.storage.reserve({ ...reservation, capacity: ROOM_BYTES })
       await bench.storage.reserve({ ...reservation, nonce: '01', capacity: ROOM_BYTES })
       expect(bench.storage.roomBytes).to.equal(0)

@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { loadMaps, MAP_KINDS } from '../../src/storage/disk/maps.js'
 import type { Maps } from '../../src/storage/disk/maps.js'
 
-/** Says which are left out, and why. */
+/** Prints which are skipped, and why. */
 export function eachMaps (suite: (maps: Maps) => void): void {
   for (const kind of MAP_KINDS) {
     let maps: Maps | undefined

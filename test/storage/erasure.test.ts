@@ -124,7 +124,7 @@ describe('erasing data of a sealed segment', () => {
     expect(await isWhole(store)).to.equal(true)
   })
 
-  it('deletes damaged files in quarantine, and tells what they are', async () => {
+  it('deletes damaged files in quarantine, and reports what they are', async () => {
     await sealed(storage)
     await storage.quarantine(header.segment)
     const [file, ...more] = await storage.quarantined()

@@ -1,6 +1,6 @@
 /**
- * One contract for the native code that finishes an index and for what does it on the main thread, and the two beside
- * one another.
+ * One contract for the native code that finishes an index and for the code that does it on the main thread, and a
+ * comparison of the two.
  */
 import { createHash } from 'node:crypto'
 import { expect } from 'chai'
@@ -12,7 +12,7 @@ import type { FinishIndex } from '../../src/storage/segments/finish-index.js'
 const CHECKSUM_AT = 96
 const CHECKSUM_BYTES = 32
 const COLUMNS_AT = 128
-/** what stays as it was: before, between and behind the columns */
+/** what stays as it was: before, between and after the columns */
 const GAP_BYTES = 24
 
 const ways: [name: string, finish: FinishIndex][] = [

@@ -103,7 +103,7 @@ describe('a journal on a slow or failing disk', () => {
     expect(await afterPowerCut('slow')).to.equal('acknowledged')
   })
 
-  // a system tells each descriptor once that something could not be written back: whoever looks first
+  // the OS reports a failed writeback once for each descriptor, to the first caller that checks
   it('does not report a batch as written if its failure is reported to the task that empties a half', async () => {
     const [failed, emptied] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     let lost: { at: number, bytes: number } | undefined

@@ -94,7 +94,7 @@ describe('a disk with a journal', () => {
         let disk = await journaled(memory)
         const names = Array.from({ length: 6 }, (_, index) => `file ${index}`)
         const files = await Promise.all(names.map(async name => await filled(disk, name)))
-        /** what each file has, without the zeros behind it */
+        /** what each file has, without trailing zeros */
         const model = names.map(() => '')
         let counter = 0
         const text = (bytes: number): string => String.fromCharCode(65 + counter++ % 26).repeat(bytes)
@@ -102,7 +102,7 @@ describe('a disk with a journal', () => {
           await files[index]!.writeDurably([Buffer.from(data)], model[index]!.length)
         }
         /**
-         * whoever owns a file hears of a failure when it writes the next time: it opens the file anew, and tries again
+         * a file's owner gets a failure on its next write: it reopens the file and retries
          */
         const told = new Set<number>()
         const again = async (index: number, act: () => Promise<void>): Promise<void> => {
@@ -118,7 +118,7 @@ describe('a disk with a journal', () => {
           told.delete(index)
           await files[index]!.close()
           const file = await disk.open(names[index]!, 'write')
-          // as recovery of a segment does with what nobody was told of
+          // as recovery of a segment does with data that was never acknowledged
           await file.truncate(model[index]!.length)
           await file.truncate(FILE_BYTES)
           await file.datasync()
@@ -313,7 +313,7 @@ describe('a disk with a journal', () => {
       expect(memory.sizeOf(JOURNAL_FILE)).to.equal(-1)
     })
 
-    it('its owner is told with the next write, and who opens it next gets what was durable', async () => {
+    it("reports the failure to the file's owner on the next write, and the next open gets what was durable", async () => {
       expect(await refused(failed.writeDurably([Buffer.from('!')], 6))).to.have.property('message', 'a bad sector')
       await failed.close()
       memory.bytes('failed').fill(0)
@@ -334,7 +334,7 @@ describe('a disk with a journal', () => {
       others = []
     })
 
-    it("it is there for the next start, which says of which file it can't be written", async () => {
+    it("keeps the data for the next start, which reports the file that can't be written", async () => {
       await failed.close()
       memory.bytes('failed').fill(0)
       await Promise.all(

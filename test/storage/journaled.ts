@@ -1,4 +1,4 @@
-/** Disks in memory whose journal takes all it can, and is there from the beginning. */
+/** Disks in memory whose journal takes all it can, and exists from the beginning. */
 import { JOURNAL_FILE } from '../../src/storage/disk/journal.js'
 import { JournaledDisk } from '../../src/storage/disk/journaled-disk.js'
 import type { DiskFile } from '../../src/storage/disk/disk.js'
@@ -40,7 +40,7 @@ export async function filled (disk: JournaledDisk, path: string, bytes = FILE_BY
   return file
 }
 
-/** What a file has, without the zeros behind it. */
+/** Returns a file's content without trailing zeros. */
 export function textOf (memory: MemoryDisk, path: string): string {
   return memory.bytes(path).toString('latin1').replace(/\0+$/, '')
 }

@@ -43,7 +43,7 @@ describe('LevelKeyValues', () => {
     }
   }
   /**
-   * LevelDB writes its tables behind its callers' backs: how many writes come before the one that fails isn't known.
+   * LevelDB writes its tables in the background: how many writes come before the one that fails isn't known.
    */
   const refusedLarge = async (): Promise<Error> => {
     for (let tries = 0; tries < TRIES_MAX; tries++) {
@@ -62,7 +62,7 @@ describe('LevelKeyValues', () => {
     const from = Math.max(...numbers) + 1
     // the log that comes next may be made; the table that comes after it may not
     const names = Array.from({ length: 40 }, (_, i) => join(folder, `${String(from + i).padStart(6, '0')}.ldb`))
-    // LevelDB may still be making a table behind its callers' backs: that one is its own, and stays
+    // LevelDB may still be making a table in the background: that one is its own, and stays
     const made =
       (await Promise.all(names.map(async name =>
         await mkdir(name).then(() => [name], (err: NodeJS.ErrnoException) => {
@@ -242,7 +242,7 @@ describe('LevelKeyValues', () => {
 
   it('does not mistake other data for its tally', async () => {
     await values.write([['mine', Buffer.of(1)]], true)
-    // all of it is as it should be, but for what nobody else knows
+    // all of it is valid, except for the part that no other writer can know
     await values.write([['theirs', encodeTally({ ...newTally(), writes: 1_000n })]], true)
     await values.close()
     values = await open()
@@ -253,7 +253,7 @@ describe('LevelKeyValues', () => {
     const WRITES = 400
     const KEYS = 20
     const FLIPS_OF_A_FILE = 60
-    /** what is there after each write */
+    /** the content after each write */
     let states: string[]
     let written: Map<string, string>
 
@@ -312,7 +312,7 @@ describe('LevelKeyValues', () => {
               expect(opened.message).to.contain(copy)
               refusals++
             } else {
-              // the last write of all can't be told from one that a power cut interrupted
+              // the last write of all can't be distinguished from one that a power cut interrupted
               expect(states.slice(kind === '.log' ? -2 : -1), `${name} at ${at}`).to.include(await stateOf(opened))
               await opened.close()
             }

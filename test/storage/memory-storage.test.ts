@@ -6,7 +6,7 @@ import { ROOM_BYTES, storageContract } from './contract.js'
 import { append, appendSeal, segmentHeader, texts } from './frames.js'
 import type { Bench } from './contract.js'
 
-/** as if there were always many writes at once */
+/** as if there were always many concurrent writes */
 const ALWAYS = { directWrites: 0, halfBytes: 64 * 1024 }
 
 function benchOf (storage: MemoryStorage): Bench {

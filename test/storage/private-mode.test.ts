@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { makePrivate } from '../../src/storage/disk/private-mode.js'
 
-/** of nobody, on most systems */
+/** the user `nobody` on most systems */
 const OTHER_USER = 65_534
 
 describe('a file that other users may read', () => {

@@ -408,7 +408,7 @@ describe('recovery', () => {
     const whole = Buffer.from(twin.memory.bytes(path))
     await twin.close()
 
-    // the file was cut, the database not told
+    // the file was cut, but the database was not updated
     await store.close()
     await (await storage.memory.open(path, 'write')).truncate(whole.length)
     storage = await storage.reopen()

@@ -327,7 +327,7 @@ eachMaps(maps => {
       // nothing leaves the memory of a file system that is nothing else: then there is nothing to read either
       const wasInMemory = isInMemory()
       const loading = again.load(0, 1, 1)
-      // of what this process wrote itself nobody can tell where there are no maps
+      // without maps, it is unknown whether what this process wrote itself is in memory
       expect(loading == null).to.equal(wasInMemory || disk.copies)
       await loading
       expect(again.load(0, 1, 1)).to.equal(undefined)

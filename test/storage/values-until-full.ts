@@ -1,6 +1,6 @@
 /**
- * Writes until files have been as large as they may be a few times, then says as JSON what was acknowledged and is not
- * there: `node values-until-full.js FOLDER`, under a limit for the size of files.
+ * Writes until files have been as large as they may be a few times, then prints as JSON what was acknowledged and is
+ * not there: `node values-until-full.js FOLDER`, under a limit for the size of files.
  */
 import { LevelKeyValues } from '../../src/storage/database/level-key-values.js'
 

@@ -26,7 +26,7 @@ import type { ConnectionGuardOptions } from '../../src/transport/connection-guar
 
 const ECHO = '/test/echo/1'
 
-/** What yamux has beside its interface: whoever speaks it can send this. */
+/** What yamux has besides its interface: any peer that speaks the protocol can send this. */
 interface RawMuxer {
   readonly maConn: { pause(): void, resume(): void, send(data: Uint8Array): boolean }
   sendFrame(header: { type: number, flag: number, streamID: number, length: number }): boolean
@@ -241,7 +241,7 @@ describe('the connection guard', () => {
     await until(() => libp2p.getConnections().length === 0)
   })
 
-  it('tells a peer which of its streams are too many, and keeps its connection', async () => {
+  it("rejects a peer's streams over the limit, and keeps its connection", async () => {
     const libp2p = await node()
     const connection = await (await peer()).dial(libp2p.getMultiaddrs())
     await answers(connection)

@@ -21,7 +21,7 @@ describe('the peer store with deduplicated updates', () => {
     )
   })
 
-  /** A host, and what its own peer store was told of others' protocols. */
+  /** A host, and what its own peer store has received about other peers' protocols. */
   async function host (listen: string[] = []): Promise<{ readonly libp2p: Libp2p, readonly told: string[][] }> {
     const libp2p = await createLibp2p({ ...streamOptions(await bothEncrypters()), addresses: { listen } })
     hosts.push(libp2p)

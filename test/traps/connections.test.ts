@@ -24,7 +24,7 @@ describe('traps: connections', () => {
     return connection
   }
 
-  it('a topology that is registered late is not told of peers that are there already', async () => {
+  it('a topology that is registered late is not notified of peers that are already connected', async () => {
     const first = await identified(local.dial(remote.getMultiaddrs()))
     const told: Connection[] = []
     await local.services.registrar.register(PROTOCOL, {
@@ -39,7 +39,7 @@ describe('traps: connections', () => {
     expect(local.getConnections()).to.include(first)
   })
 
-  it('a topology without filter is told of a peer once for each of its connections', async () => {
+  it('a topology without filter is notified of a peer once for each of its connections', async () => {
     const told: string[] = []
     await local.services.registrar.register(PROTOCOL, {
       onConnect: peer => {

@@ -49,12 +49,12 @@ describe('traps: the DHT', () => {
     }))
   })
 
-  it('is a client unless told otherwise', () => {
+  it('is a client by default', () => {
     expect(nodes[0]?.services.byDefault.getMode()).to.equal('client')
     expect(nodes[0]?.services.strict.getMode()).to.equal('server')
   })
 
-  it('takes no peer with private addresses unless told otherwise', async () => {
+  it('takes no peer with private addresses by default', async () => {
     const [first, second] = nodes as [typeof nodes[0] & object, typeof nodes[0] & object]
     await Promise.all([first.dial(second.getMultiaddrs()), nextEvent(first, 'peer:identify')])
     const size = (dht: KadDHT): number => (dht as unknown as { routingTable: { size: number } }).routingTable.size
@@ -65,7 +65,7 @@ describe('traps: the DHT', () => {
 })
 
 describe('traps: gossip', () => {
-  it('publishing to nobody is a plain Error, known by its message alone', async () => {
+  it('publishing without subscribers is a plain Error, known by its message alone', async () => {
     const node = await startNode<{ pubsub: GossipSub }>({ pubsub: gossipsub() })
     const err = await rejection(node.services.pubsub.publish('news', Uint8Array.of(1)))
     await node.stop()

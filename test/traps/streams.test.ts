@@ -30,7 +30,7 @@ describe('traps: length-prefixed streams', () => {
     }
   })
 
-  it('the stream says that it has ended while messages of it are still unread', async () => {
+  it('the stream reports that it has ended while messages of it are still unread', async () => {
     const [from, to] = await streamPair()
     const reader = lpStream(to)
     const writer = lpStream(from)
@@ -134,7 +134,7 @@ describe('traps: streams over yamux', () => {
     await until(() => inbound.status === 'reset')
   })
 
-  it('data that nobody listens for is kept up to a limit, then the stream is reset', async () => {
+  it('data without a listener is kept up to a limit, then the stream is reset', async () => {
     const [outbound, inbound] = await openPair(connection, remote, stream => {
       stream.maxReadBufferLength = 4 * KiB
     })
@@ -175,7 +175,7 @@ describe('traps: streams over yamux', () => {
     await outbound.onDrain()
     expect(outbound.writableNeedsDrain).to.equal(true)
 
-    // the event tells the truth each time
+    // the event is accurate each time
     await nextEvent(outbound, 'drain')
     outbound.abort(new Error('done'))
     await until(() => inbound.status === 'reset')

@@ -9,7 +9,7 @@ import type { Epoch, Frame, Height } from '../../../src/chain/index.js'
 import type { Outbound, Ready, ShardState } from '../../../src/replication/index.js'
 import type { SimDisk } from './sim-disk.js'
 
-/** The driver would flush again at once, and for ever: `flush` without `deferCommitNotice` is what tells the news. */
+/** The driver would flush again immediately, forever: a `flush` without `deferCommitNotice` must send the news. */
 export const UNTOLD = 'after a flush without `deferCommitNotice` there still is news'
 
 /** One of the lines under "What must always hold" doesn't. */
@@ -56,7 +56,7 @@ export interface CheckerOptions {
 }
 
 export class Checker {
-  /** highest end of a block that anybody was told is decided, by segment */
+  /** highest end of a block that was reported as decided, by segment */
   readonly #acknowledged = new Map<string, Height>()
   readonly #segments = new Map<string, SegmentFacts>()
   readonly #options: CheckerOptions
@@ -103,7 +103,7 @@ export class Checker {
     }
   }
 
-  /** What a shard says of itself is true on its disk when it leaves. */
+  /** What a shard reports about itself must be true of its disk when the message leaves. */
   saying (shard: Watched, { message }: Outbound): void {
     if (!this.#options.words) {
       return
@@ -117,11 +117,11 @@ export class Checker {
       )
       must(
         !message.adopted || disk.hard.logEpoch >= message.epoch,
-        () => `${shard.name} says it adopted ${message.epoch}, and has logEpoch ${disk.hard.logEpoch} on disk`
+        () => `${shard.name} reports that it adopted ${message.epoch}, and has logEpoch ${disk.hard.logEpoch} on disk`
       )
       must(
         disk.isDurable(message.durableEnd, message.durableHash) || disk.hard.epoch > message.epoch,
-        () => `${shard.name} says it is durable to ${message.durableEnd}, and isn't`
+        () => `${shard.name} reports that it is durable to ${message.durableEnd}, and isn't`
       )
     }
     if (message.type === 'voteAnswer' && message.granted) {
@@ -151,7 +151,7 @@ export class Checker {
     )
   }
 
-  /** A producer was told that its frame is decided, with its last block's hash. */
+  /** Records that a frame was acknowledged to a producer, with its last block's hash. */
   acknowledged (shard: Watched, end: Height, lastHash: Uint8Array): void {
     const { decided } = this.#facts(shard)
     const entry = findEnd(decided, end)

@@ -41,7 +41,7 @@ export class Faults {
     })
   }
 
-  /** What is down comes back, what is cut off is heard again, and nothing goes wrong any more. */
+  /** Restarts what is down, reconnects what is cut off, and injects no further faults. */
   end (): void {
     this.#world.trace?.('no more faults')
     this.active = false
@@ -98,7 +98,7 @@ export class Faults {
   #crashSome (): void {
     const { profile, machines } = this.#world
     const power = this.#chance(profile.powerCuts)
-    // sometimes all at once
+    // sometimes all together
     for (const victim of this.#chance(0.1) ? machines : [this.#victim()]) {
       this.#crash(victim, power, this.#upTo(profile.downMs))
     }
@@ -220,7 +220,7 @@ export class Faults {
   }
 
   /**
-   * A master is cut off while its disk stalls; when it is heard again, as the follower of another one, its old writes
+   * A master is cut off while its disk stalls; when it is reconnected, as the follower of another one, its old writes
    * reach the disk and the new ones don't. Others are cut off, so what the new master decides rests on its word; then
    * it loses power, and it is its voice against the new master's.
    */
@@ -249,7 +249,7 @@ export class Faults {
 
   /**
    * A master is cut off with a tail that only it has; another one wins and is cut off before anybody follows it; the
-   * first wins again and is cut off for good while a follower has half of its tail.
+   * first wins again and is cut off permanently while a follower has half of its tail.
    */
   #plotHalfLog (): void {
     const first = this.#masters()[0]
@@ -282,7 +282,7 @@ export class Faults {
     }
   }
 
-  /** The witness loses power and comes back, and the master is the one that nobody hears. */
+  /** The witness loses power and comes back, and the master is the one that is cut off. */
   #decideWithout (master: Machine, witness: Machine): void {
     this.#crash(witness, true, this.#upTo(20))
     this.#cutOff([master])

@@ -1,4 +1,6 @@
-/** What a segment is opened with: the seal before it says who and where, its certificate that it was decided. */
+/**
+ * What a segment is opened with: the previous seal gives its shards and start, and the certificate proves that seal.
+ */
 import { BlockKind, hashToId } from '../../../src/chain/index.js'
 import { readSeal } from '../../../src/replication/index.js'
 import type { Certificate, Descriptor, Frame, ProducerEntry } from '../../../src/chain/index.js'

@@ -4,7 +4,7 @@ import type { Durability } from '../../../src/chain/index.js'
 import type { BrokenRule, Timing } from '../../../src/replication/index.js'
 import type { Random } from '../../../src/replication/random.js'
 
-/** Rules that can be broken on purpose: those of the core, and of whoever drives it. */
+/** Rules that can be broken on purpose: those of the core, and those of its driver. */
 export type BrokenName = BrokenRule | 'open-without-certificate' | 'stale-sync' | 'trust-durable-end'
 
 export interface Profile {
@@ -165,7 +165,7 @@ export function profileOf (generator: Random, wanted?: ProfileName): Profile {
       }
     case 'restless': // cuts, torn writes, syncs that come late
       return { ...mixed, ...SMALL }
-    case 'tails': // masters write what nobody else has, and are cut off in turn
+    case 'tails': // masters write what no other shard has, and are cut off in turn
       return {
         ...mixed,
         ...SMALL,

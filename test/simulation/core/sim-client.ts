@@ -31,7 +31,7 @@ export class SimClient {
   readonly world: World
   readonly index: number
   readonly producer: Buffer
-  /** sequences that were acknowledged as decided, and where, if that was said */
+  /** sequences that were acknowledged as decided, and their heights, if those were reported */
   readonly acknowledged = new Map<Sequence, Height | undefined>()
   stopping = false
   #sequence: Sequence = 0
@@ -133,7 +133,7 @@ export class SimClient {
     if ('refused' in settlement && this.acknowledged.has(pending.first - 1)) {
       must(
         settlement.refused.reason !== 'forgotten',
-        () => `${shard.name} forgot producer ${this.index}, which few are beside`
+        () => `${shard.name} forgot producer ${this.index}, although there are few producers`
       )
     }
   }
@@ -224,7 +224,7 @@ export class SimClient {
   }
 }
 
-/** Of block `index` of what is settled, if that is told: a repeat may stand in several frames. */
+/** Returns the height of block `index` of a settlement, if it is reported: a repeat may span several frames. */
 function heightIn (settlement: Settlement, index: number): Height | undefined {
   if ('placed' in settlement) {
     return settlement.placed.height + index

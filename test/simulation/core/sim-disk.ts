@@ -13,7 +13,7 @@ interface Op {
   readonly writeId: number
   readonly cut?: Height
   readonly frame?: Frame
-  /** when it was promised to outlive the process, without being on disk yet */
+  /** since when it is guaranteed to outlive the process, without being on disk yet */
   writtenMs?: number
 }
 
@@ -97,7 +97,7 @@ export class SimDisk {
     })
   }
 
-  /** The machine dies: some of what wasn't synced is there, in order; what was being overwritten may be gone. */
+  /** The machine dies: some of what wasn't synced survives, in order; what was being overwritten may be gone. */
   loseUnsynced (random: Random): void {
     this.#keepHards(randomInteger(random, 0, this.#hards.length + 1))
     this.#hards = []
@@ -121,15 +121,15 @@ export class SimDisk {
     this.#unsyncedBoot = false
   }
 
-  /** What a process does when it starts, before it says anything. */
+  /** What a process does when it starts, before it sends anything. */
   syncAll (): void {
     this.#ops = []
     this.durableFrames = [...this.frames]
   }
 
   /**
-   * True if the block below `end` is there with this hash, as durable as acknowledgements need: with the chain, all
-   * below is.
+   * True if the block below `end` exists with this hash, as durable as acknowledgements need. By the chain, so do all
+   * blocks below it.
    */
   isDurable (end: Height, hash: Uint8Array): boolean {
     if (end === this.base) {

@@ -24,7 +24,7 @@ export class SimNode implements ShardHost {
   process = 0
   /** the disk is stalled, or what is synced from now on takes longer */
   disturbance?: { readonly stalled: boolean, readonly slowerMs: number }
-  /** by segment and machine: the process that was last heard there for that segment */
+  /** by segment and machine: the process that last sent a message from there for that segment */
   #heard = new Map<string, number>()
   #opening = new Set<string>()
   #handedOver = new Set<string>()

@@ -221,7 +221,7 @@ export class SimShard implements Watched {
     }
   }
 
-  /** Durability `interval`: what was asked for is with the operating system, at once and in order. */
+  /** Durability `interval`: what was asked for is with the operating system, immediately and in order. */
   #write (writeId: number): void {
     const { timeline } = this.host.world
     this.host.plan(WRITE_MS, () => {
@@ -270,7 +270,7 @@ export class SimShard implements Watched {
     this.deliver({ type: 'synced', writeId })
   }
 
-  /** Now and then, as nodes do: of what is on disk, before the core is told that more is. */
+  /** Now and then, as nodes do: of what is on disk, before the core learns that more is. */
   #markDecided (): void {
     const { world } = this.host
     if (random(world.random) < MARKS) {
@@ -307,7 +307,7 @@ export class SimShard implements Watched {
     this.host.world.send(this.host, to, this.disk.opening, inbound)
   }
 
-  /** A master whose segment is nearly full, or must be sealed, or is to move for no reason, seals it. */
+  /** A master whose segment is nearly full, or must be sealed, or moves for no reason, seals it. */
   #driveSeal (): void {
     const { world } = this.host
     if (this.core.role !== 'master') {

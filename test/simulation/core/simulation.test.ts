@@ -6,8 +6,8 @@ import type { BrokenName } from './profile.js'
 const SEEDS = 100
 const SEEDS_A_TEST = 50
 /**
- * 3384: a master believed what a shard in doubt had said of its log before it lost it, and never found the place to go
- * on
+ * 3384: a master believed what a shard in doubt had reported about its log before it lost it, and never found the place
+ * to go on
  */
 const FAILED_ONCE = [3384]
 

@@ -20,7 +20,7 @@ import type { Opening } from './opening.js'
 import type { BrokenName, Profile, ProfileName } from './profile.js'
 import type { Carried, Counts, Machine, World } from './world.js'
 
-/** How long a run without faults may take until all that was asked for is there. */
+/** How long a run without faults may take until all that was asked for is done. */
 const HEAL_MS = 6000
 /** chance that frames on the wire are parsed from bytes, as a real network would, and not shared */
 const REPARSE = 0.05
@@ -240,7 +240,9 @@ export class Simulation implements World {
     return bytes
   }
 
-  /** Everything goes on, and in the end all is there: once, in order, and the same everywhere. */
+  /**
+   * Checks that everything continues, and that in the end all blocks exist once, in order, and identical everywhere.
+   */
   #finish (): void {
     const before = this.clients.map(client => client.acknowledged.size)
     const endMs = this.timeline.nowMs + HEAL_MS

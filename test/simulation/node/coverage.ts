@@ -25,7 +25,7 @@ export const FAULTS = [
   'bits flipped when unsynced',
   'folders wiped',
   'harm to another machine',
-  'machines lost for good',
+  'machines lost permanently',
   'folders restored',
   'liars'
 ] as const

@@ -10,7 +10,7 @@ import type { SimHost } from './sim-network.js'
 /** chance that a gossiped record doesn't reach a node */
 const GOSSIP_LOSS = 0.2
 
-/** What a node tells of its tails: one that lies, something else. */
+/** Returns the tails that a node announces; a malicious node announces false ones. */
 async function asTold (record: Uint8Array, { network, peerId }: SimHost): Promise<Uint8Array> {
   return network.liar === peerId ? await falsifiedTail(record, network.random) : record
 }

@@ -28,9 +28,9 @@ export class Content {
   memory = Buffer.alloc(0)
   size = 0
   durableSize = 0
-  /** behind it nothing was written since the file was that short */
+  /** nothing was written after this offset since the file was that short */
   writtenEnd = 0
-  /** behind it are only zeros: also no bits that flipped */
+  /** only zeros follow this offset, and no flipped bits */
   #usedEnd = 0
   /** pages written since the last sync began, as they were before */
   dirty = new Map<number, Buffer>()
@@ -86,7 +86,7 @@ export class Content {
     }
   }
 
-  /** Flips a bit of it, on the disk and in the cache: whoever has the file mapped sees it at once. */
+  /** Flips a bit of it, on the disk and in the cache: a process that has the file mapped sees it immediately. */
   flip (at: number, bit: number): Flip {
     this.memory[at] = (this.memory[at] as number) ^ (1 << bit)
     this.#usedEnd = Math.max(this.#usedEnd, at + 1)
@@ -148,9 +148,9 @@ export class Content {
     }
     this.lost.forEach((bytes, page) => before.set(page, bytes))
     const memory = Buffer.from(this.memory)
-    // how much of it the disk had written by itself
+    // how much of it the disk had written without a sync
     const drawn = [0, 1, 0.5, random(generator)][randomInteger(generator, 0, 4)] as number
-    // where all lose their power at once more is lost everywhere
+    // if all machines lose power together, more is lost everywhere
     const kept = losesAll || (isOutage && drawn < 1) ? 0 : drawn
     const counts = { lost: 0, kept: 0 }
 

@@ -41,7 +41,7 @@ export class DiskOfProcess implements Disk {
     this.#pending.clear()
   }
 
-  /** Nobody hears of what goes wrong with it. */
+  /** Its failures are not reported. */
   #doPart (act: (part: number) => unknown, part: number): void {
     try {
       act(part)
@@ -52,7 +52,7 @@ export class DiskOfProcess implements Disk {
     }
   }
 
-  /** Does it after a while; `act` is given how much of it is to be done. */
+  /** Does it after a while; `act` is given how much of it to do. */
   async take<T> (share: number, act: (part: number) => T): Promise<T> {
     const { trouble, latencyMs, random: generator } = this.#disk
 
@@ -92,7 +92,7 @@ export class DiskOfProcess implements Disk {
     return fails
   }
 
-  /** True if it says that it has synced, and hasn't. */
+  /** True if it reports a sync that it hasn't done. */
   get lies (): boolean {
     return this.#disk.lies
   }
@@ -258,7 +258,7 @@ class FileOfProcess implements DiskFile {
     this.disk.syncBegins()
     const { pages, size } = begin()
     await this.disk.take(1, part => {
-      // nobody knows of a sync that its process didn't live to see
+      // a sync whose process died before it completed is never reported
       const failed = part < 1 ? random(this.disk.random) < 0.5 : this.disk.failsSync()
       this.content.endSync(pages, size, failed || this.disk.lies)
       if (failed && part === 1) {

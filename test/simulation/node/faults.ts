@@ -1,4 +1,4 @@
-/** What goes wrong, by chance, and what is made good again. Never more at once than the promises cover. */
+/** Injects random faults and repairs them. There are never more at a time than the guarantees cover. */
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { Harm } from './harm.js'
 import { Health } from './health.js'

@@ -23,11 +23,11 @@ const HEIGHT = 1_000_000
 
 export interface Forgery {
   readonly request: OpenRequest
-  /** what the request says that the segment before was */
+  /** the previous segment, as the request claims it */
   readonly before: DescribedSegment
 }
 
-/** @param like - a descriptor of the stream, for its settings @param to - who is to open it, too */
+/** @param like - a descriptor of the stream, for its settings @param to - another node that must open it */
 export async function forgeSegment (stream: StreamId, like: Descriptor, liar: Shard, to: Shard): Promise<Forgery> {
   const made = { ...like, streamId: stream, firstEpoch: 1, master: 0 }
   const madeUp: Descriptor = { ...made, number: NUMBER, predecessor: stream, baseHeight: HEIGHT, shards: [liar] }

@@ -1,6 +1,7 @@
 /**
- * What destroys: bits that flip, disks that fail, folders that are lost. As many machines at once as the promises
- * cover: a majority of each segment's shards stays good, and what was harmed is made good before the next of them is.
+ * What destroys: bits that flip, disks that fail, folders that are lost. It affects as many machines at a time as the
+ * guarantees cover: a majority of each segment's shards stays good, and what was harmed is made good before the next of
+ * them is.
  */
 import { random } from '../../../src/replication/random.js'
 import { pathOf, stateOf } from './health.js'
@@ -44,7 +45,7 @@ export class Harm {
     return await this.#mayHarm(machine)
   }
 
-  /** True if every other node has heard of a later process of the machine than the snapshot has. */
+  /** True if every other node has seen a later process of the machine than the snapshot has. */
   async isForgetful (machine: SimMachine, { values }: Snapshot): Promise<boolean> {
     const shown = [...values].filter(([key]) => key.endsWith('/generations')).map(([, value]) =>
       Buffer.from(value).toString()

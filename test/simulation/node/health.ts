@@ -33,7 +33,7 @@ export interface SegmentHealth {
   readonly segment: SegmentId
   readonly number: number
   readonly descriptor: Descriptor
-  /** somebody knows it to be sealed */
+  /** some node knows it to be sealed */
   readonly sealed: boolean
   /** machines with a shard of it */
   readonly holders: readonly SimMachine[]
@@ -48,7 +48,7 @@ export interface SegmentHealth {
 
 /** A segment as a machine knows it. */
 type Listed = Pick<SegmentEntry, 'number' | 'descriptorBytes'>
-/** One that nobody may have opened yet. */
+/** A segment that possibly no node has opened yet. */
 type Announced = Listed & { readonly segment: SegmentId }
 
 /** By path. */
@@ -81,7 +81,7 @@ export class Health {
     }
     const { cluster, genesis } = this.#cluster
     if (!streams.has(cluster)) {
-      // nobody has noted yet that the catalog has begun
+      // no node has noted yet that the catalog has begun
       listed.set(cluster, { number: 0, descriptorBytes: genesis.descriptorBytes })
     }
     for (const [machine, shards] of records) {

@@ -34,15 +34,15 @@ function timed (calledMs: number, timestamp: number, height: number): Timed {
   return { type: 'time', calledMs, answeredMs: calledMs + 1, timestamp, height }
 }
 
-/** how far reads may be behind that aren't fresh, where it says so */
+/** how far reads that aren't fresh may be behind, in the cases that set a limit */
 const LAG_MS = 5
 
 const right: Record<string, [LogEntry[], Operation[], number?]> = {
   'nothing at all': [[], []],
   'appends at the same time, in either order': [log('b', 'a'), [append('a', 0, 10), append('b', 5, 8)]],
-  'an append of which nobody knows, there': [log('a'), [append('a', 0, Infinity)]],
-  'an append of which nobody knows, not there': [log(), [append('a', 0, Infinity)]],
-  'an append of which nobody knows, there late': [log('b', 'a'), [append('a', 0, Infinity), append('b', 50, 60)]],
+  'an append with unknown outcome, present': [log('a'), [append('a', 0, Infinity)]],
+  'an append with unknown outcome, absent': [log(), [append('a', 0, Infinity)]],
+  'an append with unknown outcome, present late': [log('b', 'a'), [append('a', 0, Infinity), append('b', 50, 60)]],
   'a fresh read during an append, with it': [log('a'), [append('a', 0, 10), read(1, 2, ['a'])]],
   'a fresh read during an append, without it': [log('a'), [append('a', 0, 10), read(1, 2, [])]],
   'an old read that lacks what was acknowledged': [log('a'), [append('a', 0, 10), read(20, 30, [], false)]],
@@ -85,9 +85,9 @@ const right: Record<string, [LogEntry[], Operation[], number?]> = {
 
 const wrong: Record<string, [LogEntry[], Operation[], string, number?]> = {
   'a lost append': [log(), [append('a', 0, 1)], "was acknowledged, and isn't there"],
-  'an append that is there twice': [log('a', 'a'), [append('a', 0, 1)], 'is there twice'],
-  'a block from nowhere': [log('a'), [], 'nobody appended it'],
-  'an append at another place than was said': [
+  'an append that exists twice': [log('a', 'a'), [append('a', 0, 1)], 'exists twice'],
+  'a block from nowhere': [log('a'), [], 'no client appended it'],
+  'an append at another place than was reported': [
     log('b', 'a'),
     [append('a', 0, 9, { height: 0 }), append('b', 0, 9)],
     'was acknowledged at 0, and is at 1'
@@ -141,10 +141,10 @@ const wrong: Record<string, [LogEntry[], Operation[], string, number?]> = {
     [append('b', 2, 5, { expects: '' }), append('c', 2, 5, { expects: '' })],
     'was to follow nothing, and follows b'
   ],
-  'a refused append that is there': [log('a', 'b'), [
+  'a refused append that exists': [log('a', 'b'), [
     append('a', 0, 1),
     append('b', 2, 3, { expects: 'x', outcome: 'mismatch' })
-  ], 'was refused, and is there'],
+  ], 'was refused, but exists'],
   'an old read that lacks what was acknowledged long ago': [
     log('a'),
     [append('a', 0, 10), read(16, 30, [], false)],
@@ -154,19 +154,19 @@ const wrong: Record<string, [LogEntry[], Operation[], string, number?]> = {
   'a fetch that did not find what was acknowledged': [
     log('a'),
     [append('a', 0, 10), missed(10, 'a')],
-    "said that it isn't there"
+    'reported it as missing'
   ],
-  'a fresh end that is stale': [log('a'), [append('a', 0, 10), end(10, 0, true)], 'said that 0 is the end'],
+  'a fresh end that is stale': [log('a'), [append('a', 0, 10), end(10, 0, true)], 'reported that 0 is the end'],
   'an end that lacks what was acknowledged long ago': [
     log('a'),
     [append('a', 0, 10), end(16, 0, false)],
-    'said that 0 is the end',
+    'reported that 0 is the end',
     LAG_MS
   ],
   'an end with another last block': [
     log('a', 'b'),
     [append('a', 0, 1), append('b', 2, 3), end(4, 2, true, 'a')],
-    'said that a is the last below 2, and b is'
+    'reported that a is the last below 2, and b is'
   ],
   'a time of which a block is left out': [
     times('a', 'b'),

@@ -5,8 +5,8 @@
  * With the order of appends known, that is a question of intervals: of whatever comes before something else in the log,
  * the call must not come after the answer of the other.
  *
- * A read that isn't fresh may be behind. But what was acknowledged is never said to be missing, and where nodes only
- * die and come back, none may be behind for longer than it takes to hear of something.
+ * A read that isn't fresh may be behind. But what was acknowledged is never reported as missing, and where nodes only
+ * die and come back, none may be behind for longer than it takes for news to arrive.
  */
 
 /** A call, from when it was made to when it was answered. */
@@ -18,7 +18,7 @@ interface Interval {
 export interface Appended extends Interval {
   readonly type: 'append'
   readonly value: string
-  /** `answeredMs` is Infinity if nobody knows what became of it */
+  /** `answeredMs` is Infinity if the outcome is unknown */
   readonly outcome: 'acknowledged' | 'mismatch' | 'unknown'
   /** the place that was acknowledged */
   readonly height?: number
@@ -39,28 +39,28 @@ export interface Observed extends Interval {
   readonly whole: boolean
   /** everything acknowledged before the call must be seen */
   readonly fresh: boolean
-  /** it says nothing of what comes after */
+  /** it implies nothing about what comes after */
   readonly partial?: boolean
 }
 
-/** A call said that a block isn't there, of which it had the token. */
+/** A call reported a block as missing, although it had the block's token. */
 export interface Missed extends Interval {
   readonly type: 'missed'
   readonly what: string
   readonly value: string
 }
 
-/** A call said where the end is. */
+/** A call reported the end. */
 export interface Ended extends Interval {
   readonly type: 'end'
   readonly what: string
   readonly end: number
-  /** the last block before it, if that was told */
+  /** the last block before it, if that was reported */
   readonly last?: string
   readonly fresh: boolean
 }
 
-/** A call said which block is the first that isn't older than a time. */
+/** A call reported the first block that isn't older than a time. */
 export interface Timed extends Interval {
   readonly type: 'time'
   readonly timestamp: number
@@ -87,7 +87,7 @@ export function whatIsWrong (
   const places = new Map<string, number>()
   for (const [index, { value }] of log.entries()) {
     if (places.has(value)) {
-      return `${value} is there twice, at ${places.get(value)} and ${index}`
+      return `${value} exists twice, at ${places.get(value)} and ${index}`
     }
     places.set(value, index)
   }
@@ -108,7 +108,7 @@ function strangers (log: readonly LogEntry[], appends: readonly Appended[]): str
   const asked = new Set(appends.map(({ value }) => value))
   const stranger = log.find(({ value }) => !asked.has(value))
 
-  return stranger == null ? undefined : `${stranger.value} is there, and nobody appended it`
+  return stranger == null ? undefined : `${stranger.value} exists, but no client appended it`
 }
 
 function answers (
@@ -125,7 +125,7 @@ function answers (
       return `${value} was acknowledged at ${height}, and is at ${log[place as number]?.height}`
     }
     if (outcome === 'mismatch' && place != null) {
-      return `${value} was refused, and is there`
+      return `${value} was refused, but exists`
     }
     if (place != null && expects != null && (log[place - 1]?.value ?? '') !== expects) {
       return `${value} was to follow ${expects || 'nothing'}, and follows ${log[place - 1]?.value ?? 'nothing'}`
@@ -200,7 +200,7 @@ function intervals (
   for (let place = 0; place <= log.length; place++) {
     const here = readsAt.get(place) ?? []
     for (const read of here) {
-      // an old read may be served from a copy that is behind: it only may not see what wasn't there yet
+      // an old read may be served from a copy that is behind: it only may not see what didn't exist yet
       if (read.answeredMs < (place === 0 ? -Infinity : (byPlace[place - 1] as Appended).calledMs)) {
         return `a read that was answered at ${read.answeredMs.toFixed(1)} ms saw ${
           log[place - 1]?.value
@@ -235,7 +235,7 @@ function intervals (
   return undefined
 }
 
-/** Who was told that the tail is another one: it must have been, at some moment of the call. */
+/** If an append was rejected because of a different tail, the tail must have differed at some moment of the call. */
 function mismatches (
   log: readonly LogEntry[],
   places: ReadonlyMap<string, number>,
@@ -273,7 +273,7 @@ function mismatches (
   return undefined
 }
 
-/** What was acknowledged is never said to be missing. */
+/** What was acknowledged is never reported as missing. */
 function missing (appends: readonly Appended[], missed: readonly Missed[]): string | undefined {
   const acknowledged = new Map(
     appends.filter(({ outcome }) => outcome === 'acknowledged').map(append => [append.value, append])
@@ -284,10 +284,10 @@ function missing (appends: readonly Appended[], missed: readonly Missed[]): stri
     ? undefined
     : `${wrong.what} of ${wrong.value} at ${
       wrong.calledMs.toFixed(1)
-    } ms said that it isn't there, and it was acknowledged before`
+    } ms reported it as missing, and it was acknowledged before`
 }
 
-/** What was acknowledged longer ago than a read may be behind is there. */
+/** A read must include what was acknowledged longer ago than it may be behind. */
 function behind (
   log: readonly LogEntry[],
   places: ReadonlyMap<string, number>,
@@ -324,11 +324,11 @@ function ends (
     if (missed != null) {
       return `${what} at ${
         calledMs.toFixed(1)
-      } ms said that ${end} is the end, and ${missed.value} at ${missed.height} was acknowledged before`
+      } ms reported that ${end} is the end, and ${missed.value} at ${missed.height} was acknowledged before`
     }
     const before = log.findLast(({ height }) => height < end)?.value
     if (last != null && last !== before) {
-      return `${what} at ${calledMs.toFixed(1)} ms said that ${last} is the last below ${end}, and ${
+      return `${what} at ${calledMs.toFixed(1)} ms reported that ${last} is the last below ${end}, and ${
         before ?? 'none'
       } is`
     }
@@ -338,18 +338,22 @@ function ends (
 }
 
 /**
- * No block before a time stands where the first one that isn't older is said to be, or after; where a node is behind,
- * that is its end.
+ * No block before a time stands where the first one that isn't older is reported to be, or after; where a node is
+ * behind, that is its end.
  */
 function times (log: readonly LogEntry[], all: readonly Timed[], lagMs: number): string | undefined {
   for (const { timestamp, height, calledMs } of all) {
     const first = log.find(entry => (entry.timestamp ?? 0) >= timestamp)
     const before = log.findLast(entry => (entry.timestamp ?? 0) < timestamp)
     if (first != null && height > first.height) {
-      return `heightAt at ${calledMs.toFixed(1)} ms said ${height}, and ${first.value} at ${first.height} isn't older`
+      return `heightAt at ${
+        calledMs.toFixed(1)
+      } ms returned ${height}, and ${first.value} at ${first.height} isn't older`
     }
     if (Number.isFinite(lagMs) && before != null && height <= before.height) {
-      return `heightAt at ${calledMs.toFixed(1)} ms said ${height}, and ${before.value} at ${before.height} is older`
+      return `heightAt at ${
+        calledMs.toFixed(1)
+      } ms returned ${height}, and ${before.value} at ${before.height} is older`
     }
   }
 

@@ -30,7 +30,7 @@ interface Facts {
   /** frames that were ever decided, in order */
   readonly decided: Decided[]
   readonly header: SegmentHeader
-  /** who was master of which epoch */
+  /** the master of each epoch */
   readonly masters: Map<number, string>
 }
 
@@ -76,7 +76,9 @@ export class Invariants {
     }
   }
 
-  /** A machine has lost its power: what is nowhere any more, though nobody trimmed it, isn't decided any more. */
+  /**
+   * Handles a power loss: blocks that no machine has now, although they weren't trimmed, no longer count as decided.
+   */
   powerLost (): void {
     const { machines, timeline, coverage } = this.#world
     const headers = [...this.#segments.values()].map(({ header }) => header)
@@ -95,7 +97,7 @@ export class Invariants {
     }
   }
 
-  /** All blocks of data of a stream that were ever decided, in order, whoever has them still. */
+  /** All blocks of data of a stream that were ever decided, in order, regardless of which nodes still have them. */
   blocksOf (stream: StreamId): LogEntry[] {
     const segments = [...this.#segments.values()].filter(({ header }) => header.stream === stream)
       .sort((a, b) => a.header.descriptor.number - b.header.descriptor.number)
@@ -119,8 +121,8 @@ export class Invariants {
   }
 
   /**
-   * @param isStale - of a folder that was restored from a snapshot: it may take itself for a master, and nobody follows
-   * it
+   * @param isStale - of a folder that was restored from a snapshot: it may take itself for a master, and no shard
+   * follows it
    */
   #look (owner: SegmentOwner, life: string, isStale: boolean): void {
     const { role, epoch, commitEnd, store: { end }, record: { hardState: { logEpoch } } } = owner
@@ -179,7 +181,7 @@ export class Invariants {
       if (last == null || frame.height >= last.end) {
         must(
           (last?.end ?? owner.descriptor.baseHeight) === frame.height,
-          () => `${name} decided ${frame.height}, and nobody what is before it`
+          () => `${name} decided ${frame.height}, but no shard decided the blocks before it`
         )
         must(last?.kind !== BlockKind.seal, () => `${name} decided ${frame.height} after the seal`)
         const bytes = owner.descriptor.settings.durability === 'interval' || this.#world.profile.trims

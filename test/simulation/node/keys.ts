@@ -1,6 +1,6 @@
 /**
- * Keys that cost nothing: a signature is a hash over a secret that only the simulation knows, so that nobody else can
- * make one.
+ * Keys that cost nothing: a signature is a hash over a secret that only the simulation knows, so that no other party
+ * can make one.
  */
 import { createHash } from 'node:crypto'
 import { base58btc } from 'multiformats/bases/base58'

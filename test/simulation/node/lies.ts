@@ -22,7 +22,7 @@ const LEAST = 1000
 const INCARNATION_BYTES = 16
 const FIRST_BYTES_TAG = 0x0a
 
-/** What leaves in place of what is to be sent: whole messages of a protocol. */
+/** Replaces outgoing messages: whole messages of a protocol. */
 export function falsified (protocol: string, data: Buffer, generator: Random): Buffer {
   const change = CHANGES[protocol]
   if (change == null) {
@@ -61,7 +61,7 @@ function falseNumber (value: number, generator: Random): number {
   return Math.min(Number.MAX_SAFE_INTEGER, Math.max(value + LEAST, Math.floor(most)))
 }
 
-/** Length of a message's first field, if that is bytes: it tells questions from answers. */
+/** Length of a message's first field, if that is bytes: it distinguishes requests from responses. */
 function firstLength ([tag, length]: Uint8Array): number | undefined {
   return tag === FIRST_BYTES_TAG ? length : undefined
 }

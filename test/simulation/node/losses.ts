@@ -1,6 +1,6 @@
 /**
- * What durability `interval` may lose, and no more: what was decided is gone for good once no shard has it in its file
- * any more, since every machine that had it lost its power before it was synced. As long as one has it, it may not be
+ * Tracks exactly what durability `interval` may lose. A decided block is permanently lost once no shard has it in its
+ * file, because every machine that had it lost its power before it was synced. As long as one has it, it may not be
  * lost.
  */
 import { parseFrame, verifyFrame } from '../../../src/chain/index.js'

@@ -43,7 +43,7 @@ export class Machine implements SimMachine {
   readonly wall: WallClock = { offsetMicros: 0 }
   readonly disk: SimDisk
   life: Life | undefined
-  /** nobody starts it again */
+  /** it is never started again */
   isGone = false
   isStale = false
   isLiar = false
@@ -134,7 +134,9 @@ export class Machine implements SimMachine {
     }
   }
 
-  /** The process ends, and its data directory is gone but for the key: it is made anew, as with `--new-directory`. */
+  /**
+   * The process ends, and its data directory is gone but for the key: it is created again, as with `--new-directory`.
+   */
   wipe (): void {
     this.die(true)
     this.lostMs = this.#world.timeline.nowMs
@@ -155,7 +157,7 @@ export class Machine implements SimMachine {
     const lives = [...this.disk.values].filter(([key]) => key.endsWith(LIVES_KEY))
     this.disk.restore(snapshot)
     if (this.#world.broken.has('trusted-folder')) {
-      // as if nobody asked for them
+      // as if they had not been requested
       lives.forEach(([key, value]) => {
         this.disk.change([[key, value]], true)
       })

@@ -1,6 +1,6 @@
 /**
- * Mistakes in how others are judged, which all nodes make: a ticket that nobody issued, a command that its author may
- * not give, a stream whose files go before its grace is over, a member whose word is taken for what came before a
+ * Mistakes in how others are judged, which all nodes make: a ticket that no operator issued, a command that its author
+ * may not give, a stream whose files go before its grace is over, a member whose word is taken for what came before a
  * segment, an erasure that can't be canceled, and data that is taken for erased: whatever is in a file that was just
  * sealed or copied, or all that there is.
  */
@@ -57,7 +57,7 @@ export function misjudge (
     SealHistory.prototype.segment = async (stream, number) => {
       const made = [...madeUp.values()].find(made => made.stream === stream && made.descriptor.number === number)
       if (made == null) {
-        throw new StreamUnavailableError(stream) // it knows what it is told, and nothing else
+        throw new StreamUnavailableError(stream) // it knows only what it is given
       }
       return made
     }

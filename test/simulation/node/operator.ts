@@ -1,6 +1,6 @@
 /**
- * Who looks after the nodes: lets others join, has them drain, takes that back, removes them, and those that are gone
- * for good by force. Streams are removed and taken back meanwhile, and others try what they may not.
+ * Acts as the operator: lets nodes join, drains them, cancels drains, removes nodes, and forcibly removes those that
+ * are permanently gone. Streams are removed and restored meanwhile, and other peers try what they may not do.
  */
 import { random } from '../../../src/replication/random.js'
 import { withTimeout } from '../../../src/base/deadline.js'
@@ -37,7 +37,7 @@ const PAUSE_MS = 300
 const COMMAND_TIMEOUT_MS = 2_000
 /** in which a removed stream is taken back */
 const GRACE_MS = 60_000
-/** who has no ticket */
+/** a peer without a ticket */
 const STRANGER = peerIdOf(51)
 
 export class SimOperator {
@@ -47,7 +47,7 @@ export class SimOperator {
   readonly #cluster: ClusterFile
   readonly #connector: NodeConnector
   readonly #client: Client
-  /** peer ids of those that were removed, and may not have heard of it yet */
+  /** peer ids of those that were removed, and may not know it yet */
   readonly #removed = new Set<string>()
   #spares = 0
   #isStopping = false
@@ -76,8 +76,7 @@ export class SimOperator {
   }
 
   /**
-   * Whoever drains stays after all, but for one: nothing is wrong any more, so what it has goes to others, and it is
-   * removed.
+   * Cancels all drains but one. Faults have ended, so that node's data moves to the others, and it is removed.
    */
   async stop (): Promise<void> {
     this.#isStopping = true
@@ -123,11 +122,11 @@ export class SimOperator {
     }
   }
 
-  /** A machine with an empty disk, which knows of the cluster what who lets it in tells it. */
+  /** A machine with an empty disk, which knows the cluster only from the node that admits it. */
   async #join (): Promise<void> {
     const machine = this.#world.newMachine()
     const { name, peerId, incarnation } = machine
-    this.#world.trace?.(`${name} is to join`)
+    this.#world.trace?.(`${name} starts to join`)
     const asOf = await this.#until(async () => await this.#admit(peerId, incarnation), () => this.#isStopping)
     const seen = await this.#until(async () => await this.#client.cluster.nodes(), () => this.#isStopping)
     // as a ticket has it
@@ -200,7 +199,7 @@ export class SimOperator {
       ? [
         STRANGER,
         { nodeAdmitted: { peerId: STRANGER, incarnation: Buffer.alloc(16, 1), zone: '', addresses: [] } },
-        'a stranger was let in, by a ticket that nobody issued'
+        'a stranger was let in, by a ticket that no operator issued'
       ]
       : [peerId, { nodeRemoved: { peerId: other.peerId, draining: 0n } }, `${name} had ${other.name} removed`]
     try {
@@ -241,7 +240,7 @@ export class SimOperator {
     throw new Violation(`${to.name} opened a segment on one that ${name} made up`)
   }
 
-  /** A stream is removed, and taken back in time; then it goes for good. */
+  /** Removes a stream and restores it in time; then removes it permanently. */
   async #removeStream (): Promise<void> {
     const name = `spare-${this.#spares++}`
     const isGivenUp = (): boolean => this.#isStopping
@@ -283,17 +282,17 @@ export class SimOperator {
     this.#world.coverage.count('streams removed and restored')
   }
 
-  /** Its machine is gone for good. */
+  /** Destroys its machine permanently. */
   async #lose (machine: SimMachine): Promise<void> {
     if (!await this.#harm.mayLose(machine)) {
       return
     }
-    this.#world.trace?.(`FAULT ${machine.name} is gone for good`)
-    this.#world.coverage.count('machines lost for good')
+    this.#world.trace?.(`FAULT ${machine.name} is permanently gone`)
+    this.#world.coverage.count('machines lost permanently')
     await this.expel(machine)
   }
 
-  /** Stops a machine for good, and removes it. */
+  /** Stops a machine permanently, and removes it. */
   async expel (machine: SimMachine): Promise<void> {
     machine.leave()
     this.#removed.add(machine.peerId)
@@ -304,7 +303,7 @@ export class SimOperator {
 
   async #drain ({ name, peerId }: SimMachine): Promise<void> {
     const { trace, coverage, random: generator } = this.#world
-    trace?.(`${name} is to drain`)
+    trace?.(`${name} starts to drain`)
     await this.#until(async () => {
       await this.#client.cluster.drain(peerId)
     })

@@ -5,16 +5,16 @@ import type { Random } from '../../../src/replication/random.js'
 export interface Profile {
   readonly machines: number
   /**
-   * power cuts above all, of all machines at once, of streams whose acks don't wait for disks: what may be lost is lost
+   * mainly power cuts of all machines together, with streams whose acks don't wait for disks: what may be lost is lost
    */
   readonly blackouts: boolean
   /**
-   * processes die and come back, all at once above all, and nothing else goes wrong: no answer may be behind for long
+   * processes die and come back, mostly all together, and nothing else goes wrong: no answer may be behind for long
    */
   readonly restarts: boolean
   /** clients trim streams that others read */
   readonly trims: boolean
-  /** nodes drain, are resumed, removed and lost for good */
+  /** nodes drain, are resumed, removed and lost permanently */
   readonly moves: boolean
   /** data directorys are restored from snapshots */
   readonly rollbacks: boolean
@@ -51,7 +51,7 @@ export interface Profile {
   readonly reordering: number
   /** chance that an append asks for a receipt */
   readonly proofs: number
-  /** time in which a node reads all its sealed segments anew */
+  /** time in which a node scrubs all its sealed segments */
   readonly scrubPeriodMs: number
 }
 

@@ -7,7 +7,7 @@ import type { Proof } from '../../../src/chain/index.js'
 import type { LogEntry } from './history.js'
 import type { Proven } from './sim-client.js'
 
-/** What was acknowledged with a receipt is there, whatever else was lost. */
+/** Checks that every block acknowledged with a receipt exists, whatever else was lost. */
 export function checkReceipts (name: string, receipts: readonly Proven[], log: readonly LogEntry[]): void {
   const values = new Map(log.map(({ height, value }) => [height, value]))
   for (const { value, height, receipt } of receipts) {

@@ -1,5 +1,5 @@
 /**
- * A client of the cluster, and what it does: appends of all kinds and reads, one after the other or several at once,
+ * A client of the cluster, and what it does: appends of all kinds and reads, one after the other or concurrently,
  * each noted down.
  */
 import { Client } from '../../../src/client/index.js'
@@ -30,7 +30,7 @@ const UNEXPECTED: readonly string[] = [
   'SequenceTakenError',
   'InvalidArgumentError'
 ]
-/** how long a client tries that hears of it when nobody knows what is decided */
+/** timeout of an impatient client, which gets an error while no node knows what is decided */
 const IMPATIENT_MS = 300
 /** size of a block that is written again and again: it must fit the frames of every stream */
 const REPEATED_BYTES_MAX = 4096
@@ -38,7 +38,7 @@ const REPEATED_BYTES_MAX = 4096
 const TRIMS_SHARE = 0.08
 /** where streams are trimmed: no run takes so long, so nothing goes for its age */
 const KEPT = { ageMs: 60 * 60_000 }
-/** most calls of one kind at once */
+/** maximum number of concurrent calls of one kind */
 const AT_ONCE = 3
 
 /** A block with the signatures of those that have it on disk. */
@@ -120,7 +120,7 @@ export class SimClient {
           throw err
         })
       } catch (err) {
-        // also that it isn't found: who was first may not have opened it yet
+        // also that it isn't found: the client that was first may not have opened it yet
         this.#expected(err, this.process.nowMs())
         await this.process.delay(200)
       }
@@ -282,7 +282,7 @@ export class SimClient {
         values.push(value)
         this.#tails.set(stream.name, { value, token })
       }
-      // of what was lost meanwhile the token is known no more
+      // the token of a block that was lost meanwhile is no longer known
       if (!whole && values.length === 0 && this.#known(stream) != null) {
         throw new Violation(`a read from ${known.value} ended before it`)
       }
@@ -362,7 +362,7 @@ export class SimClient {
       this.#world.coverage.count('unknown ends')
     }
     const { machines } = this.#world
-    // who has no time to wait for the others is told what is wrong with the only copy there is
+    // a client with no time to wait for the other nodes gets the error of the only available copy
     const isOfOnlyCopy = err instanceof BrokenChainError && machines.some(({ damage }) => damage.size > 0) &&
       machines.some(({ life }) => life == null)
     const isOfLoss = calledMs <= this.#world.losses.lastMs

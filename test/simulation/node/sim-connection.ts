@@ -55,7 +55,7 @@ export class Connection implements Carrier {
   }
 
   /**
-   * Carries something to the other side, behind what was sent before. Nothing comes of it if the connection ends first.
+   * Carries something to the other side, after what was sent before. Nothing comes of it if the connection ends first.
    */
   carry (from: Endpoint, act: () => void, extraMs = 0): void {
     const lane = this.#lanes[0].from === from ? this.#lanes[0] : this.#lanes[1]
@@ -81,7 +81,7 @@ export class Connection implements Carrier {
       return
     }
     if (!lane.to.process.alive) {
-      // whoever has the address now knows nothing of this connection
+      // the process that has the address now knows nothing of this connection
       if (this.#network.host(lane.to.peerId)?.isMachineUp === true) {
         this.#end(lane.from)
       }
@@ -114,7 +114,7 @@ export class Connection implements Carrier {
     })
   }
 
-  /** Ends it for both sides, as far as they can be told. */
+  /** Ends it for both sides, as far as they can be notified. */
   reset (by?: Endpoint): void {
     for (const { from } of this.#lanes) {
       if (from !== by) {
@@ -127,7 +127,7 @@ export class Connection implements Carrier {
     }
   }
 
-  /** Nothing arrives any more, and nobody is told, until each side's monitor finds that pings aren't answered. */
+  /** Drops all traffic silently, until each side's monitor finds that pings aren't answered. */
   goSilent (): void {
     this.isHalfOpen = true
     for (const { from } of this.#lanes) {

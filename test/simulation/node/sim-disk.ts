@@ -32,9 +32,9 @@ export class SimDisk {
   files = new Map<string, Content>()
   /** called once, when the next sync begins */
   onSync: (() => void) | undefined
-  /** told of each file that a node removes */
+  /** called for each file that a node removes */
   onRemoved: (path: string) => void = () => {}
-  /** the database, as a log: what is behind `durable` may be lost, the newest first */
+  /** the database, as a log: what is after `durable` may be lost, the newest first */
   values = new Map<string, Uint8Array>()
   #durableValues = new Map<string, Uint8Array>()
   #unsynced: Array<readonly Change[]> = []
@@ -108,7 +108,7 @@ export class SimDisk {
     this.values = new Map(this.#durableValues)
   }
 
-  /** Flips a bit behind all that was ever written of a segment that is open. */
+  /** Flips a bit after all that was ever written of a segment that is open. */
   flipUnsynced (path: string): boolean {
     const content = this.files.get(path)
 

@@ -1,6 +1,7 @@
 /**
  * A stream of secrets, some of which are erased while things go wrong, and some requests are taken back. A node that
- * states that data is gone has it on its disk no more, and in the end all nodes state so, and everything else is there.
+ * states that data is gone no longer has it on its disk. In the end all nodes state so, and all other data still
+ * exists.
  */
 import { Client } from '../../../src/client/index.js'
 import { CatenaryError, ErasureDueError, StreamNotFoundError } from '../../../src/base/errors.js'
@@ -54,7 +55,7 @@ export class SimErasures {
     this.#process.kill()
   }
 
-  /** Nothing goes wrong any more. */
+  /** Stops injecting faults. */
   async finish (): Promise<void> {
     this.#isStopping = true
     await this.#work

@@ -27,7 +27,7 @@ const PAUSE_MS = 100
 /** how often one stands still instead, and for how long at most: longer than a lease, too */
 const STALLED_PART = 0.4
 const STALL_MS_MAX = 3_000
-/** what a runner does ends by itself after this time at most, while there are faults, and begins again */
+/** a runner's work ends after this time at most, while there are faults, and begins again */
 const WORK_MS_MAX = 2_000
 /** how long runners wait for an answer: some for longer than a lease */
 const PATIENCE_MS = [500, 3_000]
@@ -46,7 +46,7 @@ export class SimFlows {
   /** blocks that a member began with, in the order in which they were first begun */
   readonly #begun = new Set<number>()
   #isStopping = false
-  /** nobody dies any more */
+  /** runners no longer die */
   #isCalm = false
   #runs = 0
 
@@ -63,7 +63,7 @@ export class SimFlows {
     }
   }
 
-  /** No runner dies any more. Resolves when all is done that `source` has. */
+  /** Stops killing runners. Resolves when all is done that `source` has. */
   async finish (source: Stream): Promise<void> {
     this.#isCalm = true
     const { client, process } = this.#runner('looking')

@@ -1,8 +1,8 @@
 /**
  * The network between processes, as sockets show it: bytes of one direction arrive in order or not at all. What can
- * happen: a direction that stalls for as long as it is cut, a connection that is reset or that nobody answers on any
- * more, a host that refuses or that is silent, slow links; and, since replication promises to stand that, messages
- * between shards that are lost, come twice or overtake each other.
+ * happen: a direction that stalls for as long as it is cut, a connection that is reset or no longer answered, a host
+ * that refuses or that is silent, slow links; and, since replication is designed to tolerate that, messages between
+ * shards that are lost, come twice or overtake each other.
  */
 import { ClosedError } from '../../../src/base/errors.js'
 import { Channel } from '../../../src/protocols/wire/channel.js'

@@ -1,5 +1,5 @@
 /**
- * Every call by which a stream is read, of blocks that were acknowledged: what each says is noted, to be explained in
+ * Every call by which a stream is read, of blocks that were acknowledged: each result is recorded, to be explained in
  * the end.
  */
 import { random, randomInteger } from '../../../src/replication/random.js'
@@ -49,7 +49,7 @@ export interface ReadContext {
 
 const WAIT_MS = 200
 
-/** Makes one such call. Throws what it throws, but for blocks that it says aren't there: that is noted. */
+/** Makes one such call. Passes its errors on, except for blocks reported as missing: those are recorded. */
 export async function readAs (
   kind: typeof KINDS_OF_READS[number],
   { stream, acknowledged, isImpatient, generator, note }: ReadContext
@@ -109,7 +109,7 @@ export async function readAs (
       const limit = random(generator) < 0.5 ? 5 : 1000
       const blocks = await sought(from, stream.poll({ after: from?.token, limit, fresh }))
       if (blocks != null) {
-        // who doesn't wait until somebody knows the end is given what is known, and nothing is said of the end
+        // a client that doesn't wait until the end is known gets the known blocks, and no information about the end
         seen(blocks, from, blocks.length === limit || (isImpatient && blocks.length > 0), fresh)
       }
       return

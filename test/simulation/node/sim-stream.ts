@@ -10,7 +10,7 @@ import type { SimProcess } from './sim-process.js'
 import type { StreamHandler } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
-/** what a socket takes before it tells its writer to wait */
+/** what a socket takes before it makes its writer wait */
 const SOCKET_BYTES = 128 * 1024
 
 export interface NetworkTrouble {

@@ -12,7 +12,7 @@ const TURNS_MAX = 20
 /** One in which a member lies: it has a shard of each stream in most of them, and not in this one as things are. */
 const LYING_SEED = 864
 /**
- * - 391: a block was said not to exist, because a node hadn't heard of its segment
+ * - 391: a block was reported as missing, because a node didn't know about its segment
  * - 4214: a node that restarted followed a liar's epoch twice, and the other one needed a day to catch up
  */
 const FAILED_ONCE = [391, 4214]

@@ -54,7 +54,7 @@ const ERASED_MS = 180_000
 const STEP_MS = 100
 /** of the clients' streams */
 const REPLICATION = 3
-/** how far behind a node may be that is there, and its master too */
+/** how far a node may be behind while it and its master are up */
 const LAG_MS = 500
 /** most events at one point in time: more have no end, and a node's process would never rest */
 const AT_ONCE_MAX = 50_000
@@ -369,8 +369,8 @@ export class NodeSimulation implements World {
   }
 
   /**
-   * Another one: what a master's seal says is written down before it is decided, and so believed when its process
-   * begins again. It does so at once, cut off from all that could have decided it.
+   * Another one: the content of a master's seal is stored before it is decided, and so believed when its process
+   * restarts. It restarts immediately, cut off from all shards that could have decided it.
    */
   #trimTooSoon (): void {
     if (!this.broken.has('undecided-trim') || this.#trimsTooSoon === TRIMS_TOO_SOON) {
@@ -487,7 +487,7 @@ export class NodeSimulation implements World {
     })
     const isSettled = (): boolean => settled != null
     await this.#until(this.timeline.nowMs + limitMs, isSettled)
-    must(settled != null, () => `${what}: no answer in ${limitMs} ms though nothing is wrong any more`)
+    must(settled != null, () => `${what}: no answer in ${limitMs} ms though all faults have ended`)
     if (settled.err != null) {
       throw new Violation(`${what}: ${String(settled.err)}`)
     }
@@ -495,7 +495,7 @@ export class NodeSimulation implements World {
     return settled.value as T
   }
 
-  /** Writing goes on; everything acknowledged is there, once, in order; every answer has an explanation. */
+  /** Checks that writing continues; everything acknowledged exists once, in order; every answer has an explanation. */
   async #checkStream (name: string): Promise<void> {
     const [client] = this.#clients as [SimClient]
     const stream = client.streams.find(stream => stream.name === name) as Stream
@@ -506,7 +506,7 @@ export class NodeSimulation implements World {
     const { height } = await this.#await(
       `a last append to ${name}`,
       stream.append(last).catch(async (err: unknown) => {
-        // whoever wrote what was lost since is told so, once: that something of it is missing, or all
+        // a producer whose blocks were lost gets one error: either some of them are missing, or all
         if ((err instanceof SequenceGapError || err instanceof ProducerForgottenError) && this.losses.values.size > 0) {
           return await stream.append(last)
         }
@@ -540,7 +540,7 @@ export class NodeSimulation implements World {
       all = this.profile.trims ? this.#invariants.blocksOf(stream.id) : found
       left = all.filter(({ height }) => height >= kept)
       isWhole = found.length === left.length && found.every(({ value }, index) => value === left[index]!.value)
-      // a trim that nobody waits for any more may take effect between the two, and not every node has heard of it then
+      // a trim whose caller no longer waits may take effect between the two, and not every node knows about it then
     } while (!isWhole && this.profile.trims && this.timeline.nowMs < endMs)
     this.coverage.count('blocks found', found.length)
     const asked = Math.max(0, ...this.#clients.map(({ trims }) => trims.get(name) ?? 0))
@@ -591,7 +591,7 @@ export class NodeSimulation implements World {
   /**
    * Notes who must hold which of the stream's sealed segments.
    *
-   * @param asked - what ends before it may be trimmed, though the nodes that are asked haven't heard of it yet
+   * @param asked - what ends before it may be trimmed, though the nodes that are asked don't know about it yet
    */
   async #noteKept (name: string, stream: Stream, kept: number, asked: number): Promise<void> {
     const { segments } = await this.#await(`what there is of ${name}`, stream.info())
@@ -667,7 +667,7 @@ export class NodeSimulation implements World {
     )
   }
 
-  /** Who is to hold which segment, by the members that are left. */
+  /** Returns which nodes must hold each segment, based on the remaining members. */
   async #holders (): Promise<Map<SegmentId, readonly SimMachine[]>> {
     const members = this.lives.map(({ members }) => members).sort((a, b) => b.asOf - a.asOf)[0]!.all()
     const all = await new Health(this, this.#cluster).look()
@@ -715,7 +715,7 @@ async function collect (stream: Stream): Promise<LogEntry[]> {
   return log
 }
 
-/** What a read of all that there is gives. It may have begun at a node that hadn't heard of a trim: then again. */
+/** Reads the whole stream. Repeats the read if it began at a node that didn't know about a trim. */
 async function beyondTrims<T> (read: () => Promise<T>, pause: () => Promise<void>): Promise<T> {
   try {
     return await read()

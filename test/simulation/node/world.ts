@@ -39,11 +39,11 @@ export interface SimMachine {
   readonly disk: SimDisk
   readonly wall: WallClock
   readonly life: Life | undefined
-  /** it belongs to the cluster no more, or will never be back */
+  /** it no longer belongs to the cluster, or will never be back */
   readonly isGone: boolean
   /** its folder was restored from a snapshot, and has forgotten what it promised since */
   readonly isStale: boolean
-  /** it is to lie, and never asks others what time it is */
+  /** it is malicious, and never asks others what time it is */
   readonly isLiar: boolean
   /** when it last lost its folder, or was gone */
   readonly lostMs: number
@@ -55,19 +55,19 @@ export interface SimMachine {
   wipe(): void
   /** The process ends, and its data directory is as it was then. */
   restore(snapshot: Snapshot): void
-  /** The process ends for good. */
+  /** Ends the process permanently. */
   leave(): void
 }
 
 /**
  * Mistakes made on purpose: a machine that doesn't know that it lost its power, so that a shard in doubt votes as if it
  * were sure; a new data directory that passes for the one that was lost; a scrubber that finds nothing; a disk that
- * says it has synced; a node that starts without what is in its journal; a shard that takes what it knows to be decided
- * for all there is; a node that follows a trim before its seal is decided; one that drops a copy because others are to
- * hold it, without asking whether they do; one that trims by its clock, whatever the others' say; a pipeline that each
- * process runs under another name; nodes that believe a folder which was restored from a snapshot; nodes that want one
- * that drains, or count on one that was removed, or begin with the members of their first day; and what `misjudge.ts`
- * has.
+ * falsely reports syncs; a node that starts without what is in its journal; a shard that takes what it knows to be
+ * decided for all there is; a node that follows a trim before its seal is decided; one that drops a copy because others
+ * are to hold it, without asking whether they do; one that trims by its clock, whatever the others' say; a pipeline
+ * that each process runs under another name; nodes that believe a folder which was restored from a snapshot; nodes that
+ * want one that drains, or count on one that was removed, or begin with the members of their first day; and what
+ * `misjudge.ts` has.
  */
 export type BrokenNode =
   'same-boot' |
@@ -92,7 +92,7 @@ export type BrokenNode =
   'stated-early' |
   'copied-back'
 
-/** What nobody has any more, though it was decided. */
+/** Blocks that no node still has, although they were decided. */
 export interface Lost {
   /** values of blocks */
   readonly values: ReadonlySet<string>
@@ -113,7 +113,7 @@ export interface World {
   newMachine(): SimMachine
   /** Starts a machine that was admitted. */
   add(machine: SimMachine, cluster: ClusterFile): void
-  /** streams that were removed for good: their files go */
+  /** streams that were removed permanently: their files go */
   readonly purging: Set<StreamId>
   /** segments that a member has lied about */
   readonly madeUp: Map<SegmentId, DescribedSegment>
@@ -121,7 +121,7 @@ export interface World {
   readonly losses: Lost
   /** A node has removed a file. */
   removed(machine: SimMachine, path: string): void
-  /** A machine lost its power: what nobody has any more was lost */
+  /** A machine lost its power: what no node still has was lost */
   powerLost(): void
   /** nodes that run */
   readonly lives: readonly Life[]

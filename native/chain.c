@@ -349,7 +349,7 @@ static void settle_later(napi_env env, napi_status status, void *data) {
  * linkLater(frame: Uint8Array, last: Uint8Array, prefixes: Uint32Array, leaves: Uint8Array, hashes?: Uint8Array): Promise<boolean>
  *
  * The header was read before, on the main thread, and what follows it is checked as it is read: nothing is accessed outside
- * of the arrays, even if somebody writes to the frame meanwhile.
+ * of the arrays, even if another thread writes to the frame meanwhile.
  */
 static napi_value link_later_call(napi_env env, napi_callback_info info) {
   napi_value arguments[LATER_ARRAYS];

@@ -211,7 +211,7 @@ static size_t to_batch(const frame *in, bool has_records, array out) {
     for (uint32_t left = each.headers, header_at = 0; left > 0; left--) {
       field name;
       field value;
-      /* somebody else may write to the frame meanwhile: then the sizes above are no longer those of the headers */
+      /* another thread may write to the frame meanwhile: then the sizes above are no longer those of the headers */
       if (!read_field(each.headers_from, each.headers_length, &header_at, false, &name) ||
           !read_field(each.headers_from, each.headers_length, &header_at, true, &value) ||
           size_of_field(name) + size_of_field(value) > headers_bytes) {

@@ -1,8 +1,8 @@
 /*
  * Parts of files as memory, to be read.
  *
- * Invariants: a map is let go once, when its buffer is collected; it is never written to. To touch it behind the file's end
- * kills the process, so whoever has it asks for the file's size before.
+ * Invariants: a map is let go once, when its buffer is collected; it is never written to. Touching it after the file's
+ * end kills the process, so its user checks the file's size first.
  */
 #if defined(__APPLE__)
 #define _DARWIN_C_SOURCE
@@ -16,7 +16,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* asked about at once */
+/* pages that one call asks about */
 #define PAGES_ASKED 1024
 /* the part of a map that counts as memory which a garbage collection could free */
 #define COUNTED_PART 8
@@ -32,7 +32,7 @@ static void let_go(napi_env env, void *data, void *hint) {
   munmap(data, (size_t) (uintptr_t) hint);
 }
 
-/* A number of bytes or of a descriptor; false if it is none up to `max`. */
+/* Reads a byte count or a descriptor; returns false unless it is a whole number up to `max`. */
 static bool read_whole(napi_env env, napi_value value, int64_t max, int64_t *out) {
   double number = -1;
   if (napi_get_value_double(env, value, &number) != napi_ok || !(number >= 0 && number <= (double) max) || (double) (int64_t) number != number) {

@@ -3,7 +3,7 @@
  * `src/storage/segments/finish-index.ts` does, byte for byte, with SHA-256 from the OpenSSL that Node carries.
  *
  * Invariants: every place is checked before the work begins, and both arrays are kept until it has ended; the index is
- * touched by nobody else meanwhile; each prefix is read once, so that nothing outside of the three places is written,
+ * touched by no other code meanwhile; each prefix is read once, so that nothing outside of the three places is written,
  * whatever becomes of the prefixes; one call shares nothing with another.
  */
 #include "addon.h"
@@ -20,7 +20,7 @@
 /* Hashes are spread evenly: a bucket has so many blocks at most, until the table of buckets would leave the cache. */
 #define BUCKET_BLOCKS 8
 #define BUCKET_BITS_MAX 16
-/* Somebody may grind hashes that fall into one bucket: more than this are not sorted by inserting. */
+/* An attacker may grind hashes that fall into one bucket: more than this are not sorted by inserting. */
 #define INSERTED_MAX 32
 
 typedef struct {

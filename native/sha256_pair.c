@@ -174,7 +174,7 @@ bool has_sha256_pair(void) {
   for (uint32_t at = 0; at < sizeof message; at++) {
     message[at] = (uint8_t) (at * 167 + 13);
   }
-  /* each length up to some blocks, beside shorter and longer ones */
+  /* each length up to some blocks, paired with shorter and longer ones */
   for (uint32_t length = 0; length < sizeof message; length++) {
     const uint32_t lengths[2] = { length, (length * 7) % sizeof message };
     sha256_pair((const uint8_t *const[2]) { message, message }, lengths, (uint8_t *const[2]) { found[0], found[1] });

@@ -35,7 +35,7 @@ const LIBRARY = {
   tlog: 'dist/src/tlog/index.js',
   backup: 'dist/src/backup/index.js'
 }
-/** what they load by themselves lies in their folders */
+/** packages that load files from their own folders */
 const WITH_ADDONS = ['classic-level', 'mmap-io']
 /** a process that was started from parts before may still load some of them */
 const KEPT_MS = 24 * 60 * 60 * 1000

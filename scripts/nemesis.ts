@@ -1,6 +1,6 @@
 /**
- * `npm run nemesis`: a testnet of five nodes, tormented under load; then everything that was acknowledged is looked
- * for.
+ * `npm run nemesis`: a testnet of five nodes, with faults injected under load; then everything that was acknowledged is
+ * looked for.
  */
 import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
@@ -26,7 +26,7 @@ const INSIDE: Readonly<Record<Scenario, { readonly program: string, readonly nee
   kafka: { program: 'nemesis/kafka.js' }
 }
 const NODES = 5
-/** a run that takes so much longer than it was to hangs */
+/** a run that overruns its planned time by this much counts as hanging */
 const GRACE_MS = 12 * 60_000
 const STOP_TIMEOUT_MS = 30_000
 /** the nodes' debug log, which is kept if a run fails. Pods get this setting on their command line */
@@ -34,12 +34,12 @@ const NODES_LOG = 'catenary:node,catenary:members,catenary:*:error'
 
 const args = await yargs(hideBin(process.argv))
   .usage('$0 [options]')
-  .option('minutes', { type: 'number', default: 5, describe: 'How long to torment' })
+  .option('minutes', { type: 'number', default: 5, describe: 'How long to inject faults' })
   .option('scenario', {
     choices: SCENARIOS,
     default: 'faults' as const,
     describe:
-      'faults: five nodes are tormented; groups: so are the members of a group and pipelines; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed'
+      'faults: faults of five nodes; groups: also of the members of a group and pipelines; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed'
   })
   .option('seed', { type: 'number', describe: 'Chooses the faults; by chance if not given' })
   .option('faults', {

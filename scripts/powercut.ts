@@ -17,7 +17,7 @@ const CUTS_MAX = 10_000
 const args = await yargs(hideBin(process.argv))
   .usage('$0 [options]')
   .option('cuts', { type: 'number', default: 10, describe: 'How often the power fails' })
-  .option('seed', { type: 'number', describe: 'Chooses who loses what; by chance if not given' })
+  .option('seed', { type: 'number', describe: 'Determines which node loses what; random by default' })
   .option('lying-disks', {
     type: 'boolean',
     default: false,

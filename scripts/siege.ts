@@ -11,7 +11,7 @@ import { NAMESPACES } from './siege/options.js'
 import type { SiegeOptions } from './siege/options.js'
 
 const INSIDE = fileURLToPath(new URL('siege/inside.js', import.meta.url))
-/** a run that takes so much longer than it was to hangs */
+/** a run that overruns its planned time by this much counts as hanging */
 const GRACE_MS = 10 * 60_000
 
 const args = await yargs(hideBin(process.argv))

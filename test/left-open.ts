@@ -24,7 +24,7 @@ function leftOpen (): string[] {
   })
 }
 
-/** Where sockets lead to, to find who opened them. Node.js has no other call for it. */
+/** Where sockets lead to, to find the code that opened them. Node.js has no other call for it. */
 function sockets (): string {
   const { _getActiveHandles: handles } = process as unknown as { _getActiveHandles: () => unknown[] }
 

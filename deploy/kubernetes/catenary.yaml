@@ -34,7 +34,7 @@ metadata:
 spec:
   serviceName: catenary
   replicas: 3
-  # the first start needs the founders at once, three at most
+  # the first start needs the founders together, three at most
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
@@ -121,7 +121,7 @@ spec:
             - { name: catenary, containerPort: 4001 }
             - { name: http, containerPort: 9464 }
           # A node stops only while every stream keeps a majority without it. It waits for that, such as for the pod before it to
-          # catch up. It hands its masterships over by itself.
+          # catch up. It hands its masterships over automatically.
           lifecycle:
             preStop:
               httpGet: { path: "/can-stop?wait=120", port: http }

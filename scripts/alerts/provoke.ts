@@ -1,4 +1,4 @@
-/** Has each alert fire by what it is for, done to real nodes. */
+/** Makes each alert fire by causing its condition on real nodes. */
 import { cp, mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -242,7 +242,7 @@ export async function provokeSlowDisk (): Promise<void> {
     await flooding
   } finally {
     await Promise.all(clients.map(async client => {
-      await client.close({ timeoutMs: 0 }).catch(() => {/* what is given up was to be */})
+      await client.close({ timeoutMs: 0 }).catch(() => {/* pending appends are abandoned on purpose */})
     }))
     await prometheus.stop()
     await testnet.stop()

@@ -72,7 +72,7 @@ class Churn implements Changing {
     return this.nodes.flatMap(({ process }) => process.addresses)
   }
 
-  /** One change of who belongs to the cluster. */
+  /** One change of the cluster's members. */
   async change (): Promise<void> {
     const other = this.#dice.next() < TWICE ? this.#dice.pick(this.nodes) : undefined
     const changes: ReadonlyArray<() => Promise<Change>> = [

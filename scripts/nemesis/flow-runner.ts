@@ -40,7 +40,7 @@ await Promise.all([
   })
 ])
 
-/** What a cluster that is tormented can't do now it can later; anything else ends the process, which shows. */
+/** Calls that fail during a fault are retried; any other error ends the process, which is noticed. */
 async function again<T> (work: () => Promise<T>): Promise<T> {
   while (true) {
     try {

@@ -1,7 +1,7 @@
 /**
- * A group of twenty members and three pipelines over one stream, in processes that are killed and stalled by themselves
- * while nodes are tormented. Afterwards each block must have been acknowledged once and handled at least once, in the
- * order of its key, and each target must be what the pipeline's map makes of the source.
+ * A group of twenty members and three pipelines over one stream, in processes that are killed and stalled independently
+ * while faults are injected into nodes. Afterwards each block must have been acknowledged once and handled at least
+ * once, in the order of its key, and each target must be what the pipeline's map makes of the source.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

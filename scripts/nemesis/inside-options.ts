@@ -1,5 +1,5 @@
 /**
- * `faults`: five nodes that are tormented; `groups`: so are a group's members and pipelines; `churn`: nodes that come
+ * `faults`: faults of five nodes; `groups`: also of a group's members and pipelines; `churn`: nodes that come
  * and go; `growth`: one becomes five, and those three; `pods`: what Kubernetes does to nodes; `kafka`: Kafka clients
  * while nodes are killed
  */
@@ -12,7 +12,7 @@ export interface InsideOptions {
   readonly minutes: number
   readonly seed: number
   readonly json: boolean
-  /** what the kinds of faults begin with that may happen; all may if there is none */
+  /** prefixes of the kinds of faults that may happen; all may if the list is empty */
   readonly kinds: readonly string[]
   /** for everything that is made */
   readonly folder: string

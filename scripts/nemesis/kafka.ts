@@ -202,7 +202,7 @@ async function checkWritten (streams: readonly Stream[], written: ReadonlyMap<st
   for (const [producer, count] of written) {
     say(`${producer} wrote ${count} records`)
     if (found.get(producer) !== count) {
-      wrong.push(`${found.get(producer)} of ${count} records of ${producer} are there`)
+      wrong.push(`${found.get(producer)} of ${count} records of ${producer} were found`)
     }
   }
 

@@ -18,7 +18,7 @@ export interface FoundLine extends PlacedLine {
 export interface LineFindings {
   readonly acknowledged: number
   readonly found: number
-  /** acknowledged and not there, there at another place, or skipped though its writer's later lines are there */
+  /** acknowledged but missing, found at another position, or skipped although its writer's later lines exist */
   readonly lost: readonly string[]
   readonly duplicated: readonly string[]
   readonly outOfOrder: readonly string[]
@@ -53,7 +53,7 @@ export class LineChecker {
     }
     if (after != null && after !== (before?.token ?? 'empty')) {
       this.#outOfOrder.push(
-        `${describe(line)} was to come right after ${after}, not after ${before?.token ?? 'nothing'}`
+        `${describe(line)} should come right after ${after}, not after ${before?.token ?? 'nothing'}`
       )
     }
 
@@ -77,7 +77,7 @@ export class LineChecker {
     for (const line of this.#acked.values()) {
       const found = this.#seen.get(keyOf(line))
       if (found == null) {
-        lost.push(`${describe(line)} was acknowledged and isn't there`)
+        lost.push(`${describe(line)} was acknowledged but is missing`)
       } else if (found.height !== line.height || found.token !== line.token) {
         lost.push(
           `${describe(line)} was acknowledged as ${line.token} and is at height ${found.height} as ${found.token}`
@@ -90,7 +90,7 @@ export class LineChecker {
       for (let sequence = 1; sequence < last && !conditional.has(writer); sequence++) {
         const key = keyOf({ writer, sequence })
         if (!this.#seen.has(key) && !this.#acked.has(key)) {
-          lost.push(`${writer} line ${sequence} isn't there, and line ${last} is`)
+          lost.push(`${writer} line ${sequence} is missing, but line ${last} exists`)
         }
       }
     }

@@ -32,7 +32,7 @@ process.on('message', () => {
   ending.abort()
 })
 process.once('disconnect', abandoned)
-// the terminal's Ctrl-C is for who started this process
+// the terminal's Ctrl-C is for the parent process
 process.on('SIGINT', () => {})
 
 const privateKey = options.key == null ? undefined : await loadKey(options.key)

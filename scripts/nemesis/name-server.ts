@@ -31,7 +31,7 @@ export class NameServer {
     this.#service = service
   }
 
-  /** The pods that are there from now on, with their addresses. */
+  /** Sets the pods that exist from now on, with their addresses. */
   async serve (pods: ReadonlyMap<string, string>): Promise<void> {
     await this.stop()
     const records = [...pods].flatMap(([pod, address]) => [

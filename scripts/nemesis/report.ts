@@ -81,7 +81,7 @@ export async function readLines (stream: Stream, checker: LineChecker, node?: st
   }
 }
 
-/** By kind, with the longest pause that began or lasted while such a fault was there. */
+/** By kind, with the longest pause that began or lasted while such a fault was active. */
 export function faultCounts (past: readonly PastFault[], pauses: readonly Pause[]): Report['faults'] {
   const counts: Record<string, { count: number, longestPauseMs: number }> = {}
   for (const { kind, fromMs, toMs } of past) {

@@ -28,7 +28,7 @@ export interface TormentOptions {
   readonly streams: readonly string[]
   /** lines acknowledged so far */
   readonly acked: (stream: string) => number
-  /** what the kinds of faults begin with that may happen; all may if there is none */
+  /** prefixes of the kinds of faults that may happen; all may if the list is empty */
   readonly kinds: readonly string[]
   readonly signal: AbortSignal
   readonly say: (text: string) => void

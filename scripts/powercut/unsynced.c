@@ -1,7 +1,7 @@
 /*
  * Preloaded into a node: notes everything that the node does to its data directory and that a power cut could take back, before it
  * is done, and every sync that ends, in a file outside of the folder. Undoes nothing itself: that is done once the process is
- * dead, by who reads the notes (`notes.ts`, which has the format).
+ * dead, by the reader of the notes (`notes.ts`, which has the format).
  *
  * Knows files by their inodes. One that loses its last name keeps another one next to the notes, so no number is used
  * twice.

@@ -1,6 +1,6 @@
 import type { Stream } from '../../src/client/index.js'
 
-/** One writer, one append after the other, and one reader who follows. */
+/** One writer, one append after the other, and one reader that follows. */
 export class Load {
   readonly #stop = new AbortController()
   readonly #done: Promise<string[]>

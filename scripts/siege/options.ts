@@ -4,7 +4,7 @@ export const STRANGER = NODES
 /** in addition to that of the writer and the reader */
 export const NAMESPACES = NODES + 1
 
-/** how names begin of the streams that anybody may make, and how many of them there may be */
+/** name prefix of the streams that any peer may create, and their maximum number */
 export const GUESTS = 'guests.'
 export const GUESTS_MAX = 50
 
@@ -33,7 +33,7 @@ export interface AttackOptions {
   readonly http: readonly string[]
   /** `HOST:PORT` at which each node serves Kafka clients */
   readonly kafka: readonly string[]
-  /** the writer's stream, and one that anybody may write to */
+  /** the writer's stream, and one that any peer may write to */
   readonly stream: string
   readonly open: string
   /** ids of the streams of two groups: the attacker may join the first, and read the second */

@@ -241,7 +241,7 @@ export const STREAM_SETTINGS = new Options(
 const CHANGED_SETTINGS = new Options('alter', SETTINGS_TABLE)
 
 /**
- * With a name, all that a stream is made with; who makes it is its admin unless others are named. @throws
+ * Validates the options of a new stream. Its creator is its admin unless others are named. @throws
  * {InvalidArgumentError} naming what is wrong
  */
 export function resolveSettings (name: string, settings: StreamSettings, creator: string): Settings {

@@ -50,7 +50,7 @@ export function registerMetrics (
   )
   meter.gauge(
     'catenary_silent_shards',
-    'Shards that this node, as their master, does not hear of',
+    'Shards that do not answer this node, their master',
     () => mastered().reduce((sum, { silent }) => sum + silent, 0)
   )
   meter.gauge(

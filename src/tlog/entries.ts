@@ -46,7 +46,7 @@ export async function addEntries (
 }
 
 /**
- * Adds the control blocks before a height that ended a segment and were trimmed with it: a reader who had all data
+ * Adds the control blocks before a height that ended a segment and were trimmed with it: a reader that had all data
  * before them continues after them. The seal is known, and contains the hash of the block before it.
  */
 function addTrimmed (builder: TileBuilder, until: Height, seals: readonly CertifiedSeal[]): void {

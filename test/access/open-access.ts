@@ -71,7 +71,7 @@ export function accessTo (
   })
 }
 
-/** Everybody may do everything. */
+/** Allows every peer everything. */
 export function openAccess (): Access {
   return accessTo(rulesOf([['*', 'admin', '*'], ['*', 'create', '*']]))
 }

@@ -78,7 +78,7 @@ describe('a rate quota', () => {
     expect(access.rates.over('free', 'append', ORDERS)).to.equal(undefined)
   })
 
-  it("does not go on the stream maker's for what nodes of the cluster read", () => {
+  it("does not charge the stream's creator for what nodes of the cluster read", () => {
     const lists = rules.lists.get(ORDERS)!
     rules.lists.set(ORDERS, { ...lists, writers: ['guest'] })
     access = accessTo(rules, { clock, isNode: peer => peer === 'a node', quotaOwnerOf: () => 'a' })

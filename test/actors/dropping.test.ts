@@ -34,7 +34,7 @@ describe('surplus copies of segments', () => {
     await world.stop()
   })
 
-  /** Has a node say something else than it would; resolves once it was asked so often that the copy would be gone. */
+  /** Overrides a node's answer; resolves once it was asked so often that the copy would be gone. */
   async function staysWhile (peer: WorldNode, lie: (statement: Statement) => Statement): Promise<void> {
     let asked = 0
     world.statementLies.set(peer.peerId, statement => {

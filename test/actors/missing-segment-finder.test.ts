@@ -390,7 +390,7 @@ describe('a segment that a node holds in place of a leaving one', () => {
       })
       isOld = false
 
-      await eventually('all that are to hold it do', async () => {
+      await eventually('all its assigned nodes hold it', async () => {
         await clock.advance(500)
         return [0, 1, 2, 3, 4, 5].every(number => {
           const listed = nodes[1]!.runtime.segments.of(stream)[number]!

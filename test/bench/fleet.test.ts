@@ -5,7 +5,7 @@ import { Report } from '../../scripts/bench/harness/report.js'
 import type { RunningSubject, Subject } from '../../scripts/bench/peers/subject.js'
 
 describe('what a benchmark has started', () => {
-  it('is stopped, and its folder removed, also where it was only starting when the run was ended', async () => {
+  it('is stopped, and its folder removed, even if it was still starting when the run ended', async () => {
     const started = Promise.withResolvers<RunningSubject>()
     const folder = Promise.withResolvers<string>()
     let isStopped = false

@@ -8,13 +8,13 @@ describe('bench processes', () => {
     expect(cpuSecondsIn(stat)).to.equal(2)
   })
 
-  it('finds what is resident, and what of it is no file', () => {
+  it('finds the resident memory, and its anonymous part', () => {
     const status = 'Name:\tnode\nVmRSS:\t    2048 kB\nRssAnon:\t    1024 kB\nRssFile:\t    1024 kB\n'
 
     expect(memoryIn(status)).to.deep.equal({ residentBytes: 2 * 1024 * 1024, anonymousBytes: 1024 * 1024 })
   })
 
-  it('reads both of a process that runs', async () => {
+  it('reads both from a running process', async () => {
     const { residentBytes, anonymousBytes } = await memoryOf(process.pid)
     expect(residentBytes).to.be.greaterThan(anonymousBytes)
     expect(anonymousBytes).to.be.greaterThan(0)

@@ -27,18 +27,18 @@ const figures: readonly Figure[] = [
 ]
 
 describe('bench report', () => {
-  it('holds each figure against the reference of its setting and unit, or against Catenary', () => {
+  it('compares each figure with the reference of its setting and unit, or with Catenary', () => {
     expect(toRows(figures).map(({ ofReference }) => ofReference)).to.deep.equal([1, 0.25, undefined, 1.5, 1])
   })
 
-  it('has CPU time as medians by process', () => {
+  it('reports CPU time as medians by process', () => {
     const [row] = toRows(figures)
 
     expect(row!.cpuSecondsPerMillion).to.deep.equal({ client: 2, 'node 1': 3 })
     expect(row!.cpu).to.equal(5)
   })
 
-  it('judges a figure by its goals, of itself, of its CPU time and of others', () => {
+  it('judges a figure by goals for its value, its CPU time and its ratio to others', () => {
     const [own, ...others] = figures
     const goals = [
       { atLeast: 4, of: { subject: 'a peer' } },
@@ -87,7 +87,7 @@ describe('bench report', () => {
     )
   })
 
-  it('formats numbers by what counts of them', () => {
+  it('formats numbers by their significant digits', () => {
     expect([1234567.8, 12.345, 0.012345, 0, NaN].map(formatNumber)).to.deep.equal([
       '1,234,568',
       '12.3',

@@ -9,7 +9,7 @@ describe('bench statistics', () => {
     expect(median([])).to.be.NaN
   })
 
-  it('takes as a percentile a value that was measured', () => {
+  it('returns a measured value as a percentile', () => {
     const hundred = Array.from({ length: 100 }, (_, index) => 100 - index)
 
     expect(percentile(hundred, 0.5)).to.equal(50)

@@ -103,7 +103,7 @@ const HAPPENINGS = fc.array(
 )
 const CLOCKS = fc.array(fc.integer({ min: 0, max: 50 }), { minLength: 4, maxLength: 4 })
 
-/** What happens, and after that all are there and ask one another. */
+/** Runs the events, after which all nodes are up and ask one another. */
 function comeTogether (world: World, events: readonly Happening[]): World {
   events.forEach(event => {
     world.happen(event)

@@ -85,7 +85,7 @@ describe("the catalog's state", () => {
     state = closedCatalog()
   })
 
-  it('is the same bytes for the same blocks, wherever a node went on from a snapshot', () => {
+  it('is the same bytes for the same blocks, regardless of which snapshot a node started from', () => {
     const peers = fc.constantFrom(OPERATOR, ALICE, BOB, STRANGER, NODE)
     const subjects = fc.oneof(peers, fc.constantFrom('*', '@team'))
     const patterns = fc.constantFrom('*', 'a', 'a*', 'b.*', 'b.c')
@@ -195,7 +195,7 @@ describe("the catalog's state", () => {
     expect(held).to.be.greaterThan(100)
   })
 
-  it('is written as it ever was', () => {
+  it('keeps its encoding', () => {
     const state = closedCatalog()
     const done = apply(
       state,
@@ -233,7 +233,7 @@ describe("the catalog's state", () => {
     expect(() => decodeState(golden.subarray(0, 100))).to.throw(InvalidDescriptorError)
   })
 
-  it('judges by when a node took the command, and so by the right time again once a wrong clock was corrected', () => {
+  it('uses the time at which a node accepted the command, and so the right time again once a wrong clock is corrected', () => {
     const ahead = START + 30 * 86_400 * SECOND
     const give = (
       height: number,
@@ -267,7 +267,7 @@ describe("the catalog's state", () => {
     )
   })
 
-  it("refuses a command that a node took at a time far ahead of the master's", () => {
+  it("rejects a command that a node accepted at a time far ahead of the master's", () => {
     const command = {
       ...signed(OPERATOR, { keyGroup: { name: '@team', peers: [ALICE] } }, START + 3600 * SECOND),
       takenAt: START + 3600 * SECOND
@@ -278,13 +278,13 @@ describe("the catalog's state", () => {
     expect(state.timestamp).to.equal(START)
   })
 
-  it('takes no block twice', () => {
+  it('applies no block twice', () => {
     apply(state, streamNamed(OPERATOR, 'a'))
 
     expect(() => applyBlock(state, { height: 0, timestamp: START })).to.throw(InvalidArgumentError, 'applied before')
   })
 
-  it('takes a command once, near the time at which it was signed, and only a signed one', () => {
+  it('accepts a command only once, only if it is signed, and only near the time of its signature', () => {
     const command = grant(OPERATOR, ALICE, 'read', 'a')
 
     expect(apply(state, command)).to.deep.equal([undefined])
@@ -309,7 +309,7 @@ describe("the catalog's state", () => {
     expect(may(state, STRANGER, 'read', 'a')).to.equal(false)
   })
 
-  it('remembers so many commands at most, and goes on when they are old', () => {
+  it('remembers a limited number of commands, and accepts more when those are old', () => {
     for (let index = 0; index < JUDGED_MAX; index++) {
       state.judged.set(`filler ${index}`, START)
     }
@@ -322,7 +322,7 @@ describe("the catalog's state", () => {
     expect(applyAt(state, later, granted)).to.equal(undefined)
   })
 
-  it('has place for the commands of nodes and operators, whatever others say', () => {
+  it('reserves space for the commands of nodes and operators, however many commands others send', () => {
     apply(state, grant(OPERATOR, ALICE, 'admin', 'a*'), grant(OPERATOR, BOB, 'admin', 'a*'))
     const fill = (author: string, count: number): void => {
       for (let index = 0; index < count; index++) {
@@ -361,7 +361,7 @@ describe('streams in the catalog', () => {
     apply(state, grant(OPERATOR, ALICE, 'create', 'a*'), grant(OPERATOR, BOB, 'create', 'a*'))
   })
 
-  it('the first one for a name has it, if its creator may', () => {
+  it('the first stream with a name gets that name, if its creator has the permission', () => {
     expect(apply(state, streamNamed(STRANGER, 'a'))[0]).to.be.instanceOf(NotAllowedError).with.property('message').that
       .includes('create')
     expect(apply(state, streamNamed(ALICE, 'b'))[0]).to.be.instanceOf(NotAllowedError)
@@ -406,7 +406,7 @@ describe('streams in the catalog', () => {
     expect(apply(state, signed(ALICE, { streamRestored: { streamId } }))[0]).to.be.instanceOf(StreamNotFoundError)
   })
 
-  it('one that is removed takes its groups and the pipelines to it with it, and is found again by the name that it had', () => {
+  it('removing a stream also removes its groups and the pipelines to it, and it can still be found by its former name', () => {
     const billing = groupStreamName('a', 'billing')
     const copy = pipelineStreamName('a', 'copy')
     const { streamId } = hashOf(streamGenesis(ALICE, 'a'))
@@ -430,7 +430,7 @@ describe('streams in the catalog', () => {
     expect(names(state)).to.deep.equal(['a', billing, copy, 'ab', 'catalog'])
   })
 
-  it('the catalog itself stays', () => {
+  it('the catalog itself can not be removed', () => {
     const { streamId } = hashOf(state.genesisBytes)
 
     expect(apply(state, signed(OPERATOR, { streamRemoved: { streamId, graceMs: 0n } }))[0]).to.be.instanceOf(
@@ -454,7 +454,7 @@ describe('quotas in the catalog', () => {
   const removed = (name: string, graceMs: bigint): CatalogCommand =>
     signed(OPERATOR, { streamRemoved: { streamId: hashOf(streamGenesis(ALICE, name)).streamId, graceMs } })
 
-  it('streams are counted until they are purged, for all whom a grant names together', () => {
+  it('streams are counted until they are purged, together for all peers that a grant names', () => {
     apply(
       state,
       signed(OPERATOR, { keyGroup: { name: '@team', peers: [ALICE, BOB] } }),
@@ -481,7 +481,7 @@ describe('quotas in the catalog', () => {
     expect(apply(state, streamNamed(ALICE, 'team.c'))).to.deep.equal([undefined])
   })
 
-  it('consumer groups, which nodes create, are on the quota of who made their stream', () => {
+  it("consumer groups, which nodes create, count against the quota of their stream's creator", () => {
     const group = (name: string): CatalogCommand => streamNamed(NODE, groupStreamName('team.a', name))
     apply(state, bounded(ALICE, 'team.a', { streams: 2n, roomBytes: 3n * ofFirst }), streamNamed(ALICE, 'team.a'))
     expect(apply(state, group('first'))).to.deep.equal([undefined])
@@ -510,7 +510,7 @@ describe('quotas in the catalog', () => {
     expect(wrong[GROUPS_OF_STREAM_MAX]).to.be.instanceOf(CatalogFullError)
   })
 
-  it('a stream that goes on for another one is on the quota of who made that, and not twice', () => {
+  it("a stream that replaces another one counts once, against the quota of the old stream's creator", () => {
     apply(
       state,
       bounded(ALICE, 'team.*', { streams: 1n }),
@@ -530,7 +530,7 @@ describe('quotas in the catalog', () => {
     expect(apply(state, goesOn(OPERATOR, 'team.a', stream))).to.deep.equal([undefined])
   })
 
-  it('room is taken by first segments, then by what streams grow to, and not over the quota', () => {
+  it('space is charged for first segments, then for the growth of streams, and never beyond the quota', () => {
     const { streamId, id } = hashOf(streamGenesis(ALICE, 'a'))
     const grown = (author: string, roomBytes: bigint): CatalogCommand =>
       signed(author, { streamGrown: { streamId, roomBytes } })
@@ -594,7 +594,7 @@ describe('quotas in the catalog', () => {
     expect(mustAsk(9n * ofFirst)).to.equal(false)
   })
 
-  it('of several grants the most generous counts, and one without a quota bounds nothing', () => {
+  it('the most generous of several grants counts, and a grant without a quota is unlimited', () => {
     apply(state, bounded(ALICE, 'a*', { streams: 0n }), bounded(ALICE, '*', { streams: 1n }))
     expect(apply(state, streamNamed(ALICE, 'a'), streamNamed(ALICE, 'aa')).map(wrong => wrong?.name)).to.deep.equal([
       undefined,
@@ -605,7 +605,7 @@ describe('quotas in the catalog', () => {
     expect(apply(state, streamNamed(ALICE, 'aa'))).to.deep.equal([undefined])
   })
 
-  it('one that bounds nothing is refused', () => {
+  it('a quota that limits nothing is rejected', () => {
     const wrong = (rights: string[], quota: Quota): string | undefined =>
       apply(state, signed(OPERATOR, { granted: { subject: ALICE, rights, pattern: '*', quota } }))[0]?.message
 
@@ -635,7 +635,7 @@ describe('grants in the catalog', () => {
     ).to.equal(true)
   })
 
-  it('a right is for the streams that its pattern names, until its end', () => {
+  it('a permission applies to the streams that match its pattern, until it expires', () => {
     apply(
       state,
       signed(OPERATOR, {
@@ -653,7 +653,7 @@ describe('grants in the catalog', () => {
     expect(may(state, ALICE, 'append', 'orders.eu', { at: START + SECOND })).to.equal(false)
   })
 
-  it('a group has what was granted to it, for as long as it has the key', () => {
+  it('a key has the permissions of a key group for as long as it is a member', () => {
     apply(
       state,
       signed(OPERATOR, { keyGroup: { name: '@team', peers: [ALICE] } }),
@@ -675,7 +675,7 @@ describe('grants in the catalog', () => {
     expect(may(state, BOB, 'read', 'a')).to.equal(false)
   })
 
-  it('the creator of a stream is its admin and can grant access, unlike an admin by a grant to everybody', () => {
+  it('the creator of a stream is its admin and can grant access, unlike an admin by a grant to all peers', () => {
     apply(state, grant(OPERATOR, ALICE, 'create', 'a*'), streamNamed(ALICE, 'a'), grant(OPERATOR, '*', 'admin', 'open'))
 
     expect(may(state, ALICE, 'admin', 'a', { byName: true })).to.equal(true)
@@ -726,7 +726,7 @@ describe('grants in the catalog', () => {
       .to.deep.equal([undefined, undefined])
   })
 
-  it('who had a name in between has no say in a stream that is restored', () => {
+  it('a peer that used the name in between has no permission on a restored stream', () => {
     apply(state, grant(OPERATOR, ALICE, 'create', 'pay'), grant(OPERATOR, BOB, 'create', 'pay'))
     const removed = (creator: string): CatalogCommand =>
       signed(creator, {
@@ -841,7 +841,7 @@ describe('grants in the catalog', () => {
     })
     expect(apply(state, listed, signed(ALICE, { keyGroup: { name: '@team', peers: [ALICE] } })).map(err => err?.name))
       .to.deep.equal(['InvalidArgumentError', 'InvalidArgumentError'])
-    // removing a peer from them has
+    // but removing a peer from them is allowed
     const nobody = signed(ALICE, {
       streamListed: { streamId: hashOf(streamGenesis(BOB, 'own')).streamId, admins: { peers: [] } }
     })
@@ -855,7 +855,7 @@ describe('grants in the catalog', () => {
     ).to.deep.equal([undefined, undefined, undefined])
   })
 
-  it('what is granted by a right that ends goes with the stream, if it has no end itself', () => {
+  it('a grant without an expiry that rests on an expiring permission ends with the stream', () => {
     const lasting = signed(OPERATOR, {
       granted: { subject: ALICE, rights: ['admin'], pattern: 'pay', until: BigInt(START + SECOND) }
     })
@@ -878,7 +878,7 @@ describe('grants in the catalog', () => {
     expect(may(state, BOB, 'admin', 'pay')).to.equal(false)
   })
 
-  it('a group has its name back with its stream, unless another one has it', () => {
+  it('a group gets its name back when its stream is restored, unless another group has taken it', () => {
     const group = groupStreamName('a', 'billing')
     const { streamId } = hashOf(streamGenesis(ALICE, 'a'))
     apply(state, grant(OPERATOR, ALICE, 'create', 'a'), streamNamed(ALICE, 'a'), streamNamed(NODE, group))
@@ -896,7 +896,7 @@ describe('grants in the catalog', () => {
     }
   })
 
-  it('groups and streams that others go on for have no lists of their own', () => {
+  it('groups and replaced streams have no access lists of their own', () => {
     const group = groupStreamName('a', 'billing')
     const { id } = hashOf(streamGenesis(ALICE, 'a'))
     const listed = (author: string, creator: string, name: string): CatalogCommand =>
@@ -916,7 +916,7 @@ describe('grants in the catalog', () => {
     ])
   })
 
-  it('what is revoked ends, for what the pattern names, in the own lists of streams too', () => {
+  it('a revocation applies to all streams that match its pattern, including their own access lists', () => {
     apply(
       state,
       grant(OPERATOR, ALICE, 'create', '*'),
@@ -934,7 +934,7 @@ describe('grants in the catalog', () => {
     expect(may(state, BOB, 'read', 'b.c')).to.equal(true)
   })
 
-  it('operate is for operators to give, to keys by name; one stays', () => {
+  it('only operators grant operate, only to keys by name, and one operator always remains', () => {
     apply(state, grant(OPERATOR, ALICE, 'admin', '*'))
 
     expect(apply(state, grant(ALICE, BOB, 'operate', '*'))[0]).to.be.instanceOf(NotAllowedError)
@@ -973,7 +973,7 @@ describe('grants in the catalog', () => {
     }
   })
 
-  it('are bounded, since every node keeps them', () => {
+  it('are limited in number, since every node stores them', () => {
     const { rules, groups } = partOf(state, access)
     for (let index = rules.size; index < RULES_MAX; index++) {
       rules.set(`filler ${index}`, { subject: STRANGER, right: 'read', pattern: `s${index}`, by: OPERATOR, height: 0 })
@@ -1006,7 +1006,7 @@ describe('grants in the catalog', () => {
     ])
   })
 
-  it('a testnet lets everybody do everything but operate', () => {
+  it('a testnet grants all peers every permission except operate', () => {
     const open = foundCatalog(catalogGenesis({ operators: [OPERATOR], open: true }))
 
     expect((['create', 'append', 'read', 'admin', 'operate'] as const).map(right => may(open, STRANGER, right, 'a'))).to
@@ -1025,7 +1025,7 @@ function parts (state: CatalogState): string[] {
   )
 }
 
-describe('a stream that goes on in the place of another one', () => {
+describe('a stream that replaces another one', () => {
   it('takes over the name if an admin of the old stream requests it; the old stream stays available by its id', () => {
     const state = closedCatalog()
     const old = hashOf(streamGenesis(ALICE, 'a'))

@@ -16,7 +16,7 @@ import { catalogGenesis, START, STRANGER, streamGenesis } from './commands.js'
 import type { FollowedBlock } from '../../src/cluster/catalog-store.js'
 import type { CatalogSnapshotPart } from '../../src/protocols/admin/service.js'
 
-describe('what a node has followed of the catalog', () => {
+describe("a node's stored catalog state", () => {
   const genesis = catalogGenesis()
 
   it('is restored after every start, regardless of what was written last', async () => {
@@ -64,7 +64,7 @@ describe('what a node has followed of the catalog', () => {
     expect(writes).to.be.greaterThan(600).and.lessThan(605)
   })
 
-  it('is an error of the disk if it can not be read', async () => {
+  it('causes a disk error if it can not be read', async () => {
     const storage = { getValue: async () => Buffer.from('no state'), putValue: async () => {} }
 
     expect(await CatalogStore.load(storage, genesis, verifySignature).catch((err: unknown) => err)).to.be.instanceOf(
@@ -73,7 +73,7 @@ describe('what a node has followed of the catalog', () => {
   })
 })
 
-describe('what a node that joins takes over of the catalog', () => {
+describe('the catalog state that a joining node takes over', () => {
   const state = Buffer.from('a state')
   const [right, wrong] = [{ end: 5, hash: sha256(state) }, { end: 5, hash: sha256(Buffer.from('another')) }]
   const told = async (
@@ -97,12 +97,12 @@ describe('what a node that joins takes over of the catalog', () => {
     expect(await told({ a: right })).to.equal(undefined)
   })
 
-  it('is not believed if it is not what they agree on', async () => {
+  it('is rejected if it differs from what the shards agree on', async () => {
     expect(await told({ a: wrong, b: wrong, c: right })).to.equal(undefined)
     expect(await told({ a: { ...right, state: Buffer.alloc(0) }, b: right })).to.equal('a state')
   })
 
-  it('stands where a segment ended, wherever it is taken up again', async () => {
+  it('is the state at the end of a segment, wherever it is resumed', async () => {
     const values = new Map<string, Uint8Array>()
     const storage = {
       getValue: async (name: string) => values.get(name),
@@ -135,8 +135,8 @@ describe('what a node that joins takes over of the catalog', () => {
   })
 })
 
-describe('a node that ends just when the catalog has gone on with another segment', () => {
-  it('knows with what that began all the same', async () => {
+describe('a node that stops just when the catalog has rolled to another segment', () => {
+  it('still knows the state with which that segment began', async () => {
     const values = new Map<string, Uint8Array>()
     const storage = {
       getValue: async (name: string) => values.get(name),
@@ -175,7 +175,7 @@ describe('a node that ends just when the catalog has gone on with another segmen
 })
 
 describe('a node that follows the catalog on a disk that is full for a while', () => {
-  it('goes on where it was, also where a segment of the catalog ends', async () => {
+  it('resumes where it was, also at the end of a segment of the catalog', async () => {
     const values = new Map<string, Uint8Array>()
     const refused = new Set<string>()
     const catalog = new CatalogActor({

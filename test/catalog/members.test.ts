@@ -54,7 +54,7 @@ describe('the members of a cluster, in its catalog', () => {
     state = closedCatalog()
   })
 
-  it('are those of its genesis at first, and say themselves where they are', () => {
+  it('are those of its genesis at first, and announce their own addresses', () => {
     expect(names()).to.deep.equal([NODE])
     expect(apply(state, signed(NODE, { nodeDescribed: told() }), signed(STRANGER, { nodeDescribed: told() }))[1]).to.be
       .instanceOf(NodeNotFoundError)
@@ -115,7 +115,7 @@ describe('the members of a cluster, in its catalog', () => {
       .includes('no longer an operator')
   })
 
-  it('are not admitted by a ticket that was withdrawn, and those whom it has admitted stay', () => {
+  it('are not admitted by a withdrawn ticket, but those that it admitted before stay', () => {
     const withdraw = (author: string): CatalogCommand => signed(author, { ticketWithdrawn: { key: TICKET } })
     apply(state, ticket(2), admit(TICKET, ALICE))
     expect(validTickets(partOf(state, members), START).map(({ key, uses }) => [key, uses])).to.deep.equal([[TICKET, 1]])
@@ -162,7 +162,7 @@ describe('the members of a cluster, in its catalog', () => {
     expect(apply(state, admit(OPERATOR, ALICE))).to.deep.equal([undefined])
   })
 
-  it('are never none, and never more than a cluster may have', () => {
+  it('number at least one, and at most the limit of a cluster', () => {
     expect(apply(state, remove(OPERATOR, NODE, 0))[0]).to.have.property('message').that.includes('is the last node')
     expect(apply(state, remove(OPERATOR, STRANGER, 0))[0]).to.be.instanceOf(NodeNotFoundError)
     const part = partOf(state, members)
@@ -172,7 +172,7 @@ describe('the members of a cluster, in its catalog', () => {
     expect(apply(state, admit(OPERATOR, ALICE))[0]).to.be.instanceOf(CatalogFullError)
   })
 
-  it('are replaced by one that joins by a ticket for that, in one block', () => {
+  it('are replaced in one block by a node that joins with a replacement ticket', () => {
     apply(state, ticket(), admit(TICKET, ALICE))
     expect(apply(state, ticket(1, undefined, STRANGER))[0]).to.be.instanceOf(NodeNotFoundError)
     expect(apply(state, ticket(2, undefined, ALICE))[0]).to.be.instanceOf(InvalidArgumentError)
@@ -197,7 +197,7 @@ describe('the members of a cluster, in its catalog', () => {
       .that.includes('resume another node')
   })
 
-  it('are lost if others say so, a third of them at most, until they say something themselves', () => {
+  it('are lost if other nodes declare it, a third of them at most, until they send a command themselves', () => {
     const lose = (author: string, peerId: string): CatalogCommand => signed(author, { nodeLost: { peerId } })
     const lost = (): string[] =>
       [...partOf(state, members).members.values()].filter(({ lost }) => lost != null).map(({ peerId }) => peerId)

@@ -165,7 +165,7 @@ describe('a receipt', () => {
     ['a segment of another length', { segmentId: new Uint8Array(33) }],
     ['an epoch beyond safe integers', { epoch: 1n << 53n }],
     ['an end beyond safe integers', { end: 1n << 63n }],
-    ['a peer id that is none', { signatures: [{ ...signature, peerId: 'somebody' }] }],
+    ['an invalid peer id', { signatures: [{ ...signature, peerId: 'somebody' }] }],
     ['an incarnation of another length', { signatures: [{ ...signature, incarnation: new Uint8Array(15) }] }],
     ['a signature of another length', { signatures: [{ ...signature, signature: new Uint8Array(65) }] }],
     ['more signatures than there can be shards', {

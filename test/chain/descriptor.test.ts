@@ -63,12 +63,12 @@ describe('descriptors', () => {
       shards: [first, second, { ...first, incarnation: second.incarnation }]
     }, /two shards/],
     [
-      'a peer id that is none',
+      'an invalid peer id',
       { ...laterDescriptor, shards: [first, second, { ...third, peerId: 'third' }] },
       /Ed25519/
     ],
     [
-      'an incarnation that is none',
+      'an invalid incarnation',
       { ...laterDescriptor, shards: [first, second, { ...third, incarnation: 'ff' }] },
       /incarnation/
     ],
@@ -98,7 +98,7 @@ describe('descriptors', () => {
     ['frames without room for a block', withSettings({ frameBytesMax: 135 }), /frame bytes/],
     ['frames over the limit of all', withSettings({ frameBytesMax: 2 ** 20 + 1 }), /frame bytes/],
     ['a durability that there is not', withSettings({ durability: 'never' as 'sync' }), /durability/],
-    ['a writer that is no peer', withSettings({ writers: ['somebody'] }), /writers/],
+    ['a writer that is not a peer id', withSettings({ writers: ['somebody'] }), /writers/],
     ['too many readers', withSettings({ readers: new Array<string>(PEERS_MAX + 1).fill('*') }), /readers/],
     ['a negative retention', withSettings({ retention: { bytes: 0, ageMs: -1, segments: 0 } }), /retention ageMs/]
   ]
@@ -160,7 +160,7 @@ describe('descriptors', () => {
     expect([1, 2, 3, 4, 5, 9].map(majority)).to.deep.equal([1, 2, 2, 3, 3, 5])
   })
 
-  it('list peers by id, or everybody', () => {
+  it('list peers by id, or allow every peer', () => {
     expect(isListed(['*'], first.peerId)).to.equal(true)
     expect(isListed([first.peerId], first.peerId)).to.equal(true)
     expect(isListed([first.peerId], second.peerId)).to.equal(false)

@@ -69,7 +69,7 @@ export class SignedStream {
   readonly seals: CertifiedSeal[] = []
   readonly segments: DescribedSegment[]
   readonly frames: Frame[] = []
-  /** who the present segment's shards are, as indexes of `signers` */
+  /** the present segment's shards, as indexes of `signers` */
   signers = [0, 1, 2]
   epoch = 1
   #timestamp = 1_700_000_000_000_002

@@ -81,7 +81,7 @@ describe('catenary append', () => {
     })
   })
 
-  describe('refuses beforehand what can be refused', () => {
+  describe('rejects invalid input before it appends anything', () => {
     for (
       const [what, line, message] of [
         ['a file that is not there', 'append orders one nothing', /^catenary: InvalidArgument: .*nothing: ENOENT/],
@@ -158,7 +158,7 @@ describe('catenary append', () => {
       )
     })
 
-    it('appends no part of a record, and goes on at one', async () => {
+    it('appends no part of a record, and resumes at the start of one', async () => {
       const input = Buffer.concat(['one', 'two', 'three'].map(record))
       const { code, stderr } = await shell.run('append orders --binary', input.subarray(0, -1))
 
@@ -216,7 +216,7 @@ describe('catenary append', () => {
       )
     })
 
-    it('knows that what was refused is not there', async () => {
+    it('reports refused lines as not appended', async () => {
       shell.cluster.nodes.forEach(node => {
         node.appendErrors.push(new NotAllowedError('me', 'write', 'orders'))
       })
@@ -279,7 +279,7 @@ describe('catenary append', () => {
       expect(await holds('--data a --data nothing')).to.contain('read nothing: ')
     })
 
-    it('much in pieces, while others write', async () => {
+    it('a large input in pieces, while other clients write', async () => {
       await shell.run('stream create much --segment-size 1GiB')
       await write('data', Array.from({ length: 100 }, (_, index) => `${index} ${'x'.repeat(100_000)}\n`).join(''))
       const appending = shell.run('append much data --proof r.json')

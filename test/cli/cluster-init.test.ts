@@ -18,7 +18,7 @@ function places (options: Omit<ClusterInitArguments, 'folder'>): string[] {
 }
 
 describe('cluster init', () => {
-  it('puts a node on each host, at one port, and takes each host for a zone', () => {
+  it('puts a node on each host, at one port, and treats each host as a zone', () => {
     expect(places({ hosts: ['a.example', '10.0.0.2', '::1'], port: 4000 })).to.deep.equal([
       '/dns/a.example/tcp/4000 a.example',
       '/ip4/10.0.0.2/tcp/4000 10.0.0.2',

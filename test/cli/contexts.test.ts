@@ -48,7 +48,7 @@ describe('contexts', () => {
     expect((await stat(join(home, '.config/catenary/contexts.json'))).mode & 0o077).to.equal(0)
   })
 
-  it('say who one is, unless the line or the environment does', async () => {
+  it('select the key, unless the command line or the environment does', async () => {
     const keys = async (line: string): Promise<string | undefined> => {
       expect(await shell.run(line)).to.include({ code: 0 })
       return shell.came?.keyFile
@@ -91,7 +91,7 @@ describe('contexts', () => {
     expect(contexts).to.deep.equal({ named: { peers: [first], key }, told: { peers: [first] } })
   })
 
-  it('that are not there are named, with those that are', async () => {
+  it('that do not exist cause an error that lists the existing ones', async () => {
     await shell.run(`context add prod --peer ${peers}`)
 
     expect(await shell.run('stream list --context prot')).to.include({ code: 2 }).and.have.property('stderr').that
@@ -101,7 +101,7 @@ describe('contexts', () => {
     expect(await shell.run('stream list')).to.include({ code: 2 })
   })
 
-  it('note how far the catalog was followed when nodes are changed, and believe no other one', async () => {
+  it("record the catalog's position when nodes are changed, and reject a different catalog", async () => {
     const catalog = shell.cluster.create(
       { settings: { ...settings, name: 'catalog' }, nonce: '00'.repeat(16) },
       signer(0).peerId

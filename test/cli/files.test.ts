@@ -16,13 +16,13 @@ describe('a file on the command line', () => {
     await rm(folder, { recursive: true })
   })
 
-  it('is a key, read from where one is', async () => {
+  it('is read as a key if it contains one', async () => {
     const made = await makeKey(join(folder, 'key'))
 
     expect(peerIdOf(await keyOf('key', folder))).to.equal(peerIdOf(made))
   })
 
-  it('is no key: refused by its name, with what is wrong with it, and left as it is', async () => {
+  it('that is not a key is rejected with its name and the reason, and left unchanged', async () => {
     await writeFile(join(folder, 'other'), 'no key')
     await chmod(join(folder, 'other'), 0o644)
 
@@ -42,7 +42,7 @@ describe('a file on the command line', () => {
     expect((await stat(join(folder, 'other'))).mode & 0o777).to.equal(0o644)
   })
 
-  it("is a cluster's, or the folder that has it, and refused by its name else", async () => {
+  it("is a cluster's file or its folder, and is otherwise rejected with its name", async () => {
     const { cluster } = await initCluster(join(folder, 'made'), { nodes: 1 })
     await writeFile(join(folder, 'other'), '{}')
 

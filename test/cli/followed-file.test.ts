@@ -85,7 +85,7 @@ describe('a log file that is followed', () => {
     await comes('one', 'two')
   })
 
-  it('goes on after it was renamed, with what was written to it late', async () => {
+  it('continues after it was renamed, with what was written to it late', async () => {
     await writeFile(path, 'one\n')
     await comes('one')
     await inPause(async () => {
@@ -97,7 +97,7 @@ describe('a log file that is followed', () => {
     await comes('one', 'two', 'three', 'four', 'five')
   })
 
-  it('goes on after it was copied and truncated', async () => {
+  it('continues after it was copied and truncated', async () => {
     await writeFile(path, 'one\n')
     await comes('one')
     await appendFile(path, 'two\n')
@@ -142,7 +142,7 @@ describe('a log file that is followed', () => {
     expect(notes).to.deep.equal([])
   })
 
-  it('goes on without a line that no block can hold', async () => {
+  it('skips a line that no block can hold', async () => {
     await writeFile(path, `one\n${'x'.repeat(101)}\n${'y'.repeat(3 * 1024 * 1024)}\n${'z'.repeat(100)}\n`)
     await comes('one', 'z'.repeat(100))
     expect(notes.map(note => /byte \d+/.exec(note)?.[0])).to.deep.equal(['byte 4', 'byte 106'])

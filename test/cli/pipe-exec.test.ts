@@ -66,7 +66,7 @@ describe('pipe --exec', () => {
     return blocks
   }
 
-  it('stops at a command that answers a block more than once, and takes none of that for another block', async () => {
+  it('stops at a command that answers a block more than once, and does not use the extra answer for another block', async () => {
     const client = await cluster.operator()
     const source = await client.createStream('source', { replication: 1 })
     const target = await client.createStream('twice', { replication: 1 })

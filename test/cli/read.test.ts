@@ -29,7 +29,7 @@ describe('catenary read', () => {
     expect(await shell.run('read orders --last 2 --from 1')).to.include({ code: 2, stdout: '' })
   })
 
-  it('fails if it is interrupted, since what came is not all; who follows ends it so', async () => {
+  it('fails if it is interrupted, since its output is incomplete, unless it follows the stream', async () => {
     shell.interrupt.abort(new ClosedError('interrupted'))
     expect(await shell.run('read orders')).to.include({ code: 1, stderr: 'catenary: Closed: interrupted\n' })
     expect(await shell.run('follow orders')).to.include({ code: 0, stderr: '' })

@@ -42,7 +42,7 @@ describe('catenary with a stream of records', () => {
     expect(JSON.parse((await shell.run(`fetch ${token} --json`)).stdout)).to.include({ key: 'ada', value: 'London' })
   })
 
-  it('proves lines that became records, as they were made of them', async () => {
+  it('proves lines that were appended as records, in the form in which they were stored', async () => {
     shell.cwd = await mkdtemp(join(tmpdir(), 'catenary-records-'))
     try {
       await writeFile(join(shell.cwd, 'users'), 'ada:London\nalan:\n')

@@ -14,7 +14,7 @@ describe('the command line', () => {
     shell = new FakeShell()
   })
 
-  describe('when it can not be right', () => {
+  describe('with invalid arguments', () => {
     // what a message has to name: its wording is free
     for (
       const [line, message] of [
@@ -106,7 +106,7 @@ describe('the command line', () => {
       expect(JSON.parse(stderr)).to.include({ error: 'Usage', retryable: false })
     })
 
-    it('asks for peers where there are none', async () => {
+    it('asks for peers if none are configured', async () => {
       delete shell.env.CATENARY_PEERS
       const { code, stderr } = await shell.run('status')
 
@@ -116,7 +116,7 @@ describe('the command line', () => {
     })
   })
 
-  it('shows what there is, with descriptions and defaults', async () => {
+  it('lists commands and options, with descriptions and defaults', async () => {
     const { code, stdout } = await shell.run('--help')
     expect(code).to.equal(0)
     for (const command of [
@@ -207,7 +207,7 @@ describe('the command line', () => {
       await shell.run('stream create orders --segment-size 1MiB')
     })
 
-    it('makes, lists and shows streams', async () => {
+    it('creates, lists and shows streams', async () => {
       const created = await shell.run('stream create other --replication 2 --json')
       expect(created.code).to.equal(0)
       const { stream, settings } = JSON.parse(created.stdout)
@@ -294,7 +294,7 @@ describe('the command line', () => {
       expect(stderr).to.match(/^catenary: StreamExists: Stream orders .*b\w+\n$/)
     })
 
-    it('gives an error as an object with --json', async () => {
+    it('prints an error as an object with --json', async () => {
       const { code, stderr } = await shell.run('read nothing --json')
 
       expect(code).to.equal(1)
@@ -325,7 +325,7 @@ describe('the command line', () => {
       expect(first).to.have.length(107)
     })
 
-    it('gives objects, one a line, with --json', async () => {
+    it('prints one object per line with --json', async () => {
       const { stdout, stderr } = await shell.run('append orders --tokens --json', 'one\ntwo\n')
       const tokens = stdout.trim().split('\n').map(line => JSON.parse(line))
       expect(tokens.map(({ height }) => height)).to.deep.equal([0, 1])
@@ -367,7 +367,7 @@ describe('the command line', () => {
       expect(JSON.parse((await shell.run('read orders --limit 1 --json')).stdout)).to.include({ dataBase64: '/wo=' })
     })
 
-    it("takes a part of a node's id for it where only one has that", async () => {
+    it("accepts a part of a node's id if only one node matches", async () => {
       const { peerId } = shell.cluster.node(1)
       expect((await shell.run(`node info …${peerId.slice(-8)}`)).stdout).to.contain(peerId)
       expect(await shell.run('node info 12D3Koo')).to.include({ code: 2 }).and.have.property('stderr').that.contains(
@@ -378,7 +378,7 @@ describe('the command line', () => {
       )
     })
 
-    it('gives records as they are, with their keys, and takes them back', async () => {
+    it('prints records unchanged, with their keys, and accepts that output as input', async () => {
       for (const name of ['users', 'restored']) {
         await shell.run(`stream create ${name} --content records`)
       }
@@ -453,7 +453,7 @@ describe('the command line', () => {
       expect(await shell.run('stream settings orders --retention 7')).to.include({ code: 2 })
     })
 
-    it('trims before a place, which must be given', async () => {
+    it('trims before a position, which must be given', async () => {
       await shell.run('append orders', 'one\ntwo\n')
       const { code, stdout, stderr } = await shell.run('stream trim orders --before 1')
       expect({ code, stdout }).to.deep.equal({ code: 0, stdout: '' })
@@ -601,7 +601,7 @@ describe('the command line', () => {
       )
     })
 
-    it('shows the cluster, with nodes that are away', async () => {
+    it('shows the cluster, with nodes that are unreachable', async () => {
       shell.cluster.node(1).isDown = true
       const { code, stdout } = await shell.run('status')
       expect(code).to.equal(0)
@@ -626,7 +626,7 @@ describe('the command line', () => {
     expect((await shell.run('scrub --node nobody')).code).to.equal(1)
   })
 
-  it('hands clusters and nodes to those who run them', async () => {
+  it('passes cluster and node commands to the code that runs them', async () => {
     await shell.run('testnet --nodes 5 --data d --demo --input f')
     const alone = {
       kafka: undefined,

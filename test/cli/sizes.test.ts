@@ -33,7 +33,7 @@ describe('values on the command line', () => {
     expect(formatTime(1_700_000_000_000_000)).to.equal('2023-11-14T22:13:20.000Z')
   })
 
-  it('say what is kept: a time, a size, a number of segments, or all', () => {
+  it('specify retention: a time, a size, a number of segments, or all', () => {
     const given = [['7d'], ['90min', '50GiB'], ['20segments', '1w'], ['all']]
     const kept = [
       { ageMs: 604_800_000 },
@@ -53,7 +53,7 @@ describe('values on the command line', () => {
     }
   })
 
-  it('are places: start, end, heights, tokens and times', () => {
+  it('are positions: start, end, heights, tokens and times', () => {
     const id = `b${'a'.repeat(52)}`
     expect(['start', 'end', '0', '12', `${id}.${id}`].map(parsePlace)).to.deep.equal([
       'start',

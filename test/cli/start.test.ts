@@ -61,7 +61,7 @@ describe('what is quick to start', () => {
     ])
   })
 
-  it('loads no libp2p, DHT, gossip or database for an import, nor a parser to say what is known', async () => {
+  it('loads no libp2p, DHT, gossip or database for an import, and no parser for precomputed output', async () => {
     // the bundler writes above each module where it came from
     const modulesOf = (loaded: string): string[] =>
       loaded.split('\n').filter(url => url.startsWith('file:'))

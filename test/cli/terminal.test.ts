@@ -39,7 +39,7 @@ describe('the output of a command', () => {
     expect(pipe.taken).to.equal(3)
   })
 
-  it('has everybody who writes meanwhile wait for the same room', async () => {
+  it('lets all concurrent writes wait for the same drain', async () => {
     const pipe = new SlowPipe()
     const output = outputTo(pipe)
     const idle = pipe.listening
@@ -133,7 +133,7 @@ describe('the output of a command', () => {
     ).to.match(/^\\u001b\]0;title.*\\u009b2K.*all is well\r\n\tü\n$/)
   })
 
-  it('keeps text of others on its line', async () => {
+  it('keeps text from other peers on one line', async () => {
     const screen = new Screen(false)
     outputTo(screen).say({}, ['paused: no disk\n  appended 5 blocks', 'next'])
     expect(screen.text).to.equal('paused: no disk appended 5 blocks\nnext\n')

@@ -30,7 +30,7 @@ describe("a testnet's folder", () => {
   const files = async (): Promise<unknown[]> =>
     Promise.all((await readdir(data)).map(async name => [name, (await stat(join(data, name))).mtimeMs]))
 
-  it('is of the testnet that runs there, which a second one names, and leaves alone', async () => {
+  it('belongs to the testnet that runs there: a second testnet names it, and leaves it alone', async () => {
     const testnet = await startTestnet({ nodes: 1, data })
     try {
       const before = await files()
@@ -77,7 +77,7 @@ describe("a testnet's folder", () => {
     expect(await text(stdout)).to.match(/^http:\/\/127\.0\.0\.1:\d+\/[\w-]{22}\/$/m)
   })
 
-  it('has a node that was killed named, while the others go on', async () => {
+  it('names a node that was killed, while the others keep running', async () => {
     const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]
     const interrupt = new AbortController()
     await (await startTestnet({ nodes: 1, data })).stop()
@@ -102,7 +102,7 @@ describe("a testnet's folder", () => {
     expect(said.at(-1)).to.contain(`${join(data, 'node-1')}.log`)
   })
 
-  it('is not of one that was killed, not even if another process has its number now', async () => {
+  it('is not held by a testnet that was killed, even if another process has its pid now', async () => {
     const { pid, started } = await thisProcess()
     for (const dead of [{ pid: 2 ** 30, nodes: [] }, { pid, started: `${started ?? ''}0`, nodes: [] }, 'nonsense']) {
       await writeFile(join(data, 'testnet.json'), JSON.stringify(dead))

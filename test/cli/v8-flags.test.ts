@@ -4,7 +4,7 @@ import { expect } from 'chai'
 
 const ENGINE = new URL('../../src/cli/v8-flags.js', import.meta.url).href
 
-/** Has V8 mark everything on its own account, by more memory outside of its heap than it lets gather. */
+/** Makes V8 start a full mark on its own, by allocating more external memory than it tolerates. */
 const MARKED_ONCE = `
   import { setTimeout } from 'node:timers/promises'
   import { raiseHeapLimit } from '${ENGINE}'

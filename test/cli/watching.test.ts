@@ -46,7 +46,7 @@ describe('watching on the command line', () => {
     expect(looks.at(-1)).to.equal(false)
   })
 
-  it('fails if it was to look once, and was interrupted before it had', async () => {
+  it('fails if a single check is interrupted before it has finished', async () => {
     shell.interrupt.abort(new ClosedError('interrupted'))
     expect(await shell.run('status --json')).to.include({ code: 1, stdout: '' })
     expect(await shell.run('status --watch --json')).to.include({ code: 0, stdout: '' })

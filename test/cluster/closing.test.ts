@@ -105,7 +105,7 @@ describe('a client of real nodes', () => {
     try {
       const followed = await client.openStream('orders')
       await followed.append(Buffer.from('block'))
-      // each connection has timers of its own: all are there from here on
+      // each connection has timers of its own: all exist from here on
       await eventually(
         'it is connected to all nodes',
         async () =>

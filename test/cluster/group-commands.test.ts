@@ -273,7 +273,7 @@ describe('the commands of groups and pipelines', () => {
       map: block => block.record(),
       signal: done.signal
     })
-    await eventually('the copies are there', async () => (await copies.poll()).length === 3)
+    await eventually('the copies exist', async () => (await copies.poll()).length === 3)
     done.abort()
     await piped
 

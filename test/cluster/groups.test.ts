@@ -174,7 +174,7 @@ describe('a consumer group', () => {
     for await (const { height } of stream.stream({ from: kept })) {
       expect(heights.has(height), `height ${height}`).to.equal(true)
     }
-    // what isn't there can't be missed
+    // a block that doesn't exist can't be missed
     const { lost } = await group.info()
     await group.moveTo(0)
     expect(await group.info()).to.include({ lost, next: kept })
@@ -505,7 +505,7 @@ describe('a consumer group', () => {
       'name',
       'StreamNotFoundError'
     )
-    // who asks for no order takes part in whatever it is
+    // a member that requests no order joins the group with whichever order it has
     await stream.group('strict', { order: 'strict' }).create()
     expect(await stream.group('strict').create()).to.include({ order: 'strict' })
   })

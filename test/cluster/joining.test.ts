@@ -216,7 +216,7 @@ describe('a cluster that grows and shrinks', () => {
     expect(await numbersIn(stream)).to.deep.equal(all)
     await stream.append('still there')
 
-    // who knows one node learns from it where the rest is, though none of the first shards is left
+    // a client that knows one node learns from it where the rest is, though none of the first shards is left
     const newest = (await only.info()).segments.at(-1)!
     for (const { addresses } of nodes.slice(1)) {
       const client = await connect({

@@ -13,7 +13,7 @@ const SEGMENT_BYTES = 64 * 1024
 describe('a stream that has permanently lost its majority', () => {
   let cluster: LocalCluster
   let operator: Client
-  /** the same, who gives up sooner */
+  /** the same operator, with a shorter timeout */
   let hasty: Client
 
   before(async () => {

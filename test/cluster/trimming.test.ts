@@ -53,7 +53,7 @@ describe('trimming', () => {
     const from = await stream.trim({ before: before.token })
     const left = blocks.filter(({ height }) => height >= from)
     expect(from).to.be.greaterThan(0).and.at.most(before.height)
-    // though nodes may hear of it later
+    // though nodes may learn of it later
     expect((await collect({ from: 'start' })).map(({ token }) => token)).to.deep.equal(left.map(({ token }) => token))
 
     for (const place of [0, blocks[0]!.token, new Date(0)]) {

@@ -48,7 +48,7 @@ describe('docs/protocol.md', () => {
     }
   })
 
-  it('has a row of every protocol, with who speaks it and how many streams there may be', () => {
+  it('has a row for every protocol, with its users and its maximum number of streams', () => {
     for (const { protocol, between, maxConcurrent } of [
       ADMIN,
       DIRECTORY,

@@ -76,7 +76,7 @@ const frames = samplesOf('frame-')
 type Examples = Record<string, Record<string, { readonly request?: string, readonly answer?: string }>>
 const calls = JSON.parse(readFileSync(join(FIXTURES, 'calls.json'), 'utf8')) as Examples
 
-/** A peer may answer that it has failed inside: that is no fault of who reads it. */
+/** A peer may answer that it has failed inside: that is not the reader's fault. */
 function readReply (table: typeof ADMIN, call: 'status', bytes: Buffer): unknown {
   try {
     return decodeReply(table, call, bytes, 'a peer')

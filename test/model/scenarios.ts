@@ -19,7 +19,7 @@ export interface Bounds {
    * be lost @default false
    */
   readonly lazy?: boolean
-  /** who dies has marked what it knew to be decided, as of then, or may have @default undefined: it has no mark */
+  /** whether a shard that dies has saved its commit mark, or may have @default undefined: it has no mark */
   readonly marks?: 'always' | 'sometimes'
   /** readers ask masters for receipts @default false */
   readonly receipts?: boolean

@@ -144,7 +144,7 @@ function movedCore (core: ShardState, places: Places): ShardState {
   }
 }
 
-/** Who voted, whatever else is known of each vote. */
+/** The voters, regardless of what else is known of each vote. */
 function movedVotes (
   votes: ReadonlySet<ShardIndex> | ReadonlyMap<ShardIndex, unknown>,
   places: Places

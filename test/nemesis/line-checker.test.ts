@@ -22,7 +22,7 @@ function check (found: readonly FoundLine[], acked: readonly FoundLine[] = LINES
 }
 
 describe('the checker of lines', () => {
-  it('finds nothing wrong where nothing is', () => {
+  it('finds nothing wrong with a correct stream', () => {
     expect(check(LINES)).to.deep.equal({ acknowledged: 4, found: 4, lost: [], duplicated: [], outOfOrder: [] })
   })
 
@@ -43,7 +43,7 @@ describe('the checker of lines', () => {
 
   it('notices an unacknowledged line that is skipped', () => {
     const { lost } = check(LINES.filter(line => line.token !== 't3'), [LINES[3]!])
-    expect(lost).to.deep.equal(["a line 2 isn't there, and line 3 is"])
+    expect(lost).to.deep.equal(['a line 2 is missing, but line 3 exists'])
   })
 
   it('notices a line that exists twice, or was acknowledged at two positions', () => {

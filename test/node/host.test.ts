@@ -238,7 +238,7 @@ describe("a node's host", () => {
 
     members.set([...members.all(), { peerId: stranger.peerId, incarnation: '', zone: '', addresses: [] }])
     await eventually(
-      'the subscription of who became a member while connected',
+      'the subscription of a peer that became a member while connected',
       () => subscribers(first, topic).includes(stranger.peerId)
     )
   })

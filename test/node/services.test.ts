@@ -101,7 +101,7 @@ describe('a node without a shard of the segment that contains a repeated append'
         yield { type: 'frames', bytes: placed.bytes }
       }
     }
-    // a shard of it has left the cluster, another one doesn't answer, and who took over is asked last
+    // a shard of it has left the cluster, another one doesn't answer, and the node that took over is asked last
     const listed = {
       stream,
       segment,

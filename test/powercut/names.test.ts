@@ -53,7 +53,7 @@ describe('the names that a power cut may take back', () => {
     expect(undone(all, true)).to.deep.equal(['make two'])
   })
 
-  it('are none that a kept one stands on', () => {
+  it('include none that a kept name depends on', () => {
     const all = notes(['make folder', 0, 'a'], ['make', 1, 'a/one'], ['sync', 1, '', 2])
     expect(undone(all, false)).to.deep.equal([])
   })

@@ -126,7 +126,7 @@ describe('unary calls', () => {
           return answer
         }
       }, allowAll)
-      // libp2p as anybody has it gives a connection up that has many streams before it is set up
+      // stock libp2p drops a connection that has many streams before it is set up
       await lookup('first')
       const asked = Array.from({ length: 200 }, async (_, index) => await lookup(`stream-${index}`, giveUpSignal()))
 

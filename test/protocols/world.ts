@@ -73,7 +73,7 @@ export class World {
   }
 }
 
-/** libp2p as anybody has it: nothing of Catenary's. */
+/** A stock libp2p node, without anything of Catenary. */
 export async function startLibp2p (): Promise<Libp2p> {
   return await createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
@@ -99,7 +99,7 @@ export async function channelPair (messageBytesMax = MiB): Promise<[Channel, Cha
   return [channel, new Channel(stream, { messageBytesMax })]
 }
 
-/** Lets everybody do everything. */
+/** Allows every peer everything. */
 export const allowAll: Guard = async () => {}
 
 /** Returns a member list of these peers, which can change. */

@@ -171,7 +171,7 @@ describe('a disk with a journal', () => {
               })
               memory.crash()
               await comeBack()
-              // what was to be cut may be there still
+              // the truncated data may still exist
               const now = textOf(memory, names[one.file]!)
               expect(before.startsWith(now) && now.length >= kept, `${now} of ${before}, cut to ${kept}`).to.equal(true)
               model[one.file] = now
@@ -309,7 +309,7 @@ describe('a disk with a journal', () => {
         await file.close()
       }))
       await disk.close()
-      // nothing is owed to anybody
+      // nothing was acknowledged
       expect(memory.sizeOf(JOURNAL_FILE)).to.equal(-1)
     })
 

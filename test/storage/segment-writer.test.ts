@@ -256,7 +256,7 @@ describe('SegmentWriter', () => {
     expect(file.memory.subarray(START + (frames[0]?.length ?? 0)).every(byte => byte === 0)).to.equal(true)
   })
 
-  it("fails everybody after a failure, with the file's name and the disk's reason", async () => {
+  it("fails all pending writes after a failure, with the file's name and the disk's reason", async () => {
     stage(0)
     const first = writer.sync()
     await file.syncing()

@@ -1,4 +1,4 @@
-# How many nodes. The first three begin the cluster, and need one another for that; all others join it, at once or later. A node that
+# How many nodes. The first three begin the cluster, and need one another for that; all others join it, immediately or later. A node that
 # is to go is drained and removed first: the highest number leaves, as docs/operations.md says.
 replicas: 3
 

@@ -1,4 +1,4 @@
-/** What the web console costs: who opens it, the nodes, and those who write meanwhile. In a real Chromium. */
+/** Measures, in a real Chromium, what the web console costs its user, the nodes, and concurrent writers. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { get } from 'node:http'
 import { tmpdir } from 'node:os'

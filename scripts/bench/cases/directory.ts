@@ -120,7 +120,7 @@ async function measure (
   for (let round = 0; round < SEGMENTS; round++) {
     for (const segment of sample) {
       if (knowing.find(segment) == null) {
-        throw new Error(`segment ${segment} was learned, and isn't there`)
+        throw new Error(`segment ${segment} was learned, but is missing`)
       }
     }
   }

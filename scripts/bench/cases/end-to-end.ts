@@ -8,7 +8,7 @@ const COPIES = 3
 const RATES = [1000, 50_000]
 /** of the slower rate, in ms */
 const P99_GOAL = 3
-/** a load that took longer than it was to by more than this wasn't kept up with */
+/** a load that overruns its planned time by more than this factor counts as not kept up with */
 const KEPT_UP = 1.05
 
 export const endToEnd: BenchCase = {

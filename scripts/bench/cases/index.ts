@@ -1,6 +1,6 @@
 /**
  * All cases, in the order in which they run: those that need the same clusters side by side, and latencies after
- * throughput, when all servers have been at work for a while and everybody's code is compiled.
+ * throughput, when all servers have been at work for a while and their code is compiled.
  */
 import { append } from './append.js'
 import { chain } from './chain.js'

@@ -17,7 +17,7 @@ export async function cpuMsOf (args: readonly string[], peers: readonly string[]
     stdio: ['pipe', 'ignore', 'inherit', 'pipe'],
     env: { ...process.env, CATENARY_PEERS: peers.join() }
   })
-  child.stdin!.on('error', () => {/* who reads nothing has ended already */})
+  child.stdin!.on('error', () => {/* a command that reads nothing has already exited */})
   child.stdin!.end('one\n')
   let told = ''
   child.stdio[3]!.on('data', chunk => {

@@ -8,7 +8,7 @@ export interface Figure {
   readonly case: string
   /** what was asked for, in words: figures of one setting and one unit are compared with one another */
   readonly setting: string
-  /** who did it: `Catenary`, a peer, or a limit of the machine */
+  /** what was measured: `Catenary`, a peer, or a limit of the machine */
   readonly subject: string
   /** such as `records/s` or `ms, p99` */
   readonly unit: string

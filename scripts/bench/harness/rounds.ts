@@ -4,7 +4,7 @@ import { promisify } from 'node:util'
 const execute = promisify(execFile)
 
 /**
- * length of the round that isn't counted, in lengths of one that is; of latencies in seconds: until then everybody's
+ * length of the round that isn't counted, in lengths of one that is; of latencies in seconds: until then the subjects'
  * code is compiled while it runs
  */
 const WARM_UP = 0.4

@@ -10,7 +10,7 @@ export interface Drive {
   avoid(index: number): Promise<void>
   /** Appends one record at the current leader. Rejects after a short time without an acknowledgement. */
   append(): Promise<void>
-  /** whether all copies are there and have everything */
+  /** whether all copies are up and complete */
   isWhole(): Promise<boolean>
   close(): void
 }
@@ -51,7 +51,7 @@ export async function killLeaders ({ servers, drive }: LeaderKills, kills: numbe
   const pauses: number[] = []
   try {
     for (let kill = 0; kill < kills; kill++) {
-      await until('all copies are there', async () => driven.isWhole())
+      await until('all copies are complete', async () => driven.isWhole())
       const leader = await driven.leader()
       await driven.avoid(leader)
       await delay(CALM_MS)

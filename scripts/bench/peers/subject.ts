@@ -7,7 +7,7 @@ import type { LeaderKills } from './leader-kills.js'
 export interface Guarantees {
   /** when an acknowledgement comes, as to disks */
   readonly disk: string
-  /** who makes the copies, and how many an acknowledgement waits for */
+  /** which process makes the copies, and how many an acknowledgement waits for */
   readonly copies: string
   readonly encrypted: string
   /** what a reader checks */

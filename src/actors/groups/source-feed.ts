@@ -136,7 +136,7 @@ export class SourceFeed {
         return
       }
       this.#owner.happen({ type: 'source', blocks, hasMore })
-      // reads from this node's own disk don't pause by themselves: let other work run
+      // reads from this node's own disk don't pause on their own: let other work run
       await nextTurn(this.#options.clock)
       while (!needsSource(this.#owner.state) && !signal.aborted) {
         const hungry = Promise.withResolvers<void>()
@@ -168,7 +168,7 @@ export class SourceFeed {
           await clock.delay(SOURCE_PAUSE_MS, this.#owner.signal)
         }
       }
-      // reads from this node's own disk don't pause by themselves: let other work run
+      // reads from this node's own disk don't pause on their own: let other work run
       await nextTurn(clock)
     }
   }

@@ -94,7 +94,7 @@ export class ClockCheck {
         const { clockMs } = await peers.room(peerId, clock.timeout(TIMEOUT_MS))
         return [clockMs - clock.nowMicros() / 1000]
       } catch {
-        return [] // it isn't there to ask
+        return [] // the node is unreachable
       }
     }))
     const known = apart.flat()

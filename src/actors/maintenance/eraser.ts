@@ -233,7 +233,7 @@ export class Eraser extends Job {
       // without a complete copy here, it may contain blocks that no other node has
       if (header != null && sealedSegments.serves(header.segment)) {
         await storage.removeQuarantined(name)
-        log('deleted damaged file %s: data in it was to be erased', name)
+        log('deleted damaged file %s: it contained data that must be erased', name)
       }
     }
   }

@@ -142,7 +142,7 @@ export abstract class ReadView<Message> extends Actor<Message> {
     return this.#isOver()
   }
 
-  /** Notifies everyone who waits for a change. */
+  /** Notifies all callers that wait for a change. */
   protected notifyWaiters (): void {
     this.changes++
     const waiting = [...this.#waiting]

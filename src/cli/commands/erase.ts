@@ -36,7 +36,7 @@ interface EraseArguments {
 }
 
 /**
- * Blocks of one stream that are to be erased: as tokens, because others may take their heights after a power failure.
+ * Blocks of one stream to erase: as tokens, because others may take their heights after a power failure.
  */
 interface Found {
   readonly stream: Stream

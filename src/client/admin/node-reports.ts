@@ -51,7 +51,7 @@ export class NodeReports {
    */
   async once (signal?: AbortSignal): Promise<NodeReport[]> {
     const { calls, metadata, router } = this.#context
-    const makeError = (): Error => metadata.nodeHealth.clusterUnavailable('say who belongs to the cluster')
+    const makeError = (): Error => metadata.nodeHealth.clusterUnavailable('list the members of the cluster')
 
     return await calls.run(signal, async signal =>
       await router.complete(signal, makeError, async signal => {

@@ -237,7 +237,7 @@ export const streams: CatalogModule<Streams> = {
         named == null || named.purgeAt != null || named.successor != null || named.stream === standing.cluster ||
         isGroupStreamName(named.name)
       ) {
-        return new StreamNotFoundError('whose lists are to change')
+        return new StreamNotFoundError('to change the lists of')
       }
       const rules = standing.part(access)
       const own = rules.lists.get(named.stream)!

@@ -114,7 +114,7 @@ export class NodeGroupService implements GroupService {
       const { settings } = await source.info()
       await access.check(peer, 'alter', { stream: source.id, name: source.name }).catch((err: unknown) => {
         throw err instanceof NotAllowedError
-          ? new NotAllowedError(peer, `make group ${name}, which isn't there, of`, source.name, 'admin')
+          ? new NotAllowedError(peer, `create the missing group ${name} of`, source.name, 'admin')
           : err
       })
       if (order === 'key' && settings.content !== 'records') {

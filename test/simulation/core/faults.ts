@@ -248,7 +248,7 @@ export class Faults {
   }
 
   /**
-   * A master is cut off with a tail that only it has; another one wins and is cut off before anybody follows it; the
+   * A master is cut off with a tail that only it has; another one wins and is cut off before any shard follows it; the
    * first wins again and is cut off permanently while a follower has half of its tail.
    */
   #plotHalfLog (): void {

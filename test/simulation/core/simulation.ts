@@ -180,7 +180,7 @@ export class Simulation implements World {
     }
   }
 
-  /** The machines for the next segment: a whole set if they are up, and reachable from who asks. */
+  /** The machines for the next segment: a whole set if they are up, and reachable from the caller. */
   planSuccessor (node: Machine): SuccessorPlan | undefined {
     const { replication } = this.profile
     const ranked = this.machines
@@ -316,7 +316,7 @@ export class Simulation implements World {
     this.clients.forEach((client, index) => {
       for (const [sequence, height] of client.acknowledged) {
         const found = heights[index]?.get(sequence)
-        must(found != null, () => `block ${blockText(index, sequence)} was acknowledged, and isn't there`)
+        must(found != null, () => `block ${blockText(index, sequence)} was acknowledged, but is missing`)
         must(
           height == null || height === found,
           () => `block ${blockText(index, sequence)} was acknowledged at ${height}, and is at ${found}`

@@ -85,7 +85,7 @@ export interface World {
   send(from: Machine, to: ShardIndex, opening: Opening, message: Carried): void
   /** Does `act` when the message arrives: never, once or twice; clients are `undefined` and beyond all partitions. */
   tell(from: Machine | undefined, to: Machine | undefined, act: () => void): void
-  /** The machines for the next segment: a whole set if they are up, and reachable from who asks. */
+  /** The machines for the next segment: a whole set if they are up, and reachable from the caller. */
   planSuccessor(machine: Machine): SuccessorPlan | undefined
   /** A shard on this machine became master. */
   masterWon(machine: Machine): void

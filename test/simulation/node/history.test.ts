@@ -84,7 +84,7 @@ const right: Record<string, [LogEntry[], Operation[], number?]> = {
 }
 
 const wrong: Record<string, [LogEntry[], Operation[], string, number?]> = {
-  'a lost append': [log(), [append('a', 0, 1)], "was acknowledged, and isn't there"],
+  'a lost append': [log(), [append('a', 0, 1)], 'was acknowledged, but is missing'],
   'an append that exists twice': [log('a', 'a'), [append('a', 0, 1)], 'exists twice'],
   'a block from nowhere': [log('a'), [], 'no client appended it'],
   'an append at another place than was reported': [
@@ -135,11 +135,11 @@ const wrong: Record<string, [LogEntry[], Operation[], string, number?]> = {
     append('a', 0, 1),
     append('b', 2, 5, { expects: 'a' }),
     append('c', 2, 5, { expects: 'a' })
-  ], 'was to follow a, and follows b'],
+  ], 'should follow a, but follows b'],
   'two first ones': [
     log('b', 'c'),
     [append('b', 2, 5, { expects: '' }), append('c', 2, 5, { expects: '' })],
-    'was to follow nothing, and follows b'
+    'should follow nothing, but follows b'
   ],
   'a refused append that exists': [log('a', 'b'), [
     append('a', 0, 1),

@@ -24,7 +24,7 @@ export interface Appended extends Interval {
   readonly height?: number
   /** the value that had to be the last one, '' for none */
   readonly expects?: string
-  /** who appended it, and its how-manieth it was: those of one writer come in order */
+  /** its writer, and its number among that writer's blocks, which must be in order */
   readonly writer: string
   readonly sequence: number
 }
@@ -119,7 +119,7 @@ function answers (
   for (const { value, outcome, height, expects } of appends) {
     const place = places.get(value)
     if (outcome === 'acknowledged' && place == null) {
-      return `${value} was acknowledged, and isn't there`
+      return `${value} was acknowledged, but is missing`
     }
     if (outcome === 'acknowledged' && height != null && log[place as number]?.height !== height) {
       return `${value} was acknowledged at ${height}, and is at ${log[place as number]?.height}`
@@ -128,7 +128,7 @@ function answers (
       return `${value} was refused, but exists`
     }
     if (place != null && expects != null && (log[place - 1]?.value ?? '') !== expects) {
-      return `${value} was to follow ${expects || 'nothing'}, and follows ${log[place - 1]?.value ?? 'nothing'}`
+      return `${value} should follow ${expects || 'nothing'}, but follows ${log[place - 1]?.value ?? 'nothing'}`
     }
   }
 

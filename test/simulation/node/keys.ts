@@ -13,7 +13,7 @@ export function peerIdOf (number: number): string {
   )
 }
 
-/** who looks after the nodes */
+/** the operator's key */
 export const OPERATOR = peerIdOf(50)
 
 function signatureOf (peerId: string, bytes: Uint8Array): Uint8Array {

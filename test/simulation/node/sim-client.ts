@@ -52,7 +52,7 @@ export interface Proven {
 export class SimClient {
   readonly receipts: Proven[] = []
   readonly histories = new Map<string, Operation[]>()
-  /** before which height each stream was to be trimmed, at most */
+  /** for each stream, the highest height before which a trim was requested */
   readonly trims = new Map<string, number>()
   readonly client: Client
   readonly process: SimProcess
@@ -225,7 +225,7 @@ export class SimClient {
     }
   }
 
-  /** Writes a few blocks by way of a writer that was there before, and with them some that it wrote then. */
+  /** Writes a few blocks by way of a writer that was used before, and with them some that it wrote then. */
   async #writeAgain (stream: Stream): Promise<void> {
     const { random: generator, profile, coverage } = this.#world
     const writer = this.#writers.get(stream.name) ?? new SimWriter(this.#world, `${this.#index}:${stream.name}`)
@@ -303,7 +303,7 @@ export class SimClient {
     }
   }
 
-  /** Has the stream lose what is before some block that is known. */
+  /** Trims the stream before a known block. */
   async #trim (stream: Stream): Promise<void> {
     const before = oneOf(this.#world, this.#stillThere(stream))
     const calledMs = this.process.nowMs()

@@ -32,7 +32,7 @@ interface Lane {
 export class Connection implements Carrier {
   readonly #network: Fabric
   readonly #lanes: readonly [Lane, Lane]
-  /** for whom it has ended */
+  /** the sides for which it has ended */
   readonly #ended = new Set<Endpoint>()
   readonly #streams = new Set<SimStream>()
   isHalfOpen = false

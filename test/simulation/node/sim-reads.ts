@@ -137,7 +137,7 @@ export async function readAs (
         if (blocks != null) {
           must(
             blocks.length > 0 && valueOf(blocks.at(-1)!.data) === to.value,
-            () => `${to.value} was to be fetched last, and isn't`
+            () => `${to.value} should be fetched last, but isn't`
           )
           note({
             type: 'read',

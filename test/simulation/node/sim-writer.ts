@@ -29,7 +29,7 @@ export class SimWriter {
     this.#name = name
   }
 
-  /** who writes now, for the history: a name that was given up is another one's */
+  /** the current writer, for the history: after a name is given up, another writer uses it */
   get writer (): string {
     return `${this.#name}~${this.#generation}`
   }

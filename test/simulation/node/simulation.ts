@@ -198,11 +198,11 @@ export class NodeSimulation implements World {
   }
 
   /**
-   * A copy may go only if all that are to hold the segment have it. What was trimmed isn't looked at here, nor what
+   * A copy may go only if all nodes assigned to the segment have it. What was trimmed isn't looked at here, nor what
    * isn't a copy yet.
    */
   removed (machine: SimMachine, path: string): void {
-    // what was lost in that moment was there when the node asked
+    // what was lost in that moment still existed when the node asked
     const isLost = this.machines.some(({ lostMs }) => this.timeline.nowMs - lostMs < STEP_MS)
     const [, stream] = /^streams\/([^/]*)\/.*\.data$/.exec(path) ?? []
     if (!this.profile.moves || isLost || stream == null || this.purging.has(stream)) {
@@ -280,7 +280,7 @@ export class NodeSimulation implements World {
     this.#clients.forEach(client => {
       client.start(names)
     })
-    // often all is well until the streams are there, since a run without them shows little
+    // often all is well until the streams exist, since a run without them shows little
     if (profile.startsCalmly) {
       await this.#until(
         START_MS + this.profile.healMs,
@@ -421,7 +421,7 @@ export class NodeSimulation implements World {
     })
   }
 
-  /** And a third: a node drops what others are to hold, whether they do or not. */
+  /** And a third: a node drops what others should hold, whether they do or not. */
   async #dropUnasked (): Promise<void> {
     if (this.timeline.nowMs < this.#nextDropMs) {
       return
@@ -544,10 +544,10 @@ export class NodeSimulation implements World {
     } while (!isWhole && this.profile.trims && this.timeline.nowMs < endMs)
     this.coverage.count('blocks found', found.length)
     const asked = Math.max(0, ...this.#clients.map(({ trims }) => trims.get(name) ?? 0))
-    must(kept <= asked, () => `${name} was to be trimmed before ${asked}, and is kept from ${kept} on`)
+    must(kept <= asked, () => `${name} should be trimmed before ${asked}, but is kept from ${kept} on`)
     must(
       isWhole,
-      () => `${name} is kept from ${kept} on, where ${left.length} blocks were decided, and ${found.length} are there`
+      () => `${name} is kept from ${kept} on, where ${left.length} blocks were decided, and ${found.length} exist`
     )
     must(
       !this.profile.lies || found.every(({ timestamp = 0 }) => isPlausible(timestamp, client.process.nowMicros())),
@@ -589,7 +589,7 @@ export class NodeSimulation implements World {
   }
 
   /**
-   * Notes who must hold which of the stream's sealed segments.
+   * Notes which nodes must hold which of the stream's sealed segments.
    *
    * @param asked - what ends before it may be trimmed, though the nodes that are asked don't know about it yet
    */

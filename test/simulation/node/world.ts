@@ -64,7 +64,7 @@ export interface SimMachine {
  * were sure; a new data directory that passes for the one that was lost; a scrubber that finds nothing; a disk that
  * falsely reports syncs; a node that starts without what is in its journal; a shard that takes what it knows to be
  * decided for all there is; a node that follows a trim before its seal is decided; one that drops a copy because others
- * are to hold it, without asking whether they do; one that trims by its clock, whatever the others' say; a pipeline
+ * should hold it, without asking whether they do; one that trims by its clock, whatever the others' say; a pipeline
  * that each process runs under another name; nodes that believe a folder which was restored from a snapshot; nodes that
  * want one that drains, or count on one that was removed, or begin with the members of their first day; and what
  * `misjudge.ts` has.

@@ -30,7 +30,7 @@ metadata:
 spec:
   serviceName: {{ .Release.Name }}
   replicas: {{ .Values.replicas }}
-  # the first start needs the founders at once, three at most
+  # the first start needs the founders together, three at most
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
@@ -153,7 +153,7 @@ spec:
             - { name: console, containerPort: 8080 }
             {{- end }}
           # A node stops only while every stream keeps a majority without it. It waits for that, such as for the pod before it to
-          # catch up. It hands its masterships over by itself.
+          # catch up. It hands its masterships over automatically.
           lifecycle:
             preStop:
               httpGet: { path: "/can-stop?wait=120", port: http }

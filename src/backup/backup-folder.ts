@@ -313,7 +313,7 @@ export class SegmentFileWriter {
 }
 
 /**
- * Finds the end of a file's content, of which an interrupted run may have written more than the name says.
+ * Finds the end of a file's content, of which an interrupted run may have written more than the name indicates.
  *
  * @throws {InvalidBackupError} if the file is damaged
  */

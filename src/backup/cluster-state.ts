@@ -32,7 +32,7 @@ export async function readCatalog (client: Client, folder: BackupFolder, signal:
   const catalog = await client.openStream(folder.cluster, { signal })
   const saved = await folder.catalog()
   const state = (saved == null ? undefined : savedState(saved, folder.cluster)) ?? foundCatalog(catalog.genesis!)
-  // kept beside the state, which forgets the erasures of a stream when it is purged
+  // kept separately from the state, which forgets the erasures of a stream when it is purged
   const due = new Map(partOf(state, erasures).due)
   const done = new Map(withoutStream(due, state))
   await applyNew(catalog, state, signal, ({ change }) => {

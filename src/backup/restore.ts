@@ -31,7 +31,7 @@ export interface RestoreOptions {
   readonly run?: number | undefined
   /** names of the streams to restore with their groups @default all, and all permissions */
   readonly streams?: readonly string[] | undefined
-  /** text before the names of all restored streams, to restore them beside existing ones @default none */
+  /** text before the names of all restored streams, to restore them alongside existing ones @default none */
   readonly prefix?: string | undefined
   /** most bytes to write per second @default unlimited */
   readonly bytesPerSecond?: number | undefined

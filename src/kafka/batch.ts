@@ -301,7 +301,7 @@ class RecordReader {
     return value
   }
 
-  /** Moves behind a field with its length. Returns where its content begins, -1 for null. */
+  /** Moves past a field with its length. Returns where its content begins, -1 for null. */
   field (): number {
     const length = this.signed()
     if (length < 0) {

@@ -37,7 +37,7 @@ interface GatewayOptions {
 }
 
 /**
- * Returns a gateway for a node, and the addresses that its clients are told.
+ * Returns a gateway for a node, and the addresses that are advertised to its clients.
  *
  * @param listeners - each as for `parseListener`
  * @param certificate - for connections with TLS

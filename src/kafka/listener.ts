@@ -13,7 +13,7 @@ const PORT_MAX = 65_535
 
 /**
  * Parses `[HOST:]PORT[=HOST:PORT]`: the address to listen on, by default of this machine alone, and the one that
- * clients are told.
+ * is advertised to clients.
  *
  * @param hostOfNode - host of the node's first announced address: what is advertised unless the text has an address
  * @throws {InvalidArgumentError} if the text is something else, or clients elsewhere would be sent to their own machine

@@ -1,4 +1,4 @@
-/** Tells clients the cluster's nodes, topics, and which node is the leader of each partition. */
+/** Reports the cluster's nodes, topics, and which node is the leader of each partition. */
 import { isStreamName, sha256, fromText } from '../chain/index.js'
 import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'

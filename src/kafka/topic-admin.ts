@@ -192,7 +192,7 @@ export class TopicAdmin {
     }
     for (const { stream, name } of partitions) {
       try {
-        await access.check(peer, 'trim', { stream }) // takes an admin who was granted that by name, as removal does
+        await access.check(peer, 'trim', { stream }) // requires an admin grant by name, as removal does
         await (await client.openStream(stream)).remove()
       } catch (err) {
         if (err instanceof NotAllowedError) {

@@ -211,7 +211,7 @@ describe('a backup of a cluster', () => {
     await rm(other, { recursive: true })
   })
 
-  it('only continues a restore of the same run, and only while nobody else writes to the stream', async () => {
+  it('only continues a restore of the same run, and only while no other client writes to the stream', async () => {
     const small = await client.createStream('small')
     await small.append('1')
     const { run } = await backup(client, folder)

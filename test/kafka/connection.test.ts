@@ -128,7 +128,7 @@ describe("a Kafka client's connection", () => {
     expect(answer.readInt32BE(10)).to.equal(handlers.size)
   })
 
-  it('sends responses in the order of the requests, and runs heartbeats beside others', async () => {
+  it('sends responses in the order of the requests, and runs heartbeats alongside other requests', async () => {
     const groups = Promise.withResolvers<undefined>()
     const beat = Promise.withResolvers<Session>()
     handlers.set('ListGroups', async () => {

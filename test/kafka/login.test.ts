@@ -26,7 +26,7 @@ describe('the password of a Kafka client', () => {
       .equal(undefined)
   })
 
-  it('can be tried a few times, and is only accepted where nobody can read it', async () => {
+  it('can be tried a few times, and is only accepted where no third party can read it', async () => {
     const clock = new ManualClock()
     const { handlers } = new Login({ cluster, verify, clock, logger: () => log })
     let peer = 'nobody'

@@ -41,7 +41,7 @@ export interface Member {
   joinVersion: number
   /** request that waits for the leader's assignment */
   syncing?: number
-  /** when the member was last heard of */
+  /** when the member last sent a request */
   heardMs: number
 }
 

@@ -17,7 +17,7 @@ export type Place =
     readonly page: 'stream',
     readonly name: string,
     readonly search: Search | undefined,
-    /** of the block that is shown beside the others */
+    /** of the block that is shown next to the others */
     readonly token: string | undefined,
     /** who may use the stream is shown */
     readonly hasAccess?: boolean

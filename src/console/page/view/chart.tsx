@@ -42,7 +42,7 @@ export function RateChart ({ rates: { total, everyMs, endMs } }: { readonly rate
   )
 }
 
-/** A small line without axes. The number beside it says the same to screen readers. */
+/** A small line without axes. Screen readers get the same from the number next to it. */
 export function Sparkline ({ rates }: { readonly rates: Float32Array | undefined }): JSX.Element {
   return (
     <svg class='spark' viewBox={`0 0 ${SPARK.width} ${SPARK.height}`} preserveAspectRatio='none' aria-hidden='true'>

@@ -270,7 +270,7 @@ function Ongoing (
   )
 }
 
-/** number of groups beside the diagram: those with the oldest blocks */
+/** number of groups next to the diagram: those with the oldest blocks */
 const GROUPS_SHOWN = 8
 
 function Groups ({ groups }: { readonly groups: readonly GroupRow[] }): JSX.Element {

@@ -239,8 +239,8 @@ export class NodeSimulation implements World {
     const judgeRightly = misjudge(this.broken, this.madeUp)
     const { stackTraceLimit } = Error
     try {
-      // errors are a part of what is simulated, thousands a second: where one came from shows when the seed is run by
-      // itself
+      // errors are a part of what is simulated, thousands a second: where one came from shows when the seed is run
+      // alone
       Error.stackTraceLimit = this.trace == null ? 0 : stackTraceLimit
       await this.#run()
     } catch (err) {

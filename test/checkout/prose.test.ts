@@ -1,4 +1,4 @@
-/** How the documents are laid out, so that changes of them can be read line by line. */
+/** Checks the line length and the wording of documents, comments and test titles. */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,6 +6,11 @@ import { expect } from 'chai'
 
 const root = join(import.meta.dirname, '../../..')
 const WIDTH = 120
+const SCRIPTS = ['*.ts', '*.tsx', '*.js', '*.cjs', ':!*.pb.ts', ':!test/fixtures']
+
+const tracked = (...patterns: string[]): string[] =>
+  execFileSync('git', ['ls-files', ...patterns], { cwd: root, encoding: 'utf8' }).trim().split('\n')
+const read = (name: string): string => readFileSync(join(root, name), 'utf8')
 
 /** Numbers of the lines of prose that are too long: code, tables and headings can't be wrapped. */
 function longLines (markdown: string): number[] {
@@ -36,36 +41,48 @@ const PHRASES: Readonly<Record<string, string>> = {
   his: 'their'
 }
 
-/** Returns the phrases in the prose of a document, with their lines. Ignores code, links and titles of tests. */
+const PHRASE = new RegExp(`\\b(${Object.keys(PHRASES).join('|').replaceAll(' ', '\\s+')})\\b`, 'gi')
+
+/** Returns the phrases in prose, with their lines. Ignores code, links and quoted titles of tests. */
 function stumbles (text: string): string[] {
-  const blank = (match: string): string => match.replace(/[^\n]/g, ' ')
+  const blank = (match: string): string => match.replace(/[^\n]/g, '.')
   const prose = text.replace(/^( *)(```|~~~)[^]*?^ *\2/gm, blank).replace(/`[^`\n]*`|\*[^*\n]+\*|\([^()\s]+\)/g, blank)
 
-  return prose.split('\n').flatMap((line, index) =>
-    Object.entries(PHRASES)
-      .filter(([phrase]) => new RegExp(`\\b${phrase}\\b`, 'i').test(line))
-      .map(([phrase, instead]) => `${index + 1}: "${phrase}", better: ${instead}`)
-  )
+  return [...prose.matchAll(PHRASE)].map(({ 0: found, index }) => {
+    const phrase = found.toLowerCase().replace(/\s+/, ' ')
+
+    return `${prose.slice(0, index).split('\n').length}: "${phrase}", better: ${PHRASES[phrase]}`
+  })
+}
+
+/** a test's title, a line within a block comment, the start of a block comment, or a line comment */
+const PROSE_IN_CODE =
+  /\b(?:it|describe)\((['"`])(?<title>(?:\\.|(?!\1).)*)|(?:^ *\*|(?:^|[ {(])(?:\/\*\*?|\/\/|#)) (?<comment>.*?)(?:\*\/|$)/
+
+/** Reduces each line of code to its comment or test title. */
+function proseOf (code: string): string {
+  return code.split('\n').map(line => {
+    const { title, comment } = PROSE_IN_CODE.exec(line)?.groups ?? {}
+
+    return title ?? comment ?? ''
+  }).join('\n')
 }
 
 describe('the documents', () => {
   it(`have no line of prose over ${WIDTH} characters`, () => {
     const long = 'word '.repeat(25)
-    const names = execFileSync('git', ['ls-files', '*.md'], { cwd: root, encoding: 'utf8' }).trim().split('\n')
+    const names = tracked('*.md')
 
     expect(longLines(`${long}\n\`\`\`\n${long}\n\`\`\`\n| ${long} |\n# ${long}\n- ${long}`)).to.deep.equal([1, 7])
     expect(names).to.include('README.md')
-    expect(names.flatMap(name => longLines(readFileSync(join(root, name), 'utf8')).map(line => `${name}:${line}`))).to
-      .deep.equal([])
+    expect(names.flatMap(name => longLines(read(name)).map(line => `${name}:${line}`))).to.deep.equal([])
   })
 
   it('and the help use plain words', () => {
-    const names = execFileSync('git', ['ls-files', '*.md', 'src/cli/help.ts'], { cwd: root, encoding: 'utf8' }).trim()
-      .split('\n')
+    const names = tracked('*.md', 'src/cli/help.ts')
 
     expect(stumbles('Whoever asks\n```\nanew\n```\n`at once` is for good')).to.have.length(2)
-    expect(names.flatMap(name => stumbles(readFileSync(join(root, name), 'utf8')).map(found => `${name}:${found}`))).to
-      .deep.equal([])
+    expect(names.flatMap(name => stumbles(read(name)).map(found => `${name}:${found}`))).to.deep.equal([])
   })
 })
 
@@ -76,13 +93,29 @@ describe('the comments', () => {
 
   it(`have no line over ${WIDTH} characters`, () => {
     const long = 'word '.repeat(25)
-    const names = execFileSync('git', ['ls-files', '*.ts', '*.tsx', '*.js', '*.cjs', ':!*.pb.ts', ':!test/fixtures'], {
-      cwd: root,
-      encoding: 'utf8'
-    }).trim().split('\n')
+    const names = tracked(...SCRIPTS)
 
     expect([`  /** ${long} */`, `// ${long}`, `'${long}'`].map(isLong)).to.deep.equal([true, true, false])
     expect(names).to.include('src/index.ts')
-    expect(names.filter(name => readFileSync(join(root, name), 'utf8').split('\n').some(isLong))).to.deep.equal([])
+    expect(names.filter(name => read(name).split('\n').some(isLong))).to.deep.equal([])
+  })
+
+  it('and the titles of tests use plain words', () => {
+    const names = tracked(...SCRIPTS, '*.c', '*.h', '*.proto', '*.yaml', '*.yml', 'test/*.txt')
+    const sample = ['/** X */', ' * X', 'f() // X', 'f(() => {/* X */})', '# X', "it('X', f)", "f('X')", '// `X`']
+
+    expect(sample.map(line => stumbles(proseOf(line.replace('X', 'anew'))).length)).to.deep.equal([
+      1,
+      1,
+      1,
+      1,
+      1,
+      1,
+      0,
+      0
+    ])
+    expect(stumbles(proseOf('f()\n// not any\n// more'))).to.deep.equal(['2: "any more", better: no longer'])
+    expect(names).to.include.members(['src/index.ts', 'native/chain.c'])
+    expect(names.flatMap(name => stumbles(proseOf(read(name))).map(found => `${name}:${found}`))).to.deep.equal([])
   })
 })

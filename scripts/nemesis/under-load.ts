@@ -194,13 +194,13 @@ async function whyNotHeld (
   stream: string,
   below: number
 ): Promise<string | undefined> {
-  const folders = await Promise.all(
-    nodes.map(async ({ data }) => new Set(await readdir(join(data, 'streams', stream)).catch((): string[] => [])))
-  )
+  // the numbers of each node's sealed segments: an index exists once a segment is sealed, and its name begins with it
+  const sealed = await Promise.all(nodes.map(async ({ data }) => {
+    const files = await readdir(join(data, 'streams', stream)).catch((): string[] => [])
+    return new Set(files.filter(file => file.endsWith('.index')).map(file => Number.parseInt(file, 10)))
+  }))
   for (let number = 0; number < below; number++) {
-    const isSealed = (file: string): boolean =>
-      file.startsWith(String(number).padStart(10, '0')) && file.endsWith('.index')
-    const copies = folders.filter(files => [...files].some(isSealed)).length
+    const copies = sealed.filter(numbers => numbers.has(number)).length
     if (copies < copiesOn(nodes)) {
       return `segment ${number} of ${name} is on ${copies} nodes`
     }

@@ -22,9 +22,6 @@ import type { Stream } from '../client/index.js'
 import type { Checkpoint, NoteKey } from './checkpoint.js'
 import type { LogFiles } from './log-files.js'
 
-/** bytes of a block's header that the line `extra` contains: all but the hash of the data */
-const EXTRA_HEADER_BYTES = 80
-
 export interface LogOptions {
   /** the log's URL or directory, or its files */
   readonly log: string | Pick<LogFiles, 'read'>

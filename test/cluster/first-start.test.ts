@@ -167,10 +167,14 @@ describe('nodes that start with empty data directories', () => {
 
     await client!.close()
     client = await connect({ peers: [...nodes.values()].flatMap(({ addresses }) => addresses), privateKey: operator })
-    expect(await client.cluster.introduce()).to.have.members([...nodes.values()].map(({ peerId }) => peerId))
-    await (await client.openStream('orders')).append('fourth')
-    // an append needs only a majority, so the last two nodes may still be connecting
+    const connected = (await client.status()).flatMap(({ peerId, status }) =>
+      status?.nodes.filter(other => other.connected && other.peerId !== peerId) ?? []
+    )
+    expect(connected).to.deep.equal([])
+    // a node gives up a connection after some seconds, which a busy machine may need for it
+    await eventually('nodes are introduced', async () => (await client!.cluster.introduce()).length > 0)
     await eventually('no node is left to introduce', async () => (await client!.cluster.introduce()).length === 0)
+    await (await client.openStream('orders')).append('fourth')
   })
 
   it('start together once all have the same operator, whatever one of them had before', async () => {

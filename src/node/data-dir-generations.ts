@@ -136,7 +136,7 @@ export class DataDirGenerations implements Generations, Service {
 
   greet (peer: string, { incarnation, startId, generations }: Hello): Promise<void> | void {
     const folder = directoryOf(peer, incarnation)
-    // empty: from a version without this check
+    // the list is empty if the node couldn't save any of its starts
     if (generations.length === 0 || this.#known.get(folder)?.startId === startId) {
       return
     }

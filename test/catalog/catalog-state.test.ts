@@ -988,24 +988,6 @@ describe('grants in the catalog', () => {
     )
   })
 
-  it('a cluster of before starts as it was, and is closed by one command of a node', () => {
-    const old = foundCatalog(catalogGenesis())
-    apply(old, streamNamed(STRANGER, 'a', OPEN_TO_ALL), streamNamed(STRANGER, 'b', { writers: [ALICE] }))
-    expect([may(old, BOB, 'append', 'a'), may(old, BOB, 'append', 'b'), may(old, ALICE, 'append', 'b')]).to.deep.equal([
-      true,
-      false,
-      true
-    ])
-
-    expect(apply(old, revoke(STRANGER, '*', '*'))[0]).to.be.instanceOf(NotAllowedError)
-    expect(apply(old, revoke(NODE, '*', '*'))).to.deep.equal([undefined])
-    expect([may(old, BOB, 'append', 'a'), may(old, ALICE, 'append', 'b'), may(old, BOB, 'create', 'c')]).to.deep.equal([
-      false,
-      true,
-      false
-    ])
-  })
-
   it('a testnet grants all peers every permission except operate', () => {
     const open = foundCatalog(catalogGenesis({ operators: [OPERATOR], open: true }))
 

@@ -19,14 +19,14 @@ export const [NODE, OPERATOR, ALICE, BOB, STRANGER] = [0, 1, 2, 3, 4].map(index 
 const OPEN_TO_ALL: Pick<Settings, 'writers' | 'readers' | 'admins'> = { writers: ['*'], readers: ['*'], admins: ['*'] }
 
 /** The genesis of a catalog: of before without `founding`. */
-export function catalogGenesis (founding?: Founding): Uint8Array {
+export function catalogGenesis (founding: Founding = { operators: [OPERATOR], open: true }): Uint8Array {
   const descriptor = {
     ...firstDescriptor,
     settings: {
       ...firstDescriptor.settings,
       name: 'catalog',
       writers: [NODE],
-      readers: founding == null ? ['*'] : [],
+      readers: [],
       admins: [NODE]
     }
   }

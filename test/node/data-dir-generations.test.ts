@@ -195,7 +195,7 @@ describe('the recorded lives of data directories', () => {
     expect(await letsIn(other, first.hello())).to.equal(false)
   })
 
-  it('do not reject a node of an older version, which sends none', async () => {
+  it('do not reject a node that sends none, because it could not save its start', async () => {
     const other = (await start(new Map())).generations
     await letsIn(other, (await start(new Map())).hello())
 

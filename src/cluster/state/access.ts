@@ -37,14 +37,11 @@ export const access: CatalogModule<Rules> = {
   name: 'access',
 
   start: ({ descriptor: { settings }, creator, founding }, cluster) => {
-    // without a founding record, everyone can create streams, and the catalog's admins operate the nodes
-    const rights: readonly GrantedRight[] = founding == null
-      ? ['create']
-      : founding.open
+    const rights: readonly GrantedRight[] = founding?.open === true
       ? ['create', 'append', 'read', 'consume', 'observe', 'admin']
       : []
     const rules = [
-      ...(founding?.operators ?? settings.admins).map((subject): Rule => ({
+      ...(founding?.operators ?? []).map((subject): Rule => ({
         subject,
         right: 'operate',
         pattern: ALL,

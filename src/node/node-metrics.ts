@@ -11,6 +11,7 @@ export function registerMetrics (
     sealedSegments,
     shardReplacer,
     repairer,
+    scrubber,
     storage,
     members,
     peers,
@@ -62,6 +63,22 @@ export function registerMetrics (
     'catenary_missing_segments',
     'Sealed segments that this node should hold and that no other node could give it for a minute',
     () => repairer.missing.inVain
+  )
+  meter.gauge(
+    'catenary_copies_pending',
+    'Sealed segments that this node still has to copy from other nodes',
+    () => repairer.missing.soon
+  )
+  const copies = meter.counter('catenary_copies_total', 'Sealed segments that this node has copied from other nodes')
+  const copiedBytes = meter.counter('catenary_copied_bytes_total', 'Bytes of these segments')
+  events.on('segment:copied', ({ segment }) => {
+    copies.add()
+    copiedBytes.add(storage.fileBytes(segment) ?? 0)
+  })
+  meter.gauge(
+    'catenary_scrub_pending',
+    'Sealed segments that a requested scrub still has to read',
+    () => scrubber.progress.running ? scrubber.progress.of - scrubber.progress.segments : 0
   )
   meter.gauge(
     'catenary_masterless_shards',

@@ -10,6 +10,7 @@ import type { ContentDirectory, News } from '../directory/ports.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { GateOptions } from '../protocols/wire/gate.js'
 import type { Network } from '../protocols/wire/network.js'
+import type { MetricHistory } from '../observe/metric-history.js'
 import type { RecentLines } from '../observe/recent-lines.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { ClusterFile } from './cluster-file.js'
@@ -53,6 +54,8 @@ export interface NodeParts {
   readonly logger: (name: string) => Logger
   /** the newest lines of the log, for observers @default none */
   readonly recentLines?: RecentLines
+  /** the last hour of the metrics, for observers. It must also be the `meter` @default none */
+  readonly metricHistory?: MetricHistory
   /** @default no metrics */
   readonly meter?: Meter
   /** @default no traces */

@@ -9,6 +9,7 @@ import { ADDRESSES_MAX } from '../cluster/state/members.js'
 import { HttpEndpoint } from '../observe/http.js'
 import { HTTP_ADDRESS_LENGTH_MAX, parseHttpAddress } from '../observe/http-address.js'
 import { partLogger } from '../observe/log.js'
+import { MetricHistory } from '../observe/metric-history.js'
 import { RecentLines } from '../observe/recent-lines.js'
 import { LISTENER_LENGTH_MAX, LISTENERS_MAX } from '../protocols/replicate/codec.js'
 import { Libp2pNetwork } from '../protocols/wire/network.js'
@@ -204,6 +205,8 @@ export async function createNode (options: NodeOptions): Promise<Node> {
 
   // costs a tenth of a node's start-up, so it is loaded only if metrics are served
   const meter = endpointAt == null ? undefined : new (await import('../observe/prometheus.js')).PrometheusMeter()
+  const metricHistory = new MetricHistory(systemClock, meter)
+  metricHistory.addProcess()
   const disk = new DiskWatch(storage, { clock: systemClock, log })
   let core: NodeCore | undefined
   try {
@@ -254,6 +257,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
       recentLines,
       beside: [
         disk,
+        metricHistory,
         ...firstPeers == null
           ? []
           : [
@@ -271,7 +275,8 @@ export async function createNode (options: NodeOptions): Promise<Node> {
       ...webConsole == null || consoleAt == null
         ? {}
         : { console: runtime => new webConsole(runtime, { ...consoleAt, names: consoleHosts }) },
-      meter,
+      meter: metricHistory,
+      metricHistory,
       tracer: await openTelemetry(),
       endpoint: endpointAt == null || meter == null
         ? undefined

@@ -60,6 +60,7 @@ export class NodeRuntime extends ShardRuntime {
   /** functions that return the positions of groups of Kafka clients */
   readonly positions = new Set<() => Iterable<CommittedPosition>>()
   readonly recentLines: NodeParts['recentLines']
+  readonly metricHistory: NodeParts['metricHistory']
   /** of this process */
   readonly startId: string
 
@@ -99,6 +100,7 @@ export class NodeRuntime extends ShardRuntime {
     this.lostAfterMs = parts.lostAfterMs
     this.kafka = parts.kafka
     this.recentLines = parts.recentLines
+    this.metricHistory = parts.metricHistory
     this.startId = this.clock.randomHex(16)
 
     this.generations = new DataDirGenerations(this)

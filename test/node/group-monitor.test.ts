@@ -26,6 +26,7 @@ describe('the lag of groups', () => {
       settings: { source: all.stream.id, order: 'any', sessionTimeoutMs: 30_000, maxDeliveries: 3, fenceBase: 1 },
       start: { height, hash: '' }
     }, 0)
+  let recorded: unknown
   const samples = async (name: string): Promise<string[]> =>
     (await meter.read()).text.split('\n').filter(line => line.startsWith(name))
 
@@ -57,6 +58,11 @@ describe('the lag of groups', () => {
           readState: async stream => {
             read.push(stream)
             return states.get(stream)!
+          }
+        },
+        observe: {
+          recordLags: lags => {
+            recorded = [...lags]
           }
         }
       },
@@ -95,6 +101,8 @@ describe('the lag of groups', () => {
     expect(await samples('catenary_group_lag_seconds')).to.deep.equal([
       'catenary_group_lag_seconds{stream="orders",group="billing"} 60'
     ])
+    monitor.wake()
+    await eventually('the history has the lag', () => JSON.stringify(recorded) === '[["idle",60]]')
     expect(await samples('catenary_group_paused')).to.deep.equal([
       'catenary_group_paused{stream="orders",group="billing"} 0'
     ])

@@ -4,7 +4,7 @@ import { RecentLines } from '../../src/observe/recent-lines.js'
 
 const history = (): GrowthHistory => new GrowthHistory({ everyMs: 10, intervals: 4, keysMax: 2 })
 const read = (of: GrowthHistory, afterMs?: number): unknown => {
-  const { endMs, count, grown } = of.read(afterMs)
+  const { endMs, count, values: grown } = of.read(afterMs)
   return { endMs, count, grown: Object.fromEntries([...grown].map(([key, values]) => [key, [...values]])) }
 }
 

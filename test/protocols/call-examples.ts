@@ -234,18 +234,37 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
     },
     observe: {
       watch: {
-        request: { since: 'start-1-7', waitMs: 10_000 },
+        request: { since: 'start-1-7', waitMs: 10_000, progressMs: 5_000 },
         answer: { cursor: 'start-1-8', status, isAll: false, gone: [someId(5)] }
       },
       history: {
         request: { afterMs: 1_700_000_000_000 },
         answer: {
-          endMs: 1_700_000_060_000,
+          endMs: 1_700_000_070_000,
           everyMs: 30_000,
           count: 2,
-          blocks: new Map([[someId(3), Float32Array.of(0.5, 1e9)]])
+          values: new Map([[someId(3), Float32Array.of(0.5, 1e9)]])
         }
       },
+      metrics: {
+        request: { afterMs: 1_700_000_000_000 },
+        answer: {
+          endMs: 1_700_000_010_000,
+          everyMs: 5_000,
+          count: 2,
+          values: new Map([['catenary_forks', Float32Array.of(0, 1)]])
+        }
+      },
+      lags: {
+        request: { afterMs: 1_700_000_000_000 },
+        answer: {
+          endMs: 1_700_000_040_000,
+          everyMs: 30_000,
+          count: 1,
+          values: new Map([[someId(3), Float32Array.of(0.5)]])
+        }
+      },
+      sizes: { answer: [{ stream: someId(3), bytes: 5_000_000_000, retention: { bytes: 1, ageMs: 2, segments: 3 } }] },
       logLines: {
         request: { after: 3 },
         answer: [{ number: 4, atMs: 1_700_000_000_000, level: 'info', part: 'node', message: 'started' }]

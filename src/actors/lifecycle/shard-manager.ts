@@ -240,6 +240,11 @@ export class ShardManager {
     return this.#masterships
   }
 
+  /** Returns the size of one copy of an open segment's stream. */
+  bytesOf (owner: SegmentOwner): number {
+    return this.#bytes.of(owner, undefined, false)
+  }
+
   owner (segment: SegmentId): SegmentOwner | undefined {
     return this.#shards.get(segment)
   }

@@ -16,6 +16,7 @@ import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { NodeGroupService } from './group-service.js'
+import type { NodeObserveService } from './observe-service.js'
 
 const EVERY_MS = 15_000
 /**
@@ -38,7 +39,10 @@ interface MasteredStream {
 export interface GroupMonitorOptions {
   readonly shards: { readonly owners: Iterable<Pick<SegmentOwner, 'role' | 'stream' | 'commitEnd'>> }
   readonly catalog: Pick<CatalogActor, 'nameOf'>
-  readonly services: { readonly group: Pick<NodeGroupService, 'liveState' | 'readState'> }
+  readonly services: {
+    readonly group: Pick<NodeGroupService, 'liveState' | 'readState'>,
+    readonly observe: Pick<NodeObserveService, 'recordLags'>
+  }
   /** return the positions of groups that are coordinated here and whose state isn't in a stream of their own */
   readonly positions: Iterable<() => Iterable<CommittedPosition>>
   /** the node's own client */
@@ -75,7 +79,7 @@ export class GroupMonitor extends Job {
     super('lag of groups', EVERY_MS, { clock: options.clock, log })
     this.#options = options
     this.#log = log
-    const { meter, clock } = options
+    const { meter } = options
     const offer = (name: string, help: string, valueOf: (measured: Measured) => number): void => {
       meter.gauge(
         name,
@@ -92,7 +96,7 @@ export class GroupMonitor extends Job {
     offer(
       'catenary_group_lag_seconds',
       'Age of the oldest block that the group has not done yet',
-      ({ behindSinceMs }) => behindSinceMs == null ? 0 : Math.max(0, clock.nowMs() - behindSinceMs) / 1000
+      measured => this.#lagSeconds(measured)
     )
     offer(
       'catenary_group_paused',
@@ -125,7 +129,12 @@ export class GroupMonitor extends Job {
       }
     }
     this.#measured = measured
+    this.#options.services.observe.recordLags([...measured].map(([stream, group]) => [stream, this.#lagSeconds(group)]))
     this.#committed = await this.#measureCommitted(sources, signal)
+  }
+
+  #lagSeconds ({ behindSinceMs }: Measured): number {
+    return behindSinceMs == null ? 0 : Math.max(0, this.#options.clock.nowMs() - behindSinceMs) / 1000
   }
 
   async #measureCommitted (sources: Map<StreamId, MeasuredSource>, signal: AbortSignal): Promise<Measured[]> {

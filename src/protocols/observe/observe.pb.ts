@@ -8,6 +8,9 @@ export interface ObserveRequest {
   watch?: Watch
   history?: HistoryAfter
   log?: LogAfter
+  metrics?: HistoryAfter
+  lags?: HistoryAfter
+  sizes: boolean
 }
 
 export namespace ObserveRequest {
@@ -35,11 +38,28 @@ export namespace ObserveRequest {
           LogAfter.codec().encode(obj.log, w)
         }
 
+        if (obj.metrics != null) {
+          w.uint32(34)
+          HistoryAfter.codec().encode(obj.metrics, w)
+        }
+
+        if (obj.lags != null) {
+          w.uint32(42)
+          HistoryAfter.codec().encode(obj.lags, w)
+        }
+
+        if ((obj.sizes != null && obj.sizes !== false)) {
+          w.uint32(48)
+          w.bool(obj.sizes)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
       }, (reader, length, opts = {}) => {
-        const obj: any = {}
+        const obj: any = {
+          sizes: false
+        }
 
         const end = length == null ? reader.len : reader.pos + length
 
@@ -63,6 +83,22 @@ export namespace ObserveRequest {
               obj.log = LogAfter.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.log
               })
+              break
+            }
+            case 4: {
+              obj.metrics = HistoryAfter.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.metrics
+              })
+              break
+            }
+            case 5: {
+              obj.lags = HistoryAfter.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.lags
+              })
+              break
+            }
+            case 6: {
+              obj.sizes = reader.bool()
               break
             }
             default: {
@@ -91,6 +127,7 @@ export namespace ObserveRequest {
 export interface Watch {
   since: string
   waitMs: number
+  progressMs: number
 }
 
 export namespace Watch {
@@ -113,13 +150,19 @@ export namespace Watch {
           w.uint32(obj.waitMs)
         }
 
+        if ((obj.progressMs != null && obj.progressMs !== 0)) {
+          w.uint32(24)
+          w.uint32(obj.progressMs)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
       }, (reader, length, opts = {}) => {
         const obj: any = {
           since: '',
-          waitMs: 0
+          waitMs: 0,
+          progressMs: 0
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -134,6 +177,10 @@ export namespace Watch {
             }
             case 2: {
               obj.waitMs = reader.uint32()
+              break
+            }
+            case 3: {
+              obj.progressMs = reader.uint32()
               break
             }
             default: {
@@ -283,6 +330,8 @@ export interface ObserveAnswer {
   changes?: Changes
   history?: History
   log?: LogLines
+  series?: Series
+  sizes?: StreamSizes
   failure: Uint8Array
 }
 
@@ -309,6 +358,16 @@ export namespace ObserveAnswer {
         if (obj.log != null) {
           w.uint32(26)
           LogLines.codec().encode(obj.log, w)
+        }
+
+        if (obj.series != null) {
+          w.uint32(34)
+          Series.codec().encode(obj.series, w)
+        }
+
+        if (obj.sizes != null) {
+          w.uint32(42)
+          StreamSizes.codec().encode(obj.sizes, w)
         }
 
         if ((obj.failure != null && obj.failure.byteLength > 0)) {
@@ -345,6 +404,18 @@ export namespace ObserveAnswer {
             case 3: {
               obj.log = LogLines.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.log
+              })
+              break
+            }
+            case 4: {
+              obj.series = Series.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.series
+              })
+              break
+            }
+            case 5: {
+              obj.sizes = StreamSizes.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.sizes
               })
               break
             }
@@ -643,6 +714,350 @@ export namespace StreamHistory {
 
   export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<StreamHistory>): StreamHistory {
     return decodeMessage(buf, StreamHistory.codec(), opts)
+  }
+}
+
+export interface Series {
+  endMs: bigint
+  everyMs: number
+  count: number
+  named: NamedValues[]
+}
+
+export namespace Series {
+  let _codec: Codec<Series>
+
+  export const codec = (): Codec<Series> => {
+    if (_codec == null) {
+      _codec = message<Series>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if ((obj.endMs != null && obj.endMs !== 0n)) {
+          w.uint32(8)
+          obj.endMs < 0x100000000n ? w.uint64Number(Number(obj.endMs)) : w.uint64(obj.endMs)
+        }
+
+        if ((obj.everyMs != null && obj.everyMs !== 0)) {
+          w.uint32(16)
+          w.uint32(obj.everyMs)
+        }
+
+        if ((obj.count != null && obj.count !== 0)) {
+          w.uint32(24)
+          w.uint32(obj.count)
+        }
+
+        if (obj.named != null && obj.named.length > 0) {
+          for (const value of obj.named) {
+            w.uint32(34)
+            NamedValues.codec().encode(value, w)
+          }
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          endMs: 0n,
+          everyMs: 0,
+          count: 0,
+          named: []
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              obj.endMs = reader.uint64()
+              break
+            }
+            case 2: {
+              obj.everyMs = reader.uint32()
+              break
+            }
+            case 3: {
+              obj.count = reader.uint32()
+              break
+            }
+            case 4: {
+              if (opts.limits?.named != null && obj.named.length === opts.limits.named) {
+                throw new MaxLengthError('Decode error - repeated field "named" had too many elements')
+              }
+
+              obj.named.push(NamedValues.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.named$
+              }))
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, () => { throw new Error('No streaming decoder') })
+    }
+
+    return _codec
+  }
+
+  export function encode (obj: Partial<Series>): Uint8Array {
+    return encodeMessage(obj, Series.codec())
+  }
+
+  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Series>): Series {
+    return decodeMessage(buf, Series.codec(), opts)
+  }
+}
+
+export interface NamedValues {
+  name: string
+  values: Uint8Array
+}
+
+export namespace NamedValues {
+  let _codec: Codec<NamedValues>
+
+  export const codec = (): Codec<NamedValues> => {
+    if (_codec == null) {
+      _codec = message<NamedValues>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if ((obj.name != null && obj.name !== '')) {
+          w.uint32(10)
+          w.string(obj.name)
+        }
+
+        if ((obj.values != null && obj.values.byteLength > 0)) {
+          w.uint32(18)
+          w.bytes(obj.values)
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          name: '',
+          values: NO_BYTES
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              obj.name = reader.string()
+              break
+            }
+            case 2: {
+              obj.values = reader.bytes()
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, () => { throw new Error('No streaming decoder') })
+    }
+
+    return _codec
+  }
+
+  export function encode (obj: Partial<NamedValues>): Uint8Array {
+    return encodeMessage(obj, NamedValues.codec())
+  }
+
+  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<NamedValues>): NamedValues {
+    return decodeMessage(buf, NamedValues.codec(), opts)
+  }
+}
+
+export interface StreamSizes {
+  streams: StreamSize[]
+}
+
+export namespace StreamSizes {
+  let _codec: Codec<StreamSizes>
+
+  export const codec = (): Codec<StreamSizes> => {
+    if (_codec == null) {
+      _codec = message<StreamSizes>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if (obj.streams != null && obj.streams.length > 0) {
+          for (const value of obj.streams) {
+            w.uint32(10)
+            StreamSize.codec().encode(value, w)
+          }
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          streams: []
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              if (opts.limits?.streams != null && obj.streams.length === opts.limits.streams) {
+                throw new MaxLengthError('Decode error - repeated field "streams" had too many elements')
+              }
+
+              obj.streams.push(StreamSize.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.streams$
+              }))
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, () => { throw new Error('No streaming decoder') })
+    }
+
+    return _codec
+  }
+
+  export function encode (obj: Partial<StreamSizes>): Uint8Array {
+    return encodeMessage(obj, StreamSizes.codec())
+  }
+
+  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<StreamSizes>): StreamSizes {
+    return decodeMessage(buf, StreamSizes.codec(), opts)
+  }
+}
+
+export interface StreamSize {
+  streamId: Uint8Array
+  bytes: bigint
+  keptBytes: bigint
+  keptMs: bigint
+  keptSegments: bigint
+}
+
+export namespace StreamSize {
+  let _codec: Codec<StreamSize>
+
+  export const codec = (): Codec<StreamSize> => {
+    if (_codec == null) {
+      _codec = message<StreamSize>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if ((obj.streamId != null && obj.streamId.byteLength > 0)) {
+          w.uint32(10)
+          w.bytes(obj.streamId)
+        }
+
+        if ((obj.bytes != null && obj.bytes !== 0n)) {
+          w.uint32(16)
+          obj.bytes < 0x100000000n ? w.uint64Number(Number(obj.bytes)) : w.uint64(obj.bytes)
+        }
+
+        if ((obj.keptBytes != null && obj.keptBytes !== 0n)) {
+          w.uint32(24)
+          obj.keptBytes < 0x100000000n ? w.uint64Number(Number(obj.keptBytes)) : w.uint64(obj.keptBytes)
+        }
+
+        if ((obj.keptMs != null && obj.keptMs !== 0n)) {
+          w.uint32(32)
+          obj.keptMs < 0x100000000n ? w.uint64Number(Number(obj.keptMs)) : w.uint64(obj.keptMs)
+        }
+
+        if ((obj.keptSegments != null && obj.keptSegments !== 0n)) {
+          w.uint32(40)
+          obj.keptSegments < 0x100000000n ? w.uint64Number(Number(obj.keptSegments)) : w.uint64(obj.keptSegments)
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          streamId: NO_BYTES,
+          bytes: 0n,
+          keptBytes: 0n,
+          keptMs: 0n,
+          keptSegments: 0n
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              obj.streamId = reader.bytes()
+              break
+            }
+            case 2: {
+              obj.bytes = reader.uint64()
+              break
+            }
+            case 3: {
+              obj.keptBytes = reader.uint64()
+              break
+            }
+            case 4: {
+              obj.keptMs = reader.uint64()
+              break
+            }
+            case 5: {
+              obj.keptSegments = reader.uint64()
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, () => { throw new Error('No streaming decoder') })
+    }
+
+    return _codec
+  }
+
+  export function encode (obj: Partial<StreamSize>): Uint8Array {
+    return encodeMessage(obj, StreamSize.codec())
+  }
+
+  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<StreamSize>): StreamSize {
+    return decodeMessage(buf, StreamSize.codec(), opts)
   }
 }
 

@@ -1,4 +1,4 @@
-import type { SegmentId, StreamId } from '../../chain/index.js'
+import type { SegmentId, Settings, StreamId } from '../../chain/index.js'
 import type { NodeStatus } from '../admin/service.js'
 
 export interface WatchRequest {
@@ -6,6 +6,8 @@ export interface WatchRequest {
   readonly since?: string
   /** longest wait for a change */
   readonly waitMs: number
+  /** shortest wait if only heights and sizes have changed, which they do all the time @default 0 */
+  readonly progressMs?: number
 }
 
 export interface StatusChanges {
@@ -19,15 +21,28 @@ export interface StatusChanges {
   readonly gone: readonly SegmentId[]
 }
 
-/** Blocks written in each interval to the streams that a node is master of. */
-export interface WriteHistory {
+/** A value for each of several consecutive intervals. */
+export interface Series {
   /** when the last interval ended, in ms since 1970: a multiple of `everyMs` */
   readonly endMs: number
   readonly everyMs: number
   /** number of intervals */
   readonly count: number
-  /** a number for each interval, the oldest first; nothing was written to streams that are missing */
-  readonly blocks: ReadonlyMap<StreamId, Float32Array>
+  /** by the name of a metric or the id of a stream, the oldest first; NaN where the value is unknown */
+  readonly values: ReadonlyMap<string, Float32Array>
+}
+
+export interface SeriesRequest {
+  /** only intervals that ended later, in ms since 1970 */
+  readonly afterMs: number
+}
+
+export interface StreamSize {
+  readonly stream: StreamId
+  /** of one copy */
+  readonly bytes: number
+  /** all limits are 0 if the stream keeps everything */
+  readonly retention: NonNullable<Settings['retention']>
 }
 
 /** A line of a node's log. */

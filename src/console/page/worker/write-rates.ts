@@ -1,5 +1,5 @@
 /** Adds up the histories of all nodes, because a stream's master changes. */
-import type { WriteHistory } from '../../../protocols/observe/service.js'
+import type { Series } from '../../../protocols/observe/service.js'
 
 /** number of intervals that are shown */
 const INTERVALS = 120
@@ -23,7 +23,7 @@ export class WriteRates {
   #from = Infinity
   #to = 0
 
-  add ({ endMs, everyMs, count, blocks }: WriteHistory): void {
+  add ({ endMs, everyMs, count, values: blocks }: Series): void {
     const to = endMs / everyMs
     const from = to - count
     if (count === 0 || count > INTERVALS) {

@@ -3,13 +3,18 @@ import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createWebSocketStream, WebSocketServer } from 'ws'
+import { systemClock } from '../base/clock.js'
+import { RateLimiter } from '../base/rate-limiter.js'
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import type { Clock } from '../base/clock.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 
 /** limit of open pipes: a page needs one for each node */
 const PIPES_MAX = 256
+/** limit of new pipes: the nodes at their other ends see them all come from this machine */
+const PIPES_PER_SECOND = 50
 const CONNECT_TIMEOUT_MS = 3_000
 /** of a single WebSocket message, which the page's libp2p fills with its own, smaller ones */
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024
@@ -18,10 +23,12 @@ export class Pipes {
   readonly #nodes: () => readonly PeerAddresses[]
   readonly #server = new WebSocketServer({ noServer: true, clientTracking: false, maxPayload: MESSAGE_BYTES_MAX })
   readonly #open = new Set<Duplex>()
+  readonly #limiter: RateLimiter
 
   /** @param nodes - the only ones that pipes lead to */
-  constructor (nodes: () => readonly PeerAddresses[]) {
+  constructor (nodes: () => readonly PeerAddresses[], clock: Clock = systemClock) {
     this.#nodes = nodes
+    this.#limiter = new RateLimiter({ clock, perSecond: PIPES_PER_SECOND, most: 2 * PIPES_PER_SECOND })
   }
 
   /** Answers a request for a WebSocket. @param peerId - of the node; undefined if the request is rejected */
@@ -36,11 +43,14 @@ export class Pipes {
       ? '404 Not Found'
       : this.#open.size >= PIPES_MAX
       ? '503 Service Unavailable'
+      : this.#limiter.backInMs('') > 0
+      ? '429 Too Many Requests'
       : undefined
     if (status != null) {
       refuse(socket, status)
       return
     }
+    this.#limiter.use('')
     this.#open.add(socket)
     socket.once('close', () => {
       this.#open.delete(socket)

@@ -54,6 +54,8 @@ const CONNECTIONS_MAX = 1_024
 const BASE = 'http://console'
 /** The build writes the page to this folder, which is next to the folder of this module, bundled or not. */
 const FOLDER = fileURLToPath(new URL('../web/console/', import.meta.url))
+/** files of the build whose names contain a hash of their content */
+const HASHED = /^part-[A-Z\d]{8}\.js$/
 /** other files aren't served */
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
@@ -158,8 +160,11 @@ export class ConsoleSite {
       reject(405, 'The console is read-only.')
     } else if (file != null) {
       const isZipped = /\bgzip\b/.test(request.headers['accept-encoding'] ?? '')
+      if (HASHED.test(path.pathname)) {
+        response.setHeader('cache-control', 'private, max-age=31536000, immutable')
+      }
       response.writeHead(200, { 'content-type': file.type, ...isZipped ? { 'content-encoding': 'gzip' } : {} })
-        .end(isZipped ? await (file.zipped ??= promisify(gzip)(file.bytes)) : file.bytes)
+        .end(isZipped ? await (file.zipped ??= promisify(gzip)(file.bytes, { level: 9 })) : file.bytes)
     } else if (path.pathname === 'session') {
       const session = await this.#options.session(path.searchParams.get('for') ?? '')
       response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(session))

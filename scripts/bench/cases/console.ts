@@ -267,6 +267,15 @@ async function measureAppends (
         runs: results[index]!.map(({ recordsPerSecond }) => recordsPerSecond),
         cpu: results[index]!.map(({ cpu }) => cpu),
         goals: index === 0 ? [] : [{ atLeast: APPEND_GOAL, of: { setting: without } }]
+      }, {
+        // varies much less than the rate
+        case: 'console',
+        setting,
+        subject: SELF,
+        unit: '% of all CPU time, by the browser and the server of the page',
+        runs: results[index]!.map(({ cpu }) =>
+          100 * (cpu.get('browser')! + cpu.get('server of the page')!) / [...cpu.values()].reduce((a, b) => a + b)
+        )
       })
     }
   })

@@ -195,6 +195,7 @@ async function writeConsole () {
     minify: true,
     metafile: true,
     write: true,
+    alias: { '@noble/curves/secp256k1.js': join(consolePage, 'worker/no-secp256k1.ts') },
     define: { RUNBOOKS: JSON.stringify(runbooks()) },
     plugins: [{
       name: 'compiled',

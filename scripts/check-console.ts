@@ -4,22 +4,29 @@
 //   npm run check:console [-- DIR]    [default: dist/console-pictures]
 //
 // Also updates the picture in the README.
-import { mkdir, writeFile } from 'node:fs/promises'
+import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { healthOf } from '../src/console/page/worker/health.js'
 import { startConsole } from '../src/console/server.js'
 import { Chromium, findChromium } from '../test/console/chromium.js'
 import { LocalCluster } from '../test/cluster/local-cluster.js'
 import type { Client, Stream } from '../src/client/index.js'
+import type { FromWorker } from '../src/console/page/messages.js'
+import type { CopyState, NodeRow, StreamRow } from '../src/console/page/worker/overview.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const SIZES = [[1440, 900], [900, 1000], [390, 844]] as const
-const README_SIZE = [1200, 720] as const
+const README_SIZE = [1200, 800] as const
 const CUSTOMERS = ['ada', 'alan', 'grace', 'edsger', 'barbara', 'donald', 'tony']
 /** how long the streams are written to before the first picture, for rates and the chart */
-const WRITE_MS = 15_000
+const WRITE_MS = 45_000
 const WRITE_EVERY_MS = 50
+/** slow enough for a picture of the progress */
+const REPAIR_BYTES_PER_SECOND = 1024 * 1024
+const VIDEO_MIB = 60
 
 const folder = process.argv[2] ?? join(ROOT, 'dist/console-pictures')
 const path = findChromium()
@@ -27,7 +34,10 @@ if (path == null) {
   throw new Error("Chromium isn't installed: on Debian, run apt-get install chromium")
 }
 await mkdir(folder, { recursive: true })
-const cluster = await LocalCluster.start(3)
+const cluster = await LocalCluster.start(4, {
+  zone: index => ['east', 'west'][index % 2]!,
+  repairBytesPerSecond: REPAIR_BYTES_PER_SECOND
+})
 const browser = await Chromium.start(path)
 const stop = new AbortController()
 const client = await cluster.connect()
@@ -39,6 +49,9 @@ try {
   await browser.textWith('shipping')
   await delay(WRITE_MS)
   await take('cluster')
+  await browser.run("document.querySelector('.placement .name').click()")
+  await browser.textWith('Event loop utilization')
+  await take('node')
 
   await browser.open(`${server.url}#/stream/orders`)
   await browser.textWith('Verified up to')
@@ -64,6 +77,10 @@ try {
         events: 'created stream orders'
       }[page]
     )
+    if (page === 'pipelines') {
+      await browser.run("document.querySelector('.pipelines button').click()")
+      await browser.textWith(/The lineage of [\d,]+ blocks is valid/)
+    }
     await take(page)
   }
   await browser.open(`${server.url}#/group/orders/shipping`)
@@ -73,13 +90,27 @@ try {
   await browser.textWith('Granted by')
   await take('permissions')
 
-  await cluster.stopNode(2)
+  const videos = (await client.createStream('videos', { segmentBytes: 2 * 1024 * 1024 })).writer()
+  for (let part = 0; part < 16 * VIDEO_MIB; part++) {
+    videos.write(new Uint8Array(64 * 1024))
+    await videos.flush()
+  }
+  await (await cluster.operator()).cluster.drain(cluster.file.nodes[1]!.peerId)
   await browser.open(`${server.url}#/`)
+  await browser.textWith(/segments left, about/)
+  await take('draining')
+  await cluster.stopNode(1)
   await browser.textWith('is unreachable')
   await take('unreachable')
   stop.abort()
   await done
+
+  await browser.run("localStorage.setItem(localStorage.key(0), `b${'a'.repeat(52)}`), location.reload()")
+  await browser.textWith('another cluster')
+  await take('other-cluster')
+  await takeLargeCluster()
 } finally {
+  stop.abort()
   await browser.stop()
   await server.stop()
   await cluster.stop()
@@ -97,6 +128,70 @@ async function take (name: string): Promise<void> {
         process.stderr.write(`${shown} violates ${rule}:\n  ${elements.join('\n  ')}\n`)
       }
     }
+  }
+}
+
+/** Shows 100 nodes and 1,000 streams, which a fake worker reports, and prints how long the page takes to draw them. */
+async function takeLargeCluster (): Promise<void> {
+  const nodes = Array.from({ length: 100 }, (_, at): NodeRow => ({
+    peerId: `12D3KooWnode${`${at}`.padStart(4, '0')}`,
+    address: `/ip4/10.0.0.${at}/tcp/4001`,
+    zone: ['east', 'middle', 'north', 'west'][Math.floor(at / 25)],
+    state: at === 40 ? 'draining' : 'up',
+    error: undefined,
+    connected: 99,
+    others: 99,
+    startedAtMs: 0,
+    freeBytes: 2 ** 40 * (0.3 + at * 37 % 50 / 100),
+    masters: 10,
+    shards: 30,
+    health: { ...healthOf({ endMs: 0, everyMs: 1, count: 0, values: new Map() }), capacityBytes: 2 ** 40 }
+  }))
+  const streams = Array.from({ length: 1_000 }, (_, at): StreamRow => ({
+    name: `sensors.${at}`,
+    id: `${at}`,
+    end: at * 1_000,
+    blocksPerSecond: at,
+    bytesPerSecond: at * 100,
+    copies: Object.fromEntries(
+      ['master', 'copy', 'copy'].map((state, copy) => [nodes[(at * 17 + copy * 31) % 100]!.peerId, state as CopyState])
+    ),
+    wanted: 3,
+    isForked: false
+  }))
+  const message: FromWorker = { type: 'cluster', nodes, streams, rates: undefined }
+  const page = await mkdtemp(join(tmpdir(), 'catenary-console-'))
+  await copyFile(join(ROOT, 'src/console/page/index.html'), join(page, 'index.html'))
+  await writeFile(
+    join(page, 'worker.js'),
+    `const message = ${JSON.stringify(message)}
+    setInterval(() => {
+      message.streams.forEach(stream => stream.blocksPerSecond++)
+      postMessage(message)
+    }, 1000)`
+  )
+  const fake = await startConsole(client, { page })
+  try {
+    await browser.show(...SIZES[0], 'light')
+    await browser.open(fake.url)
+    await browser.textWith('100 nodes')
+    await browser.send('Performance.enable', { timeDomain: 'threadTicks' })
+    const busyMs = async (): Promise<number> => {
+      const { metrics } = await browser.send<{ metrics: Array<{ name: string, value: number }> }>(
+        'Performance.getMetrics'
+      )
+      return metrics.find(({ name }) => name === 'TaskDuration')!.value * 1000
+    }
+    await delay(5_000)
+    const before = await busyMs()
+    await delay(10_000)
+    process.stdout.write(
+      `100 nodes, 1,000 streams: ${((await busyMs() - before) / 10).toFixed(1)} ms of CPU for an update\n`
+    )
+    await take('large')
+  } finally {
+    await fake.stop()
+    await rm(page, { recursive: true })
   }
 }
 

@@ -13,11 +13,13 @@ import type { Node, NodeOptions } from '../../src/node/node.js'
 
 export type LocalOptions =
   Partial<
-    Pick<NodeOptions, 'dht' | 'gossip' | 'http' | 'kafkaCertificate' | 'trimDelayMs'>
+    Pick<NodeOptions, 'dht' | 'gossip' | 'http' | 'kafkaCertificate' | 'repairBytesPerSecond' | 'trimDelayMs'>
   > &
   {
     /** room of node `index` */
     readonly roomBytes?: (index: number) => number | undefined,
+    /** failure domain of node `index` */
+    readonly zone?: (index: number) => string,
     /** port of 127.0.0.1 at which each node serves Kafka clients @default none */
     readonly kafkaPorts?: readonly number[],
     /** only the operator has permissions @default all clients have all permissions */
@@ -39,7 +41,7 @@ export class LocalCluster {
 
   static async start (count: number, options: LocalOptions = {}): Promise<LocalCluster> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-cluster-'))
-    await initCluster(dir, { nodes: count, open: options.closed !== true })
+    await initCluster(dir, { nodes: count, zone: options.zone, open: options.closed !== true })
     const cluster = new LocalCluster(dir, await readClusterFile(join(dir, CLUSTER_FILE)), options)
     try {
       await Promise.all(cluster.file.nodes.map(async (_, index) => {
@@ -71,7 +73,7 @@ export class LocalCluster {
   }
 
   async startNode (index: number, options: Partial<NodeOptions> = {}): Promise<Node> {
-    const { roomBytes, kafkaPorts, closed: _, ...shared } = this.#options
+    const { roomBytes, kafkaPorts, closed: _, zone: __, ...shared } = this.#options
     const kafka = kafkaPorts == null ? undefined : [`${kafkaPorts[index]}`]
     const node = await createNode({
       cluster: this.file,

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
-import { get } from 'node:http'
-import { createConnection } from 'node:net'
+import { createServer as createHttpServer, get } from 'node:http'
+import { createConnection, createServer } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
@@ -14,12 +14,15 @@ import { InvalidArgumentError, NotAllowedError } from '../../src/base/errors.js'
 import { encodeProof } from '../../src/chain/index.js'
 import { parse } from '../../src/cli/parse.js'
 import { NodeConsole } from '../../src/console/node-console.js'
+import { Pipes } from '../../src/console/pipes.js'
 import { startConsole } from '../../src/console/server.js'
 import { consoleHashes } from '../../src/console/site.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { ManualClock } from '../manual-clock.js'
 import { Chromium, findChromium } from './chromium.js'
 import type { IncomingMessage } from 'node:http'
+import type { AddressInfo, Socket } from 'node:net'
 import type { Client, Stream } from '../../src/client/index.js'
 import type { ConsoleServer } from '../../src/console/server.js'
 import type { ConsoleSession } from '../../src/console/site.js'
@@ -118,6 +121,45 @@ describe('the console', () => {
     })
   })
 
+  it('closes the connection to the node after a failed handshake, and limits the rate of new ones', async () => {
+    const node = createServer(socket => socket.resume())
+    const site = createHttpServer()
+    const [nodePort, port] = await Promise.all([node, site].map(async server => {
+      await once(server.listen(0, '127.0.0.1'), 'listening')
+      return (server.address() as AddressInfo).port
+    }))
+    const clock = new ManualClock()
+    const pipes = new Pipes(() => [{ peerId: 'node', addresses: [`/ip4/127.0.0.1/tcp/${nodePort}`] }], clock)
+    site.on('upgrade', (request: IncomingMessage, socket, head) => {
+      pipes.open(request, socket, head, 'node')
+    })
+    /** The request has no `sec-websocket-key`. */
+    const shake = async (): Promise<number | undefined> => {
+      const request = get({
+        host: '127.0.0.1',
+        port,
+        agent: false,
+        headers: { connection: 'upgrade', upgrade: 'websocket' }
+      })
+      return (await once(request, 'response') as [IncomingMessage])[0].resume().statusCode
+    }
+
+    try {
+      const closed = once(node, 'connection').then(async ([socket]) => await once(socket as Socket, 'close'))
+      expect(await shake()).to.equal(400)
+      await closed
+
+      const statuses = await Promise.all(Array.from({ length: 110 }, shake))
+      expect(statuses.filter(status => status === 429)).to.have.length(10)
+      await clock.advance(1_000)
+      expect(await shake()).to.equal(400)
+    } finally {
+      pipes.closeAll()
+      site.close()
+      node.close()
+    }
+  })
+
   it('serves the small files whose hashes the command prints', async () => {
     const hashes = await consoleHashes()
     let zippedBytes = 0
@@ -173,10 +215,16 @@ describe('the console', () => {
     }
 
     await browser.open(server.url)
-    await browser.textWith('3 nodes, 1 stream')
+    await browser.textWith(/3 nodes, 1 stream[^]*Recent events[^]*verified[^]*created stream orders/)
     expect(await browser.violations()).to.deep.equal([])
 
+    await browser.run("document.querySelector('.placement .name').click()")
+    await browser.textWith(/Event loop utilization\s+[\d.]+ %[^]*Open shards\s+\d/)
+    await browser.run("location.hash = '#/streams'")
+    await browser.textWith(/orders[^]*\d+ KiB\s+everything/)
+    await orders.group('billing', { from: 'start' }).create()
     await browser.run("document.querySelector('tbody a').click()")
+    await browser.textWith(/billing [\d.]+ \w+ lag/)
     await browser.textWith(
       /Verified up to height [\d,]+, from the stream’s id through \d+ signed seals?\. [23] of 3 nodes confirmed/
     )
@@ -294,6 +342,21 @@ describe('the console', () => {
       browser.messages.length = 0 // the lost connections
       await closed.stop()
     }
+  })
+
+  it('refuses another cluster than on the first visit, until the user trusts it (requires Chromium)', async function () {
+    if (browser == null) {
+      return this.skip()
+    }
+
+    await browser.open(`${server.url}?first`)
+    await browser.textWith('3 nodes')
+    expect(await browser.run('Object.values(localStorage)')).to.deep.equal([cluster.file.cluster])
+    await browser.run("localStorage.setItem(localStorage.key(0), 'earlier')")
+    await browser.open(`${server.url}?second`)
+    expect(await browser.textWith('leads to another cluster')).to.contain('earlier').and.contain(cluster.file.cluster)
+    await browser.run("document.querySelector('button').click()")
+    await browser.textWith('3 nodes')
   })
 
   it("serves a user's own page, which follows a stream (requires Chromium)", async function () {

@@ -2,11 +2,13 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { hashOf, placeOf } from '../../src/console/page/view/address.js'
+import { columnsOf, placeIn } from '../../src/console/page/view/chain-layout.js'
 import { problemsIn } from '../../src/console/page/view/problems.js'
 import { formatOf, formatted, preview } from '../../src/console/page/value.js'
+import { healthOf } from '../../src/console/page/worker/health.js'
 import { overviewOf } from '../../src/console/page/worker/overview.js'
 import type { NodeReport } from '../../src/client/index.js'
-import type { GroupRow } from '../../src/console/page/messages.js'
+import type { GroupRow, PipelineRow } from '../../src/console/page/messages.js'
 import type { NodeRow, StreamRow } from '../../src/console/page/worker/overview.js'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -46,6 +48,31 @@ describe("the console's page", () => {
     expect(placeOf('')).to.deep.equal({ page: 'cluster' })
   })
 
+  it('arranges segments by their size, and places heights in them', () => {
+    const segments = [100, 200, 300, 400, 420].map((baseHeight, at) => ({
+      number: at + 3,
+      baseHeight,
+      sealed: at < 4,
+      nodes: ['a', `b${at}`],
+      seal: at === 3 ? 'moved' : undefined
+    }))
+    const columns = columnsOf(segments, 460, 2)
+
+    expect(columns.map(({ kind, first, last, from, to, share, seal }) => [kind, first, last, from, to, share, seal]))
+      .to.deep.equal([
+        ['trimmed', 0, 2, 0, 100, 0, undefined],
+        ['older', 3, 5, 100, 400, 0, undefined],
+        ['sealed', 6, 6, 400, 420, 0.5, 'moved'],
+        ['open', 7, 7, 420, 460, 1, undefined]
+      ])
+    expect(columns[1]!.nodes).to.deep.equal(['a', 'b0', 'b1', 'b2'])
+    expect([250, 420, 999].map(height => placeIn(columns, height))).to.deep.equal([
+      { at: 1, part: 0.5 },
+      { at: 3, part: 0 },
+      { at: 3, part: 1 }
+    ])
+  })
+
   it('remembers which copies an unreachable node has', () => {
     const shard = {
       stream: 's',
@@ -62,7 +89,7 @@ describe("the console's page", () => {
       lastTimestamp: 0
     } as const
     const members = ['a', 'b'].map(peerId => ({ peerId, addresses: [], connected: true }))
-    const report = (peerId: string, role: 'master' | 'follower', end: number): NodeReport => ({
+    const report = (peerId: string, role: 'master' | 'follower', end: number, atMs = 1_000): NodeReport => ({
       peerId,
       addresses: [],
       status: {
@@ -70,6 +97,7 @@ describe("the console's page", () => {
         cluster: 'c',
         addresses: [],
         startedAtMs: 0,
+        nowMicros: atMs * 1000,
         nodes: members,
         roomBytes: 1,
         sealed: 0,
@@ -81,11 +109,10 @@ describe("the console's page", () => {
       { name: 'orders', stream: 's', replication: 2, segmentBytes: 1 },
       { name: 'orders/groups/billing', stream: 'g', replication: 2, segmentBytes: 1 }
     ]
-    const before = overviewOf([report('a', 'master', 10), report('b', 'follower', 8)], summaries, 1_000, undefined)
+    const before = overviewOf([report('a', 'master', 10), report('b', 'follower', 8)], summaries, undefined)
     const now = overviewOf(
-      [report('a', 'master', 30), { peerId: 'b', addresses: [], error: new Error('refused') }],
+      [report('a', 'master', 30, 3_000), { peerId: 'b', addresses: [], error: new Error('refused') }],
       summaries,
-      3_000,
       before
     )
 
@@ -114,6 +141,7 @@ describe("the console's page", () => {
       freeBytes: 2 ** 40,
       masters: 0,
       shards: 0,
+      health: undefined,
       ...change
     })
     const stream = (name: string, copies: StreamRow['copies'], isForked = false): StreamRow => ({
@@ -132,7 +160,36 @@ describe("the console's page", () => {
     const nodes = [node('a'), node('b')]
 
     expect(problemsIn(nodes, [good], [group('busy', { oldestMs: 1_000 })])).to.deep.equal([])
+    const healthy = { ...healthOf({ endMs: 0, everyMs: 5_000, count: 0, values: new Map() }), capacityBytes: 2 ** 42 }
+    const pipeline = {
+      name: 'copy',
+      source: 'good',
+      target: 'archive',
+      upTo: 5,
+      end: 5,
+      isRunning: false
+    } as PipelineRow
+    const ill = {
+      lastCopies: 1,
+      missingSegments: 2,
+      syncSeconds: 1,
+      refused: 3,
+      erasureSeconds: 4_000,
+      unusualErasures: 1
+    }
+    expect(problemsIn([node('a', { health: healthy })], [], [], [pipeline, { ...pipeline, end: 9, isRunning: true }]))
+      .to.deep.equal([])
     const found = [
+      ...problemsIn(
+        [
+          node('a', { health: { ...healthy, ...ill } }),
+          node('b', { health: { ...healthy, fullInMs: 3_600_000 } }),
+          node('c', { health: healthy, freeBytes: 2 ** 38 })
+        ],
+        [],
+        [],
+        [{ ...pipeline, end: 9 }]
+      ),
       ...problemsIn(
         [node('a', { freeBytes: 0 }), node('b')],
         [
@@ -156,6 +213,15 @@ describe("the console's page", () => {
       ...problemsIn([node('a'), node('b', { state: 'unreachable' })], [], [])
     ]
     expect(found.map(({ title, runbook }) => [title, runbook])).to.deep.equal([
+      ['Node …a has committed blocks that the other nodes have lost.', 'CatenaryBlocksLost'],
+      ['Node …a lacks 2 segments.', 'CatenarySegmentsMissing'],
+      ['Node …a has a slow disk.', 'CatenaryDiskSlow'],
+      ['Node …a has rejected 3 appends within five minutes.', 'CatenaryAppendsRefused'],
+      ['Node …a still has data that should be erased.', 'CatenaryErasureLate'],
+      ['Node …b is running out of disk space.', 'CatenaryRoomLow'],
+      ['Node …c is running out of disk space.', 'CatenaryRoomLow'],
+      ['An unusual erasure was requested within the last 24 hours.', 'CatenaryErasureUnusual'],
+      ['Pipeline copy to archive has stopped.', 'CatenaryPipelineStopped'],
       ['Node …a is running out of disk space.', 'CatenaryRoomLow'],
       ['Stream forked is forked.', 'CatenaryForkedStream'],
       ['Stream masterless has no master.', 'CatenaryQuorumLost'],
@@ -167,6 +233,8 @@ describe("the console's page", () => {
       ['Node …b is unreachable.', 'CatenaryNodeDown'],
       ['Node …b is unreachable.', 'CatenaryMemberAway']
     ])
+    const alerts = readFileSync(fileURLToPath(new URL('../../../deploy/grafana/alerts.yml', import.meta.url)), 'utf8')
+    expect(found.map(({ runbook }) => runbook)).to.include.members(alerts.match(/(?<=alert: )\w+/g)!)
     // the build takes them from there
     const operations = readFileSync(fileURLToPath(new URL('../../../docs/operations.md', import.meta.url)), 'utf8')
     expect(found.filter(({ runbook }) => !operations.includes(`\n#### ${runbook}\n`))).to.deep.equal([])

@@ -1,6 +1,8 @@
 /** What the page and its worker send each other. */
+import type { Settings } from '../../chain/index.js'
 import type { DeadLetter, GroupMember, GroupReport } from '../../client/index.js'
 import type { AccessEntry } from '../../protocols/admin/service.js'
+import type { Series, StreamSize } from '../../protocols/observe/service.js'
 import type { Place } from './view/address.js'
 import type { NodeRow, StreamRow } from './worker/overview.js'
 import type { RatesView } from './worker/write-rates.js'
@@ -13,6 +15,8 @@ export type Mark =
   | 'linked'
   /** reported by a node about itself */
   | 'reported'
+  /** reported by one node about another */
+  | 'peer'
   /** verification failed */
   | 'invalid'
 
@@ -51,15 +55,14 @@ export interface SegmentBox {
   readonly sealed: boolean
   /** peer ids of its nodes */
   readonly nodes: readonly string[]
+  /** why it was sealed; undefined unless this page has verified its seal */
+  readonly seal: string | undefined
 }
 
 export interface StreamView {
   readonly name: string
   readonly id: string
-  readonly content: string
-  readonly replication: number
-  /** the minimum to keep; undefined: everything */
-  readonly retention: { readonly bytes: number, readonly ageMs: number, readonly segments: number } | undefined
+  readonly settings: Settings
   readonly locked: boolean
   readonly master: string | undefined
   readonly segments: readonly SegmentBox[]
@@ -149,11 +152,20 @@ export interface EventRow {
   readonly text: string
   /** the stream that it is about */
   readonly stream: string | undefined
+  /** true if it changes the cluster's nodes */
+  readonly isAboutNodes?: boolean
   readonly mark: Mark
 }
 
+/** The result of verifying that a pipeline has created its blocks from those of its source. */
+export interface Lineage {
+  readonly state: 'running' | 'valid' | 'failed'
+  readonly text: string
+}
+
 export type ToWorker =
-  | { readonly type: 'connect', readonly base: string }
+  /** `pinned`: id of the only cluster that the page may show */
+  | { readonly type: 'connect', readonly base: string, readonly pinned: string | undefined }
   /** reads what this page shows */
   | { readonly type: 'watch', readonly place: Place }
   /** stops a search; the state of the cluster is still followed */
@@ -164,6 +176,7 @@ export type ToWorker =
   | { readonly type: 'prove', readonly token: string }
   /** verifies every block of a stream from its genesis, until the user opens another page */
   | { readonly type: 'check', readonly name: string }
+  | { readonly type: 'lineage', readonly target: string, readonly name: string }
   /** verifies a proof file, which needs no cluster */
   | { readonly type: 'verify', readonly name: string, readonly file: Uint8Array }
   /** finds the stream of a token */
@@ -172,17 +185,26 @@ export type ToWorker =
 export type FromWorker =
   | { readonly type: 'ready' }
   | { readonly type: 'connected', readonly cluster: string, readonly peerId: string }
+  /** the server belongs to another cluster than the pinned one, so the page hasn't connected */
+  | { readonly type: 'other-cluster', readonly cluster: string, readonly pinned: string }
   | {
     readonly type: 'cluster',
     readonly nodes: readonly NodeRow[],
     readonly streams: readonly StreamRow[],
-    readonly atMs: number
+    /** the write rates of the last hour; undefined if they haven't changed */
+    readonly rates: RatesView | undefined
   }
-  /** the write rates of the last hour */
-  | { readonly type: 'rates', readonly rates: RatesView }
+  | { readonly type: 'metrics', readonly peerId: string, readonly metrics: Series }
+  /** of all groups, in seconds */
+  | { readonly type: 'lags', readonly lags: Series }
+  | { readonly type: 'sizes', readonly sizes: readonly StreamSize[] }
+  /** the newest commands of the catalog, the newest first; undefined if it is too long to read it for that */
+  | { readonly type: 'recent', readonly events: readonly EventRow[] | undefined }
+  | { readonly type: 'lineage', readonly key: string, readonly lineage: Lineage }
   /** the page's key lacks a permission for a part of the page */
   | { readonly type: 'missing', readonly what: 'rates', readonly command: string }
-  | { readonly type: 'groups', readonly groups: readonly GroupRow[] }
+  /** `of`: these are only the groups of one stream */
+  | { readonly type: 'groups', readonly of?: string, readonly groups: readonly GroupRow[] }
   | { readonly type: 'group', readonly detail: GroupDetail }
   | { readonly type: 'pipelines', readonly pipelines: readonly PipelineRow[] }
   | { readonly type: 'events', readonly events: readonly EventRow[] }

@@ -12,6 +12,7 @@ const LISTS = ['streams', 'groups', 'pipelines', 'events'] as const
 
 export type Place =
   | { readonly page: 'cluster' | typeof LISTS[number] }
+  | { readonly page: 'node', readonly peerId: string }
   | { readonly page: 'group', readonly stream: string, readonly name: string }
   | {
     readonly page: 'stream',
@@ -29,6 +30,9 @@ export function placeOf (hash: string): Place {
   const list = LISTS.find(name => name === page)
   if (list != null) {
     return { page: list }
+  }
+  if (page === 'node' && first != null) {
+    return { page, peerId: first }
   }
   if (page === 'group' && first != null && second != null) {
     return { page, stream: first, name: second }
@@ -52,6 +56,8 @@ export function hashOf (place: Place): string {
   switch (place.page) {
     case 'cluster':
       return '#/'
+    case 'node':
+      return `#/node/${encodeURIComponent(place.peerId)}`
     case 'group':
       return `#/group/${encodeURIComponent(place.stream)}/${encodeURIComponent(place.name)}`
     case 'stream': {

@@ -1,73 +1,137 @@
-import { count, duration, time } from './format.js'
+import { useState } from 'preact/hooks'
+import { duration, time } from './format.js'
 import type { JSX } from 'preact'
-import type { RatesView } from '../worker/write-rates.js'
 
-/** number of intervals of an hour, and the fewest that the chart has room for */
-const INTERVALS = 120
-const INTERVALS_MIN = 20
-const CHART = { width: 320, height: 90 }
-const SPARK = { width: 90, height: 18 }
+/** a chart covers at least this time, and grows to an hour, so that the first minutes aren't a line at the edge */
+const SHORTEST_MS = 5 * 60_000
+const WIDTH = 320
+const HEIGHT = 90
+/** number of rows in a chart's table */
+const ROWS_MAX = 12
 
-/** The write rate of the last hour. */
-export function RateChart ({ rates: { total, everyMs, endMs } }: { readonly rates: RatesView }): JSX.Element {
-  const most = Math.max(1, ...total)
-  // a new cluster's first minutes aren't a line at the edge
-  const intervals = Math.min(INTERVALS, Math.max(INTERVALS_MIN, total.length))
-  if (total.length < 2) {
-    return <p class='quiet'>The chart begins after the first minute.</p>
+/** Something that has happened at a time, in ms since 1970. */
+export interface Marker {
+  readonly atMs: number
+  readonly text: string
+}
+
+interface ChartProps {
+  readonly name: string
+  /** NaN where a value is unknown */
+  readonly values: Float32Array | undefined
+  readonly times: { readonly everyMs: number, readonly endMs: number }
+  readonly format: (value: number) => string
+  readonly markers?: readonly Marker[]
+}
+
+/** Values of the last hour. The text below it and its table say the same to screen readers. */
+export function Chart ({ name, values, times: { everyMs, endMs }, format, markers = [] }: ChartProps): JSX.Element {
+  const [isOpen, setOpen] = useState(false)
+  const known = values?.filter(value => !Number.isNaN(value))
+  if (values == null || known == null || known.length === 0) {
+    return <p class='quiet'>No values yet.</p>
   }
-  const words = `at most ${count(most)}, ${count(total.at(-1) ?? 0)} at ${time(endMs * 1000, false).slice(0, 5)}`
+  const most = Math.max(...known)
+  const intervals = Math.max(values.length, SHORTEST_MS / everyMs)
+  const lines = linesOf(values, intervals)
+  const perRow = Math.ceil(values.length / ROWS_MAX)
 
   return (
     <>
-      <svg
-        class='chart'
-        viewBox={`0 0 ${CHART.width} ${CHART.height}`}
-        preserveAspectRatio='none'
-        role='img'
-        aria-label={`Write rate: ${words} blocks/s`}
+      <div class='chart'>
+        <span class='top' aria-hidden='true'>max: {format(most)}</span>
+        <svg
+          viewBox={`0 0 ${WIDTH} ${HEIGHT}`}
+          preserveAspectRatio='none'
+          role='img'
+          aria-label={`${name}: from ${format(Math.min(...known))} to ${format(most)}, last ${format(known.at(-1)!)}`}
+        >
+          <path class='area' d={lines.map(points => `M${points.join(' ')}V${HEIGHT}H${points[0]![0]}Z`).join('')} />
+          <path d={pathOf(lines)} />
+          {markers.filter(({ atMs }) => endMs - atMs < intervals * everyMs).map(({ atMs, text }) => (
+            <path
+              key={`${atMs} ${text}`}
+              class='marker'
+              d={`M${Math.min(WIDTH - 1, WIDTH * (1 - (endMs - atMs) / everyMs / intervals)).toFixed(1)},0V${HEIGHT}`}
+            >
+              <title>{minuteOf(atMs)} {text}</title>
+            </path>
+          ))}
+        </svg>
+      </div>
+      <details
+        class='axis'
+        onToggle={event => {
+          setOpen(event.currentTarget.open)
+        }}
       >
-        <polygon
-          points={`${startOf(total, intervals, CHART.width)},${CHART.height} ${
-            pointsOf(total, most, intervals, CHART)
-          } ${CHART.width},${CHART.height}`}
-        />
-        <polyline points={pointsOf(total, most, intervals, CHART)} />
-      </svg>
-      <p class='axis'>
-        <span>{duration(intervals * everyMs)} ago</span>
-        <span>{words}</span>
-      </p>
+        <summary title='Show the values as a table'>
+          <span>{duration(intervals * everyMs)} ago</span>
+          <span>
+            last: {format(known.at(-1)!)}
+            <span class='hidden'>, table of {name}</span>
+          </span>
+        </summary>
+        {!isOpen ? '' : (
+          <table>
+            <thead>
+              <tr>
+                <th scope='col'>Until</th>
+                <th scope='col' class='number'>At most</th>
+              </tr>
+            </thead>
+            <tbody>
+              {Array.from({ length: Math.ceil(values.length / perRow) }, (_, row) => {
+                const to = values.length - row * perRow
+                const some = values.slice(Math.max(0, to - perRow), to).filter(value => !Number.isNaN(value))
+                return (
+                  <tr key={row}>
+                    <th scope='row'>{time((endMs - row * perRow * everyMs) * 1000, false).slice(0, 8)}</th>
+                    <td class='number'>{some.length === 0 ? '–' : format(Math.max(...some))}</td>
+                  </tr>
+                )
+              })}
+            </tbody>
+          </table>
+        )}
+      </details>
     </>
   )
 }
 
-/** A small line without axes. Screen readers get the same from the number next to it. */
-export function Sparkline ({ rates }: { readonly rates: Float32Array | undefined }): JSX.Element {
+/** A small line without axes, of intervals of 30 seconds. Screen readers get the number next to it. */
+export function Sparkline ({ values }: { readonly values: Float32Array | undefined }): JSX.Element {
+  const intervals = Math.max(values?.length ?? 0, SHORTEST_MS / 30_000)
+
   return (
-    <svg class='spark' viewBox={`0 0 ${SPARK.width} ${SPARK.height}`} preserveAspectRatio='none' aria-hidden='true'>
-      {rates == null || rates.length < 2
-        ? ''
-        : <polyline points={pointsOf(rates, Math.max(1, ...rates), INTERVALS, SPARK)} />}
+    <svg class='spark' viewBox={`0 0 ${WIDTH} ${HEIGHT}`} preserveAspectRatio='none' aria-hidden='true'>
+      {values == null ? '' : <path d={pathOf(linesOf(values, intervals))} />}
     </svg>
   )
 }
 
-function startOf (values: Float32Array, intervals: number, width: number): string {
-  return ((intervals - values.length) / (intervals - 1) * width).toFixed(1)
+export const minuteOf = (atMs: number): string => time(atMs * 1000, false).slice(0, 5)
+
+type Line = ReadonlyArray<readonly [x: number, y: number]>
+
+/** Returns a line for each run of known values, which ends at the right edge. A value is drawn at its interval's end. */
+function linesOf (values: Float32Array, intervals: number): readonly Line[] {
+  const most = values.reduce((most, value) => value > most ? value : most, 0) || 1
+  const x = (at: number): number => Math.round((intervals - values.length + at) / intervals * WIDTH * 10) / 10
+  const lines: Array<Array<readonly [number, number]>> = []
+  values.forEach((value, at) => {
+    if (!Number.isNaN(value)) {
+      const y = Math.round(HEIGHT - 1 - value / most * (HEIGHT - 2))
+      if (Number.isNaN(values[at - 1] ?? NaN)) {
+        lines.push([[x(at), y]])
+      }
+      lines.at(-1)!.push([x(at + 1), y])
+    }
+  })
+
+  return lines
 }
 
-function pointsOf (
-  values: Float32Array,
-  most: number,
-  intervals: number,
-  { width, height }: { readonly width: number, readonly height: number }
-): string {
-  return Array.from(
-    values,
-    (value, at) =>
-      `${((intervals - values.length + at) / (intervals - 1) * width).toFixed(1)},${
-        (height - 1 - value / most * (height - 4)).toFixed(1)
-      }`
-  ).join(' ')
+function pathOf (lines: readonly Line[]): string {
+  return lines.map(points => `M${points.join(' ')}`).join('')
 }

@@ -1,18 +1,22 @@
 import { Fragment } from 'preact'
+import { useState } from 'preact/hooks'
 import { hashOf, streamHash } from './address.js'
-import { RateChart } from './chart.js'
+import { Chart, minuteOf } from './chart.js'
 import { Command } from './command.js'
-import { address, count, counted, duration, shortPeer, size } from './format.js'
+import { address, ago, count, counted, day, DAY_MS, duration, shortPeer, size } from './format.js'
 import { MarkOf } from './marks.js'
+import { moveFocus } from './move-focus.js'
 import { hasTooFewCopies, problemsIn } from './problems.js'
 import { Runbook } from './runbook.js'
 import type { JSX } from 'preact'
 import type { GroupRow } from '../messages.js'
 import type { CopyState, NodeRow, StreamRow } from '../worker/overview.js'
 import type { RatesView } from '../worker/write-rates.js'
+import type { Progress } from '../worker/health.js'
+import type { Problem } from './problems.js'
 import type { State } from './state.js'
 
-const STATES: Readonly<Record<NodeRow['state'], string>> = {
+export const STATES: Readonly<Record<NodeRow['state'], string>> = {
   up: '● up',
   draining: '▲ draining',
   unreachable: '✖ unreachable',
@@ -26,14 +30,17 @@ const COPIES: ReadonlyArray<readonly [CopyState, string]> = [
   ['unreachable', 'unreachable']
 ]
 /** with more nodes, columns only have room for a bar */
-const WIDE_NODES_MAX = 8
+const WIDE_NODES_MAX = 6
 
 /** number of streams in the diagram: those that lack something, and the busiest */
-const STREAMS_SHOWN = 20
+const STREAMS_SHOWN = 16
+/** number of problems that are shown until the user asks for all */
+const PROBLEMS_SHOWN = 4
 
 export function ClusterPage (
-  { state: { cluster, rates, ratesCommand, groups = [] } }: { readonly state: State }
+  { state }: { readonly state: State }
 ): JSX.Element {
+  const { cluster, rates, pipelines, groups = [] } = state
   if (cluster == null) {
     return (
       <main>
@@ -52,16 +59,23 @@ export function ClusterPage (
         {counted(nodes.length, 'node')}
         {zones.size < 2 ? '' : ` in ${counted(zones.size, 'zone')}`}, {counted(streams.length, 'stream')}{' '}
         <span class='quiet'>
-          {known.length === 0 ? '' : `${count(known.reduce((sum, rate) => sum + rate, 0))} blocks/s`}
+          {known.length === 0
+            ? ''
+            : `${count(known.reduce((sum, rate) => sum + rate, 0))} blocks/s · ${
+              size(streams.reduce((sum, { bytesPerSecond = 0 }) => sum + bytesPerSecond, 0))
+            }/s`}
         </span>
       </h1>
-      <Problems nodes={nodes} streams={streams} groups={groups} />
+      <Problems problems={problemsIn(nodes, streams, groups, pipelines)} />
       <div class='columns'>
-        <Placement nodes={nodes} streams={shownOf(streams, nodes.length, rates)} total={streams.length} />
         <div>
-          <WriteRate rates={rates} command={ratesCommand} />
-          <Ongoing nodes={nodes} streams={streams} />
-          <Groups groups={groups} />
+          <Placement nodes={nodes} streams={shownOf(streams, nodes.length, rates)} total={streams.length} />
+          {groups.length === 0 ? '' : <Groups groups={groups} />}
+        </div>
+        <div>
+          <WriteRate state={state} />
+          <Ongoing nodes={nodes} />
+          <RecentEvents state={state} />
         </div>
       </div>
     </main>
@@ -83,24 +97,35 @@ function shownOf (streams: readonly StreamRow[], nodes: number, rates: RatesView
   ) => a.name < b.name ? -1 : 1)
 }
 
-function Problems (
-  { nodes, streams, groups }: {
-    readonly nodes: readonly NodeRow[],
-    readonly streams: readonly StreamRow[],
-    readonly groups: readonly GroupRow[]
-  }
-): JSX.Element {
+export function Problems ({ problems }: { readonly problems: readonly Problem[] }): JSX.Element {
+  const [isAll, setAll] = useState(false)
+  const shown = isAll ? problems : problems.slice(0, PROBLEMS_SHOWN)
+
   return (
     <Fragment>
-      {problemsIn(nodes, streams, groups).map(({ isSevere, title, text, command, runbook }) => (
+      {shown.map(({ isSevere, title, text, command, runbook, mark, link }) => (
         <div class={`banner ${isSevere ? 'bad' : 'warn'}`} key={title} role={isSevere ? 'alert' : undefined}>
           <span>
-            <span aria-hidden='true'>{isSevere ? '✖' : '▲'}</span> <strong>{title}</strong> {text}
+            <span aria-hidden='true'>{isSevere ? '✖' : '▲'}</span>{' '}
+            <strong>{link == null ? title : <a href={link}>{title}</a>}</strong> {text}{' '}
+            {mark == null ? '' : <MarkOf mark={mark} />}
           </span>
           <Command text={command} />
           {runbook == null ? '' : <Runbook name={runbook} />}
         </div>
       ))}
+      {shown.length === problems.length ? '' : (
+        <p class='more'>
+          <button
+            type='button'
+            onClick={() => {
+              setAll(true)
+            }}
+          >
+            Show all {counted(problems.length, 'problem')}
+          </button>
+        </p>
+      )}
     </Fragment>
   )
 }
@@ -114,6 +139,8 @@ function Placement (
   }
 ): JSX.Element {
   const isWide = nodes.length <= WIDE_NODES_MAX
+  // the nodes are sorted by zone
+  const zones = [...new Set(nodes.map(({ zone }) => zone))]
 
   return (
     <section aria-labelledby='placement'>
@@ -128,6 +155,22 @@ function Placement (
       <div class='scroll' tabIndex={0} role='group' aria-labelledby='placement'>
         <table class={`placement ${isWide ? '' : 'narrow'}`}>
           <thead>
+            {zones.length < 2 ? '' : (
+              <tr>
+                <td colSpan={2} />
+                <td class='end' />
+                {zones.map(zone => (
+                  <th
+                    scope='colgroup'
+                    key={zone}
+                    class='zone'
+                    colSpan={nodes.filter(node => node.zone === zone).length}
+                  >
+                    {zone ?? 'none'}
+                  </th>
+                ))}
+              </tr>
+            )}
             <tr>
               <th scope='col'>Stream</th>
               <th scope='col' class='number'>Blocks/s</th>
@@ -139,7 +182,7 @@ function Placement (
               ))}
             </tr>
           </thead>
-          <tbody>
+          <tbody onKeyDown={moveFocus('ArrowUp', 'ArrowDown', 'a')}>
             {streams.map(({ name, id, blocksPerSecond, end, copies }) => (
               <tr key={id}>
                 <th scope='row'>
@@ -148,7 +191,7 @@ function Placement (
                 <td class='number'>{blocksPerSecond == null ? '' : count(blocksPerSecond)}</td>
                 <td class='number end'>{count(end)}</td>
                 {nodes.map(({ peerId }) => (
-                  <td key={peerId}>
+                  <td key={peerId} class='node'>
                     {copies[peerId] == null ? '' : (
                       <span class={`cell ${copies[peerId]}`} title={copies[peerId]}>
                         <span class='hidden'>{copies[peerId]}</span>
@@ -182,87 +225,115 @@ function Placement (
 }
 
 function NodeHead (
-  { node: { peerId, address: where, zone, state, error, freeBytes, masters, startedAtMs }, isWide }: {
+  { node: { peerId, address: where, state, error, freeBytes, masters, health }, isWide }: {
     readonly node: NodeRow,
     readonly isWide: boolean
   }
 ): JSX.Element {
   const facts = [
     address(where),
-    ...zone == null ? [] : [zone],
-    ...freeBytes == null ? [] : [`${size(freeBytes)} free`],
-    `${masters} as master`
+    ...freeBytes == null ? [] : [`${size(freeBytes)} free`, counted(masters, 'mastership')]
   ]
+  const { capacityBytes = 0 } = health ?? {}
+  const used = freeBytes == null || capacityBytes === 0 ? 0 : Math.round(100 - 100 * freeBytes / capacityBytes)
+  const href = hashOf({ page: 'node', peerId })
+  const disk = (
+    <span class='disk' title={`${used} % of the disk space is used`}>
+      <span style={{ [isWide ? 'width' : 'height']: `${used}%` }} />
+    </span>
+  )
   if (!isWide) {
     return (
-      <span class={`state ${state}`} title={`${peerId}: ${state}, ${facts.join(', ')}`}>
-        <span aria-hidden='true'>{STATES[state][0]}</span>
-        <span class='hidden'>{peerId} {state}</span>
+      <span class={`state ${state}`} title={`${shortPeer(peerId)}: ${state}, ${facts.join(', ')}`}>
+        <a href={href} aria-label={`${shortPeer(peerId)} ${state}`}>{STATES[state][0]}</a>
+        {disk}
       </span>
     )
   }
 
   return (
     <Fragment>
-      <span class='name' title={peerId}>
+      <a class='name' href={href} title={peerId}>
         <span class='word'>{shortPeer(peerId).slice(0, -4)}</span>
         {peerId.slice(-4)}
-      </span>
-      <span
-        class={`state ${state}`}
-        title={error ?? (startedAtMs == null ? '' : `up for ${duration(Date.now() - startedAtMs)}`)}
-      >
+      </a>
+      <span class={`state ${state}`} title={error}>
         {STATES[state][0]}
         <span class='word'>{STATES[state].slice(1)}</span>
       </span>
+      {disk}
       {facts.map(fact => <span class='fact' key={fact}>{fact}</span>)}
     </Fragment>
   )
 }
 
-function WriteRate (
-  { rates, command }: { readonly rates: RatesView | undefined, readonly command: string | undefined }
-): JSX.Element {
+/** What a part of the page shows until its data has arrived. */
+function Waiting ({ command }: { readonly command: string | undefined }): JSX.Element {
+  return (
+    <p class='quiet'>
+      {command == null ? 'Reading …' : (
+        <>
+          This needs the right to observe the cluster: <Command text={command} />
+        </>
+      )}
+    </p>
+  )
+}
+
+function WriteRate ({ state: { rates, ratesCommand, recent } }: { readonly state: State }): JSX.Element {
+  const markers = recent?.events?.filter(({ isAboutNodes }) => isAboutNodes).map(({ timestamp, text }) => ({
+    atMs: timestamp / 1000,
+    text: shortened(text)
+  }))
+
   return (
     <section aria-labelledby='rate'>
       <h2 id='rate'>
-        Write rate <span class='quiet'>blocks/s, within the last hour</span>
+        Write rate <span class='quiet'>blocks/s</span> <MarkOf mark='reported' />
       </h2>
-      {rates != null
-        ? <RateChart rates={rates} />
-        : command == null
-        ? <p class='quiet'>Reading …</p>
-        : (
-          <p class='quiet'>
-            This needs the right to observe the cluster: <Command text={command} />
-          </p>
-        )}
+      {rates == null
+        ? <Waiting command={ratesCommand} />
+        : <Chart name='Write rate' values={rates.total} times={rates} format={count} markers={markers} />}
     </section>
   )
 }
 
-/** Lists the operations that the cluster runs automatically. */
-function Ongoing (
-  { nodes, streams }: { readonly nodes: readonly NodeRow[], readonly streams: readonly StreamRow[] }
-): JSX.Element {
-  const operations = [
-    ...nodes.filter(({ state }) => state === 'draining').map(({ peerId, masters, shards }) => ({
-      title: `Node ${shortPeer(peerId)} is being drained`,
-      text: `${counted(shards, 'open segment')} left, ${masters} of them as master`
-    })),
-    ...streams.filter(({ copies }) => Object.values(copies).includes('copying')).map(({ name }) => ({
-      title: name,
-      text: 'is being copied to another node'
-    }))
-  ]
+/** Lists the drains, copies and scrubs that are running. */
+function Ongoing ({ nodes }: { readonly nodes: readonly NodeRow[] }): JSX.Element {
+  const toCopy = nodes.reduce((sum, { health }) => sum + (health?.copying?.left ?? 0), 0)
+  const leftOf = ({ left, of, leftMs }: Progress, bytes?: number): string =>
+    `${count(left)} of ${counted(of, 'segment')} left${bytes == null ? '' : `, about ${size(bytes)}`}${
+      leftMs == null ? '' : `, ${duration(leftMs)}`
+    }`
+  const operations = nodes.flatMap(({ peerId, state, shards, health }) => {
+    const { copying, scrubbing } = health ?? {}
+    const node = `Node ${shortPeer(peerId)}`
+    return [
+      ...state !== 'draining' ? [] : [{
+        title: `${node} is being drained`,
+        text: `${counted(shards, 'open segment')} left; other nodes still copy ${count(toCopy)}`,
+        progress: undefined
+      }],
+      ...copying == null
+        ? []
+        : [{ title: `${node} copies segments`, text: leftOf(copying, copying.leftBytes), progress: copying }],
+      ...scrubbing == null ? [] : [{ title: `${node} scrubs its disk`, text: leftOf(scrubbing), progress: scrubbing }]
+    ]
+  })
 
   return operations.length === 0 ? <></> : (
     <section aria-labelledby='ongoing'>
-      <h2 id='ongoing'>Ongoing operations</h2>
+      <h2 id='ongoing'>
+        Ongoing operations <MarkOf mark='reported' />
+      </h2>
       <ul class='plain'>
-        {operations.map(({ title, text }) => (
+        {operations.map(({ title, text, progress }) => (
           <li key={title}>
-            {title} <span class='fact'>{text}</span>
+            {title}
+            {progress == null
+              ? ''
+              : <progress max={progress.of} value={progress.of - progress.left} aria-label={title} />}
+            <span class='fact'>{text}</span>
           </li>
         ))}
       </ul>
@@ -270,8 +341,44 @@ function Ongoing (
   )
 }
 
-/** number of groups next to the diagram: those with the oldest blocks */
-const GROUPS_SHOWN = 8
+const EVENTS_SHOWN = 5
+
+function RecentEvents ({ state: { recent, ratesCommand } }: { readonly state: State }): JSX.Element {
+  return (
+    <section aria-labelledby='recent'>
+      <h2 id='recent'>
+        Recent events{' '}
+        <span class='quiet'>
+          from the catalog, <a href='#/events'>show all</a>
+        </span>
+      </h2>
+      {recent == null ? <Waiting command={ratesCommand} /> : (
+        <ul class='plain recent'>
+          {recent.events?.slice(0, EVENTS_SHOWN).map(({ key, timestamp, by, text, mark }) => (
+            <li key={key}>
+              <span class='quiet' title={ago(timestamp, Date.now())}>
+                <MarkOf mark={mark} bare />{' '}
+                {Date.now() - timestamp / 1000 < DAY_MS ? minuteOf(timestamp / 1000) : day(timestamp, false)}
+              </span>
+              <span class='wrap'>
+                <span title={by}>{shortPeer(by)}</span> {shortened(text)}
+              </span>
+            </li>
+          )) ?? <li class='quiet'>The catalog is too long to verify it for this summary.</li>}
+          {recent.events?.length === 0 ? <li class='quiet'>None yet.</li> : ''}
+        </ul>
+      )}
+    </section>
+  )
+}
+
+/** Shortens the peer ids in a text. */
+function shortened (text: string): string {
+  return text.replaceAll(/\b12D3\w{48}\b/g, shortPeer)
+}
+
+/** number of groups below the diagram: those with the oldest blocks */
+const GROUPS_SHOWN = 4
 
 function Groups ({ groups }: { readonly groups: readonly GroupRow[] }): JSX.Element {
   const shown = [...groups].sort((a, b) => (b.oldestMs ?? 0) - (a.oldestMs ?? 0)).slice(0, GROUPS_SHOWN)
@@ -281,31 +388,27 @@ function Groups ({ groups }: { readonly groups: readonly GroupRow[] }): JSX.Elem
       <h2 id='groups'>
         Consumer groups <MarkOf mark='reported' />
       </h2>
-      {shown.length === 0
-        ? <p class='quiet'>No groups.</p>
-        : (
-          <table>
-            <thead>
-              <tr>
-                <th scope='col'>Group</th>
-                <th scope='col' class='number'>Lag</th>
-                <th scope='col' class='number'>Oldest</th>
-              </tr>
-            </thead>
-            <tbody>
-              {shown.map(({ of, group, lagBlocks, oldestMs, paused }) => (
-                <tr key={`${of} ${group}`}>
-                  <th scope='row'>
-                    <a href={hashOf({ page: 'group', stream: of, name: group })}>{group}</a>
-                    <span class='fact'>{of}{paused === '' ? '' : ', paused'}</span>
-                  </th>
-                  <td class='number'>{count(lagBlocks)}</td>
-                  <td class='number'>{oldestMs == null ? '–' : duration(oldestMs)}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        )}
+      <table>
+        <thead>
+          <tr>
+            <th scope='col'>Group</th>
+            <th scope='col' class='number'>Lag</th>
+            <th scope='col' class='number'>Oldest</th>
+          </tr>
+        </thead>
+        <tbody>
+          {shown.map(({ of, group, lagBlocks, oldestMs, paused }) => (
+            <tr key={`${of} ${group}`}>
+              <th scope='row'>
+                <a href={hashOf({ page: 'group', stream: of, name: group })}>{group}</a>{' '}
+                <span class='quiet'>on {of}{paused === '' ? '' : ', paused'}</span>
+              </th>
+              <td class='number'>{count(lagBlocks)}</td>
+              <td class='number'>{oldestMs == null ? '–' : duration(oldestMs)}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
       {groups.length <= shown.length ? '' : (
         <p>
           <a href='#/groups'>All {counted(groups.length, 'group')}</a>

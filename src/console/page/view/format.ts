@@ -1,12 +1,14 @@
 /** Numbers, sizes and times as the page shows them. */
-const COUNT = new Intl.NumberFormat('en')
+import type { Settings } from '../../../chain/index.js'
+
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
 const SECOND = 1000
 const MINUTE = 60 * SECOND
 const HOUR = 60 * MINUTE
-const DAY = 24 * HOUR
+export const DAY_MS = 24 * HOUR
 
-export const count = (value: number): string => COUNT.format(Math.round(value))
+/** Doesn't use `Intl`, which takes longer to load than the whole page. */
+export const count = (value: number): string => `${Math.round(value)}`.replace(/\B(?=(\d{3})+$)/g, ',')
 
 /** Returns a number with its noun, such as `1 node` and `3 nodes`. */
 export const counted = (value: number, noun: string): string =>
@@ -27,9 +29,9 @@ export function duration (ms: number): string {
     ? [SECOND, 's']
     : ms < 2 * HOUR
     ? [MINUTE, 'min']
-    : ms < 2 * DAY
+    : ms < 2 * DAY_MS
     ? [HOUR, 'h']
-    : [DAY, 'days']
+    : [DAY_MS, 'days']
 
   return `${Math.floor(ms / unit)} ${name}`
 }
@@ -49,6 +51,17 @@ export function day (micros: number, isUtc: boolean): string {
 }
 
 export const ago = (micros: number, nowMs: number): string => `${duration(nowMs - micros / 1000)} ago`
+
+/** Returns what a stream keeps at least, such as `7 days or 1.0 GiB`. */
+export function kept (retention: Settings['retention']): string {
+  const { bytes = 0, ageMs = 0, segments = 0 } = retention ?? {}
+
+  return [
+    ...ageMs > 0 ? [duration(ageMs)] : [],
+    ...bytes > 0 ? [size(bytes)] : [],
+    ...segments > 0 ? [counted(segments, 'segment')] : []
+  ].join(' or ') || 'everything'
+}
 
 /** Returns a peer id by its end, because all begin alike. */
 export const shortPeer = (peerId: string): string => `…${peerId.slice(-8)}`

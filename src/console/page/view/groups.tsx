@@ -1,4 +1,5 @@
 import { hashOf, streamHash } from './address.js'
+import { Chart, Sparkline } from './chart.js'
 import { Command } from './command.js'
 import { ago, count, counted, duration, shortPeer } from './format.js'
 import { MarkOf } from './marks.js'
@@ -7,20 +8,20 @@ import type { JSX } from 'preact'
 import type { GroupDetail, GroupRow } from '../messages.js'
 import type { State } from './state.js'
 
-export function GroupsPage ({ state: { groups } }: { readonly state: State }): JSX.Element {
+export function GroupsPage ({ state: { groups, lags } }: { readonly state: State }): JSX.Element {
   return (
     <main>
       <h1 id='list'>
         {groups == null ? 'Consumer groups' : counted(groups.length, 'consumer group')} <MarkOf mark='reported' />
       </h1>
       <section>
-        <GroupTable groups={groups} />
+        <GroupTable groups={groups} lags={lags} />
       </section>
     </main>
   )
 }
 
-export function GroupTable ({ groups }: { readonly groups: readonly GroupRow[] | undefined }): JSX.Element {
+function GroupTable ({ groups, lags }: Pick<State, 'groups' | 'lags'>): JSX.Element {
   return (
     <Table
       labelledBy='list'
@@ -57,6 +58,8 @@ export function GroupTable ({ groups }: { readonly groups: readonly GroupRow[] |
           value: ({ oldestMs = 0 }) => oldestMs,
           cell: ({ oldestMs }) => oldestMs == null ? '–' : duration(oldestMs)
         },
+        { title: 'Last hour', cell: ({ stream }) => <Sparkline values={lags?.values.get(stream)} /> },
+        { title: 'Waiting', isNumber: true, value: ({ waiting }) => waiting, cell: ({ waiting }) => count(waiting) },
         { title: 'Leased', isNumber: true, value: ({ leased }) => leased, cell: ({ leased }) => count(leased) },
         {
           title: 'Dead letters',
@@ -75,7 +78,7 @@ function stateOf ({ paused, full, members }: GroupRow): string {
 }
 
 export function GroupPage (
-  { state: { group }, stream, name }: {
+  { state: { group, lags }, stream, name }: {
     readonly state: State,
     readonly stream: string,
     readonly name: string
@@ -89,12 +92,12 @@ export function GroupPage (
           reads <a href={streamHash(stream)}>{stream}</a>
         </span>
       </h1>
-      {group == null ? <p class='quiet'>Reading …</p> : <Group {...group} />}
+      {group == null ? <p class='quiet'>Reading …</p> : <Group {...group} lags={lags} />}
     </main>
   )
 }
 
-function Group ({ info, members, deadLetters }: GroupDetail): JSX.Element {
+function Group ({ info, members, deadLetters, lags }: GroupDetail & Pick<State, 'lags'>): JSX.Element {
   const { of, group, paused, resumesItself, full, lagBlocks, oldestMs, floor, end, leased, lost } = info
 
   return (
@@ -145,6 +148,19 @@ function Group ({ info, members, deadLetters }: GroupDetail): JSX.Element {
           )}
         </dl>
       </section>
+      {lags == null ? '' : (
+        <section aria-labelledby='lag'>
+          <h2 id='lag'>
+            Lag <span class='quiet'>age of the oldest block that isn’t completed</span>
+          </h2>
+          <Chart
+            name='Lag'
+            values={lags.values.get(info.stream)}
+            times={lags}
+            format={seconds => duration(seconds * 1000)}
+          />
+        </section>
+      )}
       <section>
         <h2 id='members'>{counted(members.length, 'member')}</h2>
         <Table

@@ -12,8 +12,11 @@ const MARKS: Readonly<Record<Mark, { readonly sign: string, readonly means: stri
     means: 'The hash chain is valid. Most of the responsible nodes have not confirmed its end yet.'
   },
   reported: { sign: '●', means: 'Reported by each node about itself, over a connection that authenticates the node.' },
+  peer: { sign: '○', means: 'Reported by one node about another.' },
   invalid: { sign: '✖', means: 'Verification failed.' }
 }
+
+const NAMES: Readonly<Partial<Record<Mark, string>>> = { reported: 'self-reported', peer: 'peer-reported' }
 
 /**
  * A sign that shows how a value is known.
@@ -22,11 +25,12 @@ const MARKS: Readonly<Record<Mark, { readonly sign: string, readonly means: stri
  */
 export function MarkOf ({ mark, bare = false }: { readonly mark: Mark, readonly bare?: boolean }): JSX.Element {
   const { sign, means } = MARKS[mark]
+  const name = NAMES[mark] ?? mark
 
   return (
     <span class={`mark ${mark}`} title={means}>
       <span aria-hidden='true'>{sign}</span>
-      {bare ? <span class='hidden'>{mark}</span> : ` ${mark}`}
+      {bare ? <span class='hidden'>{name}</span> : ` ${name}`}
     </span>
   )
 }

@@ -1,11 +1,14 @@
 /** The console's page. It only draws: the worker reads and verifies. */
 import { render } from 'preact'
+import { useMemo } from 'preact/hooks'
 import { hashOf, placeOf } from './address.js'
 import { ClusterPage } from './cluster.js'
 import { Command } from './command.js'
 import { EventsPage } from './events.js'
 import { count, shortPeer } from './format.js'
 import { GroupPage, GroupsPage } from './groups.js'
+import { NodePage } from './node.js'
+import { pinCluster, pinnedCluster } from './pin.js'
 import { PipelinesPage } from './pipelines.js'
 import { initialState, moved, received } from './state.js'
 import { StreamPage } from './stream.js'
@@ -37,8 +40,9 @@ let state = initialState(placeOf(location.hash))
 let isDrawing = false
 
 function update (next: State): void {
+  const hasChanged = next !== state
   state = next
-  if (!isDrawing) {
+  if (hasChanged && !isDrawing) {
     isDrawing = true
     requestAnimationFrame(() => {
       isDrawing = false
@@ -77,15 +81,22 @@ const PAGES = [
 ] as const
 
 /** the list that each detail page belongs to */
-const LIST_OF: Partial<Record<Place['page'], string>> = { stream: 'streams', group: 'groups' }
+const LIST_OF: Partial<Record<Place['page'], string>> = { node: 'cluster', stream: 'streams', group: 'groups' }
 
 function Console ({ state }: { readonly state: State }): JSX.Element {
-  const { place, session, invalid, verifiedBlocks, failed, cluster, stream, proven } = state
+  const { place, session, invalid, verifiedBlocks, failed, cluster, stream, proven, otherCluster } = state
+  if (otherCluster != null) {
+    return <OtherCluster {...otherCluster} />
+  }
   const open = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault()
     const { name = '' } = textsOf(event.currentTarget)
+    // the page shows the last eight characters of a peer id
+    const node = cluster?.nodes.find(({ peerId }) => name === peerId || name.replace('…', '') === peerId.slice(-8))
     if (TOKEN.test(name)) {
       ask({ type: 'find', token: name })
+    } else if (node != null) {
+      go({ page: 'node', peerId: node.peerId })
     } else if (place.page === 'stream' && /^\d[\d,]*$/.test(name)) {
       go({ ...place, search: { from: name, key: '', text: '' }, token: undefined })
     } else if (name !== '') {
@@ -98,6 +109,9 @@ function Console ({ state }: { readonly state: State }): JSX.Element {
       <header>
         <a class='logo' href='#/'>
           <img src='icon.svg' alt='' width='24' height='24' /> Catenary
+          {session == null
+            ? ''
+            : <span class='fact' title={`Cluster ${session.cluster}`}>{session.cluster.slice(0, 8)}</span>}
         </a>
         <nav aria-label='Pages'>
           {PAGES.map(([page, title]) => (
@@ -115,12 +129,12 @@ function Console ({ state }: { readonly state: State }): JSX.Element {
             id='open'
             name='name'
             list='streams'
-            aria-label='Open a stream, a token or a height'
-            placeholder='Stream, token …'
+            aria-label='Open a stream, a token, a height or a node'
+            placeholder='Stream, token, height, peer id'
             title='Press / to search'
             autocomplete='off'
           />
-          <datalist id='streams'>{cluster?.streams.map(({ name }) => <option key={name} value={name} />)}</datalist>
+          <Suggestions names={cluster?.streams.map(({ name }) => name).join(' ') ?? ''} />
         </form>
         {invalid.length === 0 && verifiedBlocks === 0
           ? ''
@@ -203,17 +217,65 @@ function Console ({ state }: { readonly state: State }): JSX.Element {
   )
 }
 
+/** @param names - separated by spaces. There may be thousands, and they rarely change */
+function Suggestions ({ names }: { readonly names: string }): JSX.Element {
+  return useMemo(
+    () => <datalist id='streams'>{names.split(' ').map(name => <option key={name} value={name} />)}</datalist>,
+    [names]
+  )
+}
+
+function OtherCluster ({ cluster, pinned }: { readonly cluster: string, readonly pinned: string }): JSX.Element {
+  return (
+    <main class='alarm'>
+      <h1>
+        <span aria-hidden='true'>✖</span> This address now leads to another cluster
+      </h1>
+      <p role='alert'>
+        The page has not connected. Either the address was given to another cluster, or someone pretends to be yours.
+        Compare the id with the one in the file <code>cluster.json</code> of a node.
+      </p>
+      <dl>
+        <dt>Before</dt>
+        <dd class='mono'>{pinned}</dd>
+        <dt>Now</dt>
+        <dd class='mono'>{cluster}</dd>
+      </dl>
+      <p>
+        <button
+          type='button'
+          onClick={() => {
+            pinCluster(cluster)
+            location.reload()
+          }}
+        >
+          Trust the new cluster
+        </button>
+      </p>
+    </main>
+  )
+}
+
 function OtherPage ({ state }: { readonly state: State }): JSX.Element {
   const { place } = state
   switch (place.page) {
     case 'streams':
       return <StreamsPage state={state} />
+    case 'node':
+      return <NodePage state={state} peerId={place.peerId} />
     case 'groups':
       return <GroupsPage state={state} />
     case 'group':
       return <GroupPage state={state} stream={place.stream} name={place.name} />
     case 'pipelines':
-      return <PipelinesPage state={state} />
+      return (
+        <PipelinesPage
+          state={state}
+          verify={({ target, name }) => {
+            ask({ type: 'lineage', target, name })
+          }}
+        />
+      )
     case 'events':
       return <EventsPage state={state} />
     default:
@@ -275,14 +337,16 @@ function wordsOf ({ where, name, message, command }: NonNullable<State['failed']
 
 worker.addEventListener('message', ({ data }: MessageEvent<FromWorker>) => {
   if (data.type === 'ready') {
-    ask({ type: 'connect', base: new URL('.', location.href).href })
+    ask({ type: 'connect', base: new URL('.', location.href).href, pinned: pinnedCluster() })
     watch()
     const { place } = state
     if (place.page === 'stream' && place.token != null) {
       ask({ type: 'block', token: place.token, whole: false })
     }
   }
-  if (data.type === 'found') {
+  if (data.type === 'connected') {
+    pinCluster(data.cluster)
+  } else if (data.type === 'found') {
     go({ page: 'stream', name: data.name, search: undefined, token: data.token })
   } else if (data.type === 'proof') {
     save(`block-${data.height}.proof.json`, data.file)
@@ -308,4 +372,4 @@ addEventListener('keydown', event => {
     go({ ...place, token: undefined })
   }
 })
-update(state)
+update({ ...state })

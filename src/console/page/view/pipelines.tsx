@@ -3,10 +3,15 @@ import { Command } from './command.js'
 import { ago, count, counted, shortPeer } from './format.js'
 import { MarkOf } from './marks.js'
 import type { JSX } from 'preact'
-import type { PipelineRow } from '../messages.js'
+import type { Lineage, PipelineRow } from '../messages.js'
 import type { State } from './state.js'
 
-export function PipelinesPage ({ state: { pipelines } }: { readonly state: State }): JSX.Element {
+export function PipelinesPage (
+  { state: { pipelines, lineages, cluster }, verify }: {
+    readonly state: State,
+    readonly verify: (pipeline: PipelineRow) => void
+  }
+): JSX.Element {
   return (
     <main>
       <h1>
@@ -25,7 +30,15 @@ export function PipelinesPage ({ state: { pipelines } }: { readonly state: State
         : (
           <ul class='pipelines'>
             {inOrder(pipelines).map(pipeline => (
-              <Pipeline key={`${pipeline.target} ${pipeline.name}`} pipeline={pipeline} />
+              <Pipeline
+                key={`${pipeline.target} ${pipeline.name}`}
+                pipeline={pipeline}
+                rate={cluster?.streams.find(({ name }) => name === pipeline.target)?.blocksPerSecond ?? 0}
+                lineage={lineages[`${pipeline.target} ${pipeline.name}`]}
+                verify={() => {
+                  verify(pipeline)
+                }}
+              />
             ))}
           </ul>
         )}
@@ -34,7 +47,13 @@ export function PipelinesPage ({ state: { pipelines } }: { readonly state: State
 }
 
 function Pipeline (
-  { pipeline: { name, source, target, upTo, end, isRunning, peer, notedAt } }: { readonly pipeline: PipelineRow }
+  { pipeline: { name, source, target, upTo, end, isRunning, peer, notedAt }, rate, lineage, verify }: {
+    readonly pipeline: PipelineRow,
+    /** blocks per second that the target gets */
+    readonly rate: number,
+    readonly lineage: Lineage | undefined,
+    readonly verify: () => void
+  }
 ): JSX.Element {
   const lag = end == null ? undefined : Math.max(0, end - upTo)
 
@@ -43,10 +62,14 @@ function Pipeline (
       <a class='box' href={streamHash(source)}>{source}</a>
       <div class={`arrow ${isRunning ? '' : 'stopped'}`}>
         <strong>{name}</strong>
-        <span class='line' aria-hidden='true' />
+        <span
+          class='line'
+          aria-hidden='true'
+          style={{ height: `${Math.min(8, 2 + Math.round(Math.log10(1 + rate)))}px` }}
+        />
         <span class='hidden'>writes to</span>
         <span>
-          {isRunning ? '● running' : '▲ stopped'}, {lag == null
+          {isRunning ? `● running, ${count(rate)} blocks/s` : '▲ stopped'}, {lag == null
             ? `${count(upTo)} blocks done`
             : lag === 0
             ? 'no lag'
@@ -58,7 +81,13 @@ function Pipeline (
         <span class='quiet' title={peer}>
           checkpoint {ago(notedAt, Date.now())} by {shortPeer(peer)}
         </span>
-        <Command text={`catenary pipeline verify ${target} ${name}`} />
+        {lineage == null ? <button type='button' onClick={verify}>Verify lineage</button> : (
+          <span role='status'>
+            {lineage.state === 'running'
+              ? <progress aria-label='Verification' />
+              : <MarkOf mark={lineage.state === 'valid' ? 'verified' : 'invalid'} bare />} {lineage.text}
+          </span>
+        )}
       </div>
     </li>
   )

@@ -1,6 +1,7 @@
 /** What is wrong with the cluster, in a sentence each, by the same rules as the alerts. */
-import { counted, duration, shortPeer, size } from './format.js'
-import type { GroupRow } from '../messages.js'
+import { hashOf } from './address.js'
+import { counted, DAY_MS, duration, shortPeer, size } from './format.js'
+import type { GroupRow, Mark, PipelineRow } from '../messages.js'
 import type { NodeRow, StreamRow } from '../worker/overview.js'
 
 export interface Problem {
@@ -11,17 +12,24 @@ export interface Problem {
   readonly command: string
   /** the alert whose section in docs/operations.md says what to do */
   readonly runbook: string | undefined
+  /** how it is known, unless a node reports it about itself */
+  readonly mark?: Mark
+  /** the page with the details */
+  readonly link?: string
 }
 
 /** number of streams that a sentence names */
 const NAMED_MAX = 5
 const FREE_BYTES_MIN = 2 ** 30
 const OLDEST_MS_MAX = 15 * 60_000
+const SYNC_SECONDS_MAX = 0.5
+const ERASURE_SECONDS_MAX = 3_600
 
 export function problemsIn (
   nodes: readonly NodeRow[],
   streams: readonly StreamRow[],
-  groups: readonly GroupRow[]
+  groups: readonly GroupRow[],
+  pipelines: readonly PipelineRow[] = []
 ): readonly Problem[] {
   if (nodes.length > 0 && nodes.every(({ state }) => state === 'unreachable')) {
     return [{
@@ -35,7 +43,16 @@ export function problemsIn (
   }
 
   return [
-    ...nodes.flatMap(node => ofNode(node, nodes, streams)),
+    ...nodes.flatMap(node => problemsOfNode(node, nodes, streams)),
+    ...nodes.some(({ health }) => (health?.unusualErasures ?? 0) > 0)
+      ? [{
+        isSevere: false,
+        title: 'An unusual erasure was requested within the last 24 hours.',
+        text: 'It could not be canceled, or covers more than 10,000 blocks. If nobody expected it, a key was stolen.',
+        command: 'catenary stream erasures STREAM',
+        runbook: 'CatenaryErasureUnusual'
+      }]
+      : [],
     ...streams.filter(({ isForked }) => isForked).map(({ name }) => ({
       isSevere: true,
       title: `Stream ${name} is forked.`,
@@ -66,24 +83,45 @@ export function problemsIn (
       ['has too few copies.', 'have too few copies.'],
       { isSevere: false, text: 'No other node has free disk space', runbook: 'CatenaryShortOfShards' }
     ),
-    ...groups.flatMap(ofGroup)
-  ]
+    ...groups.flatMap(group =>
+      ofGroup(group).map(problem => ({
+        ...problem,
+        link: hashOf({ page: 'group', stream: group.of, name: group.group })
+      }))
+    ),
+    ...pipelines.filter(({ isRunning, upTo, end = upTo }) => !isRunning && end > upTo).map((
+      { name, target, source, upTo, end = upTo }
+    ) => ({
+      isSevere: false,
+      title: `Pipeline ${name} to ${target} has stopped.`,
+      text: `It is ${counted(end - upTo, 'block')} behind ${source}.`,
+      command: `catenary pipeline list ${target}`,
+      runbook: 'CatenaryPipelineStopped',
+      link: hashOf({ page: 'pipelines' })
+    }))
+  ].sort((a, b) => Number(b.isSevere) - Number(a.isSevere))
 }
 
 export function hasTooFewCopies ({ copies, wanted = 0 }: StreamRow, nodes: number): boolean {
   return Object.values(copies).filter(state => state === 'master' || state === 'copy').length < Math.min(wanted, nodes)
 }
 
-function ofNode (
-  { peerId, state, connected, others, freeBytes }: NodeRow,
+export function problemsOfNode (
+  { peerId, state, connected, others, freeBytes, health }: NodeRow,
   nodes: readonly NodeRow[],
   streams: readonly StreamRow[]
 ): Problem[] {
   const title = `Node ${shortPeer(peerId)}`
   if (state === 'unreachable') {
     const affected = streams.filter(stream => hasTooFewCopies(stream, nodes.length)).length
+    // the metrics don't say which node is away
+    const awayMs = nodes.filter(({ error }) => error != null).length > 1
+      ? 0
+      : Math.min(...nodes.flatMap(({ health }) => health?.awayMs ?? []))
     const seen = connected === 0
-      ? 'No other node is connected to it.'
+      ? awayMs > 0 && awayMs < Infinity
+        ? `No other node has been connected to it for ${duration(awayMs)}.`
+        : 'No other node is connected to it.'
       : `${connected} of ${others} other nodes are connected to it, so it may only be unreachable from this page.`
     return [{
       isSevere: true,
@@ -92,17 +130,80 @@ function ofNode (
         affected === 0 ? '' : ` ${counted(affected, 'stream')} ${affected === 1 ? 'has' : 'have'} too few copies.`
       }`,
       command: 'catenary status',
-      runbook: connected === 0 ? 'CatenaryNodeDown' : 'CatenaryMemberAway'
+      runbook: connected === 0 ? 'CatenaryNodeDown' : 'CatenaryMemberAway',
+      mark: 'peer'
     }]
   }
 
-  return freeBytes == null || freeBytes >= FREE_BYTES_MIN ? [] : [{
-    isSevere: freeBytes === 0,
-    title: `${title} is running out of disk space.`,
-    text: `${size(freeBytes)} are left for new segments.`,
-    command: 'catenary status',
-    runbook: 'CatenaryRoomLow'
-  }]
+  const {
+    capacityBytes = 0,
+    fullInMs = Infinity,
+    syncSeconds = 0,
+    refused = 0,
+    missingSegments = 0,
+    lastCopies = 0,
+    erasureSeconds = 0
+  } = health ?? {}
+  const free = freeBytes ?? Infinity
+  const isFullSoon = fullInMs < DAY_MS && free < capacityBytes / 2
+  const found = (isFound: boolean, isSevere: boolean, runbook: string, predicate: string, text: string): Problem[] =>
+    isFound
+      ? [{
+        isSevere,
+        title: `${title} ${predicate}.`,
+        text,
+        command: 'catenary status',
+        runbook,
+        link: hashOf({ page: 'node', peerId })
+      }]
+      : []
+
+  return [
+    ...found(
+      lastCopies > 0,
+      true,
+      'CatenaryBlocksLost',
+      'has committed blocks that the other nodes have lost',
+      `It keeps them in ${counted(lastCopies, 'segment')}, but readers don’t get them.`
+    ),
+    ...found(
+      missingSegments > 0,
+      true,
+      'CatenarySegmentsMissing',
+      `lacks ${counted(missingSegments, 'segment')}`,
+      'No available node has a copy, so these blocks can’t be read.'
+    ),
+    ...found(
+      free < Math.max(FREE_BYTES_MIN, capacityBytes / 10) || isFullSoon,
+      free === 0,
+      'CatenaryRoomLow',
+      'is running out of disk space',
+      `${size(free)} are left for new segments${
+        isFullSoon ? `, which lasts ${duration(fullInMs)} at the current rate` : ''
+      }.`
+    ),
+    ...found(
+      syncSeconds > SYNC_SECONDS_MAX,
+      false,
+      'CatenaryDiskSlow',
+      'has a slow disk',
+      `Its slowest syncs take ${duration(syncSeconds * 1000)}, and writers wait for them.`
+    ),
+    ...found(
+      refused > 0,
+      false,
+      'CatenaryAppendsRefused',
+      `has rejected ${counted(refused, 'append')} within five minutes`,
+      'Its disk is too slow for the writes. Clients retry them.'
+    ),
+    ...found(
+      erasureSeconds > ERASURE_SECONDS_MAX,
+      false,
+      'CatenaryErasureLate',
+      'still has data that should be erased',
+      `The erasure has been due for ${duration(erasureSeconds * 1000)}.`
+    )
+  ]
 }
 
 /** Returns one problem for all streams that have it. @param predicates - of one stream, and of several */

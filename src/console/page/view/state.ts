@@ -1,4 +1,5 @@
-import type { BlockDetail, FromWorker, FullCheck, Invalid, ProvenFile, StreamView } from '../messages.js'
+import type { Series, StreamSize } from '../../../protocols/observe/service.js'
+import type { BlockDetail, FromWorker, FullCheck, Invalid, Lineage, ProvenFile, StreamView } from '../messages.js'
 import type { RatesView } from '../worker/write-rates.js'
 import type { Place } from './address.js'
 
@@ -7,12 +8,23 @@ type Message<T extends FromWorker['type']> = Extract<FromWorker, { type: T }>
 export interface State {
   readonly place: Place
   readonly session: Message<'connected'> | undefined
+  readonly otherCluster: Message<'other-cluster'> | undefined
   readonly cluster: Message<'cluster'> | undefined
   /** of the last hour */
   readonly rates: RatesView | undefined
   /** the command that grants the permission to see the rates */
   readonly ratesCommand: string | undefined
   readonly groups: Message<'groups'>['groups'] | undefined
+  /** those of the stream that is shown */
+  readonly streamGroups: Message<'groups'> | undefined
+  readonly lags: Series | undefined
+  /** of the node that is shown */
+  readonly metrics: Series | undefined
+  /** by the id of the stream */
+  readonly sizes: ReadonlyMap<string, StreamSize>
+  readonly recent: Message<'recent'> | undefined
+  /** by target and name of the pipeline */
+  readonly lineages: Readonly<Partial<Record<string, Lineage>>>
   readonly group: Message<'group'>['detail'] | undefined
   readonly pipelines: Message<'pipelines'>['pipelines'] | undefined
   readonly events: Message<'events'>['events'] | undefined
@@ -32,10 +44,17 @@ export function initialState (place: Place): State {
   return {
     place,
     session: undefined,
+    otherCluster: undefined,
     cluster: undefined,
     rates: undefined,
     ratesCommand: undefined,
     groups: undefined,
+    streamGroups: undefined,
+    lags: undefined,
+    metrics: undefined,
+    sizes: new Map(),
+    recent: undefined,
+    lineages: {},
     group: undefined,
     pipelines: undefined,
     events: undefined,
@@ -63,13 +82,32 @@ export function received (state: State, message: FromWorker): State {
     case 'connected':
       return { ...state, session: message, failed: {} }
     case 'cluster':
-      return { ...state, cluster: message, failed: { ...failed, cluster: undefined } }
-    case 'rates':
-      return { ...state, rates: message.rates, ratesCommand: undefined }
+      return {
+        ...state,
+        ...message.rates == null ? {} : { rates: message.rates, ratesCommand: undefined },
+        cluster: message,
+        failed: { ...failed, cluster: undefined }
+      }
+    case 'other-cluster':
+      return { ...state, otherCluster: message }
+    case 'metrics':
+      return place.page === 'node' && place.peerId === message.peerId
+        ? { ...state, metrics: message.metrics, failed: read }
+        : state
+    case 'lags':
+      return { ...state, lags: message.lags }
+    case 'sizes':
+      return { ...state, sizes: new Map(message.sizes.map(size => [size.stream, size])) }
+    case 'recent':
+      return { ...state, recent: message }
+    case 'lineage':
+      return { ...state, lineages: { ...state.lineages, [message.key]: message.lineage } }
     case 'missing':
       return { ...state, ratesCommand: message.command }
     case 'groups':
-      return { ...state, groups: message.groups, failed: read }
+      return message.of == null
+        ? { ...state, groups: message.groups, failed: read }
+        : { ...state, streamGroups: message }
     case 'group': {
       const { of, group } = message.detail.info
       return place.page === 'group' && place.stream === of && place.name === group
@@ -115,6 +153,8 @@ export function moved (state: State, place: Place): State {
     proven: undefined,
     check: isSame ? state.check : undefined,
     group: undefined,
+    metrics: undefined,
+    lineages: {},
     stream: isSameView
       ? state.stream
       : isSame && state.stream != null

@@ -1,14 +1,16 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { formatOf, formatted } from '../value.js'
-import { hashOf } from './address.js'
+import { hashOf, streamHash } from './address.js'
+import { Chain } from './chain.js'
 import { Sparkline } from './chart.js'
 import { Command } from './command.js'
 import { Table } from './table.js'
 import { textsOf } from './texts.js'
-import { ago, count, counted, day, duration, shortPeer, size, time } from './format.js'
+import { ago, count, counted, day, kept, shortPeer, size, time } from './format.js'
 import { MarkOf } from './marks.js'
+import { moveFocus } from './move-focus.js'
 import type { ComponentChildren, JSX, TargetedSubmitEvent } from 'preact'
-import type { BlockDetail, BlockRow, SegmentBox, StreamView } from '../messages.js'
+import type { BlockDetail, BlockRow, StreamView } from '../messages.js'
 import type { AccessEntry } from '../../../protocols/admin/service.js'
 import type { Format } from '../value.js'
 import type { Place, Search } from './address.js'
@@ -30,13 +32,13 @@ export interface StreamPageProps {
   readonly saveProof: (token: string) => void
 }
 
-/** number of segments that are drawn; the older ones share one box */
-const SEGMENTS_SHOWN = 7
-/** more than the number of rows, because seals have heights, too */
-const KEYS = 128
+const SUMMARY_MS = 10_000
+/** more than the number of rows of the live tail, because seals have heights, too */
+const KEYS = 40
 
 export function StreamPage (props: StreamPageProps): JSX.Element {
-  const { state: { stream, block, invalid, rates, access }, place, go } = props
+  const { state: { stream, block, invalid, rates, access, sizes, streamGroups, cluster }, place, go } = props
+  const [hasSettings, setSettings] = useState(false)
   if (stream == null) {
     return (
       <main>
@@ -45,31 +47,47 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
       </main>
     )
   }
-  const { name, locked, content, replication, retention, blocksPerSecond, end } = stream
+  const { name, locked, settings: { content = 'bytes', replication, retention }, blocksPerSecond, end } = stream
+  const bytes = sizes.get(stream.id)?.bytes
 
   return (
     <main>
       <h1>
         {name} <span class={`pill ${locked ? '' : 'good'}`}>{locked ? 'locked' : '● open'}</span>
         <span class='quiet'>
-          {content} · {replication === 1 ? '1 copy' : `${replication} copies`} · {retentionOf(retention)} ·{' '}
+          {content} · {replication === 1 ? '1 copy' : `${replication} copies`} · keeps {kept(retention)} ·{' '}
           {counted(end, 'block')}
+          {bytes == null ? '' : ` · ${size(bytes)}`}
         </span>
         {locked ? '' : (
           <span class='rate'>
-            {count(blocksPerSecond)} blocks/s <Sparkline rates={rates?.streams.get(stream.id)} />
+            {count(blocksPerSecond)} blocks/s <Sparkline values={rates?.streams.get(stream.id)} />
           </span>
         )}
-        <button
-          type='button'
-          aria-expanded={place.hasAccess === true}
-          onClick={() => {
-            go({ ...place, hasAccess: place.hasAccess !== true })
-          }}
-        >
-          Permissions
-        </button>
+        <span class='buttons'>
+          {' '}
+          <button
+            type='button'
+            aria-expanded={hasSettings}
+            onClick={() => {
+              setSettings(!hasSettings)
+            }}
+          >
+            Settings
+          </button>
+          <button
+            type='button'
+            aria-expanded={place.hasAccess === true}
+            onClick={() => {
+              go({ ...place, hasAccess: place.hasAccess !== true })
+            }}
+          >
+            Permissions
+          </button>
+        </span>
       </h1>
+      {hasSettings ? <SettingsOf stream={stream} /> : ''}
+      <Summary text={`${counted(end, 'block')}, ${count(blocksPerSecond)} per second`} />
       {place.hasAccess !== true
         ? ''
         : <Permissions name={name} entries={access?.stream === place.name ? access.entries : undefined} />}
@@ -81,7 +99,11 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
           }}
         />
       </Verdict>
-      <Chain segments={stream.segments} end={end} verifiedTo={stream.verified?.to ?? 0} master={stream.master} />
+      <Chain
+        stream={stream}
+        groups={streamGroups?.of === name ? streamGroups.groups : []}
+        nodes={cluster?.nodes ?? []}
+      />
       <div class={place.token == null ? '' : 'columns'}>
         {place.token == null ? '' : <Detail {...props} block={block} token={place.token} />}
         <Blocks {...props} stream={stream} />
@@ -132,15 +154,45 @@ function Permissions (
   )
 }
 
-function retentionOf (retention: StreamView['retention']): string {
-  const { bytes = 0, ageMs = 0, segments = 0 } = retention ?? {}
-  const limits = [
-    ...ageMs > 0 ? [duration(ageMs)] : [],
-    ...bytes > 0 ? [size(bytes)] : [],
-    ...segments > 0 ? [counted(segments, 'segment')] : []
-  ]
+function SettingsOf ({ stream: { id, name, settings } }: { readonly stream: StreamView }): JSX.Element {
+  const { content = 'bytes', replication, durability, retention, segmentBytes, frameBytesMax, erasable } = settings
 
-  return limits.length === 0 ? 'keeps everything' : `keeps ${limits.join(' or ')}`
+  return (
+    <section aria-labelledby='settings'>
+      <h2 id='settings'>
+        Settings <MarkOf mark='reported' />
+      </h2>
+      <dl class='facts'>
+        {Object.entries({
+          Content: content,
+          Copies: count(replication),
+          Durability: durability,
+          Keeps: kept(retention),
+          'Segment size': size(segmentBytes),
+          'Largest frame': size(frameBytesMax),
+          Erasable: erasable === true ? 'yes' : 'no'
+        }).map(([title, value]) => (
+          <div key={title}>
+            <dt>{title}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+      </dl>
+      <p class='actions'>
+        <Command text={id} /> <Command text={`catenary stream settings ${name}`} />
+      </p>
+    </section>
+  )
+}
+
+/** Tells screen readers how the live tail goes on, at a pace that they can follow. */
+function Summary ({ text }: { readonly text: string }): JSX.Element {
+  const said = useRef({ text, atMs: Date.now() })
+  if (Date.now() - said.current.atMs >= SUMMARY_MS) {
+    said.current = { text, atMs: Date.now() }
+  }
+
+  return <p class='hidden' role='status'>{said.current.text}</p>
 }
 
 /** One sentence that says how far the stream is verified, and one for each node that has sent invalid data. */
@@ -179,7 +231,8 @@ function Verdict (
               <strong>Verified up to height {count(verified.to - 1)}</strong>, from the stream’s id
               {verified.seals === 0 ? '' : ` through ${counted(verified.seals, 'signed seal')}`}. {verified.nodes} of
               {' '}
-              {counted(verified.of, 'node')} confirmed the last block.
+              {counted(verified.of, 'node')} confirmed the last block at{' '}
+              {time(verified.atMs * 1000, false).slice(0, 8)}.
             </span>
             {children}
           </div>
@@ -209,61 +262,10 @@ function CheckAll (
   )
 }
 
-function Chain (
-  { segments, end, verifiedTo, master }: {
-    readonly segments: readonly SegmentBox[],
-    readonly end: number,
-    readonly verifiedTo: number,
-    readonly master: string | undefined
-  }
-): JSX.Element {
-  const shown = segments.slice(-SEGMENTS_SHOWN)
-  const [first] = shown
-  const older = segments.length - shown.length
-  const list = useRef<HTMLOListElement>(null)
-  // the newest segment is visible first
-  useEffect(() => {
-    list.current?.scrollTo({ left: list.current.scrollWidth })
-  }, [segments.length])
-
-  return (
-    <section aria-labelledby='chain'>
-      <h2 id='chain'>
-        Segments{' '}
-        <span class='quiet'>
-          each link is a seal: signed by most nodes of a segment, it names the nodes of the next one
-        </span>
-      </h2>
-      <ol class='chain' ref={list} tabIndex={0} aria-labelledby='chain'>
-        {first == null || first.number === 0 ? '' : (
-          <li class='older'>
-            <span>0 – {first.number - 1}</span>
-            <span class='fact'>{older === 0 ? 'trimmed' : `${count(older)} kept`}</span>
-          </li>
-        )}
-        {shown.map(({ number, baseHeight, sealed, nodes }) => (
-          <li key={number} class={sealed ? '' : 'open'} title={nodes.join('\n')}>
-            <span>{number}{verifiedTo > baseHeight ? <MarkOf mark='verified' bare /> : ''}</span>
-            <span class='fact'>
-              {count(baseHeight)} –{' '}
-              {sealed ? count((segments.find(next => next.number === number + 1)?.baseHeight ?? end) - 1) : 'now'}
-            </span>
-            <span class='fact'>
-              {nodes.map(node => (
-                <span key={node} class={node === master && !sealed ? 'master' : ''}>{node.slice(-4)} </span>
-              ))}
-            </span>
-          </li>
-        ))}
-      </ol>
-    </section>
-  )
-}
-
 function Blocks (
   { stream, place, state: { isUtc }, go, setUtc, stopSearch }: StreamPageProps & { readonly stream: StreamView }
 ): JSX.Element {
-  const { search, skipped, content } = stream
+  const { search, skipped, settings: { content } } = stream
   const isRecord = content === 'records'
   /** the rows that were shown when the pointer reached them: moving rows can't be clicked */
   const [held, setHeld] = useState<readonly BlockRow[]>()
@@ -273,16 +275,6 @@ function Blocks (
   // at full speed, all rows are new each time: then their elements are used again, which is much faster
   const span = (rows[0]?.height ?? 0) - (rows.at(-1)?.height ?? 0)
   const keyOf = ({ height }: BlockRow): number => span >= 0 && span < KEYS ? height % KEYS : height
-  const body = useRef<HTMLTableSectionElement>(null)
-  const move = (event: KeyboardEvent): void => {
-    const step = event.key === 'ArrowDown' ? 1 : event.key === 'ArrowUp' ? -1 : 0
-    const links = [...body.current?.querySelectorAll('a') ?? []]
-    const next = links[links.indexOf(document.activeElement as HTMLAnchorElement) + step]
-    if (step !== 0 && next != null) {
-      event.preventDefault()
-      next.focus()
-    }
-  }
 
   return (
     <section aria-labelledby='blocks'>
@@ -303,8 +295,8 @@ function Blocks (
         <table class='blocks'>
           <thead>
             <tr>
-              <th scope='col' class='number'>Height</th>
-              <th scope='col'>
+              <th scope='col' class='number height'>Height</th>
+              <th scope='col' class='time'>
                 <button
                   type='button'
                   class='plain'
@@ -316,14 +308,13 @@ function Blocks (
                   Time{isUtc ? ' (UTC)' : ''}
                 </button>
               </th>
-              {isRecord ? <th scope='col'>Key</th> : ''}
+              {isRecord ? <th scope='col' class='key'>Key</th> : ''}
               <th scope='col' class='wide'>{isRecord ? 'Value' : 'Data'}</th>
-              <th scope='col' class='number'>Bytes</th>
+              <th scope='col' class='number bytes'>Bytes</th>
             </tr>
           </thead>
           <tbody
-            ref={body}
-            onKeyDown={move}
+            onKeyDown={moveFocus('ArrowUp', 'ArrowDown', 'a')}
             onPointerEnter={({ pointerType }) => {
               setHeld(pointerType === 'mouse' ? stream.rows : undefined)
             }}
@@ -508,6 +499,10 @@ function Detail (
         <dt>Token</dt>
         <dd>
           <Command text={token} />
+        </dd>
+        <dt>Link</dt>
+        <dd>
+          <Command text={new URL(streamHash(place.name, token), location.href).href} />
         </dd>
         <dt>Read it</dt>
         <dd>

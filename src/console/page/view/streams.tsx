@@ -2,14 +2,16 @@ import { useState } from 'preact/hooks'
 import { hashOf, streamHash } from './address.js'
 import { Sparkline } from './chart.js'
 import { Command } from './command.js'
-import { count, counted, shortPeer, size } from './format.js'
+import { count, counted, kept, shortPeer, size } from './format.js'
 import { MarkOf } from './marks.js'
 import { Table } from './table.js'
 import type { JSX } from 'preact'
 import type { StreamRow } from '../worker/overview.js'
 import type { State } from './state.js'
 
-export function StreamsPage ({ state: { cluster, rates, groups = [] } }: { readonly state: State }): JSX.Element {
+export function StreamsPage (
+  { state: { cluster, rates, sizes, groups = [] } }: { readonly state: State }
+): JSX.Element {
   const [wanted, setWanted] = useState('')
   const streams = cluster?.streams ?? []
   const found = streams.filter(({ name }) => name.toLowerCase().includes(wanted.toLowerCase()))
@@ -58,7 +60,7 @@ export function StreamsPage ({ state: { cluster, rates, groups = [] } }: { reado
               value: ({ blocksPerSecond = 0 }) => blocksPerSecond,
               cell: ({ blocksPerSecond }) => blocksPerSecond == null ? '' : count(blocksPerSecond)
             },
-            { title: 'Last hour', cell: ({ id }) => <Sparkline rates={rates?.streams.get(id)} /> },
+            { title: 'Last hour', cell: ({ id }) => <Sparkline values={rates?.streams.get(id)} /> },
             {
               title: 'Bytes/s',
               isNumber: true,
@@ -66,6 +68,17 @@ export function StreamsPage ({ state: { cluster, rates, groups = [] } }: { reado
               cell: ({ bytesPerSecond }) => bytesPerSecond == null ? '' : size(bytesPerSecond)
             },
             { title: 'Blocks', isNumber: true, value: ({ end }) => end, cell: ({ end }) => count(end) },
+            {
+              title: 'Size',
+              isNumber: true,
+              value: ({ id }) => sizes.get(id)?.bytes ?? 0,
+              cell: ({ id }) => sizes.has(id) ? size(sizes.get(id)!.bytes) : ''
+            },
+            {
+              title: 'Keeps',
+              value: ({ id }) => sizes.get(id)?.retention.ageMs || Infinity,
+              cell: ({ id }) => sizes.has(id) ? kept(sizes.get(id)!.retention) : ''
+            },
             {
               title: 'Copies',
               isNumber: true,
@@ -80,7 +93,9 @@ export function StreamsPage ({ state: { cluster, rates, groups = [] } }: { reado
               title: 'Master',
               value: masterOf,
               cell: stream =>
-                masterOf(stream) === '' ? '–' : <span title={masterOf(stream)}>{shortPeer(masterOf(stream))}</span>
+                masterOf(stream) === ''
+                  ? '–'
+                  : <a href={hashOf({ page: 'node', peerId: masterOf(stream) })}>{shortPeer(masterOf(stream))}</a>
             },
             {
               title: 'Groups',

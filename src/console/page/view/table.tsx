@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks'
+import { moveFocus } from './move-focus.js'
 import type { ComponentChildren, JSX } from 'preact'
 
 export interface Column<Row> {
@@ -68,7 +69,7 @@ export function Table<Row> ({ labelledBy, columns, rows, keyOf, empty }: TablePr
               })}
             </tr>
           </thead>
-          <tbody>
+          <tbody onKeyDown={moveFocus('ArrowUp', 'ArrowDown', 'th a')}>
             {sorted.slice(0, shown).map(row => (
               <tr key={keyOf(row)}>
                 {columns.map(({ title, isNumber, cell }, at) => {

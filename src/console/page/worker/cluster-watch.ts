@@ -1,43 +1,71 @@
 /** Follows the state of the cluster: every node reports what changes on it. */
-import { onAbort } from '../../../base/abort.js'
+import { AnySignal } from '../../../base/abort.js'
 import { NotAllowedError } from '../../../base/errors.js'
-import { systemClock } from '../../../base/clock.js'
-import { withTimeout } from '../../../base/deadline.js'
+import { healthOf } from './health.js'
 import { overviewOf } from './overview.js'
+import { merged } from './series.js'
 import { WriteRates } from './write-rates.js'
-import type { NodeReport } from '../../../client/index.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Client, NodeConnector } from '../../../client/index.js'
 import type { NodeStatus, ShardStatus, StreamSummary } from '../../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../../protocols/directory/service.js'
-import type { Connected } from './connect.js'
-import type { Overview } from './overview.js'
+import type { Series } from '../../../protocols/observe/service.js'
+import type { Health } from './health.js'
+import type { NodePool } from './node-pool.js'
+import type { Overview, WatchedReport } from './overview.js'
 import type { RatesView } from './write-rates.js'
 
-/** how often the page gets an update while something changes, in ms */
+/** how soon the page learns of a new state of a node or a copy, in ms */
 const UPDATE_MS = 1_000
 /** the same until the first update, which needs an answer of every node */
-const FIRST_MS = 50
-/** longest wait for a change on a node, and how much later its answer may arrive */
+const FIRST_MS = 20
+/** how often it gets new heights and rates: drawing them takes more CPU time than everything else */
+const PROGRESS_MS = 5_000
+/** a node that has been silent for longer has had no progress since its last answer */
+const QUIET_MS = 8_000
+/** longest wait for a change on a node */
 const WAIT_MS = 15_000
-const ANSWER_MS = 5_000
 const RETRY_MS = 2_000
+/** how often histories are read, and nodes that the page doesn't stay connected to */
 const HISTORY_MS = 30_000
-/** limit of nodes that the page connects to: for the others, it shows what these report */
-const NODES_MAX = 100
 
-interface WatchedNode {
+export interface ClusterWatchOptions {
+  readonly client: Pick<Client, 'listStreams' | 'peers'>
+  readonly connector: Pick<NodeConnector, 'history' | 'metrics' | 'watch'>
+  readonly pool: NodePool
+  /** the cluster's id */
+  readonly cluster: string
+  readonly clock: Clock
+  /** @param rates - undefined if they haven't changed */
+  readonly onOverview: (overview: Overview, rates: RatesView | undefined) => void
+  /** called if the page may not read the histories */
+  readonly onNoHistory: () => void
+}
+
+class WatchedNode {
   readonly peer: PeerAddresses
+  readonly shards = new Map<string, ShardStatus>()
   status: NodeStatus | undefined
-  readonly shards: Map<string, ShardStatus>
+  cursor: string | undefined
+  /** number of answers with a status, and when the last one arrived */
+  answers = 0
+  answeredMs = 0
   error: Error | undefined
-  /** end of the last interval of the history that was received */
-  historyMs: number
+  metrics: Series | undefined
+  health: Health | undefined
+  /** end of the last interval of writes that was received */
+  writesEndMs = 0
+  /** when the histories were last read */
+  historyMs = -Infinity
+
+  constructor (peer: PeerAddresses) {
+    this.peer = peer
+  }
 }
 
 /** Keeps what is known of the cluster while the page is hidden, and continues later. */
 export class ClusterWatch {
-  readonly #connected: Connected
-  readonly #onOverview: (overview: Overview) => void
-  readonly #onRates: (rates: RatesView | NotAllowedError) => void
+  readonly #options: ClusterWatchOptions
   readonly #nodes = new Map<string, WatchedNode>()
   readonly #rates = new WriteRates()
   #summaries: readonly StreamSummary[] = []
@@ -45,19 +73,21 @@ export class ClusterWatch {
   #listedAsOf = 0
   #overview: Overview | undefined
   #hasChanged = false
+  #hasNewRates = false
+  /** the overview that the page has, without its numbers, and when it was sent */
+  #sent = { outline: '', atMs: -Infinity, isNewest: true }
 
-  constructor (
-    connected: Connected,
-    onOverview: (overview: Overview) => void,
-    onRates: (rates: RatesView | NotAllowedError) => void
-  ) {
-    this.#connected = connected
-    this.#onOverview = onOverview
-    this.#onRates = onRates
+  constructor (options: ClusterWatchOptions) {
+    this.#options = options
   }
 
   get overview (): Overview | undefined {
     return this.#overview
+  }
+
+  /** the nodes that answer */
+  get peers (): readonly PeerAddresses[] {
+    return [...this.#nodes.values()].flatMap(({ peer, error }) => error == null ? [peer] : [])
   }
 
   /**
@@ -67,125 +97,161 @@ export class ClusterWatch {
    * @throws {CatenaryError} if the streams can't be listed
    */
   async run (stop: AbortSignal): Promise<void> {
-    const ended = new AbortController()
-    const forget = onAbort(stop, () => {
-      ended.abort(stop.reason)
-    })
-    try {
-      await this.#run(ended.signal)
-    } finally {
-      forget()
-      ended.abort()
-    }
-  }
-
-  async #run (signal: AbortSignal): Promise<void> {
-    const { client } = this.#connected
+    const { client, clock } = this.#options
+    const ended = new AnySignal(stop)
+    const { signal } = ended
     const watched = new Set<string>()
     this.#hasChanged = true
-    while (!signal.aborted) {
-      for (const peer of [...client.peers, ...this.#members()]) {
-        if (!watched.has(peer.peerId) && watched.size < NODES_MAX) {
-          watched.add(peer.peerId)
-          void this.#follow(peer, signal)
+    this.#sent.atMs = -Infinity
+    try {
+      for (; !signal.aborted; await clock.delay(this.#overview == null ? FIRST_MS : UPDATE_MS, signal)) {
+        const statuses = [...this.#nodes.values()].flatMap(({ status }) => status ?? [])
+        const newest = statuses.sort((a, b) => (b.catalogEnd ?? 0) - (a.catalogEnd ?? 0))[0]
+        for (const peer of [...client.peers, ...newest?.nodes ?? []]) {
+          if (!watched.has(peer.peerId)) {
+            watched.add(peer.peerId)
+            void this.#follow(peer, signal)
+          }
         }
-      }
-      for (const { error } of this.#nodes.values()) {
-        if (error instanceof NotAllowedError) {
-          throw error
+        for (const { error } of this.#nodes.values()) {
+          if (error instanceof NotAllowedError) {
+            throw error
+          }
         }
+        const { catalogEnd = 0 } = newest ?? {}
+        if (catalogEnd > this.#listedAsOf) {
+          this.#summaries = await client.listStreams({ signal })
+          this.#listedAsOf = catalogEnd
+          this.#hasChanged = true
+        }
+        this.#send()
       }
-      const catalogEnd = Math.max(0, ...[...this.#nodes.values()].map(({ status }) => status?.catalogEnd ?? 0))
-      if (catalogEnd > this.#listedAsOf) {
-        this.#summaries = await client.listStreams({ signal })
-        this.#listedAsOf = catalogEnd
-        this.#hasChanged = true
-      }
-      // the rates of streams fall to 0 some time after the last change
-      if ((this.#hasChanged || this.#overview?.isBusy === true) && this.#isComplete) {
-        this.#hasChanged = false
-        this.#overview = overviewOf(this.#reports(), this.#summaries, systemClock.nowMs(), this.#overview)
-        this.#onOverview(this.#overview)
-      }
-      await systemClock.delay(this.#overview == null ? FIRST_MS : UPDATE_MS, signal)
+    } finally {
+      ended.abort(new Error('The page no longer follows the cluster'))
     }
   }
 
-  /** true once every node has answered, or failed to */
-  get #isComplete (): boolean {
-    return this.#nodes.size > 0 &&
-      [...this.#nodes.values()].every(({ status, error }) => status != null || error != null)
+  /** Sends a new state immediately, and new numbers when they are due. */
+  #send (): void {
+    const nowMs = this.#options.clock.nowMs()
+    const isDue = nowMs - this.#sent.atMs >= PROGRESS_MS
+    // the rates of streams fall to 0 some time after the last change
+    const isOutdated = this.#hasChanged || (isDue && (!this.#sent.isNewest || this.#overview?.isBusy === true))
+    const nodes = [...this.#nodes.values()]
+    if (!isOutdated || nodes.length === 0 || nodes.some(({ status, error }) => status == null && error == null)) {
+      return
+    }
+    this.#hasChanged = false
+    const overview = this.#overview = overviewOf(
+      nodes.map(node => this.#reportOf(node)),
+      this.#summaries,
+      this.#overview
+    )
+    const outline = JSON.stringify([
+      overview.nodes.map(({ peerId, state, connected, health }) => [peerId, state, connected, health == null]),
+      overview.streams.map((
+        { name, copies, isForked, blocksPerSecond }
+      ) => [name, copies, isForked, blocksPerSecond == null])
+    ])
+    this.#sent.isNewest = isDue || outline !== this.#sent.outline
+    if (this.#sent.isNewest) {
+      this.#sent = { outline, atMs: nowMs, isNewest: true }
+      this.#options.onOverview(overview, this.#hasNewRates ? this.#rates.read() : undefined)
+      this.#hasNewRates = false
+    }
   }
 
-  #members (): readonly PeerAddresses[] {
-    return [...this.#nodes.values()].flatMap(({ status }) => status?.nodes ?? [])
-  }
+  #reportOf ({ peer: { peerId, addresses }, status, shards, error, health, answeredMs }: WatchedNode): WatchedReport {
+    if (status == null || error != null) {
+      return { peerId, addresses, error: error! }
+    }
+    const { clock, pool } = this.#options
+    const quietMs = pool.keeps(peerId) ? Math.max(0, clock.nowMs() - answeredMs - QUIET_MS) : 0
+    const nowMicros = (status.nowMicros ?? 0) + quietMs * 1000
 
-  #reports (): NodeReport[] {
-    return [...this.#nodes.values()].map(({ peer: { peerId, addresses }, status, shards, error }) => ({
-      peerId,
-      addresses,
-      ...status == null || error != null
-        ? { error: error ?? new Error('it has not answered yet') }
-        : { status: { ...status, shards: [...shards.values()] } }
-    }))
+    return { peerId, addresses, health, status: { ...status, nowMicros, shards: [...shards.values()] } }
   }
 
   async #follow (peer: PeerAddresses, signal: AbortSignal): Promise<void> {
-    const node = this.#nodes.get(peer.peerId) ??
-      { peer, status: undefined, shards: new Map(), error: undefined, historyMs: 0 }
+    const { clock, pool } = this.#options
+    const node = this.#nodes.get(peer.peerId) ?? new WatchedNode(peer)
     this.#nodes.set(peer.peerId, node)
     node.error = undefined
-    void this.#followHistory(node, signal)
-    const { connector } = this.#connected
-    let since: string | undefined
+    const isKept = pool.keeps(peer.peerId)
     while (!signal.aborted) {
+      // the second answer comes as soon as possible, because rates need two
+      const isPrompt = !isKept || node.cursor == null || node.answers < 2
+      const waitMs = !isKept || node.cursor == null ? 0 : isPrompt || this.#isWorking(node) ? PROGRESS_MS : WAIT_MS
       try {
-        const changes = await withTimeout(
-          systemClock,
-          since == null ? ANSWER_MS : WAIT_MS + ANSWER_MS,
-          signal,
-          async signal => await connector.watch(peer, { since, waitMs: WAIT_MS }, signal)
-        )
-        since = changes.cursor
-        if (changes.isAll) {
-          node.shards.clear()
-        }
-        changes.gone.forEach(segment => node.shards.delete(segment))
-        changes.status?.shards.forEach(shard => node.shards.set(shard.segment, shard))
-        node.status = changes.status ?? node.status
-        this.#hasChanged ||= changes.status != null || node.error != null
-        node.error = undefined
+        await pool.ask(peer.peerId, signal, async signal => {
+          await this.#readStatus(node, waitMs, isPrompt ? 0 : PROGRESS_MS, signal)
+          await this.#readHistories(node, signal)
+        }, waitMs)
       } catch (err) {
         if (!signal.aborted) {
-          since = undefined
+          node.cursor = undefined
           this.#hasChanged ||= node.error == null
           node.error = err as Error
-          await systemClock.delay(RETRY_MS, signal).catch(() => {})
+          await clock.delay(RETRY_MS, signal)
         }
       }
+      await (isKept ? undefined : clock.delay(HISTORY_MS, signal))
     }
   }
 
-  async #followHistory (node: WatchedNode, signal: AbortSignal): Promise<void> {
-    const { connector } = this.#connected
-    while (!signal.aborted) {
-      try {
-        const history = await withTimeout(
-          systemClock,
-          ANSWER_MS,
-          signal,
-          async signal => await connector.history(node.peer, { afterMs: node.historyMs }, signal)
-        )
-        node.historyMs = history.endMs
-        this.#rates.add(history)
-        this.#onRates(this.#rates.read())
-      } catch (err) {
-        if (err instanceof NotAllowedError) {
-          this.#onRates(err)
-        }
+  /** Returns true if the node copies or scrubs, or may begin to: its metrics show the progress. */
+  #isWorking ({ health, status, shards }: WatchedNode): boolean {
+    return health?.copying != null || health?.scrubbing != null ||
+      status?.nodes.some(({ draining }) => draining != null) === true ||
+      [...shards.values()].some(({ state }) => state === 'copying')
+  }
+
+  async #readStatus (node: WatchedNode, waitMs: number, progressMs: number, signal: AbortSignal): Promise<void> {
+    const { connector, cluster, clock } = this.#options
+    const { cursor, status, isAll, gone } = await connector.watch(
+      node.peer,
+      { since: node.cursor, waitMs, progressMs },
+      signal
+    )
+    if (status != null && status.cluster !== cluster) {
+      throw new Error(`it belongs to another cluster, ${status.cluster}`)
+    }
+    node.cursor = cursor
+    if (isAll) {
+      node.shards.clear()
+    }
+    gone.forEach(segment => node.shards.delete(segment))
+    status?.shards.forEach(shard => node.shards.set(shard.segment, shard))
+    if (status != null) {
+      node.status = status
+      node.answers++
+      node.answeredMs = clock.nowMs()
+    }
+    this.#hasChanged ||= status != null || node.error != null
+    node.error = undefined
+  }
+
+  async #readHistories (node: WatchedNode, signal: AbortSignal): Promise<void> {
+    const { connector, clock, onNoHistory } = this.#options
+    const isEarly = node.metrics?.count === 0 || this.#isWorking(node)
+    if (clock.nowMs() - node.historyMs < (isEarly ? PROGRESS_MS : HISTORY_MS)) {
+      return
+    }
+    node.historyMs = clock.nowMs()
+    try {
+      const writes = await connector.history(node.peer, { afterMs: node.writesEndMs }, signal)
+      node.writesEndMs = writes.endMs
+      this.#rates.add(writes)
+      this.#hasNewRates = true
+      const afterMs = node.metrics?.endMs ?? 0
+      node.metrics = merged(node.metrics, await connector.metrics(node.peer, { afterMs }, signal))
+      node.health = healthOf(node.metrics)
+      this.#hasChanged = true
+    } catch (err) {
+      // the node has just answered, so after any other error it gets another chance
+      if (err instanceof NotAllowedError) {
+        onNoHistory()
       }
-      await systemClock.delay(HISTORY_MS, signal).catch(() => {})
     }
   }
 }

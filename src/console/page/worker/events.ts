@@ -1,132 +1,132 @@
 /** Reads what has happened in the cluster: the catalog's commands, verified, and the log lines of nodes. */
-import { onAbort } from '../../../base/abort.js'
 import { ALL } from '../../../access/rules.js'
-import { systemClock } from '../../../base/clock.js'
 import { applyBlock, foundCatalog } from '../../../cluster/state/catalog-state.js'
 import { decodeGenesis, hashToId, isInternalStreamName, readCommand, streamIdOf } from '../../../chain/index.js'
 import { StreamVerifier } from './stream-verifier.js'
 import type { CatalogCommand, AnyCatalogChange, Genesis } from '../../../chain/index.js'
-import type { VerifiedBatch } from '../../../client/index.js'
+import type { Stream, VerifiedBatch } from '../../../client/index.js'
+import type { CatalogState } from '../../../cluster/state/catalog-state.js'
+import type { PeerAddresses } from '../../../protocols/directory/service.js'
 import type { EventRow } from '../messages.js'
 import type { Connected } from './connect.js'
 
 /** number of events that are shown, of each kind */
 const EVENTS_MAX = 300
-const UPDATE_MS = 500
-const LOG_MS = 3_000
 /** a stream's id in a line of a log */
 const ID = /\bb[a-z2-7]{52}\b/g
 
-/**
- * Calls `onEvents` with the newest events, the newest first, until the signal aborts.
- *
- * @throws {NotAllowedError} without the right to observe the cluster
- */
-export async function followEvents (
-  connected: Connected,
-  onInvalidData: (peerId: string, error: Error) => void,
-  stop: AbortSignal,
-  onEvents: (events: readonly EventRow[]) => void
-): Promise<void> {
-  const ended = new AbortController()
-  const forget = onAbort(stop, () => {
-    ended.abort(stop.reason)
-  })
-  try {
-    await follow(connected, onInvalidData, ended.signal, onEvents)
-  } finally {
-    // the logs are read meanwhile
-    forget()
-    ended.abort()
+/** The commands of the catalog that took effect. Keeps what it has read while the user opens other pages. */
+export class CatalogEvents {
+  readonly #connected: Connected
+  readonly #onInvalidData: (peerId: string, error: Error) => void
+  /** of streams, by id */
+  readonly #names = new Map<string, string>()
+  #catalog: { readonly stream: Stream, readonly verifier: StreamVerifier, readonly state: CatalogState } | undefined
+  /** the oldest first */
+  #events: EventRow[] = []
+  /** the last batch of each read that no majority has confirmed yet, by the height at which the read began */
+  readonly #unconfirmed = new Map<number, VerifiedBatch>()
+  #readAsOf = 0
+
+  constructor (connected: Connected, onInvalidData: (peerId: string, error: Error) => void) {
+    this.#connected = connected
+    this.#onInvalidData = onInvalidData
+  }
+
+  /**
+   * Returns the newest commands, the newest first. Asks no node unless the catalog has grown.
+   *
+   * @param end - of the catalog, as the nodes report it
+   * @throws {NotAllowedError} without the right to observe the cluster
+   */
+  async read (end: number, signal: AbortSignal): Promise<readonly EventRow[]> {
+    const { stream, verifier, state } = this.#catalog ??= await this.#open(signal)
+    if (end > this.#readAsOf) {
+      const from = state.end
+      for await (const batch of stream.frames({ from, signal })) {
+        await this.#apply(batch, state)
+        this.#unconfirmed.set(from, batch)
+      }
+      this.#readAsOf = end
+    }
+    for (const [from, last] of this.#unconfirmed) {
+      // without a majority, the commands stay linked until the next call
+      if (await verifier.confirm(last, signal).then(({ isMajority }) => isMajority, () => false)) {
+        this.#unconfirmed.delete(from)
+        this.#events = this.#events.map(event =>
+          Number(event.key) >= from && Number(event.key) < last.to ? { ...event, mark: 'verified' } : event
+        )
+      }
+    }
+
+    return this.#events.toReversed()
+  }
+
+  async #open (signal: AbortSignal): Promise<{ stream: Stream, verifier: StreamVerifier, state: CatalogState }> {
+    const { client, connector, cluster } = this.#connected
+    const stream = await client.openStream(cluster, { signal })
+    const verifier = new StreamVerifier({
+      stream,
+      connector,
+      onInvalidData: this.#onInvalidData,
+      peers: () => client.peers
+    })
+
+    return { stream, verifier, state: foundCatalog(stream.genesis!) }
+  }
+
+  async #apply (batch: VerifiedBatch, state: CatalogState): Promise<void> {
+    const { cluster, connector } = this.#connected
+    for (const { height, timestamp, data } of batch.blocks()) {
+      // what isn't a valid command has no effect
+      const command = await readCommand(data, cluster, connector.verify).catch(() => undefined)
+      // the read for the previous page may have got further in the meantime
+      if (height >= state.end && applyBlock(state, { height, timestamp, command }) == null && command != null) {
+        const event = eventOf(command, this.#names)
+        if (event != null) {
+          this.#events.push({ ...event, key: `${height}`, timestamp, kind: 'command', mark: 'linked' })
+        }
+      }
+    }
+    this.#events = this.#events.slice(-EVENTS_MAX)
   }
 }
 
-async function follow (
-  connected: Connected,
-  onInvalidData: (peerId: string, error: Error) => void,
-  signal: AbortSignal,
-  onEvents: (events: readonly EventRow[]) => void
-): Promise<void> {
-  const { client, cluster } = connected
-  let commands: readonly EventRow[] = []
-  let lines: readonly EventRow[] = []
-  let isScheduled = false
-  /** of streams, by id */
-  const names = new Map<string, string>()
-  const update = (): void => {
-    if (!isScheduled) {
-      isScheduled = true
-      systemClock.after(UPDATE_MS, () => {
-        isScheduled = false
-        if (!signal.aborted) {
-          const named = lines.map(line => ({ ...line, text: line.text.replaceAll(ID, id => names.get(id) ?? id) }))
-          onEvents([...commands, ...named].sort((a, b) => b.timestamp - a.timestamp))
-        }
-      })
-    }
-  }
-  const logs = new Map<string, { after: number, lines: readonly EventRow[] }>()
-  const readLogs = async (): Promise<void> => {
-    while (!signal.aborted) {
-      await Promise.all(client.peers.map(async peer => {
-        const log = logs.get(peer.peerId) ?? { after: 0, lines: [] }
-        logs.set(peer.peerId, log)
-        // a node that doesn't answer may do so the next time
-        const more = await connected.connector.logLines(peer, { after: log.after }, signal).catch(() => [])
-        log.after = more.at(-1)?.number ?? log.after
-        log.lines = [
-          ...log.lines,
-          ...more.map(({ number, atMs, level, part, message }): EventRow => ({
-            key: `${peer.peerId} ${number}`,
-            timestamp: atMs * 1000,
-            by: peer.peerId,
-            text: `${part}: ${message}`,
-            stream: undefined,
-            kind: level === 'error' ? 'error' : 'log',
-            mark: 'reported'
-          }))
-        ].slice(-EVENTS_MAX)
-      }))
-      lines = [...logs.values()].flatMap(({ lines }) => lines)
-      update()
-      await systemClock.delay(LOG_MS, signal).catch(() => {})
-    }
+/** The newest lines of the nodes' logs. */
+export class NodeLogs {
+  readonly #connected: Connected
+  readonly #logs = new Map<string, { readonly after: number, readonly lines: readonly EventRow[] }>()
+
+  constructor (connected: Connected) {
+    this.#connected = connected
   }
 
-  const catalog = await client.openStream(cluster, { signal })
-  void readLogs()
-  const verifier = new StreamVerifier({
-    stream: catalog,
-    connector: connected.connector,
-    onInvalidData,
-    peers: () => client.peers
-  })
-  const verify = async (batch: VerifiedBatch): Promise<void> => {
-    const { isMajority } = await verifier.confirm(batch, signal)
-    if (isMajority) {
-      commands = commands.map(event =>
-        event.mark === 'linked' && Number(event.key) < batch.to ? { ...event, mark: 'verified' } : event
-      )
-      update()
-    }
-  }
-  const state = foundCatalog(catalog.genesis!)
-  for await (const batch of catalog.frames({ from: 0, follow: true, signal })) {
-    for (const { height, timestamp, data } of batch.blocks()) {
-      // what isn't a valid command has no effect
-      const command = await readCommand(data, cluster, connected.connector.verify).catch(() => undefined)
-      if (command != null && applyBlock(state, { height, timestamp, command }) == null) {
-        const event = eventOf(command, names)
-        commands = event == null
-          ? commands
-          : [...commands, { ...event, key: `${height}`, timestamp, kind: 'command' as const, mark: 'linked' as const }]
-            .slice(-EVENTS_MAX)
-      }
-    }
-    if (batch.to >= batch.commitEnd) {
-      verify(batch).catch(() => {/* the commands stay linked */})
-    }
-    update()
+  /** @param names - of streams by id, which replace the ids */
+  async read (
+    peers: readonly PeerAddresses[],
+    names: ReadonlyMap<string, string>,
+    signal: AbortSignal
+  ): Promise<readonly EventRow[]> {
+    const { connector, pool } = this.#connected
+    await pool.askAll(peers, signal, async (peer, signal) => {
+      const { after = 0, lines = [] } = this.#logs.get(peer.peerId) ?? {}
+      const more = await connector.logLines(peer, { after }, signal)
+      const rows = more.map(({ number, atMs, level, part, message }): EventRow => ({
+        key: `${peer.peerId} ${number}`,
+        timestamp: atMs * 1000,
+        by: peer.peerId,
+        text: `${part}: ${message.replaceAll(ID, id => names.get(id) ?? id)}`,
+        stream: undefined,
+        kind: level === 'error' ? 'error' : 'log',
+        mark: 'reported'
+      }))
+      this.#logs.set(peer.peerId, {
+        after: more.at(-1)?.number ?? after,
+        lines: [...lines, ...rows].slice(-EVENTS_MAX)
+      })
+    })
+
+    return [...this.#logs.values()].flatMap(({ lines }) => lines)
   }
 }
 
@@ -134,7 +134,7 @@ async function follow (
 function eventOf (
   { change, signed }: CatalogCommand,
   names: Map<string, string>
-): Pick<EventRow, 'by' | 'text' | 'stream'> | undefined {
+): Pick<EventRow, 'by' | 'isAboutNodes' | 'text' | 'stream'> | undefined {
   const { streamNamed } = change
   if (streamNamed != null) {
     const genesis = decodeGenesis(streamNamed.genesis)
@@ -146,8 +146,9 @@ function eventOf (
   const id = streamId == null ? undefined : hashToId(streamId)
   const name = id == null ? undefined : names.get(id) ?? id
   const text = wordsOf(change, name ?? '')
+  const isAboutNodes = Object.entries(change).some(([kind, value]) => value != null && kind.startsWith('node'))
 
-  return text == null ? undefined : { by: signed?.author ?? '', text, stream: name }
+  return text == null ? undefined : { by: signed?.author ?? '', text, stream: name, isAboutNodes }
 }
 
 function created ({ descriptor: { settings: { name } } }: Genesis): string {

@@ -2,6 +2,9 @@
 import { CATALOG_NAME, isInternalStreamName } from '../../../chain/index.js'
 import type { NodeReport } from '../../../client/index.js'
 import type { StreamSummary } from '../../../protocols/admin/service.js'
+import type { Health } from './health.js'
+
+export type WatchedReport = NodeReport & { readonly health?: Health | undefined }
 
 export interface NodeRow {
   readonly peerId: string
@@ -17,6 +20,8 @@ export interface NodeRow {
   readonly freeBytes: number | undefined
   readonly masters: number
   readonly shards: number
+  /** undefined until its metrics were read, and without the right to observe the cluster */
+  readonly health: Health | undefined
 }
 
 export type CopyState = 'master' | 'copy' | 'copying' | 'quarantined' | 'unreachable'
@@ -37,7 +42,7 @@ export interface StreamRow {
 
 /** How far a stream was at a time. */
 interface Sample {
-  /** monotonic */
+  /** by the clock of the node that reported it */
   readonly atMs: number
   readonly end: number
   /** of the open segment */
@@ -50,30 +55,29 @@ export interface Overview {
   readonly streams: readonly StreamRow[]
   /** names of all streams by id, including those of groups and pipelines */
   readonly names: ReadonlyMap<string, string>
+  /** height after the catalog's last block */
+  readonly catalogEnd: number
   /** true if a stream was written to recently */
   readonly isBusy: boolean
   /** samples of each stream since `RATE_MS` ago, by id */
   readonly samples: ReadonlyMap<string, readonly Sample[]>
 }
 
-/** rates are averages over this time */
-const RATE_MS = 5_000
+/** rates are averages over at least this time, except for the first ones */
+const RATE_MS = 4_000
+const FIRST_RATE_MS = 1_000
 
-/**
- * @param atMs - monotonic, for rates
- * @param before - the previous overview, for rates and for the copies of nodes that don't answer any longer
- */
+/** @param before - the previous overview, for rates and for the copies of nodes that no longer answer */
 export function overviewOf (
-  reports: readonly NodeReport[],
+  reports: readonly WatchedReport[],
   summaries: readonly StreamSummary[],
-  atMs: number,
   before: Overview | undefined
 ): Overview {
   const statuses = reports.flatMap(({ status }) => status ?? [])
   // the node that has read most of the catalog knows the members
   const newest = [...statuses].sort((a, b) => (b.catalogEnd ?? 0) - (a.catalogEnd ?? 0))[0]
   const nodes = reports.filter(({ peerId }) => newest?.nodes.some(node => node.peerId === peerId) !== false).map(
-    ({ peerId, addresses, status, error }): NodeRow => {
+    ({ peerId, addresses, status, error, health }): NodeRow => {
       const seen = newest?.nodes.find(node => node.peerId === peerId)
       const others = statuses.filter(status => status.peerId !== peerId)
       const shards = (status?.shards ?? []).filter(({ state, name }) => state === 'opened' && isShown(name))
@@ -95,27 +99,26 @@ export function overviewOf (
         startedAtMs: status?.startedAtMs,
         freeBytes: status?.roomBytes,
         masters: shards.filter(({ role }) => role === 'master').length,
-        shards: shards.length
+        shards: shards.length,
+        health
       }
     }
-  )
+  ).sort((a, b) => `${a.zone} ${a.address}` < `${b.zone} ${b.address}` ? -1 : 1)
 
   const now = new Map<string, Sample>()
   const copies = new Map<string, Record<string, CopyState>>()
   const names = new Map(summaries.map(({ stream, name }) => [stream, name]))
-  for (const { peerId, shards } of statuses) {
+  for (const { peerId, shards, nowMicros = 0 } of statuses) {
+    const atMs = nowMicros / 1000
     for (const { stream, name, number, commitEnd, bytes, state, role } of shards) {
       if (state === 'sealed' || !isShown(name)) {
         continue
       }
       names.set(stream, name)
       const known = now.get(stream)
-      const isNewer = known == null || number > known.number || (number === known.number && bytes > known.bytes)
-      now.set(stream, {
-        atMs,
-        end: Math.max(known?.end ?? 0, commitEnd),
-        ...isNewer ? { number, bytes } : { number: known.number, bytes: known.bytes }
-      })
+      if (known == null || commitEnd > known.end || (commitEnd === known.end && atMs > known.atMs)) {
+        now.set(stream, { atMs, end: commitEnd, number, bytes })
+      }
       const ofStream = copies.get(stream) ?? {}
       ofStream[peerId] = state === 'opened' ? role === 'master' ? 'master' : 'copy' : state
       copies.set(stream, ofStream)
@@ -133,7 +136,7 @@ export function overviewOf (
     const unreachable = Object.keys(last.get(id)?.copies ?? {}).filter(peerId => away.has(peerId)).map(peerId =>
       [peerId, 'unreachable'] as const
     )
-    samples.set(id, sample == null ? earlier : since(atMs - RATE_MS, [...earlier, sample]))
+    samples.set(id, sample == null ? earlier : withSample(earlier, sample))
 
     return {
       name,
@@ -146,17 +149,22 @@ export function overviewOf (
     }
   }).sort((a, b) => a.name < b.name ? -1 : 1)
 
-  return { nodes, streams, names, isBusy: streams.some(({ blocksPerSecond = 0 }) => blocksPerSecond > 0), samples }
+  // the rate of a quiet stream is known only after a while, too
+  const isBusy = streams.some(({ id, blocksPerSecond }) => now.has(id) && blocksPerSecond !== 0)
+
+  return { nodes, streams, names, catalogEnd: newest?.catalogEnd ?? 0, isBusy, samples }
 }
 
-/** Keeps the newest sample that is older, so that a rate covers the whole time. */
-function since (atMs: number, samples: readonly Sample[]): readonly Sample[] {
-  return samples.slice(Math.max(0, samples.findLastIndex(sample => sample.atMs <= atMs)))
+/** Keeps the newest sample that is older than `RATE_MS`, so that a rate covers the whole time. */
+function withSample (earlier: readonly Sample[], sample: Sample): readonly Sample[] {
+  const samples = [...earlier.filter(({ atMs }) => atMs < sample.atMs), sample]
+
+  return samples.slice(Math.max(0, samples.findLastIndex(({ atMs }) => atMs <= sample.atMs - RATE_MS)))
 }
 
 function ratesOf (samples: readonly Sample[]): Pick<StreamRow, 'blocksPerSecond' | 'bytesPerSecond'> {
   const [first, last] = [samples[0], samples.at(-1)]
-  if (first == null || last == null || last.atMs === first.atMs) {
+  if (first == null || last == null || last.atMs - first.atMs < FIRST_RATE_MS) {
     return { blocksPerSecond: undefined, bytesPerSecond: undefined }
   }
   const seconds = (last.atMs - first.atMs) / 1000

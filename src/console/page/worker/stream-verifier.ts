@@ -1,9 +1,18 @@
 /** Verifies blocks of a stream against the stream's id, and has them confirmed by the nodes that are responsible. */
-import { bytesEqual, firstSegment, majority, parseFrame, verifyCertificate, verifyFrame } from '../../../chain/index.js'
+import {
+  bytesEqual,
+  decodeSeal,
+  firstSegment,
+  majority,
+  parseFrame,
+  SealReason,
+  verifyCertificate,
+  verifyFrame
+} from '../../../chain/index.js'
 import { withTimeout } from '../../../base/deadline.js'
 import { systemClock } from '../../../base/clock.js'
 import { SealWalk } from '../../../protocols/directory/seal-walk.js'
-import type { Certificate, DescribedSegment, Frame } from '../../../chain/index.js'
+import type { Certificate, DescribedSegment, Descriptor, Frame } from '../../../chain/index.js'
 import type { NodeConnector, Stream, VerifiedBatch } from '../../../client/index.js'
 import type { PeerAddresses } from '../../../protocols/directory/service.js'
 
@@ -43,6 +52,8 @@ export class StreamVerifier {
   readonly #walk: SealWalk
   /** verified segments, by number */
   readonly #segments: DescribedSegment[]
+  /** why each verified seal was written, by the number of its segment */
+  readonly #reasons: string[] = []
 
   /** @throws {Error} if no node has returned the genesis, or it isn't the stream's */
   constructor (options: StreamVerifierOptions) {
@@ -65,6 +76,13 @@ export class StreamVerifier {
   /** number of seals that were verified, each signed by a majority */
   get seals (): number {
     return this.#segments.length - 1
+  }
+
+  /** Returns a segment as the seal before it describes it; undefined if that wasn't verified yet. */
+  segmentAt (number: number): { readonly descriptor: Descriptor, readonly seal: string | undefined } | undefined {
+    const { descriptor } = this.#segments[number] ?? {}
+
+    return descriptor == null ? undefined : { descriptor, seal: this.#reasons[number] }
   }
 
   /**
@@ -143,11 +161,19 @@ export class StreamVerifier {
 
   async #segment (number: number, signal: AbortSignal): Promise<DescribedSegment> {
     while (this.#segments.length <= number) {
-      const more = (await this.#walk.next(this.#segments.at(-1)!, signal)).flatMap(({ next }) => next ?? [])
-      if (more.length === 0) {
+      // concurrent calls may get the same seals
+      const first = this.#segments.length - 1
+      const seals = await this.#walk.next(this.#segments[first]!, signal)
+      for (const [at, { seal, next }] of seals.entries()) {
+        const [data] = parseFrame(seal.frameBytes).data()
+        this.#reasons[first + at] = SealReason[decodeSeal(data!).reason]
+        if (next != null) {
+          this.#segments[first + at + 1] = next
+        }
+      }
+      if (seals[0]?.next == null) {
         throw new Error(`the stream ends before segment ${number}`)
       }
-      this.#segments.push(...more)
     }
 
     return this.#segments[number]!

@@ -10,12 +10,13 @@ import type { Search } from '../view/address.js'
 import type { Connected } from './connect.js'
 import type { Confirmation } from './stream-verifier.js'
 
-/** number of blocks that the page shows at a time */
+/** number of blocks that the page shows of a search, and of the live tail: as many as fit on a large screen */
 const ROWS_MAX = 100
+const LIVE_ROWS_MAX = 30
 /** limit of the memory that shown blocks keep: each keeps the frame that it arrived in */
 const KEPT_BYTES_MAX = 32 * 1024 * 1024
 /** how often the page gets an update, in ms */
-const UPDATE_MS = 200
+const UPDATE_MS = 250
 const INFO_MS = 3_000
 /** a live tail that is further behind, in blocks and in ms, continues at the end */
 const BEHIND_BLOCKS = 20_000
@@ -115,7 +116,7 @@ export class StreamWatch {
       isBehind = false
       this.#run = undefined
       this.#kept = []
-      for await (const batch of this.#stream.frames({ last: ROWS_MAX, follow: true, signal: this.#signal })) {
+      for await (const batch of this.#stream.frames({ last: LIVE_ROWS_MAX, follow: true, signal: this.#signal })) {
         this.#take(batch, () => true)
         const left = batch.commitEnd - batch.to
         if (left > BEHIND_BLOCKS && systemClock.nowMicros() - batch.frames.at(-1)!.timestamp > BEHIND_MS * 1000) {
@@ -167,7 +168,7 @@ export class StreamWatch {
         }
         until = 0 // the rest no longer exists
       }
-      this.#kept = limited([...this.#kept, ...newer])
+      this.#kept = limited([...this.#kept, ...newer], ROWS_MAX)
       await this.#confirm()
       until = Math.min(until, from)
     }
@@ -201,7 +202,7 @@ export class StreamWatch {
       }
     }
     // of a live tail only the newest blocks are shown
-    const shown = this.#search == null ? batch.after(Math.max(batch.from, batch.to - ROWS_MAX)) : batch
+    const shown = this.#search == null ? batch.after(Math.max(batch.from, batch.to - LIVE_ROWS_MAX)) : batch
     const found: Kept[] = []
     for (const block of shown.blocks()) {
       if (isWanted(block)) {
@@ -211,7 +212,7 @@ export class StreamWatch {
         }
       }
     }
-    this.#kept = limited([...this.#kept, ...found])
+    this.#kept = limited([...this.#kept, ...found], this.#search == null ? LIVE_ROWS_MAX : ROWS_MAX)
     this.#update()
     void this.#confirm()
   }
@@ -311,17 +312,20 @@ export class StreamWatch {
     return {
       name,
       id: stream,
-      content: settings.content ?? 'bytes',
-      replication: settings.replication,
-      retention: settings.retention,
+      settings,
       locked,
       master: master?.peerId,
-      segments: segments.map(({ number, baseHeight, sealed, shards }) => ({
-        number,
-        baseHeight,
-        sealed,
-        nodes: shards.map(({ peerId }) => peerId)
-      })),
+      segments: segments.map(reported => {
+        const verified = this.#verifier.segmentAt(reported.number)
+        const { number, baseHeight, shards } = verified?.descriptor ?? reported
+        return {
+          number,
+          baseHeight,
+          sealed: reported.sealed,
+          nodes: shards.map(({ peerId }) => peerId),
+          seal: verified?.seal
+        }
+      }),
       rows: this.#isForward ? rows : rows.reverse(),
       end: this.#end,
       verified: this.#verified,
@@ -347,10 +351,10 @@ function endOf ({ frames }: VerifiedBatch): number {
 }
 
 /** Drops the oldest blocks if there are too many, or if they keep too much memory. */
-function limited (kept: readonly Kept[]): Kept[] {
+function limited (kept: readonly Kept[], most: number): Kept[] {
   let bytes = 0
   let count = 0
-  while (count < Math.min(kept.length, ROWS_MAX) && bytes <= KEPT_BYTES_MAX) {
+  while (count < Math.min(kept.length, most) && bytes <= KEPT_BYTES_MAX) {
     bytes += kept[kept.length - 1 - count]!.block.data.length
     count++
   }

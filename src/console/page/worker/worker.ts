@@ -1,34 +1,35 @@
 /** The console's client: runs in a web worker, so that verifying blocks never delays the page. */
 import '../../../base/polyfill.js'
+import { AnySignal } from '../../../base/abort.js'
 import { CatenaryError, NotAllowedError } from '../../../base/errors.js'
 import { systemClock } from '../../../base/clock.js'
 import { decodeRecord, encodeProof, verifyProofFiles, verifyWithWebCrypto } from '../../../chain/index.js'
 import { preview } from '../value.js'
+import { counted } from '../view/format.js'
 import { ClusterWatch } from './cluster-watch.js'
-import { connect } from './connect.js'
-import { followEvents } from './events.js'
-import { readGroup, readGroups } from './groups.js'
-import { readPipelines } from './pipelines.js'
+import { connect, OtherClusterError } from './connect.js'
+import { Pages } from './pages.js'
 import { detailOf } from './rows.js'
 import { StreamVerifier } from './stream-verifier.js'
 import { StreamWatch } from './stream-watch.js'
 import type { Proven } from '../../../chain/index.js'
-import type { FromWorker, FullCheck, Invalid, ToWorker } from '../messages.js'
+import type { FromWorker, FullCheck, Invalid, Lineage, ToWorker } from '../messages.js'
 import type { Place } from '../view/address.js'
 import type { Connected } from './connect.js'
 
 const RETRY_MS = 2_000
 const CONFIRM_MS = 15_000
-/** how often pages are read again that no node reports changes of, in ms */
-const READ_MS = 3_000
-const READ_ASIDE_MS = 15_000
 const PROGRESS_MS = 250
 /** number of different reports of invalid data that the page shows */
 const INVALID_MAX = 50
 
+interface Session extends Connected {
+  readonly clusterWatch: ClusterWatch
+  readonly pages: Pages
+}
+
 const invalid = new Map<string, Invalid>()
-let connected: Promise<Connected> | undefined
-let cluster: ClusterWatch | undefined
+let connected: Promise<Session> | undefined
 /** ends what is read for the current page */
 let page = new AbortController()
 /** ends what is read for all pages; undefined while the page is hidden */
@@ -87,13 +88,15 @@ async function repeat (
   where: 'cluster' | 'page',
   { name, stream }: { readonly name: string, readonly stream?: string },
   signal: AbortSignal,
-  work: (connected: Connected) => Promise<void>
+  work: (session: Session, signal: AbortSignal) => Promise<void>
 ): Promise<void> {
   while (!signal.aborted) {
+    const attempt = new AnySignal(signal)
     try {
-      await work(await connected!)
+      await work(await connected!, attempt.signal)
       return
     } catch (err) {
+      attempt.abort(err as Error) // ends the other reads of this attempt
       if (signal.aborted) {
         return
       }
@@ -107,82 +110,42 @@ async function repeat (
   }
 }
 
-/** Follows the cluster as long as the page is visible. */
-async function followCluster (signal: AbortSignal): Promise<void> {
-  await repeat('cluster', { name: 'the state of the cluster' }, signal, async connected => {
-    cluster ??= new ClusterWatch(connected, ({ nodes, streams }) => {
-      postToPage({ type: 'cluster', nodes, streams, atMs: Date.now() })
-    }, rates => {
-      if (rates instanceof NotAllowedError) {
-        postToPage({ type: 'missing', what: 'rates', command: `catenary grant ${connected.user} observe '*'` })
-      } else {
-        postToPage({ type: 'rates', rates })
-      }
-    })
-    await cluster.run(signal)
+async function open (base: URL, pinned: string | undefined): Promise<Session> {
+  const connected = await connect(base, onInvalidData, pinned)
+  const clusterWatch = new ClusterWatch({
+    ...connected,
+    clock: systemClock,
+    onOverview: ({ nodes, streams }, rates) => {
+      postToPage({ type: 'cluster', nodes, streams, rates })
+    },
+    onNoHistory: () => {
+      postToPage({ type: 'missing', what: 'rates', command: `catenary grant ${connected.user} observe '*'` })
+    }
   })
+
+  return { ...connected, clusterWatch, pages: new Pages(connected, clusterWatch, onInvalidData) }
 }
 
-/** Reads something again and again, once the names of the streams are known. */
-async function readOften (
-  everyMs: number,
-  signal: AbortSignal,
-  read: (names: ReadonlyMap<string, string>) => Promise<void>
+async function readStream (
+  { name, search, hasAccess }: Extract<Place, { page: 'stream' }>,
+  { client, connector }: Connected,
+  signal: AbortSignal
 ): Promise<void> {
-  for (; !signal.aborted; await systemClock.delay(everyMs, signal)) {
-    // once the signal aborts, delays end immediately
-    while (cluster?.overview == null && !signal.aborted) {
-      await systemClock.delay(100, signal)
-    }
-    if (cluster?.overview != null) {
-      await read(cluster.overview.names)
-    }
+  openedStream = name
+  if (hasAccess === true) {
+    postToPage({ type: 'access', stream: name, entries: await client.access.list({ pattern: name, signal }) })
   }
-}
-
-/** Reads what the page needs besides the state of the cluster. */
-async function readPage (place: Place, { client, connector }: Connected, signal: AbortSignal): Promise<void> {
-  switch (place.page) {
-    case 'cluster':
-    case 'streams':
-    case 'groups':
-      await readOften(place.page === 'groups' ? READ_MS : READ_ASIDE_MS, signal, async names => {
-        postToPage({ type: 'groups', groups: await readGroups(client, [...names.values()], signal) })
-      })
-      break
-    case 'group':
-      await readOften(READ_MS, signal, async () => {
-        postToPage({ type: 'group', detail: await readGroup(client, place.stream, place.name, signal) })
-      })
-      break
-    case 'pipelines':
-      await readOften(READ_MS, signal, async names => {
-        postToPage({ type: 'pipelines', pipelines: await readPipelines(client, names, signal) })
-      })
-      break
-    case 'events':
-      await followEvents(await connected!, onInvalidData, signal, events => {
-        postToPage({ type: 'events', events })
-      })
-      break
-    case 'stream':
-      openedStream = place.name
-      if (place.hasAccess === true) {
-        const entries = await client.access.list({ pattern: place.name, signal })
-        postToPage({ type: 'access', stream: place.name, entries })
-      }
-      await StreamWatch.run({
-        client,
-        connector,
-        name: place.name,
-        search: place.search,
-        onInvalidData,
-        onVerified,
-        onView: view => {
-          postToPage({ type: 'stream', view })
-        }
-      }, signal)
-  }
+  await StreamWatch.run({
+    client,
+    connector,
+    name,
+    search,
+    onInvalidData,
+    onVerified,
+    onView: view => {
+      postToPage({ type: 'stream', view })
+    }
+  }, signal)
 }
 
 function watch (place: Place): void {
@@ -194,11 +157,16 @@ function watch (place: Place): void {
   const { signal } = page
   if (visible == null) {
     visible = new AbortController()
-    void followCluster(visible.signal)
+    void repeat('cluster', { name: 'the state of the cluster' }, visible.signal, async ({ clusterWatch }, signal) => {
+      await clusterWatch.run(signal)
+    })
   }
   const stream = place.page === 'stream' ? place.name : place.page === 'group' ? place.stream : undefined
-  void repeat('page', { name: stream ?? `the ${place.page}`, stream }, signal, async connected => {
-    await readPage(place, connected, signal)
+  void repeat('page', { name: stream ?? `the ${place.page}`, stream }, signal, async (session, signal) => {
+    await Promise.all([
+      session.pages.read(place, signal, postToPage),
+      place.page === 'stream' ? readStream(place, session, signal) : undefined
+    ])
   })
 }
 
@@ -262,6 +230,29 @@ async function checkAll (name: string): Promise<void> {
   }
 }
 
+/** Verifies that a pipeline has created each of its blocks from one of its source, in order. */
+async function checkLineage (target: string, name: string): Promise<void> {
+  const { signal } = page
+  const tell = (state: Lineage['state'], text: string): void => {
+    postToPage({ type: 'lineage', key: `${target} ${name}`, lineage: { state, text } })
+  }
+  tell('running', 'Verifying both streams …')
+  try {
+    const { client } = await connected!
+    const { blocks, notCheckable, erased } = await (await client.openStream(target, { signal })).pipeline(name).verify({
+      signal
+    })
+    const unchecked = notCheckable + erased === 0
+      ? ''
+      : ` The sources of ${counted(notCheckable + erased, 'block')} no longer exist.`
+    tell('valid', `The lineage of ${counted(blocks, 'block')} is valid.${unchecked}`)
+  } catch (err) {
+    if (!signal.aborted) {
+      tell('failed', (err as Error).message)
+    }
+  }
+}
+
 async function verifyFile (name: string, file: Uint8Array): Promise<void> {
   const result = { type: 'proven', name, reason: undefined, stream: '', from: 0, to: 0, preview: '' } as const
   try {
@@ -295,11 +286,15 @@ async function find (token: string): Promise<void> {
 addEventListener('message', ({ data }: MessageEvent<ToWorker>) => {
   switch (data.type) {
     case 'connect':
-      connected = connect(new URL(data.base), onInvalidData)
+      connected = open(new URL(data.base), data.pinned)
       connected.then(({ client, cluster }) => {
         postToPage({ type: 'connected', cluster, peerId: client.peerId })
       }, (err: Error) => {
-        postToPage({ type: 'failed', where: 'connection', name: '', message: err.message, command: undefined })
+        postToPage(
+          err instanceof OtherClusterError
+            ? { type: 'other-cluster', cluster: err.cluster, pinned: data.pinned! }
+            : { type: 'failed', where: 'connection', name: '', message: err.message, command: undefined }
+        )
       })
       break
     case 'watch':
@@ -313,6 +308,9 @@ addEventListener('message', ({ data }: MessageEvent<ToWorker>) => {
       break
     case 'check':
       void checkAll(data.name)
+      break
+    case 'lineage':
+      void checkLineage(data.target, data.name)
       break
     case 'verify':
       void verifyFile(data.name, data.file)

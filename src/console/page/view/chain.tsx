@@ -1,0 +1,179 @@
+import { useState } from 'preact/hooks'
+import { hashOf } from './address.js'
+import { columnsOf, placeIn } from './chain-layout.js'
+import { count, duration, shortPeer } from './format.js'
+import { MarkOf } from './marks.js'
+import { moveFocus } from './move-focus.js'
+import type { JSX } from 'preact'
+import type { GroupRow, StreamView } from '../messages.js'
+import type { NodeRow } from '../worker/overview.js'
+import type { ChainColumn } from './chain-layout.js'
+
+/** number of segments that are drawn at first, and added by a click; the older ones share one box */
+const SEGMENTS_SHOWN = 6
+/** number of groups that get a flag: those that are furthest behind */
+const FLAGS_MAX = 4
+/** sizes in rem */
+const WIDTH = { least: 6.5, more: 3.5 }
+const FLAG_HEIGHT = 1.15
+
+interface ChainProps {
+  readonly stream: StreamView
+  readonly groups: readonly GroupRow[]
+  readonly nodes: readonly NodeRow[]
+}
+
+/** The segments of a stream, the nodes that have them, and how far its groups are. */
+export function Chain ({ stream: { name, segments, end, master }, groups, nodes }: ChainProps): JSX.Element {
+  const [shownMax, setShownMax] = useState(SEGMENTS_SHOWN)
+  const columns = columnsOf(segments, end, shownMax)
+  const flags = [...groups].sort((a, b) => a.floor - b.floor).slice(0, FLAGS_MAX).map(group => ({
+    group,
+    ...placeIn(columns, group.floor)
+  }))
+  const holders = [...new Set(columns.flatMap(({ nodes }) => nodes))].sort()
+  const away = new Set(nodes.filter(({ error }) => error != null).map(({ peerId }) => peerId))
+
+  return (
+    <section aria-labelledby='chain'>
+      <h2 id='chain'>
+        Segments{' '}
+        <span class='quiet'>
+          each ◆ is a seal: signed by most nodes of a segment, it names the nodes of the next one
+        </span>
+      </h2>
+      <div class='scroll from-end' tabIndex={0} role='group' aria-labelledby='chain'>
+        <table class='chain' onKeyDown={moveFocus('ArrowLeft', 'ArrowRight', '.box')}>
+          <thead>
+            {flags.length === 0 ? '' : (
+              <tr>
+                <th scope='row'>Groups</th>
+                {columns.map(({ first }, column) => (
+                  <td key={first}>
+                    <div class='flags' style={{ height: `${flags.length * FLAG_HEIGHT}rem` }}>
+                      {flags.map(({ group, at, part }, line) =>
+                        at === column ? <Flag key={group.group} group={group} part={part} line={line} /> : ''
+                      )}
+                    </div>
+                  </td>
+                ))}
+              </tr>
+            )}
+            <tr>
+              <th scope='row'>Segment</th>
+              {columns.map(column => (
+                <th scope='col' key={column.first}>
+                  <Box
+                    column={column}
+                    name={name}
+                    showMore={() => {
+                      setShownMax(shownMax + SEGMENTS_SHOWN)
+                    }}
+                  />
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {holders.map(peerId => (
+              <tr key={peerId}>
+                <th scope='row'>
+                  <a href={hashOf({ page: 'node', peerId })} title={peerId}>{shortPeer(peerId)}</a>
+                </th>
+                {columns.map(({ first, nodes, kind }) => {
+                  const state = away.has(peerId)
+                    ? 'unreachable'
+                    : kind === 'open' && peerId === master
+                    ? 'master'
+                    : 'copy'
+                  return (
+                    <td key={first}>
+                      {nodes.includes(peerId)
+                        ? (
+                          <span class={`cell ${state}`} title={state}>
+                            <span class='hidden'>{state}</span>
+                          </span>
+                        )
+                        : ''}
+                    </td>
+                  )
+                })}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      <p class='legend'>
+        <span>
+          <span class='cell master' aria-hidden='true' /> master <MarkOf mark='peer' />
+        </span>
+        <span>
+          <span class='cell copy' aria-hidden='true' /> assigned a copy
+        </span>
+        {holders.some(peerId => away.has(peerId))
+          ? (
+            <span>
+              <span class='cell unreachable' aria-hidden='true' /> unreachable
+            </span>
+          )
+          : ''}
+      </p>
+    </section>
+  )
+}
+
+function Box (
+  { column: { first, last, from, to, kind, share, seal }, name, showMore }: {
+    readonly column: ChainColumn,
+    readonly name: string,
+    readonly showMore: () => void
+  }
+): JSX.Element {
+  const shared = { class: `box ${kind}`, style: { minWidth: `${(WIDTH.least + share * WIDTH.more).toFixed(1)}rem` } }
+  const title = <strong>{first === last ? count(first) : `${count(first)} – ${count(last)}`}</strong>
+  const search = { from: `${from}`, key: '', text: '' }
+
+  return (
+    <>
+      {kind === 'trimmed'
+        ? <span {...shared} tabIndex={-1}>{title} trimmed</span>
+        : kind === 'older'
+        ? <button type='button' {...shared} onClick={showMore}>{title} show more</button>
+        : (
+          <a
+            {...shared}
+            href={hashOf({ page: 'stream', name, search, token: undefined })}
+            title={`Show the blocks from height ${count(from)}: ${count(to - from)} in this segment`}
+          >
+            {title} {count(from)}
+            {kind === 'open' ? ' – now' : ''}
+          </a>
+        )}
+      {kind === 'open' || kind === 'trimmed' ? '' : (
+        <span class='seal'>
+          <MarkOf mark={seal == null ? 'linked' : 'verified'} bare />
+          {seal == null || seal === 'full' ? '' : <span class='reason'>{seal}</span>}
+        </span>
+      )}
+    </>
+  )
+}
+
+function Flag (
+  { group: { of, group, paused, lagBlocks, oldestMs }, part, line }: {
+    readonly group: GroupRow,
+    /** position in the column, from 0 to 1 */
+    readonly part: number,
+    readonly line: number
+  }
+): JSX.Element {
+  return (
+    <span
+      class={`flag ${paused === '' ? '' : 'paused'}`}
+      style={{ right: `${((1 - part) * 100).toFixed(0)}%`, top: `${line * FLAG_HEIGHT}rem` }}
+    >
+      <a href={hashOf({ page: 'group', stream: of, name: group })}>{group}</a>{' '}
+      {paused !== '' ? 'paused' : lagBlocks === 0 || oldestMs == null ? 'no lag' : `${duration(oldestMs)} lag`}
+    </span>
+  )
+}

@@ -1,0 +1,66 @@
+import { Chart } from './chart.js'
+import { Problems, STATES } from './cluster.js'
+import { Command } from './command.js'
+import { address, counted, duration, shortPeer } from './format.js'
+import { MarkOf } from './marks.js'
+import { METRICS } from './metrics.js'
+import { problemsOfNode } from './problems.js'
+import type { JSX } from 'preact'
+import type { State } from './state.js'
+
+export function NodePage (
+  { state: { cluster, metrics }, peerId }: { readonly state: State, readonly peerId: string }
+): JSX.Element {
+  const node = cluster?.nodes.find(node => node.peerId === peerId)
+  if (cluster == null || node == null) {
+    return (
+      <main>
+        <h1>Node {shortPeer(peerId)}</h1>
+        <p class='quiet'>{cluster == null ? 'Connecting …' : `The cluster has no node ${peerId}.`}</p>
+      </main>
+    )
+  }
+  const { state, zone, startedAtMs, connected, others } = node
+
+  return (
+    <main>
+      <h1>
+        Node {shortPeer(peerId)} <span class={`pill state ${state}`}>{STATES[state]}</span>
+        <span class='quiet'>
+          {[
+            address(node.address),
+            zone,
+            startedAtMs == null ? undefined : `up for ${duration(Date.now() - startedAtMs)}`
+          ]
+            .filter(fact => fact != null).join(' · ')}
+        </span>
+        <span class='quiet'>
+          connected to {connected} of {counted(others, 'other node')} <MarkOf mark='peer' />
+        </span>
+      </h1>
+      <Problems problems={problemsOfNode(node, cluster.nodes, cluster.streams)} />
+      {metrics == null
+        ? <p class='quiet'>Reading …</p>
+        : Object.entries(METRICS).map(([part, shown]) =>
+          !shown.some(([name]) => metrics.values.has(name)) ? '' : (
+            <section key={part} aria-labelledby={part}>
+              <h2 id={part}>
+                {part} <MarkOf mark='reported' />
+              </h2>
+              <div class='charts'>
+                {shown.map(([name, title, format]) => (
+                  <div key={name}>
+                    <h3 title={name}>{title}</h3>
+                    <Chart name={title} values={metrics.values.get(name)} times={metrics} format={format} />
+                  </div>
+                ))}
+              </div>
+            </section>
+          )
+        )}
+      <p class='actions'>
+        <Command text={`catenary node ${state === 'draining' ? 'resume' : 'drain'} ${peerId}`} />
+      </p>
+    </main>
+  )
+}

@@ -1,0 +1,181 @@
+/** Reads what each page shows besides the state of the cluster and the blocks of a stream. */
+import { systemClock } from '../../../base/clock.js'
+import { NotAllowedError } from '../../../base/errors.js'
+import { sourceOfGroupStream } from '../../../chain/index.js'
+import { CatalogEvents, NodeLogs } from './events.js'
+import { readGroup, readGroups } from './groups.js'
+import { readPipelines } from './pipelines.js'
+import { merged } from './series.js'
+import type { Series } from '../../../protocols/observe/service.js'
+import type { FromWorker } from '../messages.js'
+import type { Place } from '../view/address.js'
+import type { ClusterWatch } from './cluster-watch.js'
+import type { Connected } from './connect.js'
+import type { Overview } from './overview.js'
+
+/** how often the main content of a page is read again, and everything else on it, in ms */
+const MAIN_MS = 3_000
+const ASIDE_MS = 15_000
+/** the interval of the nodes' metrics */
+const METRICS_MS = 5_000
+/** number of commands on the cluster's page, besides those about nodes */
+const RECENT_MAX = 5
+/** a longer catalog, in blocks, is only read for the page of events */
+const RECENT_CATALOG_MAX = 20_000
+
+type Source = readonly [
+  everyMs: number,
+  read: (overview: Overview, signal: AbortSignal) => Promise<FromWorker | undefined>
+]
+
+export class Pages {
+  readonly #connected: Connected
+  readonly #cluster: ClusterWatch
+  readonly #catalog: CatalogEvents
+  /** the lag of all groups, and how far each node has reported it */
+  #lags: Series | undefined
+  readonly #lagsEndMs = new Map<string, number>()
+
+  constructor (connected: Connected, cluster: ClusterWatch, onInvalidData: (peerId: string, error: Error) => void) {
+    this.#connected = connected
+    this.#cluster = cluster
+    this.#catalog = new CatalogEvents(connected, onInvalidData)
+  }
+
+  /** Reads for a page until the signal aborts, and sends it what has changed. */
+  async read (place: Place, signal: AbortSignal, send: (message: FromWorker) => void): Promise<void> {
+    while (this.#cluster.overview == null && !signal.aborted) {
+      await systemClock.delay(100, signal)
+    }
+    await Promise.all(
+      this.#sourcesOf(place).map(async ([everyMs, read]) => {
+        for (let sent = ''; !signal.aborted; await systemClock.delay(everyMs, signal)) {
+          const message = await read(this.#cluster.overview!, signal)
+          // a series has changed if its end has
+          const text = JSON.stringify(message)
+          if (message != null && text !== sent && !signal.aborted) {
+            sent = text
+            send(message)
+          }
+        }
+      })
+    )
+  }
+
+  #sourcesOf (place: Place): readonly Source[] {
+    const { client, connector, pool } = this.#connected
+    const groups: Source[1] = async ({ names }, signal) => ({
+      type: 'groups',
+      groups: await readGroups(client, [...names.values()], signal)
+    })
+    const pipelines: Source[1] = async ({ names }, signal) => ({
+      type: 'pipelines',
+      pipelines: await readPipelines(client, names, signal)
+    })
+    const sizes: Source[1] = async (_, signal) => ({
+      type: 'sizes',
+      sizes: (await pool.askAll(
+        this.#cluster.peers,
+        signal,
+        async (peer, signal) => await connector.sizes(peer, signal)
+      )).flat()
+    })
+    const lags: Source = [ASIDE_MS, async (_, signal) => await this.#readLags(signal)]
+
+    switch (place.page) {
+      case 'cluster':
+        return [
+          [ASIDE_MS, groups],
+          [ASIDE_MS, pipelines],
+          [MAIN_MS, async (overview, signal) => await this.#readRecent(overview, signal)]
+        ]
+      case 'node':
+        return [this.#metricsOf(place.peerId)]
+      case 'streams':
+        return [[ASIDE_MS, groups], [ASIDE_MS, sizes]]
+      case 'stream':
+        return [
+          [ASIDE_MS, sizes],
+          [MAIN_MS, async ({ names }, signal) => {
+            const stream = names.get(place.name) ?? place.name
+            const own = [...names.values()].filter(name => sourceOfGroupStream(name) === stream)
+            return { type: 'groups', of: stream, groups: await readGroups(client, own, signal) }
+          }]
+        ]
+      case 'groups':
+        return [[MAIN_MS, groups], lags]
+      case 'group':
+        return [[
+          MAIN_MS,
+          async (_, signal) => ({ type: 'group', detail: await readGroup(client, place.stream, place.name, signal) })
+        ], lags]
+      case 'pipelines':
+        return [[MAIN_MS, pipelines]]
+      case 'events':
+        return [this.#events()]
+    }
+  }
+
+  async #readRecent ({ catalogEnd }: Overview, signal: AbortSignal): Promise<FromWorker | undefined> {
+    if (catalogEnd > RECENT_CATALOG_MAX) {
+      return { type: 'recent', events: undefined }
+    }
+    try {
+      const events = await this.#catalog.read(catalogEnd, signal)
+      return {
+        type: 'recent',
+        events: events.filter(({ isAboutNodes }, at) => at < RECENT_MAX || isAboutNodes === true)
+      }
+    } catch {
+      return undefined // the rest of the page names the missing right, or the nodes that don't answer
+    }
+  }
+
+  async #readLags (signal: AbortSignal): Promise<FromWorker | undefined> {
+    const { connector, pool } = this.#connected
+    await pool.askAll(this.#cluster.peers, signal, async (peer, signal) => {
+      const more = await connector.lags(peer, { afterMs: this.#lagsEndMs.get(peer.peerId) ?? 0 }, signal)
+      this.#lagsEndMs.set(peer.peerId, more.endMs)
+      this.#lags = merged(this.#lags, more)
+    })
+
+    return this.#lags == null ? undefined : { type: 'lags', lags: this.#lags }
+  }
+
+  #metricsOf (peerId: string): Source {
+    const { connector, pool } = this.#connected
+    let metrics: Series | undefined
+
+    return [METRICS_MS, async (_, signal) => {
+      const peer = this.#cluster.peers.find(peer => peer.peerId === peerId)
+      if (peer == null) {
+        return undefined
+      }
+      try {
+        const request = { afterMs: metrics?.endMs ?? 0 }
+        metrics = merged(
+          metrics,
+          await pool.ask(peerId, signal, async signal => await connector.metrics(peer, request, signal))
+        )
+        return { type: 'metrics', peerId, metrics }
+      } catch (err) {
+        if (err instanceof NotAllowedError) {
+          throw err
+        }
+        return undefined // the page shows that the node is unreachable
+      }
+    }]
+  }
+
+  #events (): Source {
+    const logs = new NodeLogs(this.#connected)
+
+    return [MAIN_MS, async ({ catalogEnd, names }, signal) => {
+      const events = await Promise.all([
+        this.#catalog.read(catalogEnd, signal),
+        logs.read(this.#cluster.peers, names, signal)
+      ])
+      return { type: 'events', events: events.flat().sort((a, b) => b.timestamp - a.timestamp) }
+    }]
+  }
+}

@@ -219,7 +219,7 @@ describe('the console', () => {
     expect(await browser.violations()).to.deep.equal([])
 
     await browser.run("document.querySelector('.placement .name').click()")
-    await browser.textWith(/Event loop utilization\s+[\d.]+ %[^]*Open shards\s+\d/)
+    await browser.textWith(/Event loop utilization\s+max: [\d.]+ %[^]*Open shards\s+max: \d/)
     await browser.run("location.hash = '#/streams'")
     await browser.textWith(/orders[^]*\d+ KiB\s+everything/)
     await orders.group('billing', { from: 'start' }).create()

@@ -86,7 +86,9 @@ export function ClusterPage (
 function shownOf (streams: readonly StreamRow[], nodes: number, rates: RatesView | undefined): readonly StreamRow[] {
   const importance = new Map(
     streams.map(stream => {
-      const written = rates?.streams.get(stream.id)?.reduce((sum, rate) => sum + rate, 0) ?? 0
+      // the history doesn't contain the last half minute
+      const { id, blocksPerSecond = 0 } = stream
+      const written = rates?.streams.get(id)?.reduce((sum, rate) => sum + rate, blocksPerSecond) ?? blocksPerSecond
       return [stream, stream.isForked || hasTooFewCopies(stream, nodes) ? Infinity : written]
     })
   )
@@ -311,7 +313,7 @@ function Ongoing ({ nodes }: { readonly nodes: readonly NodeRow[] }): JSX.Elemen
     return [
       ...state !== 'draining' ? [] : [{
         title: `${node} is being drained`,
-        text: `${counted(shards, 'open segment')} left; other nodes still copy ${count(toCopy)}`,
+        text: `${counted(shards, 'open segment')} left, ${counted(toCopy, 'sealed one')} to copy`,
         progress: undefined
       }],
       ...copying == null

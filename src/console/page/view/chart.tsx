@@ -114,7 +114,7 @@ export const minuteOf = (atMs: number): string => time(atMs * 1000, false).slice
 
 type Line = ReadonlyArray<readonly [x: number, y: number]>
 
-/** Returns a line for each run of known values, which ends at the right edge. A value is drawn at its interval's end. */
+/** Returns a line for each run of known values. A value is drawn at the end of its interval. */
 function linesOf (values: Float32Array, intervals: number): readonly Line[] {
   const most = values.reduce((most, value) => value > most ? value : most, 0) || 1
   const x = (at: number): number => Math.round((intervals - values.length + at) / intervals * WIDTH * 10) / 10

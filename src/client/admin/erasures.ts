@@ -262,10 +262,10 @@ export class StreamErasures {
 
   /** Returns what any node lists, with repetitions: one node could leave out an erasure that isn't done yet. */
   async #listedByAny (signal: AbortSignal | undefined): Promise<Erasure[]> {
-    const first = await this.list({ signal })
     const lists = await erasuresAt(this.#context, this.#context.metadata.peers.map(({ peerId }) => peerId), signal)
 
-    return [first, ...lists].flat()
+    // if no node has answered, `list` retries, or throws the reason
+    return lists.length === 0 ? await this.list({ signal }) : lists.flat()
   }
 
   async #page (after: Height, signal: AbortSignal | undefined): Promise<Erasure[]> {

@@ -312,6 +312,15 @@ export class SegmentFileWriter {
   }
 }
 
+/** Returns the height of a file's first block. @throws {InvalidBackupError} if the file is damaged */
+export async function startOf ({ path, end }: SegmentFile): Promise<Height> {
+  for await (const { height } of framesIn(path, end)) {
+    return height
+  }
+
+  return end
+}
+
 /**
  * Finds the end of a file's content, of which an interrupted run may have written more than the name indicates.
  *

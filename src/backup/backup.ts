@@ -4,6 +4,7 @@ import { abortSignal, callback, Options, whole } from '../base/options.js'
 import { clusterAsOperator } from './as-operator.js'
 import { partOf } from '../cluster/state/catalog-state.js'
 import { erasures } from '../cluster/state/erasures.js'
+import { without } from '../groups/heights.js'
 import { BackupFolder } from './backup-folder.js'
 import {
   isGone,
@@ -136,11 +137,12 @@ export async function backup (client: Client, directory: string, options: Backup
     const copy = async (cut: StreamCut): Promise<BackedUpStream> => {
       const stream = await copyStream(cut, known.get(cut.stream.id), context)
       // the nodes hide such data, but files of earlier runs may contain it
-      const erased = (partOf(state, erasures).due.get(stream.id) ?? []).map(({ from, to }) => [from, to] as const)
-      await eraseInFiles(folder, stream.id, erased, known.get(stream.id)?.erased ?? [])
+      const due = partOf(state, erasures).due.get(stream.id) ?? []
+      const done = (known.get(stream.id)?.erased ?? []).map(([from, to]) => ({ from, to }))
+      await eraseInFiles(folder, stream.id, without(due, done), 'report')
       copied++
       report()
-      return { ...stream, erased }
+      return { ...stream, erased: due.map(({ from, to }) => [from, to] as const) }
     }
     const streams = (await inParallel(
       cuts,

@@ -13,7 +13,7 @@ import { without } from '../groups/heights.js'
 import { snapshotOf } from '../groups/snapshot.js'
 import { readOffsets } from '../kafka/groups/offsets.js'
 import { verifySignature } from '../transport/signatures.js'
-import { eraseInRemoved } from './erase-files.js'
+import { eraseInFiles } from './erase-files.js'
 import type { GrantedRight } from '../access/rules.js'
 import type { CatalogCommand, StreamId } from '../chain/index.js'
 import type { Client, Stream } from '../client/index.js'
@@ -41,7 +41,7 @@ export async function readCatalog (client: Client, folder: BackupFolder, signal:
     }
   })
   for (const [stream, runs] of withoutStream(due, state)) {
-    await eraseInRemoved(folder, stream, without(runs, done.get(stream) ?? []))
+    await eraseInFiles(folder, stream, without(runs, done.get(stream) ?? []), 'delete')
   }
   await folder.writeCatalog(encodeState(state))
 

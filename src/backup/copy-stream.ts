@@ -1,8 +1,7 @@
 /** Copies the new blocks of a stream into a backup. */
 import { decodeCertificate, encodeCertificate, fromBase64, hashToId, PRODUCER_BYTES, toBase64 } from '../chain/index.js'
 import { BrokenChainError, InvalidBackupError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
-import { findEnd } from './backup-folder.js'
-import { framesIn } from './frame-file.js'
+import { findEnd, startOf } from './backup-folder.js'
 import type { CertifiedSeal, Height, Receipt } from '../chain/index.js'
 import type { Stream, VerifiedBatch } from '../client/index.js'
 import type { BackupFolder, SegmentFile, SegmentFileWriter } from './backup-folder.js'
@@ -154,14 +153,6 @@ async function copyMissing (
   }
 
   return await copyRange(cut, { from: at, until: end }, known, context)
-}
-
-async function startOf ({ path, end }: SegmentFile): Promise<Height> {
-  for await (const { height } of framesIn(path, end)) {
-    return height
-  }
-
-  return end
 }
 
 /** Finds the end of the newest file, by the previous manifest if that file hasn't changed since. */

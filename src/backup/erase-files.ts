@@ -1,55 +1,37 @@
 import { rm } from 'node:fs/promises'
 import { InvalidBackupError } from '../base/errors.js'
-import { eraseInPlace } from '../chain/index.js'
-import { joined, without } from '../groups/heights.js'
+import { eraseInPlace, rangesWithin } from '../chain/index.js'
+import { startOf } from './backup-folder.js'
 import { framesIn } from './frame-file.js'
-import type { Frame, StreamId } from '../chain/index.js'
+import type { Frame, Height, StreamId } from '../chain/index.js'
 import type { Run } from '../groups/heights.js'
 import type { BackupFolder, SegmentFile } from './backup-folder.js'
-import type { BackedUpStream } from './manifest.js'
 
 const WRITE_BYTES = 4 * 1024 * 1024
 
-type ErasedRanges = BackedUpStream['erased']
-
 /**
- * Destroys the data of erased blocks in the files of a stream, which all runs share, so no run can bring it back.
+ * Destroys the data of erased blocks in the files of a stream, which all runs share, so no run can bring it back. This
+ * includes what an interrupted run has left: unfinished files, and frames after the height in a file's name.
  *
- * @param due - the heights of all blocks whose data must not exist any longer
- * @param done - those that an earlier run has erased already
+ * @param damaged - what happens to a file that is too damaged to be rewritten: deleting it is the only remedy if no run
+ *   will copy the stream again
+ * @throws {InvalidBackupError} naming a damaged file
  */
 export async function eraseInFiles (
   folder: BackupFolder,
   stream: StreamId,
-  due: ErasedRanges,
-  done: ErasedRanges
+  runs: readonly Run[],
+  damaged: 'report' | 'delete'
 ): Promise<void> {
-  const added = without(runsIn(due), runsIn(done))
-  let from = 0
-  for (const file of added.length === 0 ? [] : await folder.segments(stream)) {
-    if (added.some(run => from < run.to && run.from < file.end)) {
-      await rewrite(folder, stream, file, added)
-    }
-    from = file.end
-  }
-}
-
-/**
- * Destroys the data of erased blocks in the files of a stream that no run will copy again. Also deletes what an
- * interrupted run has left, and a file that is too damaged to be rewritten.
- */
-export async function eraseInRemoved (folder: BackupFolder, stream: StreamId, runs: readonly Run[]): Promise<void> {
   if (runs.length === 0) {
     return
   }
   await folder.removeUnfinished(stream)
   const files = await folder.segments(stream)
   for (const [index, file] of files.entries()) {
-    // the last file may continue beyond its end
-    const [from, to] = [files[index - 1]?.end ?? 0, index === files.length - 1 ? Infinity : file.end]
-    if (runs.some(run => from < run.to && run.from < to)) {
+    if (await mayContain(runs, files[index - 1]?.end ?? 0, files[index + 1])) {
       await rewrite(folder, stream, file, runs).catch(async (err: unknown) => {
-        if (!(err instanceof InvalidBackupError)) {
+        if (damaged === 'report' || !(err instanceof InvalidBackupError)) {
           throw err
         }
         await rm(file.path)
@@ -58,8 +40,11 @@ export async function eraseInRemoved (folder: BackupFolder, stream: StreamId, ru
   }
 }
 
-function runsIn (ranges: ErasedRanges): Run[] {
-  return joined(ranges.map(([from, to]) => ({ from, to })))
+/** Returns true if any of the heights is between `from` and the beginning of the next file. */
+async function mayContain (runs: readonly Run[], from: Height, next: SegmentFile | undefined): Promise<boolean> {
+  const isBelow = (to: Height): boolean => rangesWithin(runs, from, to).length > 0
+
+  return next == null ? isBelow(Infinity) : isBelow(next.end) && isBelow(await startOf(next).catch(() => next.end))
 }
 
 /** Replaces a file by a copy without the data. */

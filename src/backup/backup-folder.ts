@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { InvalidArgumentError, InvalidBackupError } from '../base/errors.js'
 import { isRunning, thisProcess } from '../base/process-mark.js'
 import { concat, decodeSeals, encodeSeals, fromText, idToHash, toText } from '../chain/index.js'
-import { writeInstead } from '../storage/disk/fresh-file.js'
+import { syncFolder, writeInstead } from '../storage/disk/fresh-file.js'
 import { failedFile } from './failed-file.js'
 import { framesIn } from './frame-file.js'
 import { BACKUP_VERSION, checkVersion, decodeManifest, encodeManifest } from './manifest.js'
@@ -21,6 +21,7 @@ const LOCK_FILE = 'in-use.json'
 const CATALOG_FILE = 'catalog.state'
 const RUNS = 'runs'
 const STREAMS = 'streams'
+const UNFINISHED = '.part'
 const MODE = 0o600
 const FOLDER_MODE = 0o700
 const SEGMENT_FILE = /^(\d{10})-(\d+)\.frames$/
@@ -188,7 +189,7 @@ export class BackupFolder {
   /** Deletes the files of a stream that an interrupted run has begun. */
   async removeUnfinished (stream: StreamId): Promise<void> {
     const folder = this.#streamPath(stream)
-    for (const name of (await list(folder)).filter(name => name.endsWith('.part'))) {
+    for (const name of (await list(folder)).filter(name => name.endsWith(UNFINISHED))) {
       await rm(join(folder, name), { force: true })
     }
   }
@@ -274,7 +275,7 @@ export class SegmentFileWriter {
     number: number,
     existing?: { readonly file: SegmentFile, readonly bytes: number }
   ): Promise<SegmentFileWriter> {
-    const path = existing?.file.path ?? join(folder, `${nameOf(number)}.part`)
+    const path = existing?.file.path ?? join(folder, `${nameOf(number)}${UNFINISHED}`)
     try {
       if (existing != null) {
         await truncate(path, existing.bytes) // an interrupted run may have written more
@@ -302,13 +303,19 @@ export class SegmentFileWriter {
       await this.#file.datasync()
       await this.#file.close()
       await rename(this.#path, join(this.#folder, `${nameOf(this.number)}-${end}.frames`))
+      await syncFolder(this.#folder)
     } catch (err) {
+      await this.abandon()
       throw failedFile('write', this.#path, err)
     }
   }
 
+  /** Closes the file, and deletes it if it is new: no run continues such a file, and it may have filled the disk. */
   async abandon (): Promise<void> {
     await this.#file.close().catch(() => {/* it is closed already */})
+    if (this.#path.endsWith(UNFINISHED)) {
+      await rm(this.#path).catch(() => {/* the next run replaces it */})
+    }
   }
 }
 

@@ -50,7 +50,8 @@ async function writeBeside (file: string, content: string | Uint8Array, mode: nu
   return temporary
 }
 
-async function syncFolder (folder: string): Promise<void> {
+/** Makes the names in a folder durable. */
+export async function syncFolder (folder: string): Promise<void> {
   const directory = await open(folder, 'r')
   try {
     await directory.sync()

@@ -2,6 +2,7 @@ import { isInternalStreamName } from '../chain/index.js'
 import { systemClock } from '../base/clock.js'
 import { abortSignal, callback, Options, whole } from '../base/options.js'
 import { clusterAsOperator } from './as-operator.js'
+import { access } from '../cluster/state/access.js'
 import { partOf } from '../cluster/state/catalog-state.js'
 import { erasures } from '../cluster/state/erasures.js'
 import { without } from '../groups/heights.js'
@@ -142,7 +143,13 @@ export async function backup (client: Client, directory: string, options: Backup
       await eraseInFiles(folder, stream.id, without(due, done), 'report')
       copied++
       report()
-      return { ...stream, erased: due.map(({ from, to }) => [from, to] as const) }
+      const { name, writers, readers, admins } = partOf(state, access).lists.get(stream.id)!
+      return {
+        name,
+        ...stream,
+        settings: { ...stream.settings, writers, readers, admins },
+        erased: due.map(({ from, to }) => [from, to] as const)
+      }
     }
     const streams = (await inParallel(
       cuts,

@@ -1,8 +1,20 @@
 /** Copies the new blocks of a stream into a backup. */
-import { decodeCertificate, encodeCertificate, fromBase64, hashToId, PRODUCER_BYTES, toBase64 } from '../chain/index.js'
+import {
+  BlockKind,
+  bytesEqual,
+  decodeCertificate,
+  decodeGenesis,
+  decodeSeal,
+  encodeCertificate,
+  fromBase64,
+  hashToId,
+  PRODUCER_BYTES,
+  toBase64
+} from '../chain/index.js'
 import { BrokenChainError, InvalidBackupError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
 import { findEnd, startOf } from './backup-folder.js'
-import type { CertifiedSeal, Height, Receipt } from '../chain/index.js'
+import type { StreamLists } from '../access/rules.js'
+import type { CertifiedSeal, Descriptor, Height, Receipt, Settings } from '../chain/index.js'
 import type { Stream, VerifiedBatch } from '../client/index.js'
 import type { BackupFolder, SegmentFile, SegmentFileWriter } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
@@ -11,22 +23,34 @@ import type { Pace } from './pace.js'
 /** no producer has this id, so a proof contains no data */
 const NOBODY = new Uint8Array(PRODUCER_BYTES).fill(0xff)
 
-/** Where a stream ends in this run. */
-export interface StreamCut {
-  readonly stream: Stream
-  readonly isLocked: boolean
+/** The settings that descriptors decide. The catalog decides the others. */
+type SegmentSettings = Omit<Settings, keyof StreamLists>
+
+/** Where a stream begins in this run, and its settings. */
+interface StreamStart {
   readonly firstSegment: number
   readonly from: Height
+  readonly settings: SegmentSettings
+}
+
+/** Where a stream ends in this run. */
+export interface StreamCut extends StreamStart {
+  readonly stream: Stream
+  readonly genesis: Uint8Array
+  readonly isLocked: boolean
   readonly end: Height
   /** certifies the end; absent if there are no blocks */
   readonly receipt?: Receipt | undefined
   /** all seals up to the receipt's segment; absent if the backup has them already */
-  readonly seals?: readonly CertifiedSeal[]
+  readonly seals?: readonly CertifiedSeal[] | undefined
 }
+
+/** A stream's part of the manifest, without what the catalog decides. */
+export type CopiedStream = Omit<BackedUpStream, 'name' | 'settings' | 'erased'> & Pick<StreamStart, 'settings'>
 
 /**
  * Determines the end of a stream: everything that was acknowledged before the call is below it, and a majority of the
- * shards has signed it.
+ * shards has signed it. A single node can't shorten the stream, or invent a trim, a lock or other settings.
  *
  * @param before - the stream in the previous run
  */
@@ -35,31 +59,61 @@ export async function cutStream (
   before: BackedUpStream | undefined,
   signal: AbortSignal
 ): Promise<StreamCut> {
-  const { end } = await stream.tail({ signal })
-  const { segments, locked: isLocked } = await stream.info({ signal })
-  const { number, baseHeight } = segments[0]!
-  // one node that invents a trim must not keep blocks out of the backup
-  const isKnown = number === (before?.firstSegment ?? 0) && baseHeight === (before?.from ?? 0)
-  const { number: firstSegment, height: from } = isKnown
-    ? { number, height: baseHeight }
-    : await stream.provenStart(signal)
-  const cut = { stream, isLocked, firstSegment, from }
-  if (end <= from) {
-    return { ...cut, end: from }
+  const { genesis } = stream
+  if (genesis == null) {
+    throw new StreamUnavailableError(stream.name)
   }
-  if (before?.receipt != null && before.end === end) {
-    return { ...cut, end, receipt: decodeCertificate(fromBase64(before.receipt)) }
+  const end = Math.max(await stream.witnessedEnd(signal), (await stream.tail({ signal })).end)
+  const { segments: [first], settings, locked } = await stream.info({ signal })
+  const reported = { firstSegment: first!.number, from: first!.baseHeight, settings: segmentSettingsOf(settings) }
+  const known = before == null
+    ? startIn(decodeGenesis(genesis).descriptor)
+    : { firstSegment: before.firstSegment, from: before.from, settings: segmentSettingsOf(before.settings) }
+  // only a change has to be proven, which takes all seals
+  const start = JSON.stringify(reported) === JSON.stringify(known) ? known : await provenStart(stream, signal)
+  const cut = { ...start, stream, genesis }
+  if (end <= start.from) {
+    return { ...cut, isLocked: false, end: start.from }
   }
 
   try {
-    const { receipt, seals } = await stream.prove({ height: end - 1, producer: NOBODY, signal })
-    return { ...cut, end: receipt.end, receipt, seals }
+    const { receipt, seals } = before?.receipt != null && before.end === end
+      ? { receipt: decodeCertificate(fromBase64(before.receipt)), seals: undefined }
+      : await stream.prove({ height: end - 1, producer: NOBODY, signal })
+    const isLocked = before?.isLocked === true || (locked && await endsWithLock(stream, receipt, signal))
+    return { ...cut, isLocked, end: receipt.end, receipt, seals }
   } catch (err) {
-    if (err instanceof TrimmedError && (await stream.provenStart(signal)).height > from) {
+    if (err instanceof TrimmedError && (await provenStart(stream, signal)).from > start.from) {
       return await cutStream(stream, before, signal) // it was trimmed meanwhile
     }
     throw err
   }
+}
+
+async function provenStart (stream: Stream, signal: AbortSignal): Promise<StreamStart> {
+  return startIn(await stream.provenDescriptor(signal))
+}
+
+function startIn ({ firstKept, settings }: Descriptor): StreamStart {
+  return { firstSegment: firstKept?.number ?? 0, from: firstKept?.height ?? 0, settings: segmentSettingsOf(settings) }
+}
+
+function segmentSettingsOf (settings: BackedUpStream['settings'] & Partial<Settings>): SegmentSettings {
+  const { name: _name, writers: _writers, readers: _readers, admins: _admins, ...others } = settings
+
+  return others
+}
+
+/** Returns true if the block that the shards have signed last is a seal that ends the stream. */
+async function endsWithLock (stream: Stream, { end, hash }: Receipt, signal: AbortSignal): Promise<boolean> {
+  for await (const { frames } of stream.frames({ from: end - 1, until: end, signal })) {
+    const seal = frames.find(({ kind, lastHash }) => kind === BlockKind.seal && bytesEqual(lastHash, hash))
+    if (seal != null) {
+      return decodeSeal(seal.data().next().value!).successor == null
+    }
+  }
+
+  return false
 }
 
 export interface CopyContext {
@@ -74,14 +128,11 @@ export async function copyStream (
   cut: StreamCut,
   before: BackedUpStream | undefined,
   context: CopyContext
-): Promise<Omit<BackedUpStream, 'erased'>> {
+): Promise<CopiedStream> {
   const { folder, signal } = context
-  const { stream, isLocked, firstSegment, from, end, receipt } = cut
-  const { genesis, id, settings: { name, ...settings } } = stream
-  if (genesis == null) {
-    throw new StreamUnavailableError(name)
-  }
-  const described = { name, id, settings, isLocked, firstSegment, from, end, lastBytes: 0, genesis: toBase64(genesis) }
+  const { stream, genesis, settings, isLocked, firstSegment, from, end, receipt } = cut
+  const { id } = stream
+  const described = { id, settings, isLocked, firstSegment, from, end, lastBytes: 0, genesis: toBase64(genesis) }
   if (receipt == null) {
     return described
   }
@@ -95,18 +146,14 @@ export async function copyStream (
     const lastBytes = await copyMissing({ ...cut, seals }, before, context)
     return { ...described, lastBytes, receipt: toBase64(encodeCertificate(receipt)) }
   } catch (err) {
-    const first = err instanceof TrimmedError ? await stream.provenStart(signal) : undefined
-    if (first == null || first.height <= from) {
+    const start = err instanceof TrimmedError ? await provenStart(stream, signal) : undefined
+    if (start == null || start.from <= from) {
       throw err
     }
     // the stream was trimmed meanwhile
-    const left = { ...cut, firstSegment: first.number, from: first.height }
+    const left = { ...cut, ...start }
 
-    return await copyStream(
-      first.height < end ? left : { ...left, end: first.height, receipt: undefined },
-      before,
-      context
-    )
+    return await copyStream(start.from < end ? left : { ...left, end: start.from, receipt: undefined }, before, context)
   }
 }
 

@@ -40,9 +40,10 @@ import { StreamReads } from './read/stream-reads.js'
 import { currentSettingsOf } from './routing/metadata-cache.js'
 import { listSegments } from './routing/segment-listing.js'
 import { verifyStream } from './read/verify.js'
+import { witnessedEnd } from './read/witnessed-end.js'
 import { ANSWER_TIMEOUT_MS } from './write/write-options.js'
 import { Writer } from './write/writer.js'
-import type { CatalogChange, FirstKept, Height, Proof, Settings, StreamId, Timestamp } from '../chain/index.js'
+import type { CatalogChange, Descriptor, Height, Proof, Settings, StreamId, Timestamp } from '../chain/index.js'
 import type { Erasure } from '../protocols/admin/service.js'
 import type { PeerAddresses, SegmentInfo } from '../protocols/directory/service.js'
 import type { EraseOptions } from './admin/erasures.js'
@@ -507,11 +508,14 @@ export class Stream {
     })
   }
 
-  /** Returns the first segment and height that are kept, as certified seals prove them. @internal */
-  async provenStart (signal: AbortSignal): Promise<Pick<FirstKept, 'number' | 'height'>> {
-    const { descriptor } = await this.#calls.run(signal, async signal => provenTail(this.#context, 0, signal))
+  /** Returns the descriptor of the newest segment, as certified seals prove it. @internal */
+  async provenDescriptor (signal: AbortSignal): Promise<Descriptor> {
+    return (await this.#calls.run(signal, async signal => provenTail(this.#context, 0, signal))).descriptor
+  }
 
-    return descriptor.firstKept ?? { number: 0, height: 0 }
+  /** Returns the highest end that two nodes know to be committed; 0 if fewer answer. @internal */
+  async witnessedEnd (signal: AbortSignal): Promise<Height> {
+    return this.#calls.run(signal, async signal => witnessedEnd(this.#context, signal))
   }
 
   /** Opens a writer of copies of another stream's blocks, which may be in a backup. @internal */

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -9,15 +10,23 @@ import { BackupFolder } from '../../src/backup/backup-folder.js'
 import { copyStream, cutStream } from '../../src/backup/copy-stream.js'
 import { backup, restore, verifyBackup } from '../../src/backup/index.js'
 import { Pace } from '../../src/backup/pace.js'
-import { BrokenChainError, InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../src/base/errors.js'
+import {
+  BrokenChainError,
+  InvalidArgumentError,
+  InvalidBackupError,
+  NotAllowedError,
+  StorageError
+} from '../../src/base/errors.js'
 import { connect } from '../../src/connect.js'
 import { addOffsets, readOffsets } from '../../src/kafka/groups/offsets.js'
 import { openStreamOfGroup } from '../../src/kafka/groups/group-streams.js'
 import { CLUSTER_FILE, readClusterFile } from '../../src/node/cluster-file.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
-import { failureOf } from '../cluster/eventually.js'
+import { filesWith } from '../cluster/data-files.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { StreamCut } from '../../src/backup/copy-stream.js'
+import type { Client, Stream, StreamInfo } from '../../src/client/index.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const SEGMENT_BYTES = 64 * 1024
@@ -144,14 +153,7 @@ describe('a backup of a cluster', () => {
 
   it('has no erased data in any file after the next run', async () => {
     const marker = 'a personal record'
-    const filesWithMarker = async (): Promise<string[]> => {
-      const files = (await readdir(folder, { recursive: true, withFileTypes: true })).filter(entry => entry.isFile())
-      const found = await Promise.all(files.map(async ({ parentPath, name }) => {
-        const path = join(parentPath, name)
-        return (await readFile(path)).includes(marker) ? [path] : []
-      }))
-      return found.flat()
-    }
+    const filesWithMarker = async (): Promise<string[]> => await filesWith(folder, marker)
     const people = await client.createStream('people')
     const { token } = await people.append(marker)
     await backup(client, folder)
@@ -172,12 +174,25 @@ describe('a backup of a cluster', () => {
     expect(await filesWithMarker()).to.have.length(0)
   })
 
-  it('believes neither a trim nor blocks that only one node has', async () => {
+  it('believes no trim, lock, setting, end or block that only one node reports', async () => {
     const stream = await client.openStream('orders')
+    const { end } = await stream.tail()
+    await eventually('the other nodes know the end', async () => await stream.witnessedEnd(SIGNAL) === end)
     const info = await stream.info()
-    stream.info = async () => ({ ...info, segments: info.segments.slice(1) })
-    const cut = await cutStream(stream, undefined, SIGNAL)
-    expect(cut).to.include({ firstSegment: 0, from: 0 })
+    const lie = async (told: Partial<StreamInfo>): Promise<StreamCut> => {
+      Object.assign(stream, {
+        info: async () => ({ ...info, ...told }),
+        tail: async () => ({ end: 1 })
+      })
+      return await cutStream(stream, undefined, SIGNAL).finally(() => {
+        Reflect.deleteProperty(stream, 'info')
+        Reflect.deleteProperty(stream, 'tail')
+      })
+    }
+    const { settings } = await lie({ settings: { ...info.settings, retention: { bytes: 1, ageMs: 0, segments: 0 } } })
+    expect(settings.retention).to.equal(undefined)
+    const cut = await lie({ segments: info.segments.slice(1), locked: true })
+    expect(cut).to.include({ firstSegment: 0, from: 0, end, isLocked: false })
 
     const path = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
     try {
@@ -188,6 +203,46 @@ describe('a backup of a cluster', () => {
     } finally {
       await rm(path, { recursive: true })
     }
+  })
+
+  it('takes permissions from the catalog, and settings and locks from seals', async () => {
+    const closed = await client.createStream('closed')
+    await closed.alter({ erasable: false, readers: [client.peerId] })
+    await closed.lock()
+    const info = closed.info.bind(closed)
+    closed.info = async () => await info().then(told => ({ ...told, settings: { ...told.settings, readers: ['*'] } }))
+    const openStream = async (...parameters: Parameters<Client['openStream']>): Promise<Stream> =>
+      parameters[0] === closed.id ? closed : await client.openStream(...parameters)
+    const { peerId, access, cluster } = client
+    await backup({ peerId, access, cluster, openStream } as Client, folder)
+
+    const { streams } = await (await BackupFolder.open(folder)).manifest()
+    const { settings, isLocked } = streams.find(({ name }) => name === 'closed')!
+    expect(isLocked).to.equal(true)
+    expect(settings.erasable).not.to.equal(true)
+    expect(settings.readers).to.deep.equal([client.peerId])
+    await closed.remove()
+  })
+
+  it('names the file for which the disk is full, keeps earlier runs valid, and continues (on Linux)', async function () {
+    if (!existsSync('/dev/full')) {
+      this.skip()
+    }
+    const large = await client.createStream('large', { segmentBytes: SEGMENT_BYTES })
+    await large.append('first')
+    const { run } = await backup(client, folder)
+    await Promise.all(Array.from({ length: 80 }, async () => await large.append(Buffer.alloc(BLOCK_BYTES))))
+    // every write to this device fails with ENOSPC
+    const file = join(folder, 'streams', large.id, '0000000001.part')
+    await symlink('/dev/full', file)
+
+    expect(await failureOf(backup(client, folder))).to.be.instanceOf(StorageError).with.property('message').that
+      .includes(file).and.includes('Free some disk space')
+    expect(existsSync(file)).to.equal(false)
+    expect(await verifyBackup(folder)).to.deep.include({ run, errors: [] })
+    expect((await backup(client, folder)).bytes).to.be.within(BLOCK_BYTES, SEGMENT_BYTES)
+    expect(await verifyBackup(folder)).to.deep.include({ run: run + 1, errors: [] })
+    await large.remove()
   })
 
   it('requires the right operate, a directory of its own, and unused names', async () => {

@@ -66,6 +66,27 @@ describe('a request to erase blocks', () => {
     expect(await stream.erasures.confirmedDue(signal)).to.have.length(1)
   })
 
+  it('is confirmed by shards that a walk over the seals finds, which continues after an interruption', async () => {
+    const { cluster, connector, log, stream } = all
+    for (let count = 0; count < 3; count++) {
+      log.seal(cluster.shards)
+    }
+    const seals = connector.seals.bind(connector)
+    const stop = new AbortController()
+    const asked: number[] = []
+    connector.seals = async (peer, request, signal) => {
+      if (asked.push(request.from) === 3) {
+        stop.abort(new Error('interrupted'))
+      }
+      return seals(peer, { ...request, limit: 1 }, signal)
+    }
+
+    expect((await rejection(stream.erasures.confirmedDue(stop.signal))).message).to.equal('interrupted')
+    asked.fill(-1)
+    expect(await stream.provenDescriptor(new AbortController().signal)).to.have.property('number', 3)
+    expect(asked.find(from => from >= 0)).to.equal(2)
+  })
+
   it('is not listed without end', async () => {
     const page = Array<Erasure>(1_000).fill({ height: 1 } as Erasure)
 

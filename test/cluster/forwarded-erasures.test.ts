@@ -87,6 +87,17 @@ describe('an erasure in the source of a pipeline', function () {
     expect(await target.pipeline('copy').info()).to.include({ openErasures: 0 })
   })
 
+  it('is completed by a group without a delivery', async () => {
+    await source.erase([heights[0]!, heights[2]!], { delayMs: 0 })
+    const group = source.group('readers', { from: 'start' })
+    const deliveries = await group.fetch(NAMES.length)
+    expect(deliveries.map(({ block }) => toText(block.record().value!))).to.deep.equal(['alan'])
+    await deliveries[0]!.ack()
+
+    await eventually('the group has done all blocks', async () => (await group.info()).floor > heights[2]!)
+    await group.close()
+  })
+
   it('is forwarded only once it is due, once all its copies are written, and once', async () => {
     await copy()
     await source.erase([heights[0]!])

@@ -13,6 +13,7 @@ import {
 } from '../../src/chain/index.js'
 import { convertEach, parseBatch, toBatches, toFrames, toFramesEach } from '../../src/kafka/batch.js'
 import { KAFKA, KafkaError } from '../../src/kafka/errors.js'
+import { withErased } from '../chain/examples.js'
 import { LIBRDKAFKA_BATCHES, TICKS } from './librdkafka-batches.js'
 import type { Content, Frame, StreamRecord } from '../../src/chain/index.js'
 
@@ -101,6 +102,16 @@ describe('a Kafka record batch', () => {
     expect(batch.baseTime).to.equal(1_700_000_000_000)
     const [frame] = toFrames(batch, { ...OPTIONS, content: 'bytes' })
     expect([...frame!.data()].map(toText)).to.deep.equal(['a', ''])
+  })
+
+  it('covers the offsets of erased blocks without their records, even if no other record is left', () => {
+    const frame = placed(['a', 'b', 'c'].map(fromText))
+    for (const [erased, count] of [[[1], 2], [[0, 2], 1], [[0, 1, 2], 0]] as const) {
+      const bytes = Buffer.from(toBatches(withErased(frame, ...erased), 'bytes'))
+      expect(toHex(convertEach(withErased(frame, ...erased), 'bytes'))).to.equal(toHex(bytes))
+      // the first offset, the distance to the last one, and the number of records
+      expect([bytes.readBigInt64BE(0), bytes.readInt32BE(23), bytes.readInt32BE(57)]).to.deep.equal([7n, 2, count])
+    }
   })
 
   it('is rejected by a stream of bytes if a record has a key', () => {

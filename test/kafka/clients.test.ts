@@ -5,6 +5,7 @@ import { connect } from 'node:net'
 import { expect } from 'chai'
 import { toText } from '../../src/chain/index.js'
 import { freePorts } from '../../src/node/free-ports.js'
+import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { patienceMs } from '../patience.js'
 import type { Socket } from 'node:net'
@@ -184,6 +185,21 @@ describe('Kafka clients', function () {
 
     const read = await kcat(['-b', brokers, '-C', '-t', 'orders', '-e', '-q', '-f', '%o %k %S %h\n'])
     expect(read!.out).to.equal('0 a 3 of=native\n1 b 3 \n2 c -1 \n')
+  })
+
+  it('skip erased records, which they read before, and reach the end after them (where kcat is installed)', async function () {
+    if (!hasKcat) {
+      this.skip()
+    }
+    const stream = await (await cluster.connect()).createStream('people')
+    await Promise.all(['Alan', 'Ada', 'Grace'].map(async name => await stream.append(name)))
+    await stream.append('Edsger')
+    const read = async (): Promise<string> =>
+      (await kcat(['-b', brokers, '-C', '-t', 'people', '-e', '-q', '-X', 'check.crcs=true', '-f', '%o %s\n']))!.out
+    expect(await read()).to.equal('0 Alan\n1 Ada\n2 Grace\n3 Edsger\n')
+
+    await stream.erase([1, 3], { delayMs: 0 })
+    await eventually('the records are hidden', async () => await read() === '0 Alan\n2 Grace\n')
   })
 
   it('find a stream of bytes, and offsets by time (where kcat is installed)', async function () {

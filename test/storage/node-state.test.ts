@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { hashToId } from '../../src/chain/index.js'
 import { NodeState } from '../../src/storage/database/node-state.js'
+import { failureOf } from '../cluster/eventually.js'
 import type { Change, KeyValues } from '../../src/storage/database/key-values.js'
 import type { ShardRecord } from '../../src/storage/segment-store.js'
 
@@ -58,6 +59,14 @@ describe("a node's state", () => {
     }
     expect((await state!.shards()).map(({ number }) => number)).to.deep.equal([0])
     expect((await state!.shards()).map(({ number }) => number)).to.deep.equal([0, 1])
+  })
+
+  it('names a pre-release build as the cause of format 1, so that no file is taken for damaged', async () => {
+    const values = new Values()
+    await NodeState.init(values, '0'.repeat(32))
+    await values.write([['folder/format', Buffer.from('1')]])
+
+    expect((await failureOf(NodeState.open(values))).message).to.include('pre-release build')
   })
 
   it('forgets a stream with damaged entries, and treats a damaged seal as missing', async () => {

@@ -45,7 +45,7 @@ export const erase: BenchCase = {
 
   async run (context) {
     await withStream(context, async ({ stream, busy, nodes, setting }) => {
-      const alone = await latenciesDuring(busy, delay(ALONE_MS))
+      const alone = await latenciesAlone(busy)
       const { end } = await stream.tail()
       const heights = Array.from({ length: ERASED }, (_, index) => Math.floor((index + 0.5) * end / ERASED))
       let [hiddenMs, statedMs] = [0, 0]
@@ -79,7 +79,7 @@ export const backups: BenchCase = {
 
   async run (context) {
     await withStream(context, async ({ stream, busy, folder, setting }) => {
-      const alone = await latenciesDuring(busy, delay(ALONE_MS))
+      const alone = await latenciesAlone(busy)
       const during = await latenciesDuring(busy, backUp(folder))
       await fill(stream, context.quick ? QUICK_BYTES / 8 : CHANGED_BYTES)
       const bytes = await backUp(folder)
@@ -135,6 +135,13 @@ async function fill (stream: Stream, bytes: number): Promise<void> {
       await writer.drained()
     }
   }
+}
+
+/** Measures after a warm-up: the first appends are slower, which would make all later ones look good. */
+async function latenciesAlone (stream: Stream): Promise<number[]> {
+  await latenciesDuring(stream, delay(ALONE_MS))
+
+  return await latenciesDuring(stream, delay(ALONE_MS))
 }
 
 /** Appends one record after the other until the work has ended. Returns the latencies in ms. */

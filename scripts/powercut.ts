@@ -66,12 +66,12 @@ async function powercut (): Promise<number> {
       }
     })
     isFine = wrong.length === 0
-    const { acknowledged, found, erased, pages, names, cuts } = sums
+    const { acknowledged, found, erased, rewrites, pages, names, cuts } = sums
     process.stdout.write(
       args.json
         ? `${JSON.stringify({ seed, ...sums, wrong })}\n`
         : [
-          `seed ${seed}, ${cuts} cuts, ${pages} pages and ${names} names undone`,
+          `seed ${seed}, ${cuts} cuts (${rewrites} while a segment was rewritten), ${pages} pages and ${names} names undone`,
           `acknowledged ${acknowledged}, found ${found}, erased ${erased}, wrong ${wrong.length}`,
           ...wrong.map(line => `WRONG: ${line}`),
           ''

@@ -12,7 +12,7 @@ import { readNotes } from '../nemesis/report.js'
 import { recovered } from '../nemesis/torment.js'
 import { victimsOf } from '../nemesis/victims.js'
 import { Watcher } from '../nemesis/watcher.js'
-import { Secrets } from './secrets.js'
+import { isRewriting, Secrets, untilRewriting } from './secrets.js'
 import { UnsyncedFolder } from './unsynced.js'
 import type { Testnet } from '../../src/cli/testnet.js'
 import type { Client } from '../../src/client/index.js'
@@ -30,6 +30,12 @@ const STREAMS = [
 const CALM_MS_MAX = 1_500
 /** about as long as nodes take to replace a file in which something was erased */
 const REWRITE_MS = 200
+/** one in so many cuts waits until a node writes the copy of a segment: cuts at random times rarely hit that */
+const AIMED_EVERY = 5
+/** longer than a node pauses between two rewrites */
+const AIM_MS_MAX = 15_000
+/** about as long as it takes to write, sync and rename the copy */
+const COPY_MS = 10
 const WHOLE_MS = 120_000
 const ERASED_MS = 180_000
 /** no node is disconnected here: one that doesn't answer is only slow */
@@ -54,6 +60,8 @@ export interface PowercutReport {
   readonly found: number
   /** blocks whose data was erased meanwhile */
   readonly erased: number
+  /** cuts that interrupted a node while it wrote the copy of a segment without erased data */
+  readonly rewrites: number
   /** pages and names that were taken back */
   readonly pages: number
   readonly names: number
@@ -123,18 +131,31 @@ async function withClient (
     return load.acked(stream)
   }
 
-  const report = { cuts: 0, acknowledged: 0, found: 0, erased: 0, pages: 0, names: 0 }
+  const report = { cuts: 0, acknowledged: 0, found: 0, erased: 0, rewrites: 0, pages: 0, names: 0 }
   try {
     for (; report.cuts < cuts; report.cuts++) {
       await recovered({ streams: STREAMS.map(({ name }) => name), acked, signal })
       await delay(dice.between(0, CALM_MS_MAX), undefined, { signal })
-      await secrets.eraseOne(signal)
-      await delay(dice.between(0, REWRITE_MS), undefined, { signal })
       const some = dice.next() < 0.5 ? victims : dice.shuffled(victims).slice(0, 2)
-      const { pages, names } = await powerFails(some, folders, dice)
+      const secret = await secrets.append()
+      const isAimed = (report.cuts + 1) % AIMED_EVERY === 0
+      const aim = isAimed
+        ? untilRewriting(some[0]!.data, AbortSignal.any([signal, AbortSignal.timeout(AIM_MS_MAX)]))
+        : undefined
+      const erasing = secrets.erase(secret, signal)
+      const [{ pages, names, isMidRewrite }] = await Promise.all([
+        (aim ?? erasing).then(async () => {
+          await delay(dice.between(0, isAimed ? COPY_MS : REWRITE_MS), undefined, { signal })
+          return await powerFails(some, folders, dice)
+        }),
+        erasing
+      ])
       say(
-        `cut ${report.cuts + 1}: ${some.map(({ name }) => name).join(', ')}: ${pages} pages and ${names} names undone`
+        `cut ${report.cuts + 1}: ${some.map(({ name }) => name).join(', ')}: ${pages} pages and ${names} names undone${
+          isMidRewrite ? ', while a segment was rewritten' : ''
+        }`
       )
+      report.rewrites += Number(isMidRewrite)
       report.pages += pages
       report.names += names
     }
@@ -177,12 +198,13 @@ async function powerFails (
   victims: readonly Victim[],
   folders: readonly UnsyncedFolder[],
   dice: Dice
-): Promise<{ pages: number, names: number }> {
-  const sum = { pages: 0, names: 0 }
+): Promise<{ pages: number, names: number, isMidRewrite: boolean }> {
+  const sum = { pages: 0, names: 0, isMidRewrite: false }
   await Promise.all(victims.map(async victim => {
     await victim.kill()
   }))
-  for (const { index } of victims) {
+  for (const { index, data } of victims) {
+    sum.isMidRewrite ||= await isRewriting(data)
     const { pages, names } = await folders[index]!.cut(dice)
     sum.pages += pages
     sum.names += names

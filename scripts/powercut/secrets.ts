@@ -1,8 +1,11 @@
 /** A stream from which single records are erased, so that the power fails while nodes replace its files. */
+import { readdir, watch } from 'node:fs/promises'
+import { join } from 'node:path'
 import { toText } from '../../src/chain/index.js'
+import { RESERVED_FOLDER } from '../../src/storage/room/reservations.js'
 import { filesWith } from '../../test/cluster/data-files.js'
 import { untilTaken } from '../nemesis/under-load.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { AppendResult, Client, Stream } from '../../src/client/index.js'
 
 const SEGMENT_BYTES = 64 * 1024
 /** of each record: those of one round fill more than a segment, so that the first is in a sealed one */
@@ -10,6 +13,29 @@ const RECORD_BYTES = 8_000
 const RECORDS_PER_ROUND = 10
 const ERASED = 'to be erased'
 const KEPT = 'to be kept'
+
+/** the beginning of the name of a segment's copy without the erased data */
+const COPY = 'erasing.'
+
+/** Resolves when the node with this data directory begins to rewrite a segment, or the signal aborts. */
+export async function untilRewriting (directory: string, signal: AbortSignal): Promise<void> {
+  try {
+    for await (const { filename } of watch(join(directory, RESERVED_FOLDER), { signal })) {
+      if (filename?.startsWith(COPY) === true) {
+        return
+      }
+    }
+  } catch (err) {
+    if (!signal.aborted) {
+      throw err
+    }
+  }
+}
+
+/** Returns true if the node with this data directory has begun to rewrite a segment, and hasn't finished. */
+export async function isRewriting (directory: string): Promise<boolean> {
+  return (await readdir(join(directory, RESERVED_FOLDER))).some(name => name.startsWith(COPY))
+}
 
 export class Secrets {
   /** number of records that were erased */
@@ -24,14 +50,20 @@ export class Secrets {
     return new Secrets(await client.createStream('secrets', { replication, segmentBytes: SEGMENT_BYTES }))
   }
 
-  /** Appends some records, and has the first of them erased without a delay. */
-  async eraseOne (signal: AbortSignal): Promise<void> {
+  /** Appends some records, and returns the one to erase. */
+  async append (): Promise<AppendResult> {
     const [secret] = await Promise.all(Array.from(
       { length: RECORDS_PER_ROUND },
       async (_, index) =>
         await this.#stream.append(Buffer.from((index === 0 ? ERASED : KEPT).padEnd(RECORD_BYTES, '.')))
     ))
-    await untilTaken('erasing', async () => await this.#stream.erase([secret!], { delayMs: 0 }), signal)
+
+    return secret!
+  }
+
+  /** Has a record erased without a delay. */
+  async erase (secret: AppendResult, signal: AbortSignal): Promise<void> {
+    await untilTaken('erasing', async () => await this.#stream.erase([secret], { delayMs: 0 }), signal)
     this.erased++
   }
 

@@ -27,7 +27,8 @@ export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'purged-at-once': 2,
   'undecided-erasure': 0,
   'stated-early': 0,
-  'copied-back': 0
+  'copied-back': 0,
+  'served-after-return': 2
 }
 
 export const BROKEN_NODES = Object.keys(SOONEST) as BrokenNode[]

@@ -2,7 +2,7 @@
  * Mistakes in how others are judged, which all nodes make: a ticket that no operator issued, a command that its author
  * may not give, a stream whose files go before its grace is over, a member whose word is taken for what came before a
  * segment, an erasure that can't be canceled, and data that is taken for erased: whatever is in a file that was just
- * sealed or copied, or all that there is.
+ * sealed or copied, or all that there is; and a catalog that is taken for up to date after a start.
  */
 import { StreamUnavailableError } from '../../../src/base/errors.js'
 import { hashToId } from '../../../src/chain/index.js'
@@ -12,6 +12,7 @@ import { Eraser } from '../../../src/actors/maintenance/eraser.js'
 import { erasures } from '../../../src/cluster/state/erasures.js'
 import { members } from '../../../src/cluster/state/members.js'
 import { streams } from '../../../src/cluster/state/streams.js'
+import { CatalogStream } from '../../../src/node/catalog-stream.js'
 import { OPERATOR } from './keys.js'
 import type { DescribedSegment, SegmentId } from '../../../src/chain/index.js'
 import type { CatalogModule } from '../../../src/cluster/state/catalog-module.js'
@@ -79,6 +80,10 @@ export function misjudge (
       return { ...await state.value!.call(this), left: [] }
     }
   }
+  const { isRead } = Object.getOwnPropertyDescriptors(CatalogStream.prototype)
+  if (broken.has('served-after-return')) {
+    Object.defineProperty(CatalogStream.prototype, 'isRead', { get: () => true })
+  }
   const made = [...broken].flatMap(mistake => {
     const [commands, wrong] = MISTAKES[mistake] ?? []
     return commands == null ? [] : [{ commands, right: { ...commands }, wrong }]
@@ -91,6 +96,7 @@ export function misjudge (
     Object.defineProperties(SealHistory.prototype, { segment, addToList })
     Object.defineProperties(SealedSegments.prototype, { hold })
     Object.defineProperties(Eraser.prototype, { state })
+    Object.defineProperties(CatalogStream.prototype, { isRead })
     made.forEach(({ commands, right }) => {
       Object.assign(commands, right)
     })

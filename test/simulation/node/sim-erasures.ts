@@ -13,10 +13,14 @@ import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
 import { must } from './violation.js'
 import type { Stream } from '../../../src/client/index.js'
+import type { ClusterFile } from '../../../src/node/cluster-file.js'
 import type { World } from './world.js'
 
 const PAUSE_MS = 30
 const SECRET_BYTES = 3_000
+/** pause between two reads from a node that is starting, and how long they go on, in ms */
+const PROBE_PAUSE_MS = 1
+const PROBE_MS = 300
 const NAME = 'secrets'
 
 export class SimErasures {
@@ -55,30 +59,14 @@ export class SimErasures {
     this.#process.kill()
   }
 
-  /** Stops injecting faults. */
-  async finish (): Promise<void> {
+  /** Stops requesting erasures, and checks their results. No more faults may happen. */
+  async finish (cluster: ClusterFile): Promise<void> {
     this.#isStopping = true
     await this.#work
     const stream = await this.#open()
-    let isGone = false
-    while (!isGone) {
-      const report = await this.#insist(async () => await stream.erasures.report())
-      const listed = await this.#insist(async () => await stream.erasures.list())
-      const due = listed.filter(erasure => erasure.due != null)
-      const lacking = [...this.#erased].find(height => !due.some(({ ranges }) => isIn(ranges, height)))
-      must(lacking == null, () => `the erasure of ${this.#secrets.get(lacking!)} was accepted, and isn't due`)
-      for (const { peerId, asOf } of report.statements) {
-        this.#checkDisk(peerId, due.filter(erasure => erasure.due! < asOf).flatMap(({ ranges }) => ranges))
-      }
-      for (const { peerId, reason } of report.missing) {
-        // as docs/operations.md asks of an operator: a file without a valid header may belong to any stream
-        for (const [, path] of reason.matchAll(/ (quarantined\/[^,]+)/g)) {
-          this.#world.machines.find(machine => machine.peerId === peerId)!.disk.files.delete(path!)
-        }
-      }
-      isGone = report.missing.length === 0
-      await this.#process.delay(PAUSE_MS * 10)
-    }
+    await this.#untilGone(stream)
+    await this.#eraseWhileAway(stream, cluster)
+    await this.#untilGone(stream)
 
     const found = new Set(
       await this.#insist(async () => {
@@ -98,6 +86,64 @@ export class SimErasures {
     }
     this.#world.coverage.count('blocks erased', this.#erased.size)
     this.end()
+  }
+
+  /** Waits until all nodes state that the data is gone, and checks each statement against the disk. */
+  async #untilGone (stream: Stream): Promise<void> {
+    let isGone = false
+    while (!isGone) {
+      const report = await this.#insist(async () => await stream.erasures.report())
+      const listed = await this.#insist(async () => await stream.erasures.list())
+      const due = listed.filter(erasure => erasure.due != null)
+      const lacking = [...this.#erased].find(height => !due.some(({ ranges }) => isIn(ranges, height)))
+      must(lacking == null, () => `the erasure of ${this.#secrets.get(lacking!)} was accepted, and isn't due`)
+      for (const { peerId, asOf } of report.statements) {
+        this.#checkDisk(peerId, due.filter(erasure => erasure.due! < asOf).flatMap(({ ranges }) => ranges))
+      }
+      for (const { peerId, reason } of report.missing) {
+        // as docs/operations.md asks of an operator: a file without a valid header may belong to any stream
+        for (const [, path] of reason.matchAll(/ (quarantined\/[^,]+)/g)) {
+          this.#world.machines.find(machine => machine.peerId === peerId)!.disk.files.delete(path!)
+        }
+      }
+      isGone = report.missing.length === 0
+      await this.#process.delay(PAUSE_MS * 10)
+    }
+  }
+
+  /** Erases the oldest secret while a node is away, which must not serve it when it returns. */
+  async #eraseWhileAway (stream: Stream, cluster: ClusterFile): Promise<void> {
+    const { machines, random: generator } = this.#world
+    const [height] = this.#untouched
+    // the others have to be a majority of every segment's shards
+    if (height == null || machines.length < 3) {
+      return
+    }
+    const machine = machines[randomInteger(generator, 0, machines.length)]!
+    machine.die(true)
+    await this.#insist(async () => await stream.erase([height], { delayMs: 0 }))
+    this.#erased.add(height)
+    machine.start(cluster)
+
+    for (let isHidden = false, endMs = this.#process.nowMs() + PROBE_MS; !isHidden && this.#process.nowMs() < endMs;) {
+      try {
+        for await (const batch of stream.frames({ from: height, until: height + 1, node: machine.peerId })) {
+          isHidden = batch.node === machine.peerId
+          must(
+            !isHidden || [...batch.blocks()].length === 0,
+            () => `${machine.name} serves ${this.#secrets.get(height)}, which was erased while it was away`
+          )
+        }
+      } catch (err) {
+        ignored(err)
+      }
+      await this.#process.delay(PROBE_PAUSE_MS)
+    }
+  }
+
+  /** heights of the secrets that no request names */
+  get #untouched (): number[] {
+    return [...this.#secrets.keys()].filter(height => !this.#erased.has(height) && !this.#canceled.has(height))
   }
 
   #checkDisk (peerId: string, ranges: ReadonlyArray<{ readonly from: number, readonly to: number }>): void {
@@ -129,7 +175,7 @@ export class SimErasures {
   }
 
   async #erase (stream: Stream): Promise<void> {
-    const heights = [...this.#secrets.keys()].filter(height => !this.#erased.has(height) && !this.#canceled.has(height))
+    const heights = this.#untouched
     const height = heights[randomInteger(this.#world.random, 0, heights.length)]
     if (height == null) {
       return

@@ -119,7 +119,8 @@ const NOTICED_WITH: Partial<Record<BrokenNode, Partial<Profile>>> = {
   'purged-at-once': BRIEF_MOVES,
   'undecided-erasure': ERASURES,
   'stated-early': ERASURES,
-  'copied-back': ERASURES
+  'copied-back': ERASURES,
+  'served-after-return': ERASURES
 }
 
 export class NodeSimulation implements World {
@@ -331,7 +332,7 @@ export class NodeSimulation implements World {
       for (const { wall } of this.machines) {
         wall.offsetMicros = 0
       }
-      await this.#await('erasures', erasures.finish(), ERASED_MS)
+      await this.#await('erasures', erasures.finish(this.#cluster), ERASED_MS)
     }
     for (const name of names) {
       await this.#checkStream(name)

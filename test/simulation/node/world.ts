@@ -90,7 +90,8 @@ export type BrokenNode =
   'purged-at-once' |
   'undecided-erasure' |
   'stated-early' |
-  'copied-back'
+  'copied-back' |
+  'served-after-return'
 
 /** Blocks that no node still has, although they were decided. */
 export interface Lost {

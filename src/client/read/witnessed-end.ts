@@ -3,7 +3,7 @@ import type { Height } from '../../chain/index.js'
 import type { ReadRequest } from '../../protocols/read/service.js'
 import type { ReaderContext } from './read-plan.js'
 
-/** Asks all nodes that aren't known to fail, and returns the second highest end; 0 if fewer than two have the stream. */
+/** Asks all nodes that aren't known to fail, and returns the second highest end; 0 if fewer than two answer. */
 export async function witnessedEnd (
   { connector, metadata: { peers, nodeHealth }, options, stream }: ReaderContext,
   signal: AbortSignal

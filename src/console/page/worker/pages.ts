@@ -16,6 +16,8 @@ import type { Overview } from './overview.js'
 /** how often the main content of a page is read again, and everything else on it, in ms */
 const MAIN_MS = 3_000
 const ASIDE_MS = 15_000
+/** the cluster's page draws its main content first, without competing with the verification of the catalog */
+const FIRST_DRAW_MS = 500
 /** the interval of the nodes' metrics */
 const METRICS_MS = 5_000
 /** number of commands on the cluster's page, besides those about nodes */
@@ -44,8 +46,12 @@ export class Pages {
 
   /** Reads for a page until the signal aborts, and sends it what has changed. */
   async read (place: Place, signal: AbortSignal, send: (message: FromWorker) => void): Promise<void> {
+    const isFirst = this.#cluster.overview == null
     while (this.#cluster.overview == null && !signal.aborted) {
       await systemClock.delay(100, signal)
+    }
+    if (isFirst && place.page === 'cluster') {
+      await systemClock.delay(FIRST_DRAW_MS, signal)
     }
     await Promise.all(
       this.#sourcesOf(place).map(async ([everyMs, read]) => {

@@ -34,6 +34,8 @@ const PAGE_GOAL = 60
 const WORKER_GOAL = 250
 /** CPU time until the cluster is shown, in times of `catenary status` */
 const PICTURE_GOAL = 2
+/** a browser has started once it takes no more CPU time than this within that time */
+const QUIET_BROWSER = { cpuMs: 50, forMs: 1_000 }
 /** open pages while streams are quiet, and while they are written to */
 const QUIET_PAGES = 10
 const BUSY_PAGES = 3
@@ -187,8 +189,7 @@ async function measureFirstPicture (
   for (let run = 0; run <= runs; run++) {
     const command = await cpuMsOf([MAIN, 'status'], peers)
     const picture = await withBrowser(async browser => {
-      await delay(1_000) // what the browser does after its start isn't the page's
-      const before = await browser.cpuMs()
+      const before = await cpuMsOnceQuiet(browser)
       await browser.open(url)
       await browser.textWith(SHOWN)
       return await browser.cpuMs() - before
@@ -211,6 +212,17 @@ async function measureFirstPicture (
       goals: [{ atMost: PICTURE_GOAL }]
     }
   )
+}
+
+/** Waits for the end of the browser's own start, which isn't the page's work. Returns its CPU time by then. */
+async function cpuMsOnceQuiet (browser: Chromium): Promise<number> {
+  for (let before = -Infinity;; await delay(QUIET_BROWSER.forMs)) {
+    const cpuMs = await browser.cpuMs()
+    if (cpuMs - before <= QUIET_BROWSER.cpuMs) {
+      return cpuMs
+    }
+    before = cpuMs
+  }
 }
 
 /** Shows the cluster in several windows. */

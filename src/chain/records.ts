@@ -18,6 +18,8 @@ const TIME_BYTES = 6
 const TIME_END = 2 ** (8 * TIME_BYTES)
 const VARINT_BYTES_MAX = 5
 const ASCII_MAX = 0x7f
+/** position of a field that a record doesn't have */
+const ABSENT = -1
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 export interface RecordHeader {
@@ -77,13 +79,13 @@ export function encodeRecord ({ key, headers, value, time }: StreamRecord): Uint
 export function decodeRecord (bytes: Uint8Array): StreamRecord {
   const headers: RecordHeader[] = []
   const cursor = new RecordCursor(bytes)
-  const { hasValue, time } = cursor.attributes()
+  const time = timeOfRecord(bytes)
   const key = cursor.optional('the key')
   for (let left = cursor.headers(), index = 0; index < left; index++) {
-    headers.push({ name: toText(cursor.name(index)), value: cursor.optional(`the value of header ${index}`) })
+    headers.push({ name: cursor.name(index), value: cursor.optional(`the value of header ${index}`) })
   }
 
-  return { key, headers, value: cursor.value(hasValue), ...time == null ? {} : { time } }
+  return { key, headers, value: cursor.value(), ...time == null ? {} : { time } }
 }
 
 /**
@@ -92,21 +94,30 @@ export function decodeRecord (bytes: Uint8Array): StreamRecord {
  */
 export function checkRecord (bytes: Uint8Array): void {
   const cursor = new RecordCursor(bytes)
-  const { hasValue } = cursor.attributes()
-  cursor.optional('the key')
+  cursor.skipOptional('the key')
   for (let left = cursor.headers(), index = 0; index < left; index++) {
-    cursor.name(index)
-    cursor.optional('the value of a header')
+    cursor.skipName(index)
+    cursor.skipOptional('the value of a header')
   }
-  cursor.value(hasValue)
+  cursor.skipValue()
 }
 
 /** Returns only the key of a record, if it has one. @throws {MalformedRecordError} if it can't be read */
 export function keyOfRecord (bytes: Uint8Array): Uint8Array | undefined {
-  const cursor = new RecordCursor(bytes)
-  cursor.attributes()
+  return new RecordCursor(bytes).optional('the key')
+}
 
-  return cursor.optional('the key')
+/** Returns only the time of a record that was checked, if it has one. */
+export function timeOfRecord (bytes: Uint8Array): number | undefined {
+  if ((bytes[0]! & HAS_TIME) === 0) {
+    return undefined
+  }
+  let time = 0
+  for (let index = TIME_BYTES; index > 0; index--) {
+    time = time * 0x100 + bytes[index]!
+  }
+
+  return time
 }
 
 /** Returns the hash by which keys are compared: the first 4 bytes of the key's SHA-256, or 1 if these are zero. */
@@ -116,34 +127,34 @@ export function hashOfKey (key: Uint8Array): number {
   return new DataView(hash.buffer, hash.byteOffset).getInt32(0) || 1
 }
 
-/** Reads the fields in order, without copying any. */
+/**
+ * Reads the fields in order, without copying any. The methods that skip a field check it and return where its content
+ * begins. They allocate nothing, because a master checks every record.
+ */
 class RecordCursor {
   readonly #bytes: Uint8Array
-  #at = 0
+  readonly #attributes: number
+  #at = 1
 
+  /** Begins after the attributes and the time. */
   constructor (bytes: Uint8Array) {
-    this.#bytes = bytes
-  }
-
-  /** Returns whether there is a value, and the time, if there is one. */
-  attributes (): { readonly hasValue: boolean, readonly time: number | undefined } {
-    const attributes = this.#bytes[0]
+    const attributes = bytes[0]
     if (attributes == null) {
       throw new MalformedRecordError('it is empty', 0)
     }
     if (attributes > NO_VALUE + HAS_TIME) {
       throw new MalformedRecordError(`attributes 0x${attributes.toString(16)} that are not known`, 0)
     }
-    this.#at = 1
-
-    const bytes = (attributes & HAS_TIME) === 0 ? undefined : this.#take(TIME_BYTES, 'the time')
-
-    return { hasValue: (attributes & NO_VALUE) === 0, time: bytes?.reduceRight((time, byte) => time * 0x100 + byte, 0) }
+    this.#bytes = bytes
+    this.#attributes = attributes
+    if ((attributes & HAS_TIME) !== 0) {
+      this.#skip(TIME_BYTES, 'the time')
+    }
   }
 
   headers (): number {
     const at = this.#at
-    const count = this.#varint('the number of headers')
+    const count = this.#varint('number', 'headers')
     if (count > RECORD_HEADERS_MAX) {
       throw new MalformedRecordError(tooManyHeaders(count), at)
     }
@@ -151,75 +162,100 @@ class RecordCursor {
     return count
   }
 
-  name (index: number): Uint8Array {
+  name (index: number): string {
+    return toText(this.#since(this.skipName(index)))
+  }
+
+  optional (what: string): Uint8Array | undefined {
+    const from = this.skipOptional(what)
+
+    return from === ABSENT ? undefined : this.#since(from)
+  }
+
+  value (): Uint8Array | undefined {
+    const from = this.skipValue()
+
+    return from === ABSENT ? undefined : this.#since(from)
+  }
+
+  skipName (index: number): number {
     const at = this.#at
-    const length = this.#varint('the length of a name')
+    const length = this.#varint('length', 'a name')
     if (length === 0 || length > HEADER_NAME_BYTES_MAX) {
       throw new MalformedRecordError(wrongName(index, length), at)
     }
-    const name = this.#take(length, 'the name of a header')
-    if (!isText(name)) {
-      throw new MalformedRecordError(`the name of header ${index} is not UTF-8`, this.#at - length)
+    const from = this.#skip(length, 'the name of a header')
+    if (!isText(this.#bytes, from, this.#at)) {
+      throw new MalformedRecordError(`the name of header ${index} is not UTF-8`, from)
     }
 
-    return name
+    return from
   }
 
-  /** Reads an optional field, which is preceded by its length plus one. */
-  optional (what: string): Uint8Array | undefined {
-    const length = this.#varint(`the length of ${what}`)
+  /** Skips an optional field, which is preceded by its length plus one. */
+  skipOptional (what: string): number {
+    const length = this.#varint('length', what)
 
-    return length === 0 ? undefined : this.#take(length - 1, what)
+    return length === 0 ? ABSENT : this.#skip(length - 1, what)
   }
 
-  /** Reads the rest of the bytes. */
-  value (hasValue: boolean): Uint8Array | undefined {
-    if (!hasValue && this.#at < this.#bytes.length) {
-      throw new MalformedRecordError(
-        `${this.#bytes.length - this.#at} bytes after a tombstone, which has no value`,
-        this.#at
-      )
+  /** Skips the rest of the bytes. */
+  skipValue (): number {
+    const left = this.#bytes.length - this.#at
+    if ((this.#attributes & NO_VALUE) === 0) {
+      return this.#skip(left, 'the value')
+    }
+    if (left > 0) {
+      throw new MalformedRecordError(`${left} bytes after a tombstone, which has no value`, this.#at)
     }
 
-    return hasValue ? this.#bytes.subarray(this.#at) : undefined
+    return ABSENT
   }
 
-  #take (length: number, what: string): Uint8Array {
+  #since (from: number): Uint8Array {
+    return this.#bytes.subarray(from, this.#at)
+  }
+
+  #skip (length: number, what: string): number {
     const from = this.#at
     if (length > this.#bytes.length - from) {
       throw new MalformedRecordError(`${what} has ${length} bytes, and ${this.#bytes.length - from} are left`, from)
     }
     this.#at += length
 
-    return this.#bytes.subarray(from, this.#at)
+    return from
   }
 
-  #varint (what: string): number {
+  #varint (measure: 'length' | 'number', of: string): number {
     const from = this.#at
-    for (let value = 0, index = 0; index < VARINT_BYTES_MAX; index++) {
+    for (let value = 0, index = 0, scale = 1; index < VARINT_BYTES_MAX; index++, scale *= 0x80) {
       const byte = this.#bytes[this.#at++]
       if (byte == null) {
-        throw new MalformedRecordError(`it ends within ${what}`, from)
+        throw new MalformedRecordError(`it ends within the ${measure} of ${of}`, from)
       }
-      value += (byte & ASCII_MAX) * 2 ** (7 * index)
+      value += (byte & ASCII_MAX) * scale
       if (byte <= ASCII_MAX) {
         if ((byte === 0 && index > 0) || value > 0xffffffff) {
-          throw new MalformedRecordError(`${what} is not written as it must be`, from)
+          throw new MalformedRecordError(`the ${measure} of ${of} is not written as it must be`, from)
         }
         return value
       }
     }
 
-    throw new MalformedRecordError(`${what} has more than ${VARINT_BYTES_MAX} bytes`, from)
+    throw new MalformedRecordError(`the ${measure} of ${of} has more than ${VARINT_BYTES_MAX} bytes`, from)
   }
 }
 
-function isText (bytes: Uint8Array): boolean {
-  if (bytes.every(byte => byte <= ASCII_MAX)) {
+function isText (bytes: Uint8Array, from: number, to: number): boolean {
+  let at = from
+  while (at < to && bytes[at]! <= ASCII_MAX) {
+    at++
+  }
+  if (at === to) {
     return true
   }
   try {
-    utf8.decode(bytes)
+    utf8.decode(bytes.subarray(at, to))
     return true
   } catch {
     return false

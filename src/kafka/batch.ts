@@ -12,7 +12,8 @@ import {
   FRAME_HEADER_BYTES,
   FrameBuilder,
   NO_PRODUCER,
-  RECORD_HEADERS_MAX
+  RECORD_HEADERS_MAX,
+  timeOfRecord
 } from '../chain/index.js'
 import { unpack } from './codecs.js'
 import { KAFKA, KafkaError } from './errors.js'
@@ -427,7 +428,7 @@ export function convertEach (frame: Frame, content: Content): Uint8Array {
       continue
     }
     const { data, height } = cursor
-    const time = content === 'records' ? timeOf(data) ?? frameTime : frameTime
+    const time = content === 'records' ? timeOfRecord(data) ?? frameTime : frameTime
     if (batch.count > 0 && Math.max(batch.latest, time) - Math.min(batch.earliest, time) > TIME_SPAN_MS_MAX) {
       endBatch(output, batch, height)
       batch = { start: output.at, offset: height, count: 0, base: time, earliest: time, latest: time }
@@ -452,7 +453,7 @@ export function timesOf (frame: Frame, content: Content): number[] {
   const frameTime = Math.floor(frame.timestamp / 1000)
   const times: number[] = []
   for (const cursor = new BlockCursor(frame); cursor.next();) {
-    times.push(content === 'records' && !cursor.isErased ? timeOf(cursor.data) ?? frameTime : frameTime)
+    times.push(content === 'records' && !cursor.isErased ? timeOfRecord(cursor.data) ?? frameTime : frameTime)
   }
 
   return times
@@ -562,18 +563,6 @@ class FieldReader {
     this.at += Math.max(0, length - 1)
     this.to = this.at
   }
-}
-
-function timeOf (data: Uint8Array): number | undefined {
-  if ((data[0]! & HAS_TIME) === 0) {
-    return undefined
-  }
-  let time = 0
-  for (let index = TIME_BYTES; index > 0; index--) {
-    time = time * 0x100 + data[index]!
-  }
-
-  return time
 }
 
 function addField (output: Scratch, data: Uint8Array, from: number, to: number): void {

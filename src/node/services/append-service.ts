@@ -1,5 +1,6 @@
 import { BoundedMap } from '../../base/bounded-map.js'
 import {
+  BlockCursor,
   BlockKind,
   bytesEqual,
   checkRecord,
@@ -179,15 +180,13 @@ export class NodeAppendService implements AppendService {
 
 /** @throws {MalformedRecordError} naming the first block that isn't a valid record */
 function checkRecords (frame: Frame): void {
-  let index = 0
-  for (const data of frame.data()) {
+  for (const cursor = new BlockCursor(frame); cursor.next();) {
     try {
-      checkRecord(data)
+      checkRecord(cursor.data)
     } catch (err) {
       throw err instanceof MalformedRecordError
-        ? new MalformedRecordError(`block ${index} of the frame: ${err.reason}`, err.at)
+        ? new MalformedRecordError(`block ${cursor.index} of the frame: ${err.reason}`, err.at)
         : err
     }
-    index++
   }
 }

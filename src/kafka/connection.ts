@@ -149,13 +149,13 @@ export class Connection {
         }
         // every connection may have one small request, so that heartbeats and logins continue
         const isExempt = this.#inFlight === 0 && length <= STRANGER_BYTES_MAX
-        if (this.#releaseFirst == null && !isExempt && memory.isFullFor(this.#peer)) {
+        if (this.#releaseFirst == null && !isExempt && !memory.admits(this.#peer, 4 + length)) {
           if (length <= STRANGER_BYTES_MAX) {
             isHeldBack = true // until this connection's other requests are answered
             break
           }
           this.#isWaiting = true
-          memory.onFree(this.#peer, () => {
+          memory.onAdmitted(this.#peer, 4 + length, () => {
             this.#continue()
           })
           break

@@ -166,10 +166,10 @@ describe("a Kafka client's connection", () => {
     client.write(request(API_VERSIONS, 0))
     await responses(1)
     client.write(length)
-    await eventually('it is counted', () => memory.isFullFor('nobody'))
+    await eventually('it is counted', () => !memory.admits('nobody', 1))
 
     const first = client
-    const waits = mock.method(memory, 'onFree')
+    const waits = mock.method(memory, 'onAdmitted')
     client = connect((server.address() as AddressInfo).port, '127.0.0.1')
     client.write(Buffer.concat([7, 8].map(id => request(API_VERSIONS, 0, undefined, id))))
     expect(await responses(2)).to.deep.equal([7, 8])

@@ -4,10 +4,11 @@ import { unlessAborted } from '../base/abort.js'
 import { ProtocolError } from '../base/errors.js'
 import { APIS, decodeHeader, decodeRequest, encodeResponse } from './codec.js'
 import { KAFKA } from './errors.js'
+import { ReceivedBytes } from './received-bytes.js'
 import type { Socket } from 'node:net'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
-import type { Api, RequestHeader } from './codec.js'
+import type { Api, Message, RequestHeader } from './codec.js'
 import type { RequestBudget } from './request-budget.js'
 import type { RequestMemory } from './request-memory.js'
 import type { Handler, Session } from './session.js'
@@ -35,6 +36,8 @@ const LAST_RESPONSES_MS = 500
 
 /** without a reason, each request would make an error with its stack */
 const NEXT_REQUEST = 'the next request has arrived'
+/** each request begins with its length */
+const LENGTH_BYTES = 4
 const HEADER_BYTES_MIN = 10
 /** processed as they arrive; of all other requests, only one is processed at a time */
 const CONCURRENT = ['Produce', 'Heartbeat']
@@ -47,7 +50,7 @@ export interface ConnectionOptions {
   readonly peer: string
   readonly handlers: ReadonlyMap<string, Handler>
   /** returns how long the client has to wait for its quota before this request is processed, in ms */
-  readonly delayMs: (api: string, request: ReturnType<typeof decodeRequest>, session: Session) => number
+  readonly delayMs: (api: string, request: Message, session: Session) => number
   /** returns true if the peer has any permission */
   readonly hasAnyRight: (peer: string) => boolean
   readonly memory: RequestMemory
@@ -65,13 +68,12 @@ export class Connection {
   readonly #options: ConnectionOptions
   readonly #end = new AbortController()
   #next = new AbortController()
-  #chunks: Uint8Array[] = []
-  #bytes = 0
+  readonly #received = new ReceivedBytes()
   #inFlight = 0
   /** requests that were begun since the node last had time for something else */
   #begun = 0
   #inFlightBytes = 0
-  /** releases the memory of the first request in `#chunks`, once it is counted */
+  /** releases the memory of the first request in `#received`, once it is counted */
   #releaseFirst: (() => void) | undefined
   #stopIncomplete: (() => void) | undefined
   /** a quota or a full node stops the reading until a timer or another request ends */
@@ -90,8 +92,7 @@ export class Connection {
     })
     socket.setNoDelay(true)
     socket.on('data', chunk => {
-      this.#chunks.push(chunk)
-      this.#bytes += chunk.length
+      this.#received.add(chunk)
       this.#receive()
     })
     socket.on('error', err => {
@@ -134,68 +135,96 @@ export class Connection {
     })
   }
 
-  /** Processes all requests that have arrived completely. */
+  /** Processes all requests that have arrived completely, and reads on if the connection can take more. */
   #receive (): void {
-    const { socket, memory, budget, clock } = this.#options
+    const { socket } = this.#options
     const { isStranger } = this
-    let isHeldBack = false
-    const isBusy = (): boolean =>
-      isHeldBack || this.#inFlight >= (isStranger ? 1 : REQUESTS_MAX) || this.#inFlightBytes >= REQUEST_BYTES_MAX
     try {
-      while (this.#bytes >= 4 && !this.#isWaiting && !this.#end.signal.aborted) {
-        const length = this.#peek(4).readInt32BE()
-        if (length < HEADER_BYTES_MIN || length > (isStranger ? STRANGER_BYTES_MAX : REQUEST_BYTES_MAX)) {
-          throw new ProtocolError(`A request has ${length} bytes`)
-        }
-        // every connection may have one small request, so that heartbeats and logins continue
-        const isExempt = this.#inFlight === 0 && length <= STRANGER_BYTES_MAX
-        if (this.#releaseFirst == null && !isExempt && !memory.admits(this.#peer, 4 + length)) {
-          if (length <= STRANGER_BYTES_MAX) {
-            isHeldBack = true // until this connection's other requests are answered
-            break
-          }
-          this.#isWaiting = true
-          memory.onAdmitted(this.#peer, 4 + length, () => {
-            this.#continue()
-          })
-          break
-        }
-        this.#releaseFirst ??= memory.take(this.#peer, 4 + length)
-        if (this.#bytes < 4 + length) {
-          this.#stopIncomplete ??= clock.every(INCOMPLETE_MS_MAX, () => {
-            if (!socket.isPaused()) {
-              this.#fail(
-                new ProtocolError(`A request of ${length} bytes was not complete after ${INCOMPLETE_MS_MAX} ms`)
-              )
-            }
-          })
-          break
-        }
-        this.#stopIncomplete?.()
-        this.#stopIncomplete = undefined
-        if (this.#begun === REQUESTS_A_TURN) {
-          this.#isWaiting = true
-          clock.defer(() => {
-            this.#begun = 0
-            this.#continue()
-          })
-          break
-        }
-        if (isBusy()) {
-          break
-        }
-        if (!this.#waits(budget.pauseMs({ peer: this.#peer, host: this.#host }))) {
-          this.#handle(this.#peek(4 + length).subarray(4, 4 + length), 4 + length)
-        }
-      }
-      if (this.#bytes >= REQUEST_BYTES_MAX + 4 || this.#isWaiting || isBusy()) {
-        socket.pause()
-      } else {
-        socket.resume()
+      for (let size = this.#nextSize(isStranger); size != null; size = this.#nextSize(isStranger)) {
+        this.#handle(size)
       }
     } catch (err) {
       this.#fail(err as Error)
+      return
     }
+    const lacksMemory = this.#received.length >= LENGTH_BYTES && this.#releaseFirst == null
+    if (this.#isWaiting || lacksMemory || this.#isBusy(isStranger)) {
+      socket.pause()
+    } else {
+      socket.resume()
+    }
+  }
+
+  /** Returns the size of the next request, including its length, if it can be processed now. */
+  #nextSize (isStranger: boolean): number | undefined {
+    if (this.#received.length < LENGTH_BYTES || this.#isWaiting || this.#end.signal.aborted) {
+      return undefined
+    }
+    const length = this.#received.peek(LENGTH_BYTES).readInt32BE()
+    if (length < HEADER_BYTES_MIN || length > (isStranger ? STRANGER_BYTES_MAX : REQUEST_BYTES_MAX)) {
+      throw new ProtocolError(`A request has ${length} bytes`)
+    }
+    const size = LENGTH_BYTES + length
+
+    return this.#reserve(size) && this.#hasArrived(size) && !this.#isBusy(isStranger) && this.#hasTurn()
+      ? size
+      : undefined
+  }
+
+  /** Counts the memory of the next request, once. Returns false if the request has to wait for it. */
+  #reserve (size: number): boolean {
+    const { memory } = this.#options
+    const isSmall = size <= LENGTH_BYTES + STRANGER_BYTES_MAX
+    // every connection may have one small request, so that heartbeats and logins continue
+    if (this.#releaseFirst != null || (isSmall && this.#inFlight === 0) || memory.admits(this.#peer, size)) {
+      this.#releaseFirst ??= memory.take(this.#peer, size)
+      return true
+    }
+    // a small request continues when this connection's other requests are answered
+    if (!isSmall) {
+      this.#isWaiting = true
+      memory.onAdmitted(this.#peer, size, () => {
+        this.#continue()
+      })
+    }
+
+    return false
+  }
+
+  /** Returns true if the next request is complete. Otherwise, limits the time for its rest. */
+  #hasArrived (size: number): boolean {
+    const { clock, socket } = this.#options
+    if (this.#received.length >= size) {
+      this.#stopIncomplete?.()
+      this.#stopIncomplete = undefined
+      return true
+    }
+    this.#stopIncomplete ??= clock.every(INCOMPLETE_MS_MAX, () => {
+      if (!socket.isPaused()) {
+        this.#fail(new ProtocolError(`A request of ${size} bytes was not complete after ${INCOMPLETE_MS_MAX} ms`))
+      }
+    })
+
+    return false
+  }
+
+  #isBusy (isStranger: boolean): boolean {
+    return this.#inFlight >= (isStranger ? 1 : REQUESTS_MAX) || this.#inFlightBytes >= REQUEST_BYTES_MAX
+  }
+
+  /** Returns false if the next request has to wait for the node's other work, or for its client's budget. */
+  #hasTurn (): boolean {
+    const { clock, budget } = this.#options
+    if (this.#begun < REQUESTS_A_TURN) {
+      return !this.#waits(budget.pauseMs({ peer: this.#peer, host: this.#host }))
+    }
+    this.#isWaiting = true
+    clock.defer(() => {
+      this.#begun = 0
+      this.#continue()
+    })
+
+    return false
   }
 
   /** Stops reading for this time, in ms. Returns false if it is 0. */
@@ -215,37 +244,20 @@ export class Connection {
     this.#receive()
   }
 
-  /** Returns the first bytes in one piece, without removing them. */
-  #peek (length: number): Buffer {
-    if (this.#chunks[0]!.length < length) {
-      this.#chunks = [Buffer.concat(this.#chunks)]
-    }
-    const [first] = this.#chunks as [Uint8Array]
-
-    return Buffer.from(first.buffer, first.byteOffset, first.length)
-  }
-
-  #remove (length: number): void {
-    this.#chunks[0] = this.#chunks[0]!.subarray(length)
-    this.#bytes -= length
-    if (this.#chunks[0].length === 0) {
-      this.#chunks.shift()
-    }
-  }
-
   /** Processes a request, unless its client has to wait for its quota: then it stays where it is. */
-  #handle (bytes: Uint8Array, length: number): void {
+  #handle (size: number): void {
     const { socket, listener, isPrivate, handlers, delayMs } = this.#options
+    const bytes = this.#received.peek(size).subarray(LENGTH_BYTES, size)
     const header = decodeHeader(bytes)
     const api = APIS.get(header.key)
     const handler = api == null ? undefined : handlers.get(api.name)
     if (api?.name === 'ApiVersions' && header.version > api.max) {
-      this.#remove(length)
+      this.#received.remove(size)
       this.#send(
         api,
         { ...header, version: 0 },
         Promise.resolve({ error: KAFKA.unsupportedVersion, apis: versionsOf(handlers) }),
-        length
+        size
       )
       return
     }
@@ -275,34 +287,34 @@ export class Connection {
       return
     }
 
-    this.#remove(length)
+    this.#received.remove(size)
     this.#begun++
     this.#next.abort(NEXT_REQUEST)
     this.#next = next
     this.#stopTimer()
     socket.setTimeout(IDLE_MS)
-    const run = async (): Promise<ReturnType<typeof decodeRequest> | undefined> => await handler(request, session)
+    const run = async (): Promise<Message | undefined> => await handler(request, session)
     // a response is made only when the ones before were taken, so that a slow client costs no memory
-    this.#send(api, header, CONCURRENT.includes(api.name) ? run() : this.#sent.then(run), length)
+    this.#send(api, header, CONCURRENT.includes(api.name) ? run() : this.#sent.then(run), size)
   }
 
   #send (
     api: Api,
     { version, correlation }: RequestHeader,
-    response: Promise<ReturnType<typeof decodeRequest> | undefined>,
-    length: number
+    response: Promise<Message | undefined>,
+    size: number
   ): void {
     const { budget, onResponse } = this.#options
     const release = this.#releaseFirst!
     this.#releaseFirst = undefined
     this.#inFlight++
-    this.#inFlightBytes += length
+    this.#inFlightBytes += size
     response.catch(() => {}) // it is awaited after those before it
     this.#sent = this.#sent.then(async () => {
       const message = await response
       if (message != null) {
         const { parts, errors } = encodeResponse(api, version, correlation, message)
-        const bytes = parts.reduce((sum, part) => sum + part.length, length)
+        const bytes = parts.reduce((sum, part) => sum + part.length, size)
         budget.answered({ peer: this.#peer, host: this.#host }, api.name, bytes, errors.length > 0 || this.isStranger)
         onResponse(api.name, errors)
         await this.#write(parts)
@@ -311,7 +323,7 @@ export class Connection {
       this.#fail(err as Error)
     }).finally(() => {
       this.#inFlight--
-      this.#inFlightBytes -= length
+      this.#inFlightBytes -= size
       release()
       this.#receive()
     })

@@ -1,0 +1,29 @@
+/** The bytes that have arrived on a connection and weren't processed yet. They are copied only to join chunks. */
+export class ReceivedBytes {
+  length = 0
+  #chunks: Buffer[] = []
+
+  add (chunk: Buffer): void {
+    this.#chunks.push(chunk)
+    this.length += chunk.length
+  }
+
+  /** Returns at least the first `length` bytes in one piece, without removing them. */
+  peek (length: number): Buffer {
+    if (this.#chunks[0]!.length < length) {
+      this.#chunks = [Buffer.concat(this.#chunks)]
+    }
+
+    return this.#chunks[0]!
+  }
+
+  /** Removes the first bytes, which `peek` has returned. */
+  remove (length: number): void {
+    this.length -= length
+    if (this.#chunks[0]!.length === length) {
+      this.#chunks.shift()
+    } else {
+      this.#chunks[0] = this.#chunks[0]!.subarray(length)
+    }
+  }
+}

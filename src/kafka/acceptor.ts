@@ -1,6 +1,7 @@
 /** Accepts connections on one address, with TLS or without: the first byte tells which. */
 import { createServer } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
+import { BoundedMap } from '../base/bounded-map.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import { readCertificate } from './certificate-files.js'
 import { isLoopback } from './listener.js'
@@ -13,7 +14,7 @@ import type { Listener } from './listener.js'
 /** until a client has sent its first byte and, with TLS, completed its handshake */
 const OPENING_MS = 10_000
 /** most connections that haven't done so yet */
-const UNOPENED_MAX = 512
+export const UNOPENED_MAX = 512
 const RELOAD_MS = 60_000
 /** of a TLS handshake; a Kafka request begins with its length, whose first byte is 0 */
 const HANDSHAKE = 22
@@ -29,6 +30,12 @@ export interface AcceptorOptions {
   readonly log: Logger
 }
 
+interface Opening {
+  readonly socket: Socket
+  /** ends the limit of its time */
+  readonly disarm: () => void
+}
+
 export class Acceptor {
   readonly #options: AcceptorOptions
   readonly #server = createServer(socket => {
@@ -41,8 +48,13 @@ export class Acceptor {
     this.#opened(socket, true)
   })
   readonly #sockets = new Set<Socket>()
-  /** connections without a first byte or in their handshake, by the client's address and port, the oldest first */
-  readonly #opening = new Map<string, { readonly socket: Socket, readonly disarm: () => void }>()
+  /**
+   * connections without a first byte or in their handshake, by the client's address and port. The oldest makes way, so
+   * that a flood of connections can't keep clients out
+   */
+  readonly #opening = new BoundedMap<string, Opening>(UNOPENED_MAX, ({ socket }) => {
+    socket.destroy()
+  })
   #stopReloading = (): void => {}
   #closed: Promise<void> = Promise.resolve()
 
@@ -114,19 +126,13 @@ export class Acceptor {
     })
     this.#sockets.add(socket)
     this.#opening.set(endpoint, { socket, disarm })
-    if (this.#opening.size > UNOPENED_MAX) {
-      // a flood of connections must not keep clients out
-      const [key, oldest] = this.#opening.entries().next().value!
-      oldest.socket.destroy()
-      this.#opening.delete(key)
-    }
     socket.on('error', err => {
       log.trace('the connection of %s failed: %e', socket.remoteAddress, err)
     })
     socket.once('close', () => {
       disarm()
       this.#sockets.delete(socket)
-      if (this.#opening.get(endpoint)?.socket === socket) {
+      if (this.#opening.peek(endpoint)?.socket === socket) {
         this.#opening.delete(endpoint)
       }
     })
@@ -149,7 +155,7 @@ export class Acceptor {
 
   #opened (socket: Socket, isPrivate: boolean): void {
     const endpoint = endpointOf(socket)
-    this.#opening.get(endpoint)?.disarm()
+    this.#opening.peek(endpoint)?.disarm()
     this.#opening.delete(endpoint)
     this.#options.onConnection(socket, isPrivate)
   }

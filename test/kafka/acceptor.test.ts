@@ -9,11 +9,15 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { unlessAborted } from '../../src/base/abort.js'
 import { freePorts } from '../../src/node/free-ports.js'
-import { Acceptor } from '../../src/kafka/acceptor.js'
+import { Acceptor, UNOPENED_MAX } from '../../src/kafka/acceptor.js'
 import { DamagingProxy } from '../damaging-proxy.js'
 import { ManualClock } from '../manual-clock.js'
 import { giveUpSignal } from '../patience.js'
 import type { Socket } from 'node:net'
+import type { AcceptorOptions } from '../../src/kafka/acceptor.js'
+import type { CertificateFiles } from '../../src/kafka/certificate-files.js'
+
+const HANDSHAKE_BEGUN = Buffer.of(22, 3, 1)
 
 const run = promisify(execFile)
 const log = Object.assign(() => {}, { error: () => {}, trace: () => {} })
@@ -37,132 +41,117 @@ async function closeOf (socket: Socket): Promise<void> {
 }
 
 describe('a port for Kafka clients', () => {
-  let folder: string
-  let port: number
-  let hasCertificate: boolean
   const clock = new ManualClock()
-  const certificate = (): { readonly cert: string, readonly key: string } => ({
-    cert: join(folder, 'cert.pem'),
-    key: join(folder, 'key.pem')
-  })
+  let port: number
+  let acceptor: Acceptor | undefined
+  const clients: Socket[] = []
 
-  async function start (
-    withTls: boolean,
-    onConnection: (socket: Socket, isPrivate: boolean) => void
-  ): Promise<Acceptor> {
-    const listener = { host: '127.0.0.1', port, advertised: `127.0.0.1:${port}` }
-    const acceptor = new Acceptor({
-      listener,
-      certificate: withTls ? certificate() : undefined,
-      onConnection,
+  async function start (options: Partial<AcceptorOptions>): Promise<void> {
+    port = (await freePorts(1))[0]!
+    acceptor = new Acceptor({
+      listener: { host: '127.0.0.1', port, advertised: `127.0.0.1:${port}` },
+      certificate: undefined,
+      onConnection: echo,
       mayConnect: () => true,
       clock,
-      log
+      log,
+      ...options
     })
     await acceptor.start()
-
-    return acceptor
   }
 
-  async function secure (socket: Socket): Promise<Socket> {
-    return connectTls({ socket, servername: 'localhost', ca: await readFile(certificate().cert) })
+  function open (to = port): Socket {
+    const client = connect(to, '127.0.0.1').on('error', () => {})
+    clients.push(client)
+
+    return client
   }
 
-  before(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'catenary-tls-'))
-    port = (await freePorts(1))[0]!
-    const { cert, key } = certificate()
-    hasCertificate = await run('openssl', [
-      'req',
-      '-x509',
-      '-newkey',
-      'ec',
-      '-pkeyopt',
-      'ec_paramgen_curve:prime256v1',
-      '-nodes',
-      '-subj',
-      '/CN=localhost',
-      '-addext',
-      'subjectAltName=DNS:localhost',
-      '-keyout',
-      key,
-      '-out',
-      cert
-    ]).then(() => true, () => false)
-  })
-  after(async () => {
-    await rm(folder, { recursive: true })
+  afterEach(async () => {
+    clients.splice(0).forEach(client => client.destroy())
+    await acceptor?.stop()
   })
 
-  it('accepts connections with TLS and without (where openssl is installed)', async function () {
-    if (!hasCertificate) {
-      this.skip()
-    }
-    const acceptor = await start(true, echo)
-    try {
-      for (const client of [connect(port, '127.0.0.1'), await secure(connect(port, '127.0.0.1'))]) {
-        await expectEcho(client)
-        client.destroy()
+  it('closes connections with TLS if it has no certificate', async () => {
+    await start({
+      onConnection: () => {
+        throw new Error('it was accepted')
       }
-    } finally {
-      await acceptor.stop()
-    }
+    })
+    const client = open()
+    client.write(HANDSHAKE_BEGUN)
+    await closeOf(client)
   })
 
-  it('closes a connection whose handshake takes ten seconds, and no other (where openssl is installed)', async function () {
-    if (!hasCertificate) {
-      this.skip()
+  it('closes the oldest connection that has sent nothing when there are too many', async () => {
+    await start({})
+    for (let count = 0; count <= UNOPENED_MAX; count++) {
+      await once(open(), 'connect')
     }
-    const acceptor = await start(true, echo)
-    try {
-      const slow = connect(port, '127.0.0.1').on('error', () => {})
-      await new Promise(resolve => slow.write(Buffer.of(22, 3, 1), resolve))
-      const complete = await secure(connect(port, '127.0.0.1'))
+    await closeOf(clients[0]!)
+    await expectEcho(clients[1]!)
+  })
+
+  describe('with a certificate (where openssl is installed)', () => {
+    let folder: string
+    let certificate: CertificateFiles
+
+    async function openTls (to = port): Promise<Socket> {
+      const ca = await readFile(certificate.cert)
+
+      return connectTls({ socket: open(to), servername: 'localhost', ca }).on('error', () => {})
+    }
+
+    before(async function () {
+      folder = await mkdtemp(join(tmpdir(), 'catenary-tls-'))
+      certificate = { cert: join(folder, 'cert.pem'), key: join(folder, 'key.pem') }
+      const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=localhost ' +
+        '-addext subjectAltName=DNS:localhost'
+      await run('openssl', [...request.split(' '), '-keyout', certificate.key, '-out', certificate.cert]).catch(() => {
+        this.skip()
+      })
+    })
+    after(async () => {
+      await rm(folder, { recursive: true })
+    })
+
+    it('accepts connections with TLS and without', async () => {
+      await start({ certificate })
+      await expectEcho(open())
+      await expectEcho(await openTls())
+    })
+
+    it('closes a connection whose handshake takes ten seconds, and no other', async () => {
+      await start({ certificate })
+      const slow = open()
+      await new Promise(resolve => slow.write(HANDSHAKE_BEGUN, resolve))
+      const complete = await openTls()
       await expectEcho(complete)
 
       await Promise.all([closeOf(slow), clock.advance(10_000)])
       await expectEcho(complete)
-      complete.destroy()
-    } finally {
-      await acceptor.stop()
-    }
-  })
-
-  it('closes a connection after an invalid TLS record (where openssl is installed)', async function () {
-    if (!hasCertificate) {
-      this.skip()
-    }
-    const accepted = Promise.withResolvers<Socket>()
-    const acceptor = await start(true, socket => {
-      accepted.resolve(socket)
-      echo(socket)
     })
-    const proxy = await DamagingProxy.start(port)
-    try {
-      const client = await secure(connect(proxy.port, '127.0.0.1'))
-      await expectEcho(client)
 
-      proxy.damageNext()
-      client.on('error', () => {}).write('ping')
-      await closeOf(await accepted.promise)
-      client.destroy()
-    } finally {
-      await proxy.stop()
-      await acceptor.stop()
-    }
-  })
+    it('closes a connection after an invalid TLS record', async () => {
+      const accepted = Promise.withResolvers<Socket>()
+      await start({
+        certificate,
+        onConnection: socket => {
+          accepted.resolve(socket)
+          echo(socket)
+        }
+      })
+      const proxy = await DamagingProxy.start(port)
+      try {
+        const client = await openTls(proxy.port)
+        await expectEcho(client)
 
-  it('closes connections with TLS if it has no certificate', async () => {
-    const acceptor = await start(false, () => {
-      throw new Error('it was accepted')
+        proxy.damageNext()
+        client.write('ping')
+        await closeOf(await accepted.promise)
+      } finally {
+        await proxy.stop()
+      }
     })
-    try {
-      const client = connect(port, '127.0.0.1')
-      client.on('error', () => {})
-      client.write(Buffer.of(22, 3, 1))
-      await once(client.resume(), 'close')
-    } finally {
-      await acceptor.stop()
-    }
   })
 })

@@ -34,8 +34,6 @@ const UNREAD_MS_MAX = 60_000
 /** how long the gateway waits for running requests when it stops */
 const LAST_RESPONSES_MS = 500
 
-/** without a reason, each request would make an error with its stack */
-const NEXT_REQUEST = 'the next request has arrived'
 /** each request begins with its length */
 const LENGTH_BYTES = 4
 const HEADER_BYTES_MIN = 10
@@ -67,7 +65,9 @@ export class Connection {
   #endLogin = (): void => {}
   readonly #options: ConnectionOptions
   readonly #end = new AbortController()
-  #next = new AbortController()
+  /** number of requests that were begun */
+  #requests = 0
+  #interrupt = (): void => {}
   readonly #received = new ReceivedBytes()
   #inFlight = 0
   /** requests that were begun since the node last had time for something else */
@@ -89,6 +89,9 @@ export class Connection {
     this.#host = socket.remoteAddress ?? ''
     this.#stopTimer = clock.after(FIRST_REQUEST_MS, () => {
       socket.destroy()
+    })
+    this.#end.signal.addEventListener('abort', () => {
+      this.#interrupt()
     })
     socket.setNoDelay(true)
     socket.on('data', chunk => {
@@ -147,8 +150,9 @@ export class Connection {
       this.#fail(err as Error)
       return
     }
-    const lacksMemory = this.#received.length >= LENGTH_BYTES && this.#releaseFirst == null
-    if (this.#isWaiting || lacksMemory || this.#isBusy(isStranger)) {
+    // nothing is read for a request whose memory isn't counted
+    const bytesMax = this.#releaseFirst == null ? LENGTH_BYTES : LENGTH_BYTES + REQUEST_BYTES_MAX
+    if (this.#received.length >= bytesMax || this.#isWaiting || this.#isBusy(isStranger)) {
       socket.pause()
     } else {
       socket.resume()
@@ -269,7 +273,7 @@ export class Connection {
       )
     }
     const request = decodeRequest(api, header.version, bytes)
-    const next = new AbortController()
+    const number = this.#requests + 1
     const session: Session = {
       peer: this.#peer,
       clientId: header.clientId,
@@ -281,7 +285,10 @@ export class Connection {
         this.#logIn(peer, lifetimeMs)
       },
       signal: this.#end.signal,
-      next: next.signal
+      hasNext: () => this.#requests > number,
+      onInterruption: call => {
+        this.#interrupt = call
+      }
     }
     if (this.#waits(delayMs(api.name, request, session))) {
       return
@@ -289,10 +296,12 @@ export class Connection {
 
     this.#received.remove(size)
     this.#begun++
-    this.#next.abort(NEXT_REQUEST)
-    this.#next = next
-    this.#stopTimer()
-    socket.setTimeout(IDLE_MS)
+    this.#requests = number
+    this.#interrupt()
+    if (number === 1) {
+      this.#stopTimer()
+      socket.setTimeout(IDLE_MS)
+    }
     const run = async (): Promise<Message | undefined> => await handler(request, session)
     // a response is made only when the ones before were taken, so that a slow client costs no memory
     this.#send(api, header, CONCURRENT.includes(api.name) ? run() : this.#sent.then(run), size)

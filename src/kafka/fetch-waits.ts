@@ -11,6 +11,8 @@ export const IDLE_AFTER_MS = 10_000
  * how long its requests wait then, in ms: a consumer that moves to another position first waits for its last response
  */
 export const IDLE_WAIT_MS = 5_000
+/** these waits end at multiples of this time, in ms: waking the node for each costs more than the response itself */
+export const IDLE_TICK_MS = 250
 
 export class FetchWaits {
   /** by connection: the positions of its last request, and since when they are the same */
@@ -30,6 +32,8 @@ export class FetchWaits {
       return waitMs
     }
 
-    return waitMs === 0 || nowMs - idle.sinceMs < IDLE_AFTER_MS ? waitMs : Math.max(waitMs, IDLE_WAIT_MS)
+    return waitMs === 0 || nowMs - idle.sinceMs < IDLE_AFTER_MS
+      ? waitMs
+      : Math.max(waitMs, IDLE_WAIT_MS - nowMs % IDLE_TICK_MS)
   }
 }

@@ -134,14 +134,16 @@ export class Fetch {
           this.#turns.set(session.signal, first + index + 1)
         }
       }
-      const leftMs = startedMs + (session.next.aborted ? Math.min(waitMs, maxWaitMs) : waitMs) - clock.nowMs()
+      const leftMs = startedMs + (session.hasNext() ? Math.min(waitMs, maxWaitMs) : waitMs) - clock.nowMs()
       if (
         bytes >= minBytes || leftMs <= 0 || session.signal.aborted ||
         [...found.values()].some(({ error }) => error != null)
       ) {
         break
       }
-      await this.#change(owners, leftMs, [session.signal, lost, ...session.next.aborted ? [] : [session.next]])
+      if (!await this.#change(owners, leftMs, { session, lost }) && bytes === 0) {
+        break
+      }
     }
 
     let next = 0
@@ -156,24 +158,38 @@ export class Fetch {
     }
   }
 
-  /** Resolves when one of the streams may have more, a permission has changed, a signal aborts, or the time is over. */
+  /**
+   * Resolves with true when one of the streams may have more, a permission has changed, a node is lost or the request
+   * is interrupted, and with false when the time is over.
+   */
   async #change (
     owners: ReadonlyMap<SegmentOwner, number>,
     ms: number,
-    signals: readonly AbortSignal[]
-  ): Promise<void> {
+    { session, lost }: { readonly session: Session, readonly lost: AbortSignal }
+  ): Promise<boolean> {
     const { clock, access } = this.#runtime
-    const { promise, resolve } = Promise.withResolvers<void>()
-    const ends = [clock.after(ms, resolve), ...[...signals, access.unchanged].map(signal => onAbort(signal, resolve))]
+    const { promise, resolve } = Promise.withResolvers<boolean>()
+    const changed = (): void => {
+      resolve(true)
+    }
+    const ends = [
+      clock.after(Math.ceil(ms), () => {
+        resolve(false)
+      }),
+      onAbort(lost, changed),
+      onAbort(access.unchanged, changed)
+    ]
+    session.onInterruption(changed)
     try {
       for (const [owner, changes] of owners) {
-        ends.push(owner.onChange(resolve, changes))
+        ends.push(owner.onChange(changed, changes))
       }
-      await promise
+      return await promise
     } catch (err) {
       if (!(err instanceof ClosedError)) {
         throw err
       }
+      return true
     } finally {
       ends.forEach(end => {
         end()

@@ -19,8 +19,13 @@ export interface Session {
   readonly logIn: (peer: string, lifetimeMs: number) => void
   /** aborts when the connection or the node ends */
   readonly signal: AbortSignal
-  /** aborts when the client's next request arrives, whose response has to wait for this one's */
-  readonly next: AbortSignal
+  /** Returns true if the client's next request has arrived, whose response has to wait for this one's. */
+  readonly hasNext: () => boolean
+  /**
+   * Calls `call` when the next request arrives or `signal` aborts, instead of the function that was given before. This
+   * costs much less than a signal for each request, which counts with a thousand waiting consumers.
+   */
+  readonly onInterruption: (call: () => void) => void
 }
 
 /** Handles one kind of request. Returns undefined for a request without a response. */

@@ -67,7 +67,7 @@ describe('the Kafka gateway', () => {
   })
 
   const ask = async (api: string, request: Message): Promise<unknown> =>
-    await handlers[api]!(request, { ...session, next: session.signal })
+    await handlers[api]!(request, { ...session, hasNext: () => false })
 
   it('finds the partitions of topics, and no other streams', () => {
     const found = (topic: string, index: number): string | undefined => partitionOf(runtime.catalog, topic, index)?.name

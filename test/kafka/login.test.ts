@@ -40,7 +40,8 @@ describe('the password of a Kafka client', () => {
       logIn: next => {
         peer = next
       },
-      next: new AbortController().signal,
+      hasNext: () => false,
+      onInterruption: () => {},
       signal: new AbortController().signal
     }
     const logIn = async (password: string, options: Partial<Session> = {}): Promise<unknown> => {

@@ -4,6 +4,7 @@
  */
 import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -186,7 +187,8 @@ async function commandLineOf (pid: string): Promise<string> {
 /** Keeps what a failed run leaves, also what is in memory. */
 async function settleFolder (folder: string, isFine: boolean): Promise<void> {
   const small = nodeFolder(join(folder, 'testnet'), NODES - 1)
-  if (!isFine) {
+  // some scenarios have fewer nodes
+  if (!isFine && existsSync(small)) {
     await cp(small, `${small}.kept`, { recursive: true }).catch((err: unknown) => {
       process.stderr.write(`${small} is not kept: ${(err as Error).message}\n`)
     })

@@ -1,8 +1,9 @@
 # A Kafka client that runs until it is ended: `write BROKERS TOPIC PARTITIONS` or `read BROKERS TOPIC GROUP`.
 import signal
 import sys
+import time
 
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, KafkaException, Producer
 
 ended = []
 signal.signal(signal.SIGTERM, lambda *_: ended.append(True))
@@ -27,11 +28,19 @@ else:
         'bootstrap.servers': brokers,
         'group.id': last,
         'auto.offset.reset': 'earliest',
-        'auto.commit.interval.ms': 1000
+        # with automatic commits, librdkafka may retry an older commit after a newer one has succeeded
+        'enable.auto.commit': False
     })
     consumer.subscribe([topic])
+    committed = time.monotonic()
     while not ended:
         message = consumer.poll(0.5)
         if message is not None and not message.error():
             print(f'{message.partition()} {message.offset()}', flush=True)
+        if time.monotonic() - committed > 1:
+            try:
+                consumer.commit(asynchronous=False)
+            except KafkaException:
+                pass  # there was nothing to commit, or the next commit covers it
+            committed = time.monotonic()
     consumer.close()

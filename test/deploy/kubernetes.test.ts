@@ -9,12 +9,11 @@ import { render, valuesOf } from './chart.js'
 
 const fileOf = (path: string): string => fileURLToPath(new URL(`../../../deploy/${path}`, import.meta.url))
 const read = (path: string): string => readFileSync(fileOf(path), 'utf8')
-const MANIFEST = 'kubernetes/catenary.yaml'
 const HEAD = `# A cluster of three nodes. First a secret, which no node can do without (docs/operations.md):
 #
 #   kubectl create secret generic catenary \\
 #     --from-literal=join-secret=$(openssl rand -hex 32) --from-literal=operator=$(catenary key new catenary-operator.key)
-#   kubectl apply -f catenary.yaml
+#   STEPS
 #
 # Made from the chart in deploy/helm, which has values for what may differ.
 `
@@ -29,14 +28,16 @@ interface Manifest {
   readonly spec: Fields
 }
 
-function manifestsOf (change: object = {}, name = 'catenary'): Map<string, Manifest> {
-  const text = render(read('helm/catenary/templates/catenary.yaml'), {
+function rendered (change: object, name: string): string {
+  return render(read('helm/catenary/templates/catenary.yaml'), {
     Release: { Name: name },
     Values: { ...valuesOf(read('helm/catenary/values.yaml')), ...change }
   })
+}
 
+function manifestsOf (change: object = {}, name = 'catenary'): Map<string, Manifest> {
   return new Map(
-    parseAllDocuments(text).map(document => {
+    parseAllDocuments(rendered(change, name)).map(document => {
       expect(document.errors).to.deep.equal([])
       const manifest = document.toJS() as Manifest
       return [manifest.kind, manifest]
@@ -45,18 +46,26 @@ function manifestsOf (change: object = {}, name = 'catenary'): Map<string, Manif
 }
 
 describe('the chart', () => {
-  it('makes the plain manifests, by its own values', () => {
-    const text = render(read('helm/catenary/templates/catenary.yaml'), {
-      Release: { Name: 'catenary' },
-      Values: valuesOf(read('helm/catenary/values.yaml'))
-    })
-    const manifest = HEAD + text
-    if (process.env['REWRITE'] != null) {
-      writeFileSync(fileOf(MANIFEST), manifest)
-    }
+  for (
+    const [file, change, steps] of [
+      ['catenary.yaml', {}, []],
+      [
+        'catenary-kafka.yaml',
+        { kafka: { enabled: true, secretName: 'catenary-kafka' } },
+        ['kubectl create secret tls catenary-kafka --cert=kafka.pem --key=kafka.key']
+      ]
+    ] as const
+  ) {
+    it(`makes the plain manifests of ${file}`, () => {
+      const head = HEAD.replace('STEPS', [...steps, `kubectl apply -f ${file}`].join('\n#   '))
+      const manifest = head + rendered(change, 'catenary')
+      if (process.env['REWRITE'] != null) {
+        writeFileSync(fileOf(`kubernetes/${file}`), manifest)
+      }
 
-    expect(read(MANIFEST), 'REWRITE=1 regenerates the manifests').to.equal(manifest)
-  })
+      expect(read(`kubernetes/${file}`), 'REWRITE=1 regenerates the manifests').to.equal(manifest)
+    })
+  }
 
   it('starts nodes with a command line that they take', async () => {
     const { StatefulSet } = Object.fromEntries(manifestsOf({ replicas: 5 }, 'orders'))

@@ -1,9 +1,10 @@
 /** Reports the cluster's nodes, topics, and which node is the leader of each partition. */
 import { isStreamName, sha256, fromText } from '../chain/index.js'
+import { addWithin } from '../base/add-within.js'
 import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'
 import { splitAddress } from './listener.js'
-import { isTopicName, partitionsOf, topicId, topicNames, topicsById } from './topics.js'
+import { isTopicName, partitionName, partitionsOf, topicId, topicNames, topicsById } from './topics.js'
 import type { Message } from './codec.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { Handlers, Session } from './session.js'
@@ -14,10 +15,22 @@ const LOOKUPS_MAX = 256
 /** so long after its creation, a stream's first master may not have reported yet, in microseconds */
 const NEW_MICROS = 10_000_000
 const NO_LEADER = -1
+/** most problems that are remembered, so that each is logged once */
+const PROBLEMS_MAX = 1024
 
 type Runtime = Pick<
   GatewayRuntime,
-  'self' | 'cluster' | 'members' | 'access' | 'catalog' | 'clock' | 'shards' | 'directory' | 'findMaster'
+  | 'self'
+  | 'cluster'
+  | 'members'
+  | 'access'
+  | 'catalog'
+  | 'clock'
+  | 'shards'
+  | 'directory'
+  | 'findMaster'
+  | 'hub'
+  | 'logger'
 >
 
 export interface MetadataOptions {
@@ -39,6 +52,7 @@ export class Metadata {
 
   readonly #runtime: Runtime
   readonly #options: MetadataOptions
+  readonly #problems = new Set<string>()
 
   constructor (runtime: Runtime, options: MetadataOptions) {
     this.#runtime = runtime
@@ -123,6 +137,9 @@ export class Metadata {
       return KAFKA.invalidTopic
     }
     const partitions = partitionsOf(catalog, topic)
+    if (partitions[0]?.name === topic && catalog.byName(partitionName(topic, 0)) != null) {
+      this.#logOnce(`Kafka clients see only the stream ${topic} as a topic, not ${topic}/0. Remove one of them`)
+    }
     if (partitions.length > 0) {
       return partitions.some(({ stream }) => access.may(session.peer, 'find', { stream }))
         ? partitions
@@ -149,6 +166,11 @@ export class Metadata {
   ): Promise<Message> {
     const master = await this.leaderOf(stream, session)
     const leader = master == null ? undefined : nodes.get(master)?.node
+    if (master != null && leader == null && this.#runtime.hub.isUp(master)) {
+      this.#logOnce(
+        `Kafka clients can't use the streams that ${master} masters. Start it with the same number of --kafka options`
+      )
+    }
     const shards = this.#runtime.shards.tail(stream)?.descriptor.shards.flatMap(({ peerId }) =>
       nodes.get(peerId)?.node ?? []
     )
@@ -160,6 +182,13 @@ export class Metadata {
       leader: leader ?? NO_LEADER,
       replicas,
       inSync: replicas
+    }
+  }
+
+  #logOnce (problem: string): void {
+    if (!this.#problems.has(problem)) {
+      addWithin(this.#problems, problem, PROBLEMS_MAX)
+      this.#runtime.logger('kafka').error('%s', problem)
     }
   }
 

@@ -43,6 +43,7 @@ export interface GatewayRuntime {
   }
   /** the streams to the other nodes */
   readonly hub: {
+    isUp(peer: string): boolean,
     /** Returns the addresses at which a node that is up serves Kafka clients. */
     listenersOf(peer: string): readonly string[]
   }

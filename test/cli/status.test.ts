@@ -81,6 +81,16 @@ describe('the status of a cluster', () => {
     ).and.not.contain('…')
   })
 
+  it('names the nodes without a listener for Kafka clients, if others have one', () => {
+    const plain = report(0, [0, 1])
+    const serving = { peerId: peers[1]!, addresses, status: { ...report(1, [0, 1]).status!, servesKafka: true } }
+    const named = (reports: readonly NodeReport[]): readonly string[] =>
+      describeStatus(reports, NOW, { isTerminal: false }).match(/\S+(?= runs without --kafka)/g) ?? []
+
+    expect(named([plain, serving])).to.deep.equal([peers[0]])
+    expect(named([plain])).to.deep.equal([])
+  })
+
   it('shows whether other nodes can reach a node that does not answer the client', () => {
     const away = { peerId: peers[2]!, addresses, error: new Error('connection refused') }
 

@@ -127,6 +127,11 @@ describe('Kafka clients', function () {
     sockets.forEach(socket => socket.destroy())
   })
 
+  it('are served by each node, as its status reports', async () => {
+    const reports = await (await cluster.operator()).status()
+    expect(reports.map(({ status }) => status?.servesKafka)).to.deep.equal([true, true, true])
+  })
+
   for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd']) {
     it(`write and read with librdkafka and the codec ${codec} (where kcat is installed)`, async function () {
       if (!hasKcat) {

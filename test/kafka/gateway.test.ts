@@ -18,7 +18,7 @@ import type { Message } from '../../src/kafka/codec.js'
 import type { GatewayRuntime } from '../../src/kafka/runtime.js'
 import type { Handlers, Session } from '../../src/kafka/session.js'
 
-const NAMES = ['single', 'orders/0', 'orders/1', 'orders/01', 'headless/1']
+const NAMES = ['single', 'orders/0', 'orders/1', 'orders/01', 'headless/1', 'both', 'both/0']
 /** an ApiVersions request with its length */
 const API_VERSIONS = Buffer.from('0000000a0012000000000001ffff', 'hex')
 
@@ -27,14 +27,15 @@ describe('the Kafka gateway', () => {
   const session = { peer: 'client', version: 6, listener: 0, signal: new AbortController().signal } as Session
   let isAllowed: boolean
   let scans: number
+  let log: ReturnType<typeof memoryLog>
   let runtime: GatewayRuntime
   let handlers: Handlers
 
   beforeEach(() => {
-    ;[isAllowed, scans] = [false, 0]
+    ;[isAllowed, scans, log] = [false, 0, memoryLog()]
     runtime = {
       clock: new ManualClock(),
-      logger: memoryLog,
+      logger: () => log,
       meter: { gauge: () => {}, total: () => {} },
       members: { all: () => [] },
       positions: new Set(),
@@ -75,7 +76,7 @@ describe('the Kafka gateway', () => {
     expect([found('single', 0), found('orders', 1)]).to.deep.equal(['single', 'orders/1'])
     expect([found('single', 1), found('orders', 2), found('headless', 1)]).to.deep.equal(Array(3).fill(undefined))
     expect(streams.map(({ stream }) => topicOf(runtime.catalog, stream)?.partition)).to.deep.equal(
-      [0, 0, 1, undefined, undefined]
+      [0, 0, 1, undefined, undefined, 0, undefined]
     )
   })
 
@@ -97,6 +98,23 @@ describe('the Kafka gateway', () => {
       expect(await answer('missing')).to.include(`"error":${KAFKA.unknownTopicOrPartition}`)
     })
   }
+
+  it('logs once that a stream hides partitions, and that a master that is up has no listener', async () => {
+    isAllowed = true
+    let isUp = false
+    Object.assign(runtime, {
+      hub: { isUp: () => isUp },
+      shards: { isLocked: () => false, tail: () => ({ master: 'plain-node', descriptor: { shards: [] } }) }
+    })
+    for (const name of ['orders', 'both', 'both']) {
+      await ask('Metadata', { topics: [{ name }] })
+    }
+    expect(log.lines).to.have.lengthOf(1).and.to.match(/both\/0/)
+
+    isUp = true
+    await ask('Metadata', { topics: [{ name: 'orders' }] })
+    expect(log.lines.slice(1)).to.have.lengthOf(1).and.to.match(/plain-node/)
+  })
 
   it('answers once for what a request repeats', async () => {
     isAllowed = true

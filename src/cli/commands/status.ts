@@ -51,6 +51,7 @@ export function describeStatus (
   const { isTerminal } = output
   const nodes = makeTable(['node', 'address', 'uptime', 'peers', 'free', 'open', 'sealed'])
   const remarks: string[] = []
+  const isKafkaServed = reports.some(({ status }) => status?.servesKafka === true)
   for (const { peerId, addresses, status, error } of reports) {
     const at = addresses.map(address => isTerminal ? cut(shortAddress(address), ADDRESS_LENGTH) : shortAddress(address))
       .join('\n')
@@ -70,6 +71,10 @@ export function describeStatus (
     )
     if (error != null) {
       remarks.push(`could not get the status of ${peerInTable(peerId, output)}: ${error.message}`)
+    } else if (isKafkaServed && status.servesKafka !== true) {
+      remarks.push(
+        `${peerInTable(peerId, output)} runs without --kafka, so Kafka clients can't use the streams that it masters`
+      )
     }
   }
 

@@ -37,6 +37,8 @@ export interface NodeStatusOptions {
   readonly storage: Storage
   readonly peers: NodePeers
   readonly clock: Clock
+  /** the gateway for Kafka clients, if the node has one */
+  readonly kafka?: object | undefined
 }
 
 export class NodeStatusReader {
@@ -88,6 +90,7 @@ export class NodeStatusReader {
       nowMicros,
       sealed: this.#sealed,
       ...(access.may(caller, 'maintain') ? { tickets: ticketsOf(catalog.state, nowMicros) } : {}),
+      ...(this.#options.kafka == null ? {} : { servesKafka: true }),
       shards: [],
       forks: forks.filter(({ first }) => this.mayFind(caller, first)).map(fork => ({
         ...fork,

@@ -2398,6 +2398,7 @@ export interface NodeStatus {
   catalogEnd: bigint
   tickets: TicketSeen[]
   nowMicros: bigint
+  servesKafka: boolean
 }
 
 export namespace NodeStatus {
@@ -2480,6 +2481,11 @@ export namespace NodeStatus {
           obj.nowMicros < 0x100000000n ? w.uint64Number(Number(obj.nowMicros)) : w.uint64(obj.nowMicros)
         }
 
+        if ((obj.servesKafka != null && obj.servesKafka !== false)) {
+          w.uint32(104)
+          w.bool(obj.servesKafka)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -2496,7 +2502,8 @@ export namespace NodeStatus {
           forks: [],
           catalogEnd: 0n,
           tickets: [],
-          nowMicros: 0n
+          nowMicros: 0n,
+          servesKafka: false
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -2579,6 +2586,10 @@ export namespace NodeStatus {
             }
             case 12: {
               obj.nowMicros = reader.uint64()
+              break
+            }
+            case 13: {
+              obj.servesKafka = reader.bool()
               break
             }
             default: {

@@ -208,6 +208,8 @@ export interface NodeStatus {
   readonly nowMicros?: Timestamp
   /** the active tickets; only for operators of the cluster */
   readonly tickets?: readonly TicketSeen[]
+  /** true if the node has a listener for Kafka clients @default false */
+  readonly servesKafka?: boolean
 }
 
 /** A ticket with which nodes can still join. */

@@ -35,6 +35,7 @@ export function statusToPb (status: NodeStatus): PbNodeStatus {
     sealed: BigInt(status.sealed),
     catalogEnd: BigInt(status.catalogEnd ?? 0),
     nowMicros: BigInt(status.nowMicros ?? 0),
+    servesKafka: status.servesKafka ?? false,
     shards: status.shards.slice(0, LISTED_MAX).map(shard => ({
       streamId: idToHash(shard.stream),
       name: shard.name,
@@ -83,6 +84,7 @@ export function statusFromPb (pb: PbNodeStatus): NodeStatus {
     sealed: integerField(pb.sealed, 'sealed'),
     ...(pb.catalogEnd === 0n ? {} : { catalogEnd: integerField(pb.catalogEnd, 'catalogEnd') }),
     ...(pb.nowMicros === 0n ? {} : { nowMicros: integerField(pb.nowMicros, 'nowMicros') }),
+    ...(pb.servesKafka ? { servesKafka: true } : {}),
     ...(pb.tickets.length === 0
       ? {}
       : {

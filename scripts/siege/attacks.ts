@@ -30,7 +30,7 @@ import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Client, Stream } from '../../src/client/index.js'
 import type { PeerAddresses } from '../../src/protocols/directory/service.js'
 import type { SubscriptionEvent, SubscriberMessage, SettledLease } from '../../src/protocols/group/service.js'
-import { bombKafka, ignoreKafka, scanKafka } from './kafka-attacks.js'
+import { bombKafka, guessKafka, ignoreKafka, scanKafka } from './kafka-attacks.js'
 import { GROUPED, GROUPED_MAX, GUESTS, GUESTS_MAX } from './options.js'
 import type { AttackOptions, AttackOutcome } from './options.js'
 
@@ -240,6 +240,8 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
 
   'Kafka clients that read no response': ignoreKafka,
 
+  'wrong passwords for Kafka': guessKafka,
+
   'protocol violations with reconnects': async scene =>
     await again(scene, 4, async node => {
       const connection = await scene.libp2p.dial(node.addresses.map(address => multiaddr(address)), {
@@ -438,6 +440,7 @@ export const SUCCESSES_MAX: Readonly<Record<string, number>> = {
   'more small streams than the quota allows': GUESTS_MAX,
   'blocks settled by a reader': 0,
   'compressed batches for Kafka that would fill the memory': 0,
+  'wrong passwords for Kafka': 0,
   'groups without end': GROUPED_MAX,
   "checkpoints in another peer's pipeline": 0,
   'names, addresses and readers': 0

@@ -12,6 +12,9 @@ import type { AttackOptions, AttackOutcome } from './options.js'
 
 const METADATA = { key: 3, version: 1 }
 const PRODUCE = { key: 0, version: 3 }
+const LOGIN = { key: 36, version: 0 }
+/** where a batch has the number of its format */
+const MAGIC_AT = 16
 /** a scanner or an attacker waits so long for the node to close the connection */
 const STAY_MS = 1_000
 const ANSWER_MS = 15_000
@@ -23,9 +26,9 @@ const BOMB_BYTES = 256 * 1024 * 1024
 const UNREAD_REQUESTS = 1_000
 
 /** The part of an attack's scene that these need. */
-type Scene = Pick<AttackOptions, 'kafka'> & { readonly goesOn: () => boolean }
+type Scene = Pick<AttackOptions, 'kafka' | 'peers'> & { readonly goesOn: () => boolean }
 
-/** A port scan's greetings, lengths that aren't true, requests that are cut off, and lists that say they are long. */
+/** Sends a port scan's greetings, wrong lengths, truncated requests, unknown versions, and an old message format. */
 export async function scanKafka (scene: Scene): Promise<AttackOutcome> {
   const large = Buffer.alloc(14)
   large.writeInt32BE(0x40000000)
@@ -34,10 +37,12 @@ export async function scanKafka (scene: Scene): Promise<AttackOutcome> {
   const texts = ['GET / HTTP/1.1\r\nhost: x\r\n\r\n', 'SSH-2.0-scan\r\n', '\u0016\u0003\u0001\u0002', '\0'].map(text =>
     Buffer.from(text, 'latin1')
   )
-  const messages = [...texts, large, cutOff, endlessList]
+  const unknownVersion = request({ ...METADATA, version: 99 }, Buffer.alloc(4))
+  const oldFormat = request(PRODUCE, produceOf('open', batchOf(Buffer.alloc(8)).fill(0, MAGIC_AT, MAGIC_AT + 1)))
+  const messages = [...texts, large, cutOff, endlessList, unknownVersion, oldFormat]
 
   return await eachAgain(scene, 32, async (socket, index) => {
-    socket.resume().write(index % 8 === 7 ? request(METADATA, randomBytes(100)) : messages[index % 8]!)
+    socket.resume().write(messages[index % (messages.length + 1)] ?? request(METADATA, randomBytes(100)))
     await closed(socket, STAY_MS)
     throw new Error('nothing came of it')
   })
@@ -48,13 +53,26 @@ export async function bombKafka (scene: Scene): Promise<AttackOutcome> {
   const bomb = request(PRODUCE, produceOf('open', batchOf(gzipSync(Buffer.alloc(BOMB_BYTES)))))
 
   return await eachAgain(scene, 8, async socket => {
-    const answer = new Promise<Buffer>(resolve => {
-      socket.once('data', resolve)
-    })
-    socket.write(bomb)
-    const first = await Promise.race([answer, closed(socket, ANSWER_MS)])
+    const first = await answerTo(socket, bomb)
     // the size, the request's number, a list with the topic's name, and a list with a partition and its error
     if (first == null || first.readInt16BE(4 + 4 + 4 + 2 + 'open'.length + 4 + 4) !== 0) {
+      throw new Error('refused')
+    }
+  })
+}
+
+/** Logs in as a node, with passwords that are well-formed but wrong. */
+export async function guessKafka (scene: Scene): Promise<AttackOutcome> {
+  const user = scene.peers[0]!.split('/').at(-1)!
+
+  return await eachAgain(scene, 64, async socket => {
+    const untilSeconds = Math.floor(Date.now() / 1000) + 3_600
+    const login = Buffer.from(`\0${user}\0${untilSeconds}.${randomBytes(64).toString('base64url')}`)
+    const length = Buffer.alloc(4)
+    length.writeInt32BE(login.length)
+    const first = await answerTo(socket, request(LOGIN, Buffer.concat([length, login])))
+    // the error follows the size and the request's number
+    if (first?.readInt16BE(4 + 4) !== 0) {
       throw new Error('refused')
     }
   })
@@ -102,6 +120,16 @@ async function eachAgain (
   }))
 
   return { tried, refused }
+}
+
+/** Returns the first bytes of the response; undefined if there is none. */
+async function answerTo (socket: Socket, request: Buffer): Promise<Buffer | undefined> {
+  const answer = new Promise<Buffer>(resolve => {
+    socket.once('data', resolve)
+  })
+  socket.write(request)
+
+  return await Promise.race([answer, closed(socket, ANSWER_MS)])
 }
 
 /** Resolves when the other side has closed the connection, or after a while. */

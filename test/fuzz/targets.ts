@@ -28,6 +28,7 @@ import { readTailRecord } from '../../src/directory/tail-record.js'
 import { parseBatch, toFrames } from '../../src/kafka/batch.js'
 import { APIS, decodeHeader, decodeRequest } from '../../src/kafka/codec.js'
 import { KafkaError } from '../../src/kafka/errors.js'
+import { checkPassword, makePassword } from '../../src/kafka/login.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import {
   decodeAppendAnswer,
@@ -56,6 +57,7 @@ import { InternalError, StorageError, StreamNotFoundError } from '../../src/base
 import { genesis } from '../chain/examples.js'
 import { firstTail, makeNode, record } from '../directory/world.js'
 import { SignedStream } from '../chain/signed-stream.js'
+import { verifySignature } from '../../src/transport/signatures.js'
 import { LIBRDKAFKA_BATCHES } from '../kafka/librdkafka-batches.js'
 import { someId } from '../protocols/world.js'
 import { MapValues } from './map-values.js'
@@ -375,6 +377,14 @@ export const TARGETS: readonly Target[] = [
     name: "Kafka's record batches",
     samples: Object.values(LIBRDKAFKA_BATCHES).map(hex => Buffer.from(hex, 'hex')),
     read: readKafkaBatch
+  },
+  {
+    name: 'logins of Kafka clients',
+    samples: [Buffer.from(`${nodes[0]!.peerId} ${await makePassword(nodes[0]!, CATALOG, 60_000)}`)],
+    read: async bytes => {
+      const [user = '', password = ''] = bytes.toString().split(' ')
+      await checkPassword(user, password, { cluster: CATALOG, verify: verifySignature, nowMs: 0 })
+    }
   },
   { name: 'tail records', samples: [await record(firstTail(nodes), nodes)], read: readTailRecord },
   { name: 'headers of segments', samples: [data], read: bytes => decodeSegmentHeader(bytes, 'the input') },

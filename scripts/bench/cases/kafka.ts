@@ -34,8 +34,11 @@ const IDLE_MS = 10_000
 const KILLS = 3
 /** of an idempotent producer: its master is killed in the middle */
 const COUNT_SECONDS = 5
-/** kcat's own limits would make it wait for each 100,000 records */
-const PRODUCER = ['-X', 'linger.ms=5', '-X', 'queue.buffering.max.messages=1000000']
+/**
+ * kcat gets the native writer's limit of unacknowledged bytes. With its own, it would first copy the whole file into
+ * new memory, while the native client sends the same record each time
+ */
+const PRODUCER = ['-X', 'linger.ms=5', '-X', `queue.buffering.max.kbytes=${8 * 1024}`]
 const PYTHON_SCRIPT = fileURLToPath(new URL('../../../../scripts/bench/peers/librdkafka.py', import.meta.url))
 
 const execute = promisify(execFile)

@@ -22,6 +22,8 @@ export const STRANGER_BYTES_MAX = 64 * 1024
  * without any permission has one
  */
 const REQUESTS_MAX = 32
+/** bytes of those requests, like a native writer's window: more only wait in memory, which makes the node slower */
+export const IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024
 /** requests that are begun before everything else on the node gets its turn: thousands of small ones can be buffered */
 const REQUESTS_A_TURN = 8
 const FIRST_REQUEST_MS = 10_000
@@ -213,7 +215,7 @@ export class Connection {
   }
 
   #isBusy (isStranger: boolean): boolean {
-    return this.#inFlight >= (isStranger ? 1 : REQUESTS_MAX) || this.#inFlightBytes >= REQUEST_BYTES_MAX
+    return this.#inFlight >= (isStranger ? 1 : REQUESTS_MAX) || this.#inFlightBytes >= IN_FLIGHT_BYTES_MAX
   }
 
   /** Returns false if the next request has to wait for the node's other work, or for its client's budget. */

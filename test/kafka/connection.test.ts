@@ -6,12 +6,13 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { ProtocolError } from '../../src/base/errors.js'
 import { APIS, decodeRequest, encodeResponse, ITEMS_MAX } from '../../src/kafka/codec.js'
-import { Connection, REQUEST_BYTES_MAX, STRANGER_BYTES_MAX, versionsOf } from '../../src/kafka/connection.js'
+import { Connection, IN_FLIGHT_BYTES_MAX, REQUEST_BYTES_MAX, STRANGER_BYTES_MAX, versionsOf } from '../../src/kafka/connection.js'
 import { BUDGET_BYTES, REQUEST_COST_BYTES, RequestBudget } from '../../src/kafka/request-budget.js'
 import { RequestMemory } from '../../src/kafka/request-memory.js'
 import { eventually } from '../cluster/eventually.js'
 import { ManualClock } from '../manual-clock.js'
 import type { AddressInfo, Socket } from 'node:net'
+import type { Message } from '../../src/kafka/codec.js'
 import type { Handler, Session } from '../../src/kafka/session.js'
 
 const log = Object.assign(() => {}, { error: () => {}, trace: () => {} })
@@ -158,6 +159,23 @@ describe("a Kafka client's connection", () => {
 
     expect(await responses(3)).to.deep.equal([1, 2, 3])
     expect(most).to.equal(1)
+  })
+
+  it('begins no further request while those in flight are large', async () => {
+    const answer = Promise.withResolvers<Message>()
+    let begun = 0
+    handlers.set('Heartbeat', async () => {
+      begun++
+      return await answer.promise
+    })
+    const bodies = [Buffer.alloc(IN_FLIGHT_BYTES_MAX), Buffer.alloc(8)]
+    client.write(Buffer.concat(bodies.map((body, id) => request(HEARTBEAT, 0, body, id))))
+    await eventually('the first has begun', () => begun > 0)
+    await turn()
+    expect(begun).to.equal(1)
+
+    answer.resolve({})
+    expect(await responses(2)).to.deep.equal([0, 1])
   })
 
   it('counts an incomplete request for 30 s at most, while only small ones of the same client pass', async () => {

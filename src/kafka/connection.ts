@@ -1,6 +1,6 @@
 /** One client's connection: reads its requests, and sends the responses in their order. */
 import { once } from 'node:events'
-import { unlessAborted } from '../base/abort.js'
+import { onAbort, unlessAborted } from '../base/abort.js'
 import { ProtocolError } from '../base/errors.js'
 import { APIS, decodeHeader, decodeRequest, encodeResponse } from './codec.js'
 import { KAFKA } from './errors.js'
@@ -92,7 +92,7 @@ export class Connection {
     this.#stopTimer = clock.after(FIRST_REQUEST_MS, () => {
       socket.destroy()
     })
-    this.#end.signal.addEventListener('abort', () => {
+    onAbort(this.#end.signal, () => {
       this.#interrupt()
     })
     socket.setNoDelay(true)

@@ -1,7 +1,7 @@
 /**
  * Limits the bytes of all requests that are being received or processed. Half of the memory is shared: a peer gets more
- * of it only while it has less than what is left. The other half is a reserve, of which each peer can use only a little,
- * so that a few peers together can't keep the others out.
+ * of it only while it has less than what is left. The other half is a reserve, of which each peer can use only a
+ * little, so that a few peers together can't keep the others out.
  */
 
 /** bytes that a peer can have from the reserve: with their default settings, clients send requests of up to 1 MiB */

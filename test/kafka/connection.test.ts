@@ -6,7 +6,13 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { ProtocolError } from '../../src/base/errors.js'
 import { APIS, decodeRequest, encodeResponse, ITEMS_MAX } from '../../src/kafka/codec.js'
-import { Connection, IN_FLIGHT_BYTES_MAX, REQUEST_BYTES_MAX, STRANGER_BYTES_MAX, versionsOf } from '../../src/kafka/connection.js'
+import {
+  Connection,
+  IN_FLIGHT_BYTES_MAX,
+  REQUEST_BYTES_MAX,
+  STRANGER_BYTES_MAX,
+  versionsOf
+} from '../../src/kafka/connection.js'
 import { BUDGET_BYTES, REQUEST_COST_BYTES, RequestBudget } from '../../src/kafka/request-budget.js'
 import { RequestMemory } from '../../src/kafka/request-memory.js'
 import { eventually } from '../cluster/eventually.js'

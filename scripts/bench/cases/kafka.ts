@@ -68,8 +68,9 @@ export const kafka: BenchCase = {
       await besideNative(context, member, testnet, data)
       await oneInFlight(context, member, testnet, python)
       await besideNoGateway(context, plain!, member)
-      await kills(context, testnet, python)
+      // before the kills: a node that was just restarted is busy, which would count as the CPU time without consumers
       await idleConsumers(context, testnet, python)
+      await kills(context, testnet, python)
     } finally {
       await member.leave()
       await testnet.stop()

@@ -259,8 +259,12 @@ async function stateOf (
   signal: AbortSignal
 ): Promise<'restored' | 'used' | 'foreign'> {
   const isCopyAt = async (from: Height): Promise<boolean | undefined> => {
-    for await (const { producer } of target.stream({ from, limit: 1, fresh: true, signal })) {
-      return bytesEqual(producer, copier)
+    // frames, because blocks whose data was erased count, too
+    for await (const { frames } of target.frames({ from, fresh: true, signal })) {
+      const frame = frames.find(({ kind, end }) => kind === BlockKind.data && end > from)
+      if (frame != null) {
+        return bytesEqual(frame.producer, copier)
+      }
     }
     return undefined
   }

@@ -87,6 +87,16 @@ describe('an erasure in the source of a pipeline', function () {
     expect(await target.pipeline('copy').info()).to.include({ openErasures: 0 })
   })
 
+  it('keeps the last block as the tail, so that conditional appends continue', async () => {
+    const before = await source.tail()
+    await source.erase([heights[2]!], { delayMs: 0 })
+    await eventually('the record is hidden', async () => (await valuesOf(source)).length === 2)
+    const { token, height } = await source.tail()
+
+    expect({ token, height }).to.deep.equal({ token: before.token, height: heights[2] })
+    await source.append({ value: 'edsger' }, { expectTail: token! })
+  })
+
   it('is completed by a group without a delivery', async () => {
     await source.erase([heights[0]!, heights[2]!], { delayMs: 0 })
     const group = source.group('readers', { from: 'start' })

@@ -205,6 +205,13 @@ describe('Kafka clients', function () {
 
     await stream.erase([1, 3], { delayMs: 0 })
     await eventually('the records are hidden', async () => await read() === '0 Alan\n2 Grace\n')
+    // the next segment has no records yet, so its master has to look for the last one
+    await eventually('the segment is sealed', async () => (await stream.info()).segments.length > 1)
+    await eventually(
+      'the end stays after the erased record',
+      async () => (await kcat(['-b', brokers, '-Q', '-t', 'people:0:-1']))!.out === 'people [0] offset 4\n'
+    )
+    expect(await read()).to.equal('0 Alan\n2 Grace\n')
   })
 
   it('find a stream of bytes, and offsets by time (where kcat is installed)', async function () {

@@ -21,7 +21,7 @@ const CONTROL_BLOCKS = 8
 export interface Tail {
   /** height after the last block of any kind */
   readonly end: Height
-  /** token of the last data block; undefined in a stream without data */
+  /** token of the last data block, even if its data was erased; undefined in a stream without data */
   readonly token?: string
   readonly height?: Height
   readonly timestamp?: Timestamp
@@ -62,7 +62,7 @@ export class StreamReads {
         batch => [...batch.blocks()].slice(-1),
         signal,
         // a new holder of the previous segment may still be copying it, but the master has it
-        { giveUpMs: this.#context.options.giveUpMs, node }
+        { giveUpMs: this.#context.options.giveUpMs, node, withErased: true }
       )
       const last = found.all.at(-1)
       if (last != null) {
@@ -231,7 +231,7 @@ export class StreamReads {
     until: Height,
     pick: (batch: VerifiedBatch) => readonly T[],
     signal: AbortSignal,
-    plan: Pick<ReadPlan, 'giveUpMs' | 'node'> = {}
+    plan: Pick<ReadPlan, 'giveUpMs' | 'node' | 'withErased'> = {}
   ): Promise<{ readonly all: T[], readonly kept: Height }> {
     for (let kept = 0;;) {
       const start = Math.max(from, kept)

@@ -603,7 +603,7 @@ describe('unary calls', () => {
           OPEN,
           encodeQuestion(OPEN, 'open', { segment: someId(2), openProof }).subarray(0, 34)
         )
-      ).to.throw(ProtocolError, 'nothing')
+      ).to.throw(ProtocolError, 'no proof')
     })
 
     it('has the same bytes as before', () => {

@@ -234,7 +234,7 @@ export class Machine implements SimMachine {
     const say = (format: string, ...args: unknown[]): void => {
       if (format.startsWith('quarantined segment')) {
         coverage.count('shards quarantined')
-      } else if (format.startsWith('%s is lost')) {
+      } else if (format.startsWith('declaring %s lost')) {
         coverage.count('nodes taken for lost')
       }
       trace?.(`${name}: ${format.replace(/%[sdeo]/g, () => String(args.shift()))}`)

@@ -453,10 +453,15 @@ class ReadThrottle {
     if (this.#connection.status !== 'open') {
       return
     }
-    if (this.#isBlocked || this.#resume != null) {
-      this.#connection.pause()
-    } else {
-      this.#connection.resume()
+    try {
+      if (this.#isBlocked || this.#resume != null) {
+        this.#connection.pause()
+      } else {
+        this.#connection.resume()
+      }
+    } catch (err) {
+      // libp2p throws once the peer has closed its end. In a timer, that would end the process
+      this.#connection.abort(err as Error)
     }
   }
 }

@@ -218,6 +218,25 @@ describe('the connection guard', () => {
     await answers(connection)
   })
 
+  it('closes a connection whose peer has closed its end while it was paused', async () => {
+    const clock = new ManualClock()
+    const libp2p = await node({ clock })
+    const connection = await (await peer()).dial(libp2p.getMultiaddrs())
+    await answers(connection)
+    const there = (rawMuxer(libp2p.getConnections()[0]!) as unknown as { maConn: { readStatus: string } }).maConn
+    for (let id = 10_001; id <= 10_001 + 2 * STREAMS_BURST; id += 2) {
+      rawMuxer(connection).sendFrame({ type: 1, flag: 1, streamID: id, length: 0 })
+      rawMuxer(connection).sendFrame({ type: 1, flag: 8, streamID: id, length: 0 })
+    }
+    await until(() => there.readStatus === 'paused')
+    // libp2p sets this after the peer's last bytes, even during a pause, and then throws if reading is resumed
+    there.readStatus = 'closed'
+    await clock.advance(15_000)
+
+    await until(() => connection.status !== 'open')
+    await answers(await (await peer()).dial(libp2p.getMultiaddrs()))
+  })
+
   it('does other work while it handles hundreds of new streams of one packet', async () => {
     const libp2p = await node()
     const connection = await (await peer()).dial(libp2p.getMultiaddrs())

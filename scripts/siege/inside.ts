@@ -35,6 +35,8 @@ const QUIET_SHARE = 0.2
 const GUESTS_BLOCKS_PER_SECOND = 50_000
 /** maximum factor by which the writer may be slower than on a quiet cluster */
 const SLOWER_MAX = 5
+/** lines that are printed of the log of a node that has ended */
+const LAST_LINES = 40
 
 const options = JSON.parse(process.argv[2]!) as SiegeOptions
 const network = options.pid == null ? undefined : Network.of(options.pid, NAMESPACES)
@@ -63,11 +65,13 @@ const testnet = await startTestnet({
   settings: index => ['--http', http[index]!, '--kafka', kafka[index]!],
   command: index => [...network?.command(index) ?? [], 'env', `NODE_OPTIONS=--import=${COLLECT}`]
 })
+let isOver = false
 try {
   const wrong = await Promise.race([siege(testnet), interrupted])
   console.log(wrong.length === 0 ? 'it held' : `it did not hold: ${wrong.join('; ')}`)
   process.exitCode = wrong.length === 0 ? 0 : 1
 } finally {
+  isOver = true
   // the parent process then removes the directory
   await testnet.stop()
 }
@@ -75,9 +79,14 @@ process.exit()
 
 async function siege (testnet: Testnet): Promise<string[]> {
   const wrong: string[] = []
-  testnet.nodes.forEach(({ exited }, index) => {
-    void exited.then(() => {
+  testnet.nodes.forEach(({ exited, data }, index) => {
+    void exited.then(async () => {
       wrong.push(`node ${index + 1} ended`)
+      if (!isOver) {
+        // the log is deleted with the folder
+        const lines = (await readFile(`${data}.log`, 'utf8')).split('\n').slice(-LAST_LINES)
+        console.log(`node ${index + 1} ended. The last lines of its log:\n${lines.join('\n')}`)
+      }
     })
   })
   const client = await connect({ peers: testnet.peers })

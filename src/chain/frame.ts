@@ -143,6 +143,11 @@ export class Frame {
     return this.hashesOf(index, index + 1)
   }
 
+  /** Returns the hash of the block before the one at an index; before the first one, that is the frame's `prevHash`. */
+  hashBefore (index: number): Uint8Array {
+    return index === 0 ? this.prevHash : this.hashOf(index - 1)
+  }
+
   /** Like `hashOf`, for the blocks `[from, to)`: their hashes, side by side. */
   hashesOf (from: number, to: number): Uint8Array {
     this.#checkKnown()
@@ -306,7 +311,7 @@ export class FrameBlock implements Block {
   }
 
   get prevHash (): Uint8Array {
-    return this.#index === 0 ? this.#frame.prevHash : this.#frame.hashOf(this.#index - 1)
+    return this.#frame.hashBefore(this.#index)
   }
 
   get hash (): Uint8Array {

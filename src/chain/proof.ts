@@ -67,14 +67,9 @@ export function encodeProofBlock (cursor: BlockCursor, hasData: boolean): Uint8A
 
 /** Returns the 112 bytes that the hash of the block at a cursor's position covers. */
 export function hashedHeaderOf (cursor: BlockCursor): Uint8Array {
-  const { frame, index, height, dataHash } = cursor
+  const block = encodeProofBlock(cursor, false)
 
-  return hashedHeader(
-    encodeProofBlock(cursor, false),
-    height,
-    dataHash,
-    index === 0 ? frame.prevHash : frame.hashOf(index - 1)
-  )
+  return hashedHeader(block, cursor.height, block.subarray(PROVEN.body), cursor.frame.hashBefore(cursor.index))
 }
 
 /** Completes a block's fields from a proof to the header that its hash covers. */

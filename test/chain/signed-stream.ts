@@ -50,7 +50,7 @@ export function runOf (
     tree.append(frame.leaves!)
     for (const cursor = frame.cursor(); cursor.next();) {
       if (cursor.height >= from && cursor.height < until) {
-        prevHash ??= Uint8Array.from(cursor.index === 0 ? frame.prevHash : frame.hashOf(cursor.index - 1))
+        prevHash ??= Uint8Array.from(frame.hashBefore(cursor.index))
         blocks.push(encodeProofBlock(cursor, frame.kind === BlockKind.data && cursor.height < to))
       }
     }

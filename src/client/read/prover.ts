@@ -290,7 +290,7 @@ export class Prover {
           const { height, index } = cursor
           // at a segment's first height, a read may begin with the previous segment's seal
           if (height >= from && height < until) {
-            prevHash ??= Uint8Array.from(index === 0 ? frame.prevHash : frame.hashOf(index - 1))
+            prevHash ??= Uint8Array.from(frame.hashBefore(index))
             const block = encodeProofBlock(cursor, hasData && height < to)
             bytes += block.length
             blocks.push(block)

@@ -201,7 +201,10 @@ describe('the connection guard', () => {
     await answers(await (await peer()).dial(libp2p.getMultiaddrs()))
   })
 
-  it('stops reading from a peer that opens and abandons streams, until its rate allows more', async () => {
+  /** Opens and abandons streams until the node stops reading. `there` is the node's end of the connection. */
+  async function pausedConnection (): Promise<
+    { clock: ManualClock, libp2p: Libp2p, connection: Connection, there: { readStatus: string } }
+  > {
     const clock = new ManualClock()
     const libp2p = await node({ clock })
     const connection = await (await peer()).dial(libp2p.getMultiaddrs())
@@ -212,6 +215,12 @@ describe('the connection guard', () => {
       rawMuxer(connection).sendFrame({ type: 1, flag: 8, streamID: id, length: 0 })
     }
     await until(() => there.readStatus === 'paused')
+
+    return { clock, libp2p, connection, there }
+  }
+
+  it('stops reading from a peer that opens and abandons streams, until its rate allows more', async () => {
+    const { clock, connection, there } = await pausedConnection()
     await clock.advance(15_000)
 
     expect(there.readStatus).to.equal('readable')
@@ -219,16 +228,7 @@ describe('the connection guard', () => {
   })
 
   it('closes a connection whose peer has closed its end while it was paused', async () => {
-    const clock = new ManualClock()
-    const libp2p = await node({ clock })
-    const connection = await (await peer()).dial(libp2p.getMultiaddrs())
-    await answers(connection)
-    const there = (rawMuxer(libp2p.getConnections()[0]!) as unknown as { maConn: { readStatus: string } }).maConn
-    for (let id = 10_001; id <= 10_001 + 2 * STREAMS_BURST; id += 2) {
-      rawMuxer(connection).sendFrame({ type: 1, flag: 1, streamID: id, length: 0 })
-      rawMuxer(connection).sendFrame({ type: 1, flag: 8, streamID: id, length: 0 })
-    }
-    await until(() => there.readStatus === 'paused')
+    const { clock, libp2p, connection, there } = await pausedConnection()
     // libp2p sets this after the peer's last bytes, even during a pause, and then throws if reading is resumed
     there.readStatus = 'closed'
     await clock.advance(15_000)

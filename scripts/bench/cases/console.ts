@@ -34,7 +34,7 @@ const PAGE_GOAL = 60
 const WORKER_GOAL = 250
 /** CPU time until the cluster is shown, in times of `catenary status` */
 const PICTURE_GOAL = 2
-/** a browser has started once it takes no more CPU time than this within that time */
+/** A browser has finished starting once it uses at most `cpuMs` of CPU time within `forMs`. */
 const QUIET_BROWSER = { cpuMs: 50, forMs: 1_000 }
 /** open pages while streams are quiet, and while they are written to */
 const QUIET_PAGES = 10

@@ -81,7 +81,7 @@ export class SimErasures {
       const isErased = this.#erased.has(height)
       must(
         found.has(secret) !== isErased,
-        () => `${secret} ${isErased ? 'was erased, and is there' : 'is gone, and nobody had it erased'}`
+        () => `${secret} ${isErased ? 'was erased, and is there' : 'is gone, but no erasure covers it'}`
       )
     }
     this.#world.coverage.count('blocks erased', this.#erased.size)

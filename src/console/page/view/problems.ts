@@ -48,7 +48,7 @@ export function problemsIn (
       ? [{
         isSevere: false,
         title: 'An unusual erasure was requested within the last 24 hours.',
-        text: 'It could not be canceled, or covers more than 10,000 blocks. If nobody expected it, a key was stolen.',
+        text: 'It could not be canceled, or covers more than 10,000 blocks. If it is unexpected, a key was stolen.',
         command: 'catenary stream erasures STREAM',
         runbook: 'CatenaryErasureUnusual'
       }]

@@ -205,7 +205,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
 
   // costs a tenth of a node's start-up, so it is loaded only if metrics are served
   const meter = endpointAt == null ? undefined : new (await import('../observe/prometheus.js')).PrometheusMeter()
-  const metricHistory = new MetricHistory(systemClock, meter)
+  const metricHistory = new MetricHistory(systemClock, log, meter)
   metricHistory.addProcess()
   const disk = new DiskWatch(storage, { clock: systemClock, log })
   let core: NodeCore | undefined

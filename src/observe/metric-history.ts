@@ -3,6 +3,7 @@ import { NO_METER } from '../base/meter.js'
 import { SERIES_INTERVALS_MAX } from '../protocols/observe/calls.js'
 import { SeriesHistory } from './series-history.js'
 import type { Clock } from '../base/clock.js'
+import type { Logger } from '../base/log.js'
 import type { Counter, Histogram, Meter, Reading } from '../base/meter.js'
 import type { Series } from '../protocols/observe/service.js'
 
@@ -24,16 +25,20 @@ type Source = (seconds: number) => number | ReadonlyMap<string, number>
 export class MetricHistory implements Meter {
   readonly name = 'history of metrics'
   readonly #clock: Pick<Clock, 'every' | 'nowMicros' | 'nowMs'>
+  readonly #log: Pick<Logger, 'error'>
   readonly #next: Meter
   readonly #history = new SeriesHistory({ everyMs: EVERY_MS, intervals: SERIES_INTERVALS_MAX, keysMax: METRICS_MAX })
   readonly #sources = new Map<string, Source>()
   readonly #counters = new Map<string, Counter>()
   readonly #histograms = new Map<string, Histogram>()
+  /** names of the metrics whose last reading failed */
+  readonly #failing = new Set<string>()
   #readMs = 0
   #stopTimer: (() => void) | undefined
 
-  constructor (clock: Pick<Clock, 'every' | 'nowMicros' | 'nowMs'>, next: Meter = NO_METER) {
+  constructor (clock: Pick<Clock, 'every' | 'nowMicros' | 'nowMs'>, log: Pick<Logger, 'error'>, next: Meter = NO_METER) {
     this.#clock = clock
+    this.#log = log
     this.#next = next
   }
 
@@ -135,10 +140,19 @@ export class MetricHistory implements Meter {
     this.#readMs = nowMs
 
     return [...this.#sources].flatMap(([name, read]) => {
-      const value = read(seconds)
-      return typeof value === 'number'
-        ? [[name, value] as const]
-        : [...value].map(([label, each]) => [`${name}:${label}`, each] as const)
+      try {
+        const value = read(seconds)
+        this.#failing.delete(name)
+        return typeof value === 'number'
+          ? [[name, value] as const]
+          : [...value].map(([label, each]) => [`${name}:${label}`, each] as const)
+      } catch (err) {
+        if (!this.#failing.has(name)) {
+          this.#failing.add(name)
+          this.#log.error('could not read the metric %s, so its history has a gap: %e', name, err)
+        }
+        return []
+      }
     })
   }
 }

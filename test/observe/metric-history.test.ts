@@ -7,7 +7,7 @@ describe('the history of metrics', () => {
   it('keeps gauges, rates and percentiles for an hour, and passes everything on', async () => {
     const clock = new ManualClock()
     const prometheus = new PrometheusMeter({ process: false })
-    const history = new MetricHistory(clock, prometheus)
+    const history = new MetricHistory(clock, { error: () => {} }, prometheus)
     const read = (name: string, afterMs = 0): number[] => [...history.read(afterMs).values.get(name) ?? []]
     let free = 7
     history.gauge('free', 'Free', () => free)
@@ -35,5 +35,31 @@ describe('the history of metrics', () => {
     await clock.advance(3_595_000)
     expect(read('free')).to.deep.equal(Array.from({ length: 720 }, () => 6))
     history.stop()
+  })
+
+  it('leaves a gap for a gauge that throws, logs that once, and keeps the others', async () => {
+    const clock = new ManualClock()
+    const errors: unknown[] = []
+    const history = new MetricHistory(clock, { error: (_format, name) => errors.push(name) })
+    let isBroken = true
+    history.gauge('broken', 'Broken', () => {
+      if (isBroken) {
+        throw new Error('the database is closed')
+      }
+      return 1
+    })
+    history.gauge('free', 'Free', () => 7)
+    history.start()
+
+    await clock.advance(10_000)
+    isBroken = false
+    await clock.advance(5_000)
+    history.stop()
+
+    expect(Object.fromEntries(history.read(0).values)).to.deep.equal({
+      broken: Float32Array.of(NaN, NaN, 1),
+      free: Float32Array.of(7, 7, 7)
+    })
+    expect(errors).to.deep.equal(['broken'])
   })
 })

@@ -1,13 +1,12 @@
 /** Keeps a node's metrics for an hour, whether or not anything scrapes them. */
 import { NO_METER } from '../base/meter.js'
-import { SERIES_INTERVALS_MAX } from '../protocols/observe/calls.js'
+import { METRICS_EVERY_MS, METRICS_INTERVALS } from '../protocols/observe/intervals.js'
 import { SeriesHistory } from './series-history.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Counter, Histogram, Meter, Reading } from '../base/meter.js'
 import type { Series } from '../protocols/observe/service.js'
 
-const EVERY_MS = 5_000
 /** each takes 2,880 bytes */
 const METRICS_MAX = 64
 /** Durations are counted in buckets, each 19 % wider than the one before it, from 10 µs to three minutes. */
@@ -27,7 +26,7 @@ export class MetricHistory implements Meter {
   readonly #clock: Pick<Clock, 'every' | 'nowMicros' | 'nowMs'>
   readonly #log: Pick<Logger, 'error'>
   readonly #next: Meter
-  readonly #history = new SeriesHistory({ everyMs: EVERY_MS, intervals: SERIES_INTERVALS_MAX, keysMax: METRICS_MAX })
+  readonly #history = new SeriesHistory({ everyMs: METRICS_EVERY_MS, intervals: METRICS_INTERVALS, keysMax: METRICS_MAX })
   readonly #sources = new Map<string, Source>()
   readonly #counters = new Map<string, Counter>()
   readonly #histograms = new Map<string, Histogram>()
@@ -47,7 +46,7 @@ export class MetricHistory implements Meter {
       this.#history.record(this.#clock.nowMicros() / 1000, () => this.#values())
     }
     record()
-    this.#stopTimer = this.#clock.every(EVERY_MS, record)
+    this.#stopTimer = this.#clock.every(METRICS_EVERY_MS, record)
   }
 
   stop (): void {

@@ -7,6 +7,9 @@ import type { Place } from './view/address.js'
 import type { NodeRow, StreamRow } from './worker/overview.js'
 import type { RatesView } from './worker/write-rates.js'
 
+/** number of commands that the page of the cluster lists */
+export const RECENT_EVENTS = 5
+
 /** How a value is known. */
 export type Mark =
   /** follows from the stream's id through hashes, and a majority of the responsible nodes has confirmed it */

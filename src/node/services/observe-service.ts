@@ -2,7 +2,8 @@
 import { GrowthHistory } from '../../observe/growth-history.js'
 import { SeriesHistory } from '../../observe/series-history.js'
 import { Job } from '../../actors/runtime/job.js'
-import { HISTORY_INTERVALS_MAX, HISTORY_STREAMS_MAX, SERIES_MAX } from '../../protocols/observe/calls.js'
+import { HISTORY_STREAMS_MAX, SERIES_MAX } from '../../protocols/observe/calls.js'
+import { HISTORY_EVERY_MS, HISTORY_INTERVALS } from '../../protocols/observe/intervals.js'
 import { judged, NodeStatusReader } from './node-status.js'
 import type { Logger } from '../../base/log.js'
 import type { SegmentId, StreamId } from '../../chain/index.js'
@@ -22,12 +23,11 @@ import type { NodeStatusOptions } from './node-status.js'
 
 /** how often the shards are compared with their last state while someone watches, in ms: once for all watchers */
 const LOOK_EVERY_MS = 2_000
-const RECORD_EVERY_MS = 30_000
 /** number of removed segments that are remembered for watchers: those that are further behind get everything */
 const GONE_MAX = 1_024
 /** smaller changes of the free disk space don't count */
 const ROOM_STEP_BYTES = 16 * 1024 * 1024
-const NO_SERIES: Series = { endMs: 0, everyMs: RECORD_EVERY_MS, count: 0, values: new Map() }
+const NO_SERIES: Series = { endMs: 0, everyMs: HISTORY_EVERY_MS, count: 0, values: new Map() }
 const NO_RETENTION = { bytes: 0, ageMs: 0, segments: 0 }
 
 export interface NodeObserveServiceOptions extends NodeStatusOptions {
@@ -44,13 +44,13 @@ export class NodeObserveService extends Job implements ObserveService {
   readonly #options: NodeObserveServiceOptions
   readonly #status: NodeStatusReader
   readonly #history = new GrowthHistory({
-    everyMs: RECORD_EVERY_MS,
-    intervals: HISTORY_INTERVALS_MAX,
+    everyMs: HISTORY_EVERY_MS,
+    intervals: HISTORY_INTERVALS,
     keysMax: HISTORY_STREAMS_MAX
   })
   readonly #lags = new SeriesHistory({
-    everyMs: RECORD_EVERY_MS,
-    intervals: HISTORY_INTERVALS_MAX,
+    everyMs: HISTORY_EVERY_MS,
+    intervals: HISTORY_INTERVALS,
     keysMax: SERIES_MAX
   })
   /** the shards as they were last seen, with the revision in which they changed */
@@ -68,7 +68,7 @@ export class NodeObserveService extends Job implements ObserveService {
   #generation = 0
 
   constructor (options: NodeObserveServiceOptions) {
-    super('history of writes', RECORD_EVERY_MS, options)
+    super('history of writes', HISTORY_EVERY_MS, options)
     this.#options = options
     this.#status = new NodeStatusReader(options)
   }

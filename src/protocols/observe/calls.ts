@@ -5,18 +5,17 @@ import { ADMIN } from '../admin/calls.js'
 import { LISTED_MAX } from '../admin/status-codec.js'
 import { decodeReply, defineCall, defineCalls, encodeReply, messageOf } from '../wire/calls.js'
 import { choiceField, idField, integerField, NOTHING } from '../wire/fields.js'
+import { HISTORY_INTERVALS, METRICS_INTERVALS } from './intervals.js'
 import { ObserveAnswer as PbAnswer, ObserveRequest as PbRequest } from './observe.pb.js'
 import type { Call, DialerOf, ServiceOf } from '../wire/calls.js'
 import type { ObservedLine, Series, SeriesRequest, StatusChanges, StreamSize, WatchRequest } from './service.js'
 
 /** longest wait for a change: proxies may close connections that are silent for longer */
 export const WATCH_MS_MAX = 20_000
-/** most streams in a history, and most intervals */
+/** most streams in a history */
 export const HISTORY_STREAMS_MAX = 2_048
-export const HISTORY_INTERVALS_MAX = 120
-/** most metrics or groups in an answer, and most intervals */
+/** most metrics or groups in an answer */
 export const SERIES_MAX = 512
-export const SERIES_INTERVALS_MAX = 720
 /** most lines of the log in an answer */
 export const LINES_MAX = 1_000
 const LEVELS = ['error', 'info'] as const
@@ -70,7 +69,7 @@ const history = defineCall<PbRequest, PbAnswer, SeriesRequest, Series>({
   decodeAnswer: ({ history }) =>
     seriesOf(
       history!,
-      HISTORY_INTERVALS_MAX,
+      HISTORY_INTERVALS,
       history!.streams.map(({ streamId, blocks }) => [idField(streamId, 'stream id'), blocks])
     )
 })
@@ -88,7 +87,7 @@ const metrics = defineCall<PbRequest, PbAnswer, SeriesRequest, Series>({
     }
   }),
   decodeAnswer: ({ series }) =>
-    seriesOf(series!, SERIES_INTERVALS_MAX, series!.named.map(({ name, values }) => [name, values]))
+    seriesOf(series!, METRICS_INTERVALS, series!.named.map(({ name, values }) => [name, values]))
 })
 
 /** Returns how many seconds the groups that the node coordinates were behind within the last hour. */

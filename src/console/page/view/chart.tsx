@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks'
+import { HISTORY_EVERY_MS } from '../../../protocols/observe/intervals.js'
 import { duration, time } from './format.js'
 import type { JSX } from 'preact'
 
@@ -99,9 +100,9 @@ export function Chart ({ name, values, times: { everyMs, endMs }, format, marker
   )
 }
 
-/** A small line without axes, of intervals of 30 seconds. Screen readers get the number next to it. */
+/** A small line without axes for the history of a stream or a group. Screen readers get the number next to it. */
 export function Sparkline ({ values }: { readonly values: Float32Array | undefined }): JSX.Element {
-  const intervals = Math.max(values?.length ?? 0, SHORTEST_MS / 30_000)
+  const intervals = Math.max(values?.length ?? 0, SHORTEST_MS / HISTORY_EVERY_MS)
 
   return (
     <svg class='spark' viewBox={`0 0 ${WIDTH} ${HEIGHT}`} preserveAspectRatio='none' aria-hidden='true'>

@@ -1,5 +1,6 @@
 import { Fragment } from 'preact'
 import { useState } from 'preact/hooks'
+import { RECENT_EVENTS } from '../messages.js'
 import { hashOf, streamHash } from './address.js'
 import { Chart, minuteOf } from './chart.js'
 import { Command } from './command.js'
@@ -343,8 +344,6 @@ function Ongoing ({ nodes }: { readonly nodes: readonly NodeRow[] }): JSX.Elemen
   )
 }
 
-const EVENTS_SHOWN = 5
-
 function RecentEvents ({ state: { recent, ratesCommand } }: { readonly state: State }): JSX.Element {
   return (
     <section aria-labelledby='recent'>
@@ -356,7 +355,7 @@ function RecentEvents ({ state: { recent, ratesCommand } }: { readonly state: St
       </h2>
       {recent == null ? <Waiting command={ratesCommand} /> : (
         <ul class='plain recent'>
-          {recent.events?.slice(0, EVENTS_SHOWN).map(({ key, timestamp, by, text, mark }) => (
+          {recent.events?.slice(0, RECENT_EVENTS).map(({ key, timestamp, by, text, mark }) => (
             <li key={key}>
               <span class='quiet' title={ago(timestamp, Date.now())}>
                 <MarkOf mark={mark} bare />{' '}

@@ -1,6 +1,7 @@
 /** Follows the state of the cluster: every node reports what changes on it. */
 import { AnySignal } from '../../../base/abort.js'
 import { NotAllowedError } from '../../../base/errors.js'
+import { HISTORY_EVERY_MS } from '../../../protocols/observe/intervals.js'
 import { healthOf } from './health.js'
 import { overviewOf } from './overview.js'
 import { merged } from './series.js'
@@ -26,8 +27,6 @@ const QUIET_MS = 8_000
 /** longest wait for a change on a node */
 const WAIT_MS = 15_000
 const RETRY_MS = 2_000
-/** how often histories are read, and nodes that the page doesn't stay connected to */
-const HISTORY_MS = 30_000
 
 export interface ClusterWatchOptions {
   readonly client: Pick<Client, 'listStreams' | 'peers'>
@@ -72,6 +71,7 @@ export class ClusterWatch {
   /** height of the catalog as of which the streams were listed */
   #listedAsOf = 0
   #overview: Overview | undefined
+  readonly #first = Promise.withResolvers<void>()
   #hasChanged = false
   #hasNewRates = false
   /** the overview that the page has, without its numbers, and when it was sent */
@@ -83,6 +83,11 @@ export class ClusterWatch {
 
   get overview (): Overview | undefined {
     return this.#overview
+  }
+
+  /** resolves once there is an overview */
+  get ready (): Promise<void> {
+    return this.#first.promise
   }
 
   /** the nodes that answer */
@@ -158,6 +163,7 @@ export class ClusterWatch {
       this.#sent = { outline, atMs: nowMs, isNewest: true }
       this.#options.onOverview(overview, this.#hasNewRates ? this.#rates.read() : undefined)
       this.#hasNewRates = false
+      this.#first.resolve()
     }
   }
 
@@ -195,7 +201,8 @@ export class ClusterWatch {
           await clock.delay(RETRY_MS, signal)
         }
       }
-      await (isKept ? undefined : clock.delay(HISTORY_MS, signal))
+      // a node that the page doesn't stay connected to is visited when it has more history
+      await (isKept ? undefined : clock.delay(HISTORY_EVERY_MS, signal))
     }
   }
 
@@ -234,7 +241,7 @@ export class ClusterWatch {
   async #readHistories (node: WatchedNode, signal: AbortSignal): Promise<void> {
     const { connector, clock, onNoHistory } = this.#options
     const isEarly = node.metrics?.count === 0 || this.#isWorking(node)
-    if (clock.nowMs() - node.historyMs < (isEarly ? PROGRESS_MS : HISTORY_MS)) {
+    if (clock.nowMs() - node.historyMs < (isEarly ? PROGRESS_MS : HISTORY_EVERY_MS)) {
       return
     }
     node.historyMs = clock.nowMs()

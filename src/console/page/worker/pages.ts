@@ -2,6 +2,8 @@
 import { systemClock } from '../../../base/clock.js'
 import { NotAllowedError } from '../../../base/errors.js'
 import { sourceOfGroupStream } from '../../../chain/index.js'
+import { METRICS_EVERY_MS } from '../../../protocols/observe/intervals.js'
+import { RECENT_EVENTS } from '../messages.js'
 import { CatalogEvents, NodeLogs } from './events.js'
 import { readGroup, readGroups } from './groups.js'
 import { readPipelines } from './pipelines.js'
@@ -16,12 +18,6 @@ import type { Overview } from './overview.js'
 /** how often the main content of a page is read again, and everything else on it, in ms */
 const MAIN_MS = 3_000
 const ASIDE_MS = 15_000
-/** the cluster's page draws its main content first, without competing with the verification of the catalog */
-const FIRST_DRAW_MS = 500
-/** the interval of the nodes' metrics */
-const METRICS_MS = 5_000
-/** number of commands on the cluster's page, besides those about nodes */
-const RECENT_MAX = 5
 /** a longer catalog, in blocks, is only read for the page of events */
 const RECENT_CATALOG_MAX = 20_000
 
@@ -46,13 +42,7 @@ export class Pages {
 
   /** Reads for a page until the signal aborts, and sends it what has changed. */
   async read (place: Place, signal: AbortSignal, send: (message: FromWorker) => void): Promise<void> {
-    const isFirst = this.#cluster.overview == null
-    while (this.#cluster.overview == null && !signal.aborted) {
-      await systemClock.delay(100, signal)
-    }
-    if (isFirst && place.page === 'cluster') {
-      await systemClock.delay(FIRST_DRAW_MS, signal)
-    }
+    await this.#cluster.ready
     await Promise.all(
       this.#sourcesOf(place).map(async ([everyMs, read]) => {
         for (let sent = ''; !signal.aborted; await systemClock.delay(everyMs, signal)) {
@@ -130,7 +120,7 @@ export class Pages {
       const events = await this.#catalog.read(catalogEnd, signal)
       return {
         type: 'recent',
-        events: events.filter(({ isAboutNodes }, at) => at < RECENT_MAX || isAboutNodes === true)
+        events: events.filter(({ isAboutNodes }, at) => at < RECENT_EVENTS || isAboutNodes === true)
       }
     } catch {
       return undefined // the rest of the page names the missing right, or the nodes that don't answer
@@ -152,7 +142,7 @@ export class Pages {
     const { connector, pool } = this.#connected
     let metrics: Series | undefined
 
-    return [METRICS_MS, async (_, signal) => {
+    return [METRICS_EVERY_MS, async (_, signal) => {
       const peer = this.#cluster.peers.find(peer => peer.peerId === peerId)
       if (peer == null) {
         return undefined

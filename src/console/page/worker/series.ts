@@ -1,8 +1,7 @@
+import { METRICS_INTERVALS } from '../../../protocols/observe/intervals.js'
 import type { Series } from '../../../protocols/observe/service.js'
 
 const HOUR_MS = 3_600_000
-/** a node that reports shorter intervals can't make the page allocate more */
-const INTERVALS_MAX = 720
 
 /**
  * Combines what was known with what a node has sent, up to an hour of it. Intervals that neither has are NaN, such as
@@ -16,7 +15,8 @@ export function merged (known: Series | undefined, more: Series): Series {
   const { everyMs } = more
   const endMs = Math.max(...parts.map(({ endMs }) => endMs))
   const startMs = Math.max(endMs - HOUR_MS, Math.min(...parts.map(({ endMs, count }) => endMs - count * everyMs)))
-  const count = Math.min(INTERVALS_MAX, Math.floor((endMs - startMs) / everyMs))
+  // a node that reports shorter intervals can't make the page allocate more
+  const count = Math.min(METRICS_INTERVALS, Math.floor((endMs - startMs) / everyMs))
   const values = new Map<string, Float32Array>()
   for (const part of parts) {
     const offset = count - part.count - (endMs - part.endMs) / everyMs

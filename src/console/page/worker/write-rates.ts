@@ -1,8 +1,6 @@
 /** Adds up the histories of all nodes, because a stream's master changes. */
+import { HISTORY_INTERVALS } from '../../../protocols/observe/intervals.js'
 import type { Series } from '../../../protocols/observe/service.js'
-
-/** number of intervals that are shown */
-const INTERVALS = 120
 
 /** Blocks per second in each interval, the oldest first. */
 export interface RatesView {
@@ -26,24 +24,24 @@ export class WriteRates {
   add ({ endMs, everyMs, count, values: blocks }: Series): void {
     const to = endMs / everyMs
     const from = to - count
-    if (count === 0 || count > INTERVALS) {
+    if (count === 0 || count > HISTORY_INTERVALS) {
       return
     }
     this.#everyMs = everyMs
     // the places of the oldest intervals are used again
     for (const values of this.#streams.values()) {
-      for (let interval = Math.max(this.#to, to - INTERVALS); interval < to; interval++) {
-        values[interval % INTERVALS] = 0
+      for (let interval = Math.max(this.#to, to - HISTORY_INTERVALS); interval < to; interval++) {
+        values[interval % HISTORY_INTERVALS] = 0
       }
     }
     this.#to = Math.max(this.#to, to)
-    this.#from = Math.max(Math.min(this.#from, from), this.#to - INTERVALS)
+    this.#from = Math.max(Math.min(this.#from, from), this.#to - HISTORY_INTERVALS)
     for (const [stream, written] of blocks) {
-      const values = this.#streams.get(stream) ?? new Float32Array(INTERVALS)
+      const values = this.#streams.get(stream) ?? new Float32Array(HISTORY_INTERVALS)
       this.#streams.set(stream, values)
       written.forEach((value, at) => {
         if (from + at >= this.#from) {
-          values[(from + at) % INTERVALS]! += value
+          values[(from + at) % HISTORY_INTERVALS]! += value
         }
       })
     }
@@ -55,7 +53,7 @@ export class WriteRates {
     const total = new Float32Array(length)
     const streams = new Map<string, Float32Array>()
     for (const [stream, values] of this.#streams) {
-      const rates = Float32Array.from({ length }, (_, at) => values[(this.#from + at) % INTERVALS]! / seconds)
+      const rates = Float32Array.from({ length }, (_, at) => values[(this.#from + at) % HISTORY_INTERVALS]! / seconds)
       if (rates.some(rate => rate > 0)) {
         streams.set(stream, rates)
         rates.forEach((rate, at) => {

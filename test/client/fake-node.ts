@@ -673,6 +673,7 @@ export class FakeConnector implements NodeConnector {
   // the web console observes real nodes only
   readonly watch = unobserved
   readonly history = unobserved
+  readonly byteHistory = unobserved
   readonly logLines = unobserved
   readonly metrics = unobserved
   readonly lags = unobserved

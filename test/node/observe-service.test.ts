@@ -4,8 +4,12 @@ import { ManualClock } from '../manual-clock.js'
 import type { StatusChanges } from '../../src/protocols/observe/service.js'
 
 describe("a node's service for observers", () => {
-  const ownerOf = (stream: string): { stream: string, role: string, commitEnd: number } => ({
-    ...{ segment: stream, descriptor: { number: 0, settings: {} }, store: {}, status: {} },
+  const ownerOf = (
+    stream: string
+  ): { stream: string, role: string, commitEnd: number, descriptor: object, store: object } => ({
+    ...{ segment: stream, status: {} },
+    descriptor: { number: 0, settings: {} },
+    store: { usedBytes: 100 },
     stream,
     role: 'master',
     commitEnd: 0
@@ -23,7 +27,10 @@ describe("a node's service for observers", () => {
       access: {
         may: (_caller: string, right: string, on?: { stream: string }) => right === 'find' && on?.stream === 'orders'
       },
-      shards: { owners: [orders, ownerOf('secret')], bytesOf: () => 7 },
+      shards: {
+        owners: [orders, ownerOf('secret')],
+        bytesOf: (_owner: object, from?: number) => from === 0 ? 1_050 : 7
+      },
       catalog: { byStream: () => undefined, state: { end: 1, parts: new Map([['members', { members: new Map() }]]) } },
       members: { all: () => [] },
       host: { addresses: () => [] },
@@ -55,6 +62,20 @@ describe("a node's service for observers", () => {
     orders.role = 'follower'
     await clock.advance(2_000)
     expect(answer.status?.shards.map(({ role }) => role)).to.deep.equal(['follower'])
+  })
+
+  it('records the bytes that were written, also across segments of which the older ones are trimmed', async () => {
+    service.start()
+    await clock.advance(1)
+    orders.store = { usedBytes: 400 }
+    await clock.advance(30_000)
+    Object.assign(orders, { descriptor: { number: 1 }, store: { usedBytes: 50 } })
+    await clock.advance(30_000)
+    await service.stop()
+
+    expect(Object.fromEntries((await service.byteHistory({ afterMs: 0 }, 'page')).values)).to.deep.equal({
+      orders: Float32Array.of(300, 650)
+    })
   })
 
   it('reports lags and sizes only of streams that the caller may find', async () => {

@@ -246,6 +246,15 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
           values: new Map([[someId(3), Float32Array.of(0.5, 1e9)]])
         }
       },
+      byteHistory: {
+        request: { afterMs: 1_700_000_000_000 },
+        answer: {
+          endMs: 1_700_000_070_000,
+          everyMs: 30_000,
+          count: 2,
+          values: new Map([[someId(3), Float32Array.of(0.5, 1e9)]])
+        }
+      },
       metrics: {
         request: { afterMs: 1_700_000_000_000 },
         answer: {

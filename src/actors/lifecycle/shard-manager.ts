@@ -240,9 +240,13 @@ export class ShardManager {
     return this.#masterships
   }
 
-  /** Returns the size of one copy of an open segment's stream. */
-  bytesOf (owner: SegmentOwner): number {
-    return this.#bytes.of(owner, undefined, false)
+  /**
+   * Returns the size of one copy of an open segment's stream.
+   *
+   * @param from - number of the first segment to count @default the first one that is kept
+   */
+  bytesOf (owner: SegmentOwner, from?: number): number {
+    return this.#bytes.of(owner, from, false)
   }
 
   owner (segment: SegmentId): SegmentOwner | undefined {

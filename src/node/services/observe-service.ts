@@ -28,7 +28,17 @@ const GONE_MAX = 1_024
 /** smaller changes of the free disk space don't count */
 const ROOM_STEP_BYTES = 16 * 1024 * 1024
 const NO_SERIES: Series = { endMs: 0, everyMs: HISTORY_EVERY_MS, count: 0, values: new Map() }
+const WRITES = { everyMs: HISTORY_EVERY_MS, intervals: HISTORY_INTERVALS, keysMax: HISTORY_STREAMS_MAX }
 const NO_RETENTION = { bytes: 0, ageMs: 0, segments: 0 }
+
+interface Written {
+  readonly blocks: number
+  /** counted from the first recording. The size of the stream is no substitute, because trimming reduces it */
+  readonly bytes: number
+  /** number and size of the open segment */
+  readonly number: number
+  readonly usedBytes: number
+}
 
 export interface NodeObserveServiceOptions extends NodeStatusOptions {
   readonly log: Logger
@@ -43,11 +53,10 @@ export interface NodeObserveServiceOptions extends NodeStatusOptions {
 export class NodeObserveService extends Job implements ObserveService {
   readonly #options: NodeObserveServiceOptions
   readonly #status: NodeStatusReader
-  readonly #history = new GrowthHistory({
-    everyMs: HISTORY_EVERY_MS,
-    intervals: HISTORY_INTERVALS,
-    keysMax: HISTORY_STREAMS_MAX
-  })
+  readonly #history = new GrowthHistory(WRITES)
+  readonly #byteHistory = new GrowthHistory(WRITES)
+  /** of the streams that this node was master of at the last recording */
+  #written: ReadonlyMap<StreamId, Written> = new Map()
   readonly #lags = new SeriesHistory({
     everyMs: HISTORY_EVERY_MS,
     intervals: HISTORY_INTERVALS,
@@ -74,13 +83,20 @@ export class NodeObserveService extends Job implements ObserveService {
   }
 
   protected run (): void {
-    const totals = new Map<string, number>()
-    for (const { role, stream, commitEnd } of this.#options.shards.owners) {
-      if (role === 'master') {
-        totals.set(stream, Math.max(commitEnd, totals.get(stream) ?? 0))
+    const { clock, shards } = this.#options
+    const written = new Map<StreamId, Written>()
+    for (const owner of shards.owners) {
+      const { role, stream, commitEnd, descriptor: { number }, store: { usedBytes } } = owner
+      if (role === 'master' && number > (written.get(stream)?.number ?? -1)) {
+        const before = this.#written.get(stream) ?? { bytes: 0, number, usedBytes }
+        const grown = (before.number === number ? usedBytes : shards.bytesOf(owner, before.number)) - before.usedBytes
+        written.set(stream, { blocks: commitEnd, bytes: before.bytes + Math.max(0, grown), number, usedBytes })
       }
     }
-    this.#history.record(this.#options.clock.nowMicros() / 1000, totals)
+    this.#written = written
+    const nowMs = clock.nowMicros() / 1000
+    this.#history.record(nowMs, new Map([...written].map(([stream, { blocks }]) => [stream, blocks])))
+    this.#byteHistory.record(nowMs, new Map([...written].map(([stream, { bytes }]) => [stream, bytes])))
   }
 
   /** @param lags - in seconds, by the id of the group's stream */
@@ -112,6 +128,10 @@ export class NodeObserveService extends Job implements ObserveService {
 
   async history ({ afterMs }: SeriesRequest, caller: string): Promise<Series> {
     return this.#visible(this.#history.read(afterMs), caller)
+  }
+
+  async byteHistory ({ afterMs }: SeriesRequest, caller: string): Promise<Series> {
+    return this.#visible(this.#byteHistory.read(afterMs), caller)
   }
 
   async lags ({ afterMs }: SeriesRequest, caller: string): Promise<Series> {

@@ -63,15 +63,21 @@ const history = defineCall<PbRequest, PbAnswer, SeriesRequest, Series>({
       endMs: BigInt(endMs),
       everyMs,
       count,
-      streams: [...values].map(([stream, blocks]) => ({ streamId: idToHash(stream), blocks: bytesOf(blocks) }))
+      streams: [...values].map(([stream, each]) => ({ streamId: idToHash(stream), written: bytesOf(each) }))
     }
   }),
   decodeAnswer: ({ history }) =>
     seriesOf(
       history!,
       HISTORY_INTERVALS,
-      history!.streams.map(({ streamId, blocks }) => [idField(streamId, 'stream id'), blocks])
+      history!.streams.map(({ streamId, written }) => [idField(streamId, 'stream id'), written])
     )
+})
+
+/** Returns how many bytes were written to the node's streams within the last hour. */
+const byteHistory = defineCall<PbRequest, PbAnswer, SeriesRequest, Series>({
+  ...history,
+  ...seriesRequest('byteHistory')
 })
 
 /** Returns the node's metrics of the last hour. */
@@ -166,14 +172,14 @@ export const OBSERVE = defineCalls(
       }
     )
   },
-  { watch, history, logLines, metrics, lags, sizes }
+  { watch, history, byteHistory, logLines, metrics, lags, sizes }
 )
 
 export type ObserveService = ServiceOf<typeof OBSERVE>
 export type ObserveDialer = DialerOf<typeof OBSERVE>
 
 function seriesRequest (
-  field: 'history' | 'lags' | 'metrics'
+  field: 'byteHistory' | 'history' | 'lags' | 'metrics'
 ): Pick<Call<PbRequest, PbAnswer, SeriesRequest, Series>, 'asks' | 'decodeRequest' | 'encodeRequest' | 'right'> {
   return {
     right: 'observe',

@@ -11,6 +11,7 @@ export interface ObserveRequest {
   metrics?: HistoryAfter
   lags?: HistoryAfter
   sizes: boolean
+  byteHistory?: HistoryAfter
 }
 
 export namespace ObserveRequest {
@@ -51,6 +52,11 @@ export namespace ObserveRequest {
         if ((obj.sizes != null && obj.sizes !== false)) {
           w.uint32(48)
           w.bool(obj.sizes)
+        }
+
+        if (obj.byteHistory != null) {
+          w.uint32(58)
+          HistoryAfter.codec().encode(obj.byteHistory, w)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -99,6 +105,12 @@ export namespace ObserveRequest {
             }
             case 6: {
               obj.sizes = reader.bool()
+              break
+            }
+            case 7: {
+              obj.byteHistory = HistoryAfter.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.byteHistory
+              })
               break
             }
             default: {
@@ -648,7 +660,7 @@ export namespace History {
 
 export interface StreamHistory {
   streamId: Uint8Array
-  blocks: Uint8Array
+  written: Uint8Array
 }
 
 export namespace StreamHistory {
@@ -666,9 +678,9 @@ export namespace StreamHistory {
           w.bytes(obj.streamId)
         }
 
-        if ((obj.blocks != null && obj.blocks.byteLength > 0)) {
+        if ((obj.written != null && obj.written.byteLength > 0)) {
           w.uint32(18)
-          w.bytes(obj.blocks)
+          w.bytes(obj.written)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -677,7 +689,7 @@ export namespace StreamHistory {
       }, (reader, length, opts = {}) => {
         const obj: any = {
           streamId: NO_BYTES,
-          blocks: NO_BYTES
+          written: NO_BYTES
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -691,7 +703,7 @@ export namespace StreamHistory {
               break
             }
             case 2: {
-              obj.blocks = reader.bytes()
+              obj.written = reader.bytes()
               break
             }
             default: {

@@ -3,7 +3,7 @@
  * start, as a majority of its shards reports it. The same majority decides the catalog's content anyway.
  */
 import { Backoff } from '../base/backoff.js'
-import { bytesEqual, majority, sha256 } from '../chain/index.js'
+import { bytesEqual, concat, majority, sha256 } from '../chain/index.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { CatalogSnapshotPart } from '../protocols/admin/service.js'
@@ -101,7 +101,7 @@ async function inheritOnce (
 export async function inheritedState (
   shards: readonly string[],
   ask: Ask,
-  log: Logger
+  log: (format: string, ...args: unknown[]) => void
 ): Promise<Uint8Array | undefined> {
   const told = await Promise.all(shards.map(async peer => {
     try {
@@ -131,13 +131,13 @@ export async function inheritedState (
  * sent invalid data.
  */
 async function wholeState (peer: string, hash: Uint8Array, ask: Ask): Promise<Uint8Array | undefined> {
-  let state = new Uint8Array(0)
+  let state: Uint8Array = new Uint8Array(0)
   while (state.length < STATE_BYTES_MAX) {
     const { state: more, hash: told } = await ask(peer, state.length) ?? {}
     if (more == null || more.length === 0 || told == null || !bytesEqual(told, hash)) {
       return undefined
     }
-    state = Buffer.concat([state, more])
+    state = concat([state, more])
     if (bytesEqual(sha256(state), hash)) {
       return state
     }

@@ -214,8 +214,8 @@ export class ClusterAccess {
   }
 
   /**
-   * Lists effective permissions and their sources. Operators see all of them, other clients see those of their own key
-   * and streams.
+   * Lists effective permissions and their sources. Operators and observers see all of them, other clients see those of
+   * their own key and streams.
    */
   async list (options: AccessListOptions = {}): Promise<AccessEntry[]> {
     const { signal, ...asked } = LIST.of(options)

@@ -434,13 +434,15 @@ export class NodeAdminService implements AdminService {
   async askAccess (asked: AskAccess, caller: string): Promise<AccessEntry[]> {
     const { access, catalog, clock } = this.#options
     const now = clock.nowMicros()
+    // observers may read the catalog, which contains all entries
+    const seesAll = access.may(caller, 'observe')
 
     const told = await judged(
       this.#options.clock,
       entriesOf(catalog.rules, asked),
       ({ subject, pattern, stream, until = Infinity }) =>
         until > now && (
-          isMeant(catalog.rules, subject, caller) ||
+          seesAll || isMeant(catalog.rules, subject, caller) ||
           access.may(caller, 'alter', stream == null ? { name: pattern } : { stream })
         )
     )

@@ -353,7 +353,7 @@ const attest = defineCall<PbRequest, PbAnswer, AttestRequest, Uint8Array>({
 
 /**
  * Lists the rules that give a peer its permissions: the caller's own, and those of others on streams where the caller
- * is an admin.
+ * is an admin. Observers get all of them.
  */
 const askAccess = defineCall<PbRequest, PbAnswer, AskAccess, AccessEntry[]>({
   right: 'describe',
@@ -385,11 +385,11 @@ const askAccess = defineCall<PbRequest, PbAnswer, AskAccess, AccessEntry[]>({
 })
 
 /**
- * Returns the catalog's state at the beginning of its newest segment, for nodes that join. Includes the encoded state
- * from a given byte on; undefined if the node doesn't know it.
+ * Returns the catalog's state at the beginning of its newest segment, for joining nodes and the console. Includes the
+ * encoded state from a given byte on; undefined if the node doesn't know it.
  */
 const catalogSnapshot = defineCall<PbRequest, PbAnswer, CatalogSnapshotRequest, CatalogSnapshotPart | undefined>({
-  right: 'replicate',
+  right: 'observe',
   asks: ({ catalogSnapshot }) => catalogSnapshot != null,
   encodeRequest: ({ from }) => ({ catalogSnapshot: { whole: from != null, from: BigInt(from ?? 0) } }),
   decodeRequest: ({ catalogSnapshot }) =>

@@ -66,6 +66,18 @@ export function named<T> (name: string, check: () => T): T {
   }
 }
 
+/** Returns a parser that leaves a text unchanged, and reports the error of a library's check as a usage error. */
+export function checkedBy (check: (text: string) => unknown): (text: string) => string {
+  return text => {
+    try {
+      check(text)
+      return text
+    } catch (err) {
+      throw new UsageError((err as Error).message, { cause: err })
+    }
+  }
+}
+
 /** Rejects an option that is given twice, since it is unclear which value was meant. */
 function once<T> (name: string, parse: (text: string) => T): (given: unknown) => T {
   return given => {

@@ -47,6 +47,7 @@ export interface NodeArguments {
   /** address that serves the web console, and host names under which it may be opened */
   readonly console?: string
   readonly consoleHosts?: readonly string[]
+  readonly consoleDashboard?: string
   readonly log: 'text' | 'json'
   readonly logLevel: LogLevel
 }

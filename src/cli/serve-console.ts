@@ -1,23 +1,38 @@
+import { spawn } from 'node:child_process'
 import { startConsole } from '../console/server.js'
 import type { Client } from '../client/index.js'
-import type { ConsoleOptions } from '../console/server.js'
-import type { Output } from './terminal.js'
+import type { ConsoleOptions, ConsoleServer } from '../console/server.js'
+import type { Output, Terminal } from './terminal.js'
 
 /**
- * Serves the console and prints its link. Returns the function that stops it.
+ * Serves the console and prints its link.
  *
  * @throws {InvalidArgumentError} as `startConsole`
  */
-export async function serveConsole (
-  client: Client,
-  options: ConsoleOptions,
-  output: Output
-): Promise<() => Promise<void>> {
-  const server = await startConsole(client, options)
-  await output.result({ event: 'console', url: server.url }, server.url)
-  output.note('open this link in a browser on this machine, and keep it secret: it lets others read what you may read')
+export async function serveConsole (client: Client, options: ConsoleOptions, output: Output): Promise<ConsoleServer> {
+  const server = await startConsole(client, {
+    ...options,
+    onCode: code => {
+      output.note(`a browser asks for a code. If it is yours, type ${code} there within a minute`)
+    }
+  })
+  const { origin } = new URL(server.url)
+  await output.result({ event: 'console', url: server.link, origin }, server.link)
+  output.note(
+    options.isPublic === true
+      ? 'open this link in a browser on this machine'
+      : `open this link in a browser on this machine. Or open ${origin}, and type the code that then appears here`
+  )
 
-  return async () => {
-    await server.stop()
+  return server
+}
+
+/** Opens a link in the user's browser, if the machine has a desktop. */
+export function openInBrowser (link: string, { env }: Terminal): void {
+  const isMac = process.platform === 'darwin'
+  if (isMac || (env.DISPLAY ?? env.WAYLAND_DISPLAY) != null) {
+    spawn(isMac ? 'open' : 'xdg-open', [link], { env, stdio: 'ignore', detached: true })
+      .on('error', () => {/* the link was printed */})
+      .unref()
   }
 }

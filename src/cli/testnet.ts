@@ -345,9 +345,9 @@ export async function runTestnet (
       stopConsole = async () => {
         await client.close()
       }
-      const stop = await serveConsole(client, {}, output)
+      const server = await serveConsole(client, { isPublic: testnet.isOpen }, output)
       stopConsole = async () => {
-        await stop()
+        await server.stop()
         await client.close()
       }
     }

@@ -8,6 +8,8 @@ import type { HttpAddress } from '../observe/http-address.js'
 export interface NodeConsoleOptions extends HttpAddress {
   /** host names under which the page may be opened, for example behind a proxy, besides IP addresses */
   readonly names: readonly string[]
+  /** address of a dashboard that the page links to */
+  readonly dashboard?: string | undefined
 }
 
 /** What the console uses of a node. */
@@ -29,10 +31,13 @@ export class NodeConsole {
     this.#options = options
     this.#log = log
     this.#site = new ConsoleSite({
-      prefix: '/',
       names: options.names.map(name => name.toLowerCase()),
       nodes: () => members.all(),
-      session: async () => ({ catalog: await client.cluster.catalog(), peers: members.all() })
+      session: async () => ({
+        catalog: await client.cluster.catalog(),
+        peers: members.all(),
+        dashboard: options.dashboard
+      })
     })
   }
 

@@ -1,12 +1,17 @@
 /** The console on the user's own machine, with the user's permissions. */
-import { randomBytes } from 'node:crypto'
 import { ALL } from '../access/rules.js'
+import { systemClock } from '../base/clock.js'
+import { Login } from './login.js'
 import { ConsoleSite } from './site.js'
+import type { Clock } from '../base/clock.js'
 import type { Client } from '../client/index.js'
+import type { ConsoleSession } from './site.js'
 
 export interface ConsoleServer {
-  /** address of the page. It contains a secret: anyone who has it can read what the user may read */
+  /** address of the page. Browsers that aren't signed in are asked for a code */
   readonly url: string
+  /** address that signs a browser on this machine in, and opens the page */
+  readonly link: string
   stop(): Promise<void>
 }
 
@@ -18,10 +23,16 @@ export interface ConsoleOptions {
    * to it. Scripts import `connect` from `./client.js`
    */
   readonly page?: string | undefined
+  /** address of a dashboard that the page links to */
+  readonly dashboard?: string | undefined
+  /** needs no code, and passes on none of the user's permissions: for clusters that are open @default false */
+  readonly isPublic?: boolean | undefined
+  /** tells the user a code to type into a browser that asks for one */
+  readonly onCode?: (code: string) => void
+  readonly clock?: Clock
 }
 
 const HOST = '127.0.0.1'
-const CODE_BYTES = 16
 /** how long the page can read with its credential; reloading it gets a new one */
 const CREDENTIAL_MS = 12 * 3_600_000
 
@@ -31,46 +42,51 @@ const CREDENTIAL_MS = 12 * 3_600_000
  * @param client - finds the nodes, and issues credentials for the page with its own key
  * @throws {InvalidArgumentError} if the port can't be used, or there is no page in the directory
  */
-export async function startConsole (client: Client, { port = 0, page }: ConsoleOptions = {}): Promise<ConsoleServer> {
-  const prefix = `/${randomBytes(CODE_BYTES).toString('base64url')}/`
+export async function startConsole (
+  client: Client,
+  { port = 0, page, dashboard, isPublic = false, onCode = () => {}, clock = systemClock }: ConsoleOptions = {}
+): Promise<ConsoleServer> {
+  const login = isPublic ? undefined : new Login(clock, onCode)
   const site = new ConsoleSite({
-    prefix,
+    login,
     page,
     names: [],
     nodes: () => client.peers,
     session: async holder => ({
-      ...await hasOwnPermissions(client)
-        ? {
-          credential: {
-            text: await client.access.credential({
-              holder,
-              rights: ['read', 'observe'],
-              streams: '*',
-              until: new Date(Date.now() + CREDENTIAL_MS)
-            }),
-            user: client.peerId
-          }
-        }
-        : {},
+      credential: isPublic ? undefined : await credentialFor(holder, client),
       catalog: await client.cluster.catalog(),
-      peers: client.peers
+      peers: client.peers,
+      dashboard
     })
   })
-
-  return {
-    url: `http://${HOST}:${await site.listen(port, HOST)}${prefix}`,
-    stop: async () => {
-      await site.stop()
-    }
+  const origin = `http://${HOST}:${await site.listen(port, HOST)}`
+  const url = `${origin}${login?.path ?? '/'}`
+  const stop = async (): Promise<void> => {
+    await site.stop()
+    await login?.stop()
+  }
+  try {
+    return { url, link: await login?.start(origin) ?? url, stop }
+  } catch (err) {
+    await stop()
+    throw err
   }
 }
 
 /**
- * Returns false if the user only has the permissions of everyone. The page's key has these, too, and nodes accept no
- * credential for them.
+ * Returns undefined if the user only has the permissions of everyone. The page's key has these, too, and nodes accept
+ * no credential for them.
  */
-async function hasOwnPermissions ({ access, peerId }: Client): Promise<boolean> {
-  const subjects = (await access.list()).map(({ subject }) => subject)
+async function credentialFor (holder: string, { access, peerId }: Client): Promise<ConsoleSession['credential']> {
+  const entries = await access.list({ peer: peerId })
+  if (entries.length > 0 && entries.every(({ subject }) => subject === ALL)) {
+    return undefined
+  }
+  const until = new Date(Date.now() + CREDENTIAL_MS)
 
-  return !subjects.includes(ALL) || subjects.some(subject => subject === peerId || subject.startsWith('@'))
+  return {
+    text: await access.credential({ holder, rights: ['read', 'observe'], streams: '*', until }),
+    user: peerId,
+    access: entries
+  }
 }

@@ -15,7 +15,9 @@ import { Pipes } from './pipes.js'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { CatalogPlace } from '../client/index.js'
+import type { AccessEntry } from '../protocols/admin/service.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
+import type { Login } from './login.js'
 
 /** What the page needs to connect, as JSON. */
 export interface ConsoleSession {
@@ -23,15 +25,17 @@ export interface ConsoleSession {
   readonly catalog: CatalogPlace
   readonly peers: readonly PeerAddresses[]
   /**
-   * lets the page's key read what the user may read, and the user's peer id. Without it, the page keeps a key of its
-   * own, to which an operator can grant permissions
+   * lets the page's key read what the user may read, with the user's peer id and permissions. Without it, the page
+   * keeps a key of its own, to which an operator can grant permissions
    */
-  readonly credential?: { readonly text: string, readonly user: string }
+  readonly credential?: { readonly text: string, readonly user: string, readonly access: readonly AccessEntry[] }
+  /** address of a dashboard that has more than the last hour */
+  readonly dashboard?: string | undefined
 }
 
 export interface SiteOptions {
-  /** part of the path before all of its own: `/`, or a secret between two of them */
-  readonly prefix: string
+  /** decides which browsers may use the site @default all */
+  readonly login?: Login | undefined
   /** host names under which the page may be opened, besides `localhost` and IP addresses */
   readonly names: readonly string[]
   /** the only nodes that the page can connect to */
@@ -154,8 +158,12 @@ export class ConsoleSite {
     })
     const path = this.#pathIn(request)
     const file = path == null ? undefined : (await this.#files)?.get(path.pathname || 'index.html')
-    if (path == null) {
-      reject(404, 'Open the link that the command has printed: it contains a code.')
+    const { login } = this.#options
+    // only pages ask for a code: the browser of an earlier run may still request other things
+    if (login != null && path == null && request.url?.split('?')[0]?.endsWith('/') === true) {
+      await login.answer(request, response)
+    } else if (path == null) {
+      reject(401, 'This browser is not signed in. Open the link that the command has printed.')
     } else if (request.method !== 'GET') {
       reject(405, 'The console is read-only.')
     } else if (file != null) {
@@ -173,12 +181,14 @@ export class ConsoleSite {
     }
   }
 
-  /** Returns the part of a request's URL after the prefix; undefined if it has another one. */
+  /** Returns the part of a request's URL after the page's path; undefined if it has another one, or no cookie. */
   #pathIn (
-    { url = '' }: IncomingMessage
+    request: IncomingMessage
   ): { readonly pathname: string, readonly searchParams: URLSearchParams } | undefined {
-    const { prefix } = this.#options
-    if (!URL.canParse(url, BASE)) {
+    const { url = '' } = request
+    const { login } = this.#options
+    const prefix = login?.path ?? '/'
+    if (!URL.canParse(url, BASE) || login?.admits(request) === false) {
       return undefined
     }
     const { pathname, searchParams } = new URL(url, BASE)

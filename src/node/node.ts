@@ -7,7 +7,12 @@ import { DiskWatch } from './disk-watch.js'
 import { MemberList } from '../cluster/member-list.js'
 import { ADDRESSES_MAX } from '../cluster/state/members.js'
 import { HttpEndpoint } from '../observe/http.js'
-import { HTTP_ADDRESS_LENGTH_MAX, parseHttpAddress } from '../observe/http-address.js'
+import {
+  HTTP_ADDRESS_LENGTH_MAX,
+  checkWebAddress,
+  parseHttpAddress,
+  WEB_ADDRESS_LENGTH_MAX
+} from '../observe/http-address.js'
 import { partLogger } from '../observe/log.js'
 import { MetricHistory } from '../observe/metric-history.js'
 import { RecentLines } from '../observe/recent-lines.js'
@@ -104,6 +109,8 @@ export interface NodeOptions {
    * @default only IP addresses and localhost
    */
   readonly consoleHosts?: readonly string[] | undefined
+  /** address of a dashboard that the console links to for more than the last hour @default no link */
+  readonly consoleDashboard?: string | undefined
   /**
    * where to find other nodes, and the secret with which they may join @default the addresses in the cluster file, and
    * none
@@ -139,6 +146,7 @@ const NODE_OPTIONS = new Options(
     kafkaCertificate: group<CertificateFiles>({ cert: path.needed, key: path.needed }),
     console: text(HTTP_ADDRESS_LENGTH_MAX),
     consoleHosts: listOf(text(HTTP_ADDRESS_LENGTH_MAX)).or([]),
+    consoleDashboard: text(WEB_ADDRESS_LENGTH_MAX),
     firstPeers: group<FirstPeersOptions>(FIRST_PEERS_TABLE),
     onLog: callback<LogSink>()
   } satisfies OptionTable<NodeOptions>
@@ -186,11 +194,13 @@ export async function createNode (options: NodeOptions): Promise<Node> {
     kafkaCertificate,
     console,
     consoleHosts,
+    consoleDashboard,
     firstPeers,
     onLog
   } = NODE_OPTIONS.of(options)
   const endpointAt = http == null ? undefined : parseHttpAddress(http)
   const consoleAt = console == null ? undefined : parseHttpAddress(console)
+  const dashboard = consoleDashboard == null ? undefined : checkWebAddress(consoleDashboard)
   const recentLines = new RecentLines()
   const logger = (part: string): Logger =>
     partLogger(part, line => {
@@ -274,7 +284,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
       kafka: gateway,
       ...webConsole == null || consoleAt == null
         ? {}
-        : { console: runtime => new webConsole(runtime, { ...consoleAt, names: consoleHosts }) },
+        : { console: runtime => new webConsole(runtime, { ...consoleAt, names: consoleHosts, dashboard }) },
       meter: metricHistory,
       metricHistory,
       tracer: await openTelemetry(),

@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from '../base/errors.js'
 
 /** characters of a host name and a port */
+export const WEB_ADDRESS_LENGTH_MAX = 2_048
 export const HTTP_ADDRESS_LENGTH_MAX = 260
 
 export interface HttpAddress {
@@ -24,4 +25,13 @@ export function parseHttpAddress (text: string): HttpAddress {
   }
 
   return { host: host === '*' ? undefined : host.replace(/^\[(.*)\]$/, '$1'), port }
+}
+
+/** Returns the address of a web page unchanged. @throws {InvalidArgumentError} if the text is something else */
+export function checkWebAddress (text: string): string {
+  if (!/^https?:\/\//.test(text) || !URL.canParse(text)) {
+    throw new InvalidArgumentError(`invalid address ${text}: expected one that begins with https:// or http://`)
+  }
+
+  return text
 }

@@ -26,7 +26,11 @@ export class MetricHistory implements Meter {
   readonly #clock: Pick<Clock, 'every' | 'nowMicros' | 'nowMs'>
   readonly #log: Pick<Logger, 'error'>
   readonly #next: Meter
-  readonly #history = new SeriesHistory({ everyMs: METRICS_EVERY_MS, intervals: METRICS_INTERVALS, keysMax: METRICS_MAX })
+  readonly #history = new SeriesHistory({
+    everyMs: METRICS_EVERY_MS,
+    intervals: METRICS_INTERVALS,
+    keysMax: METRICS_MAX
+  })
   readonly #sources = new Map<string, Source>()
   readonly #counters = new Map<string, Counter>()
   readonly #histograms = new Map<string, Histogram>()
@@ -35,7 +39,11 @@ export class MetricHistory implements Meter {
   #readMs = 0
   #stopTimer: (() => void) | undefined
 
-  constructor (clock: Pick<Clock, 'every' | 'nowMicros' | 'nowMs'>, log: Pick<Logger, 'error'>, next: Meter = NO_METER) {
+  constructor (
+    clock: Pick<Clock, 'every' | 'nowMicros' | 'nowMs'>,
+    log: Pick<Logger, 'error'>,
+    next: Meter = NO_METER
+  ) {
     this.#clock = clock
     this.#log = log
     this.#next = next

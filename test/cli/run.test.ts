@@ -633,6 +633,7 @@ describe('the command line', () => {
       kafkaCertificate: undefined,
       console: undefined,
       consoleHosts: undefined,
+      consoleDashboard: undefined,
       announce: undefined,
       expect: undefined,
       operator: undefined,

@@ -74,7 +74,7 @@ describe("a testnet's folder", () => {
     await runTestnet({ data, console: true }, terminal, new Output(terminal, false))
     stdout.end()
 
-    expect(await text(stdout)).to.match(/^http:\/\/127\.0\.0\.1:\d+\/[\w-]{22}\/$/m)
+    expect(await text(stdout)).to.match(/^http:\/\/127\.0\.0\.1:\d+\/$/m)
   })
 
   it('names a node that was killed, while the others keep running', async () => {

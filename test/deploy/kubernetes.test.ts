@@ -133,10 +133,20 @@ describe('the chart', () => {
   })
 
   it('serves the web console, and opens it to browsers under its name', () => {
-    const console = { enabled: true, host: 'console.example', tlsSecretName: 'tls', ingressClassName: '' }
+    const console = {
+      enabled: true,
+      host: 'console.example',
+      tlsSecretName: 'tls',
+      ingressClassName: '',
+      dashboard: 'https://grafana.example/d/1'
+    }
     const manifests = manifestsOf({ console }, 'orders')
     const { containers: [container] } = manifests.get('StatefulSet')!.spec['template'].spec
-    expect(container.args).to.include.members(['--console=0.0.0.0:8080', '--console-host=console.example'])
+    expect(container.args).to.include.members([
+      '--console=0.0.0.0:8080',
+      '--console-host=console.example',
+      '--console-dashboard=https://grafana.example/d/1'
+    ])
     expect(container.ports).to.deep.include({ name: 'console', containerPort: 8080 })
     // the last one: the pods' own is headless
     const { metadata: { name }, spec: { ports, selector } } = manifests.get('Service')! as Fields & Manifest

@@ -41,6 +41,8 @@ console:
   host: ""
   tlsSecretName: ""
   ingressClassName: ""
+  # address of a dashboard that the page links to for more than the last hour
+  dashboard: ""
 
 resources:
   requests:

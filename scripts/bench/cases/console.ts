@@ -115,7 +115,7 @@ async function withConsole (
   measure: (server: ConsoleServer, client: Client) => Promise<void>
 ): Promise<void> {
   await using client = await connect({ peers: (running.target as CatenaryTarget).peers })
-  const server = await startConsole(client)
+  const server = await startConsole(client, { isPublic: true })
   try {
     await measure(server, client)
   } finally {

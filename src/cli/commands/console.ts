@@ -1,4 +1,5 @@
-import { numberOption, textOption } from '../arguments.js'
+import { checkWebAddress } from '../../observe/http-address.js'
+import { checkedBy, numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { interrupted } from '../interrupted.js'
 
@@ -13,12 +14,25 @@ export const command = defineCommand('console', 'serve a web page that shows the
         'page',
         textOption('page', "directory of a web page to serve instead of the console's; its scripts import ./client.js")
       )
+      .option(
+        'dashboard',
+        textOption(
+          'dashboard',
+          'address of a dashboard that the page links to for more than an hour',
+          checkedBy(checkWebAddress)
+        )
+      )
+      .option('open', {
+        type: 'boolean',
+        default: true,
+        describe: 'open the page in a browser if the command runs in a terminal; --no-open only prints the link'
+      })
       .option('hashes', {
         type: 'boolean',
         default: false,
         describe: 'print the SHA-256 of the files of the page instead, to compare them with those that a node serves'
       })
-      .example('$0 console', 'print the link, and serve the page until Ctrl-C'),
+      .example('$0 console', 'open the page, and serve it until Ctrl-C'),
   runLocally: ({ hashes }) =>
     !hashes ? undefined : async ({ output }) => {
       const { consoleHashes } = await import('../../console/site.js')
@@ -27,10 +41,13 @@ export const command = defineCommand('console', 'serve a web page that shows the
         await output.result({ name, hash }, `${hash}  ${name}`)
       }
     },
-  run: ({ port, page }) => async ({ client, terminal, output }) => {
-    const { serveConsole } = await import('../serve-console.js')
-    const stop = await serveConsole(client, { port, page }, output)
+  run: ({ port, page, dashboard, open }) => async ({ client, terminal, output }) => {
+    const { openInBrowser, serveConsole } = await import('../serve-console.js')
+    const server = await serveConsole(client, { port, page, dashboard }, output)
+    if (open && output.isTerminal) {
+      openInBrowser(server.link, terminal)
+    }
     await interrupted(terminal.interrupt)
-    await stop()
+    await server.stop()
   }
 })

@@ -1,9 +1,9 @@
 import { isPeerId, PEERS_MAX } from '../../chain/index.js'
-import { parseHttpAddress } from '../../observe/http-address.js'
+import { checkWebAddress, parseHttpAddress } from '../../observe/http-address.js'
 import { LOG_LEVELS } from '../../observe/levels.js'
 import { describeObstacle } from '../../protocols/admin/stop-obstacle.js'
 import { shortAddress } from '../addresses.js'
-import { numberOption, sizeOption, textOption } from '../arguments.js'
+import { checkedBy, numberOption, sizeOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { followContext } from '../contexts.js'
 import { introduceNodes } from '../introduce-nodes.js'
@@ -28,14 +28,7 @@ const REPAIR_DELAY_S_MAX = 86_400
 const REPAIR_RATE_MIN = 1024 * 1024
 const LOST_AFTER_MINUTES_MAX = 30_000
 
-function checkHttpAddress (text: string): string {
-  try {
-    parseHttpAddress(text)
-    return text
-  } catch (err) {
-    throw new UsageError((err as Error).message, { cause: err })
-  }
-}
+const checkHttpAddress = checkedBy(parseHttpAddress)
 
 const withNode = (cli: Argv): Argv<{ id: string }> =>
   cli.positional('id', {
@@ -257,6 +250,11 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       nargs: 1,
       describe: 'host name under which browsers may open the console, for example behind a proxy; can be repeated'
     },
+    'console-dashboard': textOption(
+      'console-dashboard',
+      'address of a dashboard that the console links to for more than an hour',
+      checkedBy(checkWebAddress)
+    ),
     operator: textOption(
       'operator',
       'with --expect: peer id of the key that has all permissions in the new cluster',
@@ -307,6 +305,7 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       kafkaKey,
       console,
       consoleHost,
+      consoleDashboard,
       log,
       logLevel
     }
@@ -326,8 +325,8 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     if ((kafkaCert == null) !== (kafkaKey == null) || (kafkaCert != null && kafka == null)) {
       throw new UsageError('--kafka-cert and --kafka-key require each other, and --kafka')
     }
-    if (consoleHost != null && console == null) {
-      throw new UsageError('--console-host requires --console')
+    if ((consoleHost ?? consoleDashboard) != null && console == null) {
+      throw new UsageError('--console-host and --console-dashboard require --console')
     }
     if (expect != null && (joinSecret == null || operator == null)) {
       throw new UsageError('--expect requires --join-secret and --operator')
@@ -362,6 +361,7 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       kafkaCertificate: kafkaCert == null || kafkaKey == null ? undefined : { cert: kafkaCert, key: kafkaKey },
       console,
       consoleHosts: consoleHost,
+      consoleDashboard,
       log,
       logLevel
     }

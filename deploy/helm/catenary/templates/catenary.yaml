@@ -97,6 +97,9 @@ spec:
             {{- if .Values.console.host }}
             - --console-host={{ .Values.console.host }}
             {{- end }}
+            {{- if .Values.console.dashboard }}
+            - --console-dashboard={{ .Values.console.dashboard }}
+            {{- end }}
             {{- if .Values.kafka.secretName }}
             - --kafka-cert=/kafka/tls.crt
             - --kafka-key=/kafka/tls.key

@@ -35,6 +35,8 @@ const LIBRARY = {
   tlog: 'dist/src/tlog/index.js',
   backup: 'dist/src/backup/index.js'
 }
+/** modules that the console never runs */
+const LEFT_OUT_OF_CONSOLE = ['dist/src/protocols/append/dialer.js', 'dist/src/client/groups/member.js']
 /** packages that load files from their own folders */
 const WITH_ADDONS = ['classic-level', 'mmap-io']
 /** a process that was started from parts before may still load some of them */
@@ -196,10 +198,17 @@ async function writeConsole () {
     metafile: true,
     write: true,
     alias: { '@noble/curves/secp256k1.js': join(consolePage, 'worker/no-secp256k1.ts') },
-    define: { RUNBOOKS: JSON.stringify(runbooks()) },
+    define: { RUNBOOKS: JSON.stringify(JSON.stringify(runbooks())) },
     plugins: [{
       name: 'compiled',
       setup (build) {
+        build.onResolve(
+          { filter: /\/(dialer|member)\.js$/ },
+          ({ path, resolveDir }) =>
+            LEFT_OUT_OF_CONSOLE.includes(relative(root, join(resolveDir, path)))
+              ? { path: join(consolePage, 'worker/left-out.ts') }
+              : undefined
+        )
         // package.json names what replaces these modules in browsers by what the compiler wrote
         build.onResolve({ filter: /^(\.\.\/){2,}/ }, ({ path, resolveDir }) => {
           const module = relative(join(root, 'src'), join(resolveDir, path))

@@ -1,14 +1,15 @@
 // Takes pictures of the console's pages, at three widths in both color schemes, from a real cluster. Look at them after
-// each change. Fails if axe-core finds that one of them isn't accessible.
+// each change. Fails if axe-core finds that one of them isn't accessible, or if one is wider than the window.
 //
 //   npm run check:console [-- DIR]    [default: dist/console-pictures]
 //
-// Also updates the picture in the README.
-import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+// DIR/index.html shows each picture next to that of the previous run. Also updates the picture in the README.
+import { copyFile, mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { NodeConsole } from '../src/console/node-console.js'
 import { healthOf } from '../src/console/page/worker/health.js'
 import { startConsole } from '../src/console/server.js'
 import { Chromium, findChromium } from '../test/console/chromium.js'
@@ -19,6 +20,7 @@ import type { CopyState, NodeRow, StreamRow } from '../src/console/page/worker/o
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const SIZES = [[1440, 900], [900, 1000], [390, 844]] as const
+const PREVIOUS = 'previous'
 const README_SIZE = [1200, 800] as const
 const CUSTOMERS = ['ada', 'alan', 'grace', 'edsger', 'barbara', 'donald', 'tony']
 /** how long the streams are written to before the first picture, for rates and the chart */
@@ -33,7 +35,11 @@ const path = findChromium()
 if (path == null) {
   throw new Error("Chromium isn't installed: on Debian, run apt-get install chromium")
 }
-await mkdir(folder, { recursive: true })
+await mkdir(join(folder, PREVIOUS), { recursive: true })
+for (const name of await readdir(folder)) {
+  await (name.endsWith('.png') ? rename(join(folder, name), join(folder, PREVIOUS, name)) : undefined)
+}
+const taken: string[] = []
 const cluster = await LocalCluster.start(4, {
   zone: index => ['east', 'west'][index % 2]!,
   repairBytesPerSecond: REPAIR_BYTES_PER_SECOND
@@ -41,15 +47,18 @@ const cluster = await LocalCluster.start(4, {
 const browser = await Chromium.start(path)
 const stop = new AbortController()
 const client = await cluster.connect()
-const server = await startConsole(client)
+const server = await startConsole(client, { dashboard: 'https://grafana.example/d/catenary' })
 
 try {
   const { done } = await write(client)
   await browser.open(server.url)
+  await browser.textWith('Type the code')
+  await take('code')
+  await browser.open(server.link)
   await browser.textWith('shipping')
   await delay(WRITE_MS)
   await take('cluster')
-  await browser.run("document.querySelector('.placement .name').click()")
+  await browser.run("document.querySelector('.name').click()")
   await browser.textWith('Event loop utilization')
   await take('node')
 
@@ -108,6 +117,7 @@ try {
   await browser.run("localStorage.setItem(localStorage.key(0), `b${'a'.repeat(52)}`), location.reload()")
   await browser.textWith('another cluster')
   await take('other-cluster')
+  await takeWithoutTls()
   await takeLargeCluster()
 } finally {
   stop.abort()
@@ -115,19 +125,56 @@ try {
   await server.stop()
   await cluster.stop()
 }
-process.stdout.write(`${folder}\n`)
+await writeFile(
+  join(folder, 'index.html'),
+  `<!doctype html><title>Pictures of the console</title><style>img { max-width: 49%; vertical-align: top }</style>\n${
+    taken.map(name => `<h2>${name}</h2><img src="${PREVIOUS}/${name}.png" alt="none before"> <img src="${name}.png">\n`)
+      .join('')
+  }`
+)
+process.stdout.write(`${taken.length} pictures: ${join(folder, 'index.html')}\n`)
 
+/** Takes the pictures of the page that is open, and a last one with text of twice the size. */
 async function take (name: string): Promise<void> {
   for (const [width, height] of SIZES) {
     for (const scheme of ['light', 'dark'] as const) {
-      const shown = `${name}-${width}-${scheme}`
       await browser.show(width, height, scheme)
-      await writeFile(join(folder, `${shown}.png`), await browser.picture())
-      for (const [rule, ...elements] of await browser.violations()) {
-        process.exitCode = 1
-        process.stderr.write(`${shown} violates ${rule}:\n  ${elements.join('\n  ')}\n`)
-      }
+      await check(`${name}-${width}-${scheme}`)
     }
+  }
+  await browser.show(...SIZES[0], 'light')
+  await browser.run("document.documentElement.style.fontSize = '200%'")
+  await check(`${name}-large-text`)
+  await browser.run("document.documentElement.style.fontSize = ''")
+  process.stdout.write(`${name}\n`)
+}
+
+async function check (name: string): Promise<void> {
+  await browser.run('new Promise(resolve => requestAnimationFrame(() => requestAnimationFrame(resolve)))')
+  await writeFile(join(folder, `${name}.png`), await browser.picture())
+  taken.push(name)
+  const isTooWide = await browser.run<boolean>('document.documentElement.scrollWidth > innerWidth')
+  for (
+    const [rule, ...elements] of [...await browser.violations(), ...isTooWide ? [['the width of the window']] : []]
+  ) {
+    process.exitCode = 1
+    process.stderr.write(`${name} violates ${[rule, ...elements].join('\n  ')}\n`)
+  }
+}
+
+async function takeWithoutTls (): Promise<void> {
+  const log = Object.assign(() => {}, { error: () => {}, trace: () => {} })
+  const site = new NodeConsole(
+    { client, log, members: { all: () => cluster.file.nodes } },
+    { host: '127.0.0.1', port: 0, names: ['console.example'] }
+  )
+  await site.start()
+  try {
+    await browser.open(`http://console.example:${site.port}/#/streams`)
+    await browser.textWith(/without TLS[^]*sensors\.eu/)
+    await take('without-tls')
+  } finally {
+    await site.stop()
   }
 }
 
@@ -170,7 +217,7 @@ async function takeLargeCluster (): Promise<void> {
       postMessage(message)
     }, 1000)`
   )
-  const fake = await startConsole(client, { page })
+  const fake = await startConsole(client, { page, isPublic: true })
   try {
     await browser.show(...SIZES[0], 'light')
     await browser.open(fake.url)

@@ -65,7 +65,7 @@ export class Chromium {
       '--disable-background-networking',
       '--disable-component-update',
       '--disable-sync',
-      '--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1',
+      '--host-resolver-rules=MAP console.example 127.0.0.1 , MAP * ~NOTFOUND , EXCLUDE 127.0.0.1',
       // it refuses to run as root with a sandbox
       ...(process.getuid?.() === 0 ? ['--no-sandbox'] : []),
       'about:blank'
@@ -170,9 +170,11 @@ export class Chromium {
 
   /** Returns the rules of accessibility that the page violates, each with the elements that do. */
   async violations (): Promise<ReadonlyArray<readonly string[]>> {
-    await this.run(`${await readFile(AXE, 'utf8')};0`)
+    if (!await this.run<boolean>("'axe' in globalThis")) {
+      await this.run(`${await readFile(AXE, 'utf8')};0`)
+    }
     return await this.run(
-      'axe.run().then(({ violations }) => violations.map(({ id, nodes }) => [id, ...nodes.map(({ html }) => html)]))'
+      "axe.run({ resultTypes: ['violations'] }).then(({ violations }) => violations.map(({ id, nodes }) => [id, ...nodes.map(({ html }) => html)]))"
     )
   }
 

@@ -1,39 +1,55 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { createServer as createHttpServer, get } from 'node:http'
 import { createConnection, createServer } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { generateKeyPair } from '@libp2p/crypto/keys'
+import { noise } from '@libp2p/noise'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { tcp } from '@libp2p/tcp'
+import { yamux } from '@libp2p/yamux'
 import { expect } from 'chai'
+import { createLibp2p } from 'libp2p'
 import { WebSocket } from 'ws'
+import { systemClock } from '../../src/base/clock.js'
 import { InvalidArgumentError, NotAllowedError } from '../../src/base/errors.js'
 import { encodeProof } from '../../src/chain/index.js'
 import { parse } from '../../src/cli/parse.js'
+import { CODE_MS } from '../../src/console/login.js'
 import { NodeConsole } from '../../src/console/node-console.js'
+import { CatalogEvents } from '../../src/console/page/worker/events.js'
+import { NodePool } from '../../src/console/page/worker/node-pool.js'
 import { Pipes } from '../../src/console/pipes.js'
 import { startConsole } from '../../src/console/server.js'
 import { consoleHashes } from '../../src/console/site.js'
-import { eventually } from '../cluster/eventually.js'
+import { Client, overLibp2p } from '../../src/client-over-libp2p.js'
+import { ForeignSegmentError, StreamVerifier } from '../../src/console/page/worker/stream-verifier.js'
+import { CATALOG_SEGMENT_BYTES } from '../../src/node/cluster-file.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { ManualClock } from '../manual-clock.js'
 import { Chromium, findChromium } from './chromium.js'
 import type { IncomingMessage } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Checkpoint } from '../../src/chain/index.js'
+import type { NodeConnector, Stream } from '../../src/client/index.js'
+import type { Checkpoints } from '../../src/console/page/worker/stream-verifier.js'
 import type { ConsoleServer } from '../../src/console/server.js'
 import type { ConsoleSession } from '../../src/console/site.js'
 
 const SCRIPT = '<img src=x onerror="document.title=1">'
+const DASHBOARD = 'https://grafana.example/d/1'
 
 describe('the console', () => {
   let cluster: LocalCluster
   let client: Client
   let orders: Stream
   let server: ConsoleServer
+  let cookie: string
   let browser: Chromium | undefined
 
   before(async () => {
@@ -48,7 +64,8 @@ describe('the console', () => {
       })
     }
     await writer.flush()
-    server = await startConsole(client)
+    server = await startConsole(client, { dashboard: DASHBOARD })
+    cookie = await signIn(server)
     const path = findChromium()
     browser = path == null ? undefined : await Chromium.start(path)
   })
@@ -64,29 +81,62 @@ describe('the console', () => {
     headers: Record<string, string> = {},
     method = 'GET'
   ): Promise<number | undefined> => {
-    const [response] = await once(get(new URL(path, server.url), { headers, method }), 'response') as [IncomingMessage]
+    const [response] = await once(
+      get(new URL(path, server.url), { headers: { cookie, ...headers }, method }),
+      'response'
+    ) as [IncomingMessage]
     response.resume()
     return response.statusCode
   }
 
-  it('answers only under its own address, with the code of the link, and changes nothing', async () => {
+  it('answers only under its own address, with its cookie, and changes nothing', async () => {
     const { port } = new URL(server.url)
 
     expect(await status('')).to.equal(200)
     expect(await status('', { host: `localhost:${port}` })).to.equal(200)
     expect(await status('', { host: `evil.example:${port}` })).to.equal(421)
-    expect(await status('/')).to.equal(404)
-    expect(await status('/wrong-code/session')).to.equal(404)
-    expect(await status('%2e%2e/%2e%2e/package.json')).to.equal(404)
+    expect(await status('', { cookie: '' })).to.equal(401)
+    expect(await status(`session?for=${client.peerId}`, { cookie: `${cookie}x` })).to.equal(401)
+    expect(await status('/other-path/session')).to.equal(401)
+    expect(await status('%2e%2e/%2e%2e/package.json')).to.equal(401)
+    expect(await status('..%2f..%2fpackage.json')).to.equal(404)
     expect(await status('session?for=nobody')).to.equal(400)
     expect(await status('', {}, 'POST')).to.equal(405)
+  })
+
+  it('sets its cookie for a code that is used once and within a minute, from a private file or typed', async () => {
+    const clock = new ManualClock()
+    const told: string[] = []
+    const own = await startConsole(client, { clock, onCode: code => told.push(code) })
+    const file = fileURLToPath(own.link)
+
+    try {
+      expect((await stat(file)).mode & 0o777).to.equal(0o600)
+      const first = await codeOf(own)
+      expect(await cookieFor(own, first)).to.match(/; Path=\/[\w-]{22}\/; HttpOnly; SameSite=Strict$/)
+      expect(await cookieFor(own, first)).to.equal(null)
+      expect(await cookieFor(own, '')).to.equal(null)
+      expect(told, 'one code for all attempts').to.have.length(1)
+      expect(await cookieFor(own, told[0]!.toLowerCase())).to.be.a('string')
+
+      const second = await codeOf(own)
+      await clock.advance(CODE_MS)
+      expect(await cookieFor(own, second)).to.equal(null)
+      await eventually('the file has a new code', async () => await cookieFor(own, await codeOf(own)) != null)
+    } finally {
+      await own.stop()
+    }
+    expect(existsSync(file)).to.equal(false)
   })
 
   it('connects only its own page, and only to members', async () => {
     const { origin } = new URL(server.url)
     const { peerId } = cluster.file.nodes[0]!
     const open = async (path: string, from: string, headers = {}): Promise<string> => {
-      const socket = new WebSocket(new URL(path, server.url.replace('http', 'ws')), { origin: from, headers })
+      const socket = new WebSocket(new URL(path, server.url.replace('http', 'ws')), {
+        origin: from,
+        headers: { cookie, ...headers }
+      })
       return await new Promise(resolve => {
         socket.on('error', err => {
           resolve(err.message)
@@ -101,7 +151,7 @@ describe('the console', () => {
     expect(await open(`ws/${peerId}`, 'http://evil.example')).to.contain('403')
     // a name of an attacker's site may lead to this machine
     expect(await open(`ws/${peerId}`, 'http://evil.example', { host: 'evil.example' })).to.contain('403')
-    expect(await open(`/wrong-code/ws/${peerId}`, origin)).to.contain('403')
+    expect(await open(`ws/${peerId}`, origin, { cookie: '' })).to.contain('403')
     expect(await open(`ws/${client.peerId}`, origin)).to.contain('404')
   })
 
@@ -164,7 +214,9 @@ describe('the console', () => {
     const hashes = await consoleHashes()
     let zippedBytes = 0
     const served = await Promise.all([...hashes.keys()].map(async name => {
-      const bytes = new Uint8Array(await (await fetch(new URL(name, server.url))).arrayBuffer())
+      const bytes = new Uint8Array(
+        await (await fetch(new URL(name, server.url), { headers: { cookie } })).arrayBuffer()
+      )
       zippedBytes += gzipSync(bytes).length
       return [name, createHash('sha256').update(bytes).digest('hex')] as const
     }))
@@ -180,7 +232,7 @@ describe('the console', () => {
 
   it('passes on no permissions that everyone has', async () => {
     const own = await startConsole(await cluster.connect())
-    const session = await (await fetch(`${own.url}session?for=${client.peerId}`)).json() as ConsoleSession
+    const session = await sessionOf(own, client.peerId)
     await own.stop()
 
     expect(session.credential).to.equal(undefined)
@@ -195,18 +247,93 @@ describe('the console', () => {
       await ledger.append('one')
       const own = await startConsole(operator)
       const privateKey = await generateKeyPair('Ed25519')
-      const { credential } = await (await fetch(`${own.url}session?for=${peerIdFromPrivateKey(privateKey).toString()}`))
-        .json() as ConsoleSession
-      const page = await (await closed.connect(undefined, { privateKey, credential: credential!.text })).openStream(
-        'ledger'
-      )
+      const { credential } = await sessionOf(own, peerIdFromPrivateKey(privateKey).toString())
+      const holder = await closed.connect(undefined, { privateKey, credential: credential!.text })
+      const page = await holder.openStream('ledger')
 
       expect((await page.poll()).map(block => block.text())).to.deep.equal(['one'])
       expect(await page.append('two').catch((err: Error) => err)).to.be.instanceOf(NotAllowedError)
+      expect(await holder.access.list({ peer: operator.peerId })).to.deep.equal(credential!.access)
+      expect(credential!.access.map(({ right }) => right)).to.include('operate')
       await own.stop()
+      const forAll = await startConsole(operator, { isPublic: true })
+      expect(await (await fetch(`${forAll.link}session?for=${holder.peerId}`)).json()).to.have.keys('catalog', 'peers')
+      await forAll.stop()
     } finally {
       await closed.stop()
     }
+  })
+
+  it('reads a large catalog from the state on which its nodes agree', async () => {
+    const single = await LocalCluster.start(1)
+    try {
+      const operator = await single.operator()
+      const early = await operator.createStream('early', { replication: 1 })
+      const peers = await Promise.all(
+        Array.from({ length: 256 }, async () => peerIdFromPrivateKey(await generateKeyPair('Ed25519')).toString())
+      )
+      // these fill the catalog's first segment
+      await Promise.all(Array.from({ length: 80 }, async () => await operator.access.group({ name: '@many', peers })))
+      await early.remove()
+      await withConnector(single, async (connector, client) => {
+        const pool = new NodePool(systemClock, { isOpen: () => true, close: async () => {} })
+        const sources = { client, connector, pool, cluster: single.file.cluster, checkpoints: checkpointsOf([]) }
+        const read = async (bytesMax: number): Promise<readonly [number, string[]]> => {
+          const catalog = new CatalogEvents(sources, () => {}, bytesMax)
+          const events = await catalog.read(Infinity, systemClock.timeout(60_000))
+          return [catalog.from, events.map(({ mark, text }) => `${mark} ${text}`)]
+        }
+        const [[from, newest], [start, all]] = [
+          await read(CATALOG_SEGMENT_BYTES),
+          await read(2 * CATALOG_SEGMENT_BYTES)
+        ]
+
+        expect([start, all[0], all.at(-1)]).to.deep.equal([
+          0,
+          'verified removed early',
+          'verified created stream early'
+        ])
+        expect(from).to.be.greaterThan(60)
+        expect(newest.length).to.be.within(1, 20)
+        expect(newest).to.deep.equal(all.slice(0, newest.length))
+      })
+    } finally {
+      await single.stop()
+    }
+  })
+
+  it('continues from the checkpoint of an earlier visit, and rejects a history without it', async () => {
+    const stream = await client.createStream('long', { segmentBytes: 64 * 1024 })
+    while ((await stream.info()).segments.length < 4) {
+      await Promise.all(Array.from({ length: 4 }, async () => await stream.append(new Uint8Array(7_000))))
+    }
+    await withConnector(cluster, async (connector, client) => {
+      /** Returns the number of the first seal that was requested. */
+      const visit = async (kept: Checkpoint[]): Promise<number> => {
+        const asked: number[] = []
+        const seals: NodeConnector['seals'] = async (peer, request, signal) => {
+          asked.push(request.from)
+          return await connector.seals(peer, request, signal)
+        }
+        await new StreamVerifier({
+          stream,
+          checkpoints: checkpointsOf(kept),
+          connector: { ...connector, seals },
+          peers: () => client.peers,
+          onInvalidData: () => {}
+        }).nodesOf(3, systemClock.timeout(60_000))
+        return Math.min(...asked)
+      }
+      const kept: Checkpoint[] = []
+
+      expect(await visit(kept)).to.equal(0)
+      expect(kept.map(({ number }) => number)).to.deep.equal([1, 2, 3])
+      expect(await visit(kept.slice(1))).to.equal(1)
+      for (const other of [[{ number: 2, segment: orders.id }], [kept[0]!, { number: 3, segment: orders.id }]]) {
+        expect(await failureOf(visit(other))).to.be.instanceOf(ForeignSegmentError)
+      }
+    })
+    await stream.remove()
   })
 
   it('shows the cluster and its streams, verified in the browser, and names a node that forges data (requires Chromium)', async function () {
@@ -214,14 +341,19 @@ describe('the console', () => {
       return this.skip()
     }
 
-    await browser.open(server.url)
+    await browser.show(390, 844, 'light')
+    await browser.open(server.link)
     await browser.textWith(/3 nodes, 1 stream[^]*Recent events[^]*verified[^]*created stream orders/)
+    expect(await browser.run("document.querySelectorAll('.cards li').length")).to.equal(3)
+    expect(await browser.run("document.querySelector('.dashboard a').href")).to.equal(DASHBOARD)
+    await browser.show(1440, 900, 'light')
+    await browser.textWith('Placement')
     expect(await browser.violations()).to.deep.equal([])
 
     await browser.run("document.querySelector('.placement .name').click()")
     await browser.textWith(/Event loop utilization\s+max: [\d.]+ %[^]*Open shards\s+max: \d/)
     await browser.run("location.hash = '#/streams'")
-    await browser.textWith(/orders[^]*\d+ KiB\s+everything/)
+    await browser.textWith(/orders[^]*\d+ KiB\s+everything[^]*admin, observe/)
     await orders.group('billing', { from: 'start' }).create()
     await browser.run("document.querySelector('tbody a').click()")
     await browser.textWith(/billing [\d.]+ \w+ lag/)
@@ -298,19 +430,7 @@ describe('the console', () => {
     const closed = await LocalCluster.start(1, { closed: true })
     const operator = await closed.operator()
     await operator.createStream('ledger', { replication: 1 })
-    const serve = async (port: number): Promise<NodeConsole> => {
-      const site = new NodeConsole(
-        {
-          client: operator,
-          log: Object.assign(() => {}, { error: () => {}, trace: () => {} }),
-          members: { all: () => closed.file.nodes }
-        },
-        { host: '127.0.0.1', port, names: ['console.example'] }
-      )
-      await site.start()
-      return site
-    }
-    let site = await serve(0)
+    let site = await serve(operator, closed, 0)
 
     try {
       await browser.open(`http://127.0.0.1:${site.port}/`)
@@ -334,13 +454,37 @@ describe('the console', () => {
       await browser.run("location.hash = '#/'")
       await site.stop()
       await browser.textWith('No node answers this page')
-      site = await serve(site.port)
+      site = await serve(operator, closed, site.port)
       await browser.textWith(/^(?![^]*No node answers)[^]*1 node, 1 stream/)
     } finally {
       await site.stop()
       await browser.open('about:blank')
       browser.messages.length = 0 // the lost connections
       await closed.stop()
+    }
+  })
+
+  it('warns without TLS, stores no key, and still verifies (requires Chromium)', async function () {
+    if (browser == null) {
+      return this.skip()
+    }
+    const site = await serve(client, cluster, 0)
+
+    try {
+      await browser.open(`http://console.example:${site.port}/#/stream/orders`)
+      await browser.textWith(/loaded without TLS[^]*Verified up to height [\d,]+, from the stream’s id through/)
+      const stored = async (name: string): Promise<string[]> =>
+        await browser!.run(`new Promise(resolve => {
+          indexedDB.open('catenary').onsuccess = ({ target: { result } }) => {
+            result.transaction('${name}').objectStore('${name}').getAllKeys().onsuccess = ({ target }) => resolve(target.result)
+          }
+        })`)
+      expect(await stored('keys')).to.deep.equal([])
+      expect(await stored('checkpoints')).to.deep.equal([orders.id])
+    } finally {
+      await browser.open('about:blank')
+      browser.messages.length = 0 // browsers ignore one of the headers without TLS
+      await site.stop()
     }
   })
 
@@ -370,7 +514,7 @@ describe('the console', () => {
     })
 
     try {
-      await browser.open(own.url)
+      await browser.open(own.link)
       await browser.textWith(/Verified 1 blocks[^]*hello/)
       await greetings.append(SCRIPT)
       await browser.textWith(SCRIPT)
@@ -383,6 +527,68 @@ describe('the console', () => {
     expect(missing).to.be.instanceOf(InvalidArgumentError).with.property('message').that.contains('index.html')
   })
 })
+
+/** Connects as the page's worker does, but over TCP. */
+async function withConnector (
+  { file }: LocalCluster,
+  use: (connector: NodeConnector, client: Client) => Promise<void>
+): Promise<void> {
+  const privateKey = await generateKeyPair('Ed25519')
+  const libp2p = await createLibp2p({
+    privateKey,
+    transports: [tcp()],
+    connectionEncrypters: [noise()],
+    streamMuxers: [yamux()]
+  })
+  try {
+    const connector = overLibp2p(libp2p, privateKey)
+    await using client = new Client(connector, { peers: file.nodes })
+    await use(connector, client)
+  } finally {
+    await libp2p.stop()
+  }
+}
+
+function checkpointsOf (kept: Checkpoint[]): Checkpoints {
+  return {
+    read: async () => [...kept],
+    write: async (_, checkpoints) => {
+      kept.splice(0, Infinity, ...checkpoints)
+    }
+  }
+}
+
+/** Serves the console as a node does. */
+async function serve (client: Client, { file }: LocalCluster, port: number): Promise<NodeConsole> {
+  const site = new NodeConsole(
+    { client, log: Object.assign(() => {}, { error: () => {}, trace: () => {} }), members: { all: () => file.nodes } },
+    { host: '127.0.0.1', port, names: ['console.example'] }
+  )
+  await site.start()
+
+  return site
+}
+
+async function codeOf ({ link }: ConsoleServer): Promise<string> {
+  return /name="code" value="(\w+)"/.exec(await readFile(new URL(link), 'utf8'))![1]!
+}
+
+/** Posts a code, and returns the cookie that the answer sets. */
+async function cookieFor ({ url }: ConsoleServer, code: string): Promise<string | null> {
+  return (await fetch(new URL('/', url), { method: 'POST', body: new URLSearchParams({ code }) })).headers.get(
+    'set-cookie'
+  )
+}
+
+async function signIn (server: ConsoleServer): Promise<string> {
+  return (await cookieFor(server, await codeOf(server)))!.split(';')[0]!
+}
+
+async function sessionOf (server: ConsoleServer, holder: string): Promise<ConsoleSession> {
+  const answer = await fetch(`${server.url}session?for=${holder}`, { headers: { cookie: await signIn(server) } })
+
+  return await answer.json() as ConsoleSession
+}
 
 /** Changes every amount in the first segment of a node's copy. */
 async function forge (data: string, stream: string): Promise<void> {

@@ -2,8 +2,12 @@ import { expect } from 'chai'
 import { ClusterWatch } from '../../src/console/page/worker/cluster-watch.js'
 import { healthOf } from '../../src/console/page/worker/health.js'
 import { KEPT_MAX, NodePool, VISITS_MAX } from '../../src/console/page/worker/node-pool.js'
+import { permissionsOf } from '../../src/console/page/worker/permissions.js'
 import { merged } from '../../src/console/page/worker/series.js'
+import { viewOnly } from '../../src/console/page/worker/view-only.js'
+import { failureOf } from '../cluster/eventually.js'
 import { ManualClock } from '../manual-clock.js'
+import type { NodeConnector } from '../../src/client/index.js'
 import type { Overview } from '../../src/console/page/worker/overview.js'
 import type { NodeStatus, ShardStatus } from '../../src/protocols/admin/service.js'
 import type { Series } from '../../src/protocols/observe/service.js'
@@ -50,6 +54,36 @@ describe("the console's worker", () => {
     })
     expect(healthOf(series(0, { catenary_room_bytes: [30, 25, 20], catenary_sync_seconds: [9, NaN, NaN] }, 600_000)))
       .to.deep.include({ fullInMs: 2_400_000, syncSeconds: 0 })
+  })
+
+  it("lists the user's widest rights on each stream", () => {
+    const entries = ['read team.*', 'admin team.a', 'append team.b', 'create *', 'observe orders'].map(entry => {
+      const [right = '', pattern = ''] = entry.split(' ')
+      return { subject: 'user', right, pattern, height: 1 }
+    })
+
+    expect(permissionsOf(entries, ['team.a', 'team.b', 'orders', 'orders.eu'])).to.deep.equal({
+      'team.a': 'admin',
+      'team.b': 'append, read',
+      orders: 'observe',
+      'orders.eu': 'none'
+    })
+  })
+
+  it('rejects every call that could change something, before it reaches a node', async () => {
+    const viewing = ['lookup', 'certify', 'status', 'catalogSnapshot', 'groupInfo', 'watch', 'read']
+    const changing = [
+      ...['appendSession', 'subscribe', 'command', 'createStream', 'lockStream', 'changeStream', 'trimStream'],
+      ...['scrub', 'introduce', 'createGroup', 'controlGroup', 'settleLeases']
+    ]
+    const calls = Object.fromEntries([...viewing, ...changing].map(name => [name, async () => name]))
+    const connector = viewOnly(calls as unknown as NodeConnector) as unknown as typeof calls
+    const call = async (name: string): Promise<string> => await connector[name]!()
+
+    expect(await Promise.all(viewing.map(call))).to.deep.equal(viewing)
+    for (const name of changing) {
+      expect((await failureOf(call(name))).message).to.contain(`read-only, so it rejects the call ${name}`)
+    }
   })
 
   describe('with fake nodes', () => {

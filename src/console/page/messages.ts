@@ -187,7 +187,12 @@ export type ToWorker =
 
 export type FromWorker =
   | { readonly type: 'ready' }
-  | { readonly type: 'connected', readonly cluster: string, readonly peerId: string }
+  | {
+    readonly type: 'connected',
+    readonly cluster: string,
+    readonly peerId: string,
+    readonly dashboard: string | undefined
+  }
   /** the server belongs to another cluster than the pinned one, so the page hasn't connected */
   | { readonly type: 'other-cluster', readonly cluster: string, readonly pinned: string }
   | {
@@ -200,9 +205,12 @@ export type FromWorker =
   | { readonly type: 'metrics', readonly peerId: string, readonly metrics: Series }
   /** of all groups, in seconds */
   | { readonly type: 'lags', readonly lags: Series }
+  | { readonly type: 'byte-rates', readonly rates: RatesView }
+  /** the user's rights, by the name of the stream */
+  | { readonly type: 'permissions', readonly permissions: Readonly<Partial<Record<string, string>>> }
   | { readonly type: 'sizes', readonly sizes: readonly StreamSize[] }
-  /** the newest commands of the catalog, the newest first; undefined if it is too long to read it for that */
-  | { readonly type: 'recent', readonly events: readonly EventRow[] | undefined }
+  /** the newest commands of the catalog, the newest first */
+  | { readonly type: 'recent', readonly events: readonly EventRow[] }
   | { readonly type: 'lineage', readonly key: string, readonly lineage: Lineage }
   /** the page's key lacks a permission for a part of the page */
   | { readonly type: 'missing', readonly what: 'rates', readonly command: string }
@@ -210,7 +218,8 @@ export type FromWorker =
   | { readonly type: 'groups', readonly of?: string, readonly groups: readonly GroupRow[] }
   | { readonly type: 'group', readonly detail: GroupDetail }
   | { readonly type: 'pipelines', readonly pipelines: readonly PipelineRow[] }
-  | { readonly type: 'events', readonly events: readonly EventRow[] }
+  /** `from`: the height from which the catalog was read */
+  | { readonly type: 'events', readonly events: readonly EventRow[], readonly from: number }
   | { readonly type: 'access', readonly stream: string, readonly entries: readonly AccessEntry[] }
   | { readonly type: 'stream', readonly view: StreamView }
   | { readonly type: 'block', readonly block: BlockDetail }

@@ -4,6 +4,7 @@ import { RECENT_EVENTS } from '../messages.js'
 import { hashOf, streamHash } from './address.js'
 import { Chart, minuteOf } from './chart.js'
 import { Command } from './command.js'
+import { Dashboard } from './dashboard.js'
 import { address, ago, count, counted, day, DAY_MS, duration, shortPeer, size } from './format.js'
 import { MarkOf } from './marks.js'
 import { moveFocus } from './move-focus.js'
@@ -30,6 +31,8 @@ const COPIES: ReadonlyArray<readonly [CopyState, string]> = [
   ['quarantined', 'quarantined'],
   ['unreachable', 'unreachable']
 ]
+/** matches screens that have no room for a column per node */
+export const PHONE = matchMedia('(max-width: 40rem)')
 /** with more nodes, columns only have room for a bar */
 const WIDE_NODES_MAX = 6
 
@@ -70,7 +73,9 @@ export function ClusterPage (
       <Problems problems={problemsIn(nodes, streams, groups, pipelines)} />
       <div class='columns'>
         <div>
-          <Placement nodes={nodes} streams={shownOf(streams, nodes.length, rates)} total={streams.length} />
+          {PHONE.matches
+            ? <NodeCards nodes={nodes} />
+            : <Placement nodes={nodes} streams={shownOf(streams, nodes.length, rates)} total={streams.length} />}
           {groups.length === 0 ? '' : <Groups groups={groups} />}
         </div>
         <div>
@@ -130,6 +135,24 @@ export function Problems ({ problems }: { readonly problems: readonly Problem[] 
         </p>
       )}
     </Fragment>
+  )
+}
+
+function NodeCards ({ nodes }: { readonly nodes: readonly NodeRow[] }): JSX.Element {
+  return (
+    <section aria-labelledby='nodes'>
+      <h2 id='nodes'>
+        Nodes <MarkOf mark='reported' />
+      </h2>
+      <ul class='plain cards'>
+        {nodes.map(node => (
+          <li key={node.peerId}>
+            <NodeHead node={node} isWide />
+            {node.zone == null ? '' : <span class='fact'>zone {node.zone}</span>}
+          </li>
+        ))}
+      </ul>
+    </section>
   )
 }
 
@@ -256,14 +279,8 @@ function NodeHead (
 
   return (
     <Fragment>
-      <a class='name' href={href} title={peerId}>
-        <span class='word'>{shortPeer(peerId).slice(0, -4)}</span>
-        {peerId.slice(-4)}
-      </a>
-      <span class={`state ${state}`} title={error}>
-        {STATES[state][0]}
-        <span class='word'>{STATES[state].slice(1)}</span>
-      </span>
+      <a class='name' href={href} title={peerId}>{shortPeer(peerId)}</a>
+      <span class={`state ${state}`} title={error}>{STATES[state]}</span>
       {disk}
       {facts.map(fact => <span class='fact' key={fact}>{fact}</span>)}
     </Fragment>
@@ -283,8 +300,8 @@ function Waiting ({ command }: { readonly command: string | undefined }): JSX.El
   )
 }
 
-function WriteRate ({ state: { rates, ratesCommand, recent } }: { readonly state: State }): JSX.Element {
-  const markers = recent?.events?.filter(({ isAboutNodes }) => isAboutNodes).map(({ timestamp, text }) => ({
+function WriteRate ({ state: { rates, ratesCommand, recent, session } }: { readonly state: State }): JSX.Element {
+  const markers = recent?.events.filter(({ isAboutNodes }) => isAboutNodes).map(({ timestamp, text }) => ({
     atMs: timestamp / 1000,
     text: shortened(text)
   }))
@@ -297,6 +314,7 @@ function WriteRate ({ state: { rates, ratesCommand, recent } }: { readonly state
       {rates == null
         ? <Waiting command={ratesCommand} />
         : <Chart name='Write rate' values={rates.total} times={rates} format={count} markers={markers} />}
+      <Dashboard session={session} />
     </section>
   )
 }
@@ -355,7 +373,7 @@ function RecentEvents ({ state: { recent, ratesCommand } }: { readonly state: St
       </h2>
       {recent == null ? <Waiting command={ratesCommand} /> : (
         <ul class='plain recent'>
-          {recent.events?.slice(0, RECENT_EVENTS).map(({ key, timestamp, by, text, mark }) => (
+          {recent.events.slice(0, RECENT_EVENTS).map(({ key, timestamp, by, text, mark }) => (
             <li key={key}>
               <span class='quiet' title={ago(timestamp, Date.now())}>
                 <MarkOf mark={mark} bare />{' '}
@@ -365,8 +383,8 @@ function RecentEvents ({ state: { recent, ratesCommand } }: { readonly state: St
                 <span title={by}>{shortPeer(by)}</span> {shortened(text)}
               </span>
             </li>
-          )) ?? <li class='quiet'>The catalog is too long to verify it for this summary.</li>}
-          {recent.events?.length === 0 ? <li class='quiet'>None yet.</li> : ''}
+          ))}
+          {recent.events.length === 0 ? <li class='quiet'>None yet.</li> : ''}
         </ul>
       )}
     </section>

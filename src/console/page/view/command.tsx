@@ -4,7 +4,9 @@ import type { JSX, TargetedMouseEvent } from 'preact'
 export function Command ({ text }: { readonly text: string }): JSX.Element {
   const copy = (event: TargetedMouseEvent<HTMLButtonElement>): void => {
     const button = event.currentTarget
-    navigator.clipboard.writeText(text).then(() => {
+    // pages without TLS have no access to the clipboard
+    const written = isSecureContext ? navigator.clipboard.writeText(text) : Promise.reject(new Error('no clipboard'))
+    written.then(() => {
       button.classList.add('copied')
       setTimeout(() => {
         button.classList.remove('copied')

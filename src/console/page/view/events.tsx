@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import { streamHash } from './address.js'
-import { counted, day, shortPeer, time } from './format.js'
+import { count, counted, day, shortPeer, time } from './format.js'
 import { MarkOf } from './marks.js'
 import { Table } from './table.js'
 import type { JSX } from 'preact'
@@ -13,7 +13,7 @@ export function EventsPage ({ state: { events, isUtc } }: { readonly state: Stat
   const [kind, setKind] = useState<keyof typeof KINDS>('all')
   const [wanted, setWanted] = useState('')
   const text = wanted.toLowerCase()
-  const found = (events ?? []).filter(event =>
+  const found = (events?.events ?? []).filter(event =>
     (kind === 'all' || event.kind === kind || (kind === 'log' && event.kind === 'error')) &&
     [event.text, event.by, event.stream ?? ''].some(part => part.toLowerCase().includes(text))
   )
@@ -81,6 +81,12 @@ export function EventsPage ({ state: { events, isUtc } }: { readonly state: Stat
             }
           ]}
         />
+        {events == null || events.from === 0 ? '' : (
+          <p class='quiet'>
+            The catalog is too large to read all of it. Commands are shown from height{' '}
+            {count(events.from)}, where most of its nodes agree on its state.
+          </p>
+        )}
       </section>
     </main>
   )

@@ -1,6 +1,7 @@
 import { Chart } from './chart.js'
 import { Problems, STATES } from './cluster.js'
 import { Command } from './command.js'
+import { Dashboard } from './dashboard.js'
 import { address, counted, duration, shortPeer } from './format.js'
 import { MarkOf } from './marks.js'
 import { METRICS } from './metrics.js'
@@ -9,7 +10,7 @@ import type { JSX } from 'preact'
 import type { State } from './state.js'
 
 export function NodePage (
-  { state: { cluster, metrics }, peerId }: { readonly state: State, readonly peerId: string }
+  { state: { cluster, metrics, session }, peerId }: { readonly state: State, readonly peerId: string }
 ): JSX.Element {
   const node = cluster?.nodes.find(node => node.peerId === peerId)
   if (cluster == null || node == null) {
@@ -58,6 +59,7 @@ export function NodePage (
             </section>
           )
         )}
+      <Dashboard session={session} />
       <p class='actions'>
         <Command text={`catenary node ${state === 'draining' ? 'resume' : 'drain'} ${peerId}`} />
       </p>

@@ -2,7 +2,7 @@
 import { render } from 'preact'
 import { useMemo } from 'preact/hooks'
 import { hashOf, placeOf } from './address.js'
-import { ClusterPage } from './cluster.js'
+import { ClusterPage, PHONE } from './cluster.js'
 import { Command } from './command.js'
 import { EventsPage } from './events.js'
 import { count, shortPeer } from './format.js'
@@ -151,6 +151,15 @@ function Console ({ state }: { readonly state: State }): JSX.Element {
             </span>
           )}
       </header>
+      {isSecureContext ? '' : (
+        <div class='banner warn' role='alert'>
+          <span>
+            <span aria-hidden='true'>▲</span> <strong>This page was loaded without TLS.</strong>{' '}
+            Anyone on the network path could have changed it, including its marks. It stores no key, so permissions that
+            are granted to it are lost when it is reloaded. Forward the port, or use a proxy with TLS.
+          </span>
+        </div>
+      )}
       {[failed.connection, failed.cluster, failed.page].map(failure =>
         failure == null ? '' : (
           <div class='banner bad' role='alert' key={failure.where}>
@@ -362,6 +371,9 @@ addEventListener('drop', event => {
   verify(event.dataTransfer?.files)
 })
 document.addEventListener('visibilitychange', watch)
+PHONE.addEventListener('change', () => {
+  update({ ...state })
+})
 addEventListener('keydown', event => {
   const isTyping = event.target instanceof HTMLInputElement
   const { place } = state

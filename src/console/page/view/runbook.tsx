@@ -1,14 +1,15 @@
 import type { JSX } from 'preact'
 
-/** sections of docs/operations.md by the name of their alert, in Markdown: the build puts them here */
-declare const RUNBOOKS: Readonly<Partial<Record<string, string>>>
+/** sections of docs/operations.md by the name of their alert, in Markdown: the build puts them here as JSON */
+declare const RUNBOOKS: string
+const SECTIONS = JSON.parse(RUNBOOKS) as Readonly<Partial<Record<string, string>>>
 
 /** What to do about a problem. It is part of the page, because the network may be the problem. */
 export function Runbook ({ name }: { readonly name: string }): JSX.Element {
   return (
     <details class='runbook'>
       <summary>What to do</summary>
-      {RUNBOOKS[name]?.split('\n\n').map(paragraph => <p key={paragraph}>{inline(paragraph)}</p>)}
+      {SECTIONS[name]?.split('\n\n').map(paragraph => <p key={paragraph}>{inline(paragraph)}</p>)}
     </details>
   )
 }

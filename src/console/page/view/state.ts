@@ -12,6 +12,8 @@ export interface State {
   readonly cluster: Message<'cluster'> | undefined
   /** of the last hour */
   readonly rates: RatesView | undefined
+  readonly byteRates: RatesView | undefined
+  readonly permissions: Message<'permissions'>['permissions']
   /** the command that grants the permission to see the rates */
   readonly ratesCommand: string | undefined
   readonly groups: Message<'groups'>['groups'] | undefined
@@ -27,7 +29,7 @@ export interface State {
   readonly lineages: Readonly<Partial<Record<string, Lineage>>>
   readonly group: Message<'group'>['detail'] | undefined
   readonly pipelines: Message<'pipelines'>['pipelines'] | undefined
-  readonly events: Message<'events'>['events'] | undefined
+  readonly events: Message<'events'> | undefined
   readonly access: Message<'access'> | undefined
   readonly stream: StreamView | undefined
   readonly block: BlockDetail | undefined
@@ -47,6 +49,8 @@ export function initialState (place: Place): State {
     otherCluster: undefined,
     cluster: undefined,
     rates: undefined,
+    byteRates: undefined,
+    permissions: {},
     ratesCommand: undefined,
     groups: undefined,
     streamGroups: undefined,
@@ -96,6 +100,10 @@ export function received (state: State, message: FromWorker): State {
         : state
     case 'lags':
       return { ...state, lags: message.lags }
+    case 'byte-rates':
+      return { ...state, byteRates: message.rates }
+    case 'permissions':
+      return { ...state, permissions: message.permissions }
     case 'sizes':
       return { ...state, sizes: new Map(message.sizes.map(size => [size.stream, size])) }
     case 'recent':
@@ -117,7 +125,7 @@ export function received (state: State, message: FromWorker): State {
     case 'pipelines':
       return { ...state, pipelines: message.pipelines, failed: read }
     case 'events':
-      return { ...state, events: message.events, failed: read }
+      return { ...state, events: message, failed: read }
     case 'access':
       return { ...state, access: message }
     case 'stream':

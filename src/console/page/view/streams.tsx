@@ -10,7 +10,7 @@ import type { StreamRow } from '../worker/overview.js'
 import type { State } from './state.js'
 
 export function StreamsPage (
-  { state: { cluster, rates, sizes, groups = [] } }: { readonly state: State }
+  { state: { cluster, rates, byteRates, permissions, sizes, groups = [] } }: { readonly state: State }
 ): JSX.Element {
   const [wanted, setWanted] = useState('')
   const streams = cluster?.streams ?? []
@@ -58,14 +58,21 @@ export function StreamsPage (
               title: 'Blocks/s',
               isNumber: true,
               value: ({ blocksPerSecond = 0 }) => blocksPerSecond,
-              cell: ({ blocksPerSecond }) => blocksPerSecond == null ? '' : count(blocksPerSecond)
+              cell: ({ id, blocksPerSecond }) => (
+                <>
+                  {blocksPerSecond == null ? '' : count(blocksPerSecond)} <Sparkline values={rates?.streams.get(id)} />
+                </>
+              )
             },
-            { title: 'Last hour', cell: ({ id }) => <Sparkline values={rates?.streams.get(id)} /> },
             {
               title: 'Bytes/s',
               isNumber: true,
               value: ({ bytesPerSecond = 0 }) => bytesPerSecond,
-              cell: ({ bytesPerSecond }) => bytesPerSecond == null ? '' : size(bytesPerSecond)
+              cell: ({ id, bytesPerSecond }) => (
+                <>
+                  {bytesPerSecond == null ? '' : size(bytesPerSecond)} <Sparkline values={byteRates?.streams.get(id)} />
+                </>
+              )
             },
             { title: 'Blocks', isNumber: true, value: ({ end }) => end, cell: ({ end }) => count(end) },
             {
@@ -99,6 +106,8 @@ export function StreamsPage (
             },
             {
               title: 'Groups',
+              value: ({ name }) =>
+                -Math.max(-1, ...groups.flatMap(({ of, lagBlocks }) => of === name ? [lagBlocks] : [])),
               cell: ({ name }) =>
                 groups.filter(({ of }) => of === name).map(({ of, group, lagBlocks }) => (
                   <a key={group} class='tag' href={hashOf({ page: 'group', stream: of, name: group })}>
@@ -106,6 +115,11 @@ export function StreamsPage (
                     {lagBlocks === 0 ? '' : <span class='quiet'>{' '}{count(lagBlocks)}</span>}
                   </a>
                 ))
+            },
+            {
+              title: 'Your permissions',
+              value: ({ name }) => permissions[name] ?? '',
+              cell: ({ name }) => permissions[name]
             }
           ]}
         />

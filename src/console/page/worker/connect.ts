@@ -6,10 +6,14 @@ import { createLibp2p } from 'libp2p'
 import { systemClock } from '../../../base/clock.js'
 import { Client, overLibp2p } from '../../../client-over-libp2p.js'
 import { NodePool } from './node-pool.js'
+import { storedCheckpoints } from './stored-checkpoints.js'
 import { storedKey } from './stored-key.js'
 import { throughPage } from './through-page.js'
+import { viewOnly } from './view-only.js'
 import type { NodeConnector } from '../../../client/index.js'
+import type { AccessEntry } from '../../../protocols/admin/service.js'
 import type { ConsoleSession } from '../../site.js'
+import type { Checkpoints } from './stream-verifier.js'
 
 const PING_MS = 60_000
 
@@ -20,6 +24,10 @@ export interface Connected {
   readonly cluster: string
   /** peer id of the key whose permissions the page has */
   readonly user: string
+  /** the user's permissions when the page was opened, if the page has another key */
+  readonly userAccess: readonly AccessEntry[]
+  readonly checkpoints: Checkpoints
+  readonly dashboard: string | undefined
 }
 
 /** The server of the page belongs to another cluster than on earlier visits. */
@@ -33,7 +41,7 @@ export class OtherClusterError extends Error {
 }
 
 /**
- * Connects to the cluster with a key that never leaves this browser.
+ * Connects to the cluster with a key that never leaves this browser. The client can't change anything.
  *
  * @param onInvalidData - as for `Client`
  * @param pinned - id of the only cluster to connect to @default any
@@ -50,11 +58,12 @@ export async function connect (
   if (!answer.ok) {
     throw new Error((await answer.text()).trim())
   }
-  const { catalog, peers, credential } = await answer.json() as ConsoleSession
+  const { catalog, peers, credential, dashboard } = await answer.json() as ConsoleSession
   if (pinned != null && pinned !== catalog.cluster) {
     throw new OtherClusterError(catalog.cluster)
   }
-  const privateKey = credential == null ? await storedKey() : newKey
+  // without TLS, anyone on the network path could replace the page with one that uses a stored key
+  const privateKey = credential == null && isSecureContext ? await storedKey() : newKey
   const libp2p = await createLibp2p({
     privateKey,
     transports: [throughPage(base)],
@@ -65,7 +74,7 @@ export async function connect (
     // each ping opens a libp2p stream, which costs more than everything else that a quiet page does
     connectionMonitor: { pingInterval: PING_MS }
   })
-  const connector = overLibp2p(libp2p, privateKey, credential == null ? {} : { credential: credential.text })
+  const connector = viewOnly(overLibp2p(libp2p, privateKey, credential == null ? {} : { credential: credential.text }))
   const client = new Client(connector, { peers, catalog, onInvalidData })
   const pool = new NodePool(systemClock, {
     isOpen: peerId => libp2p.getConnections(peerIdFromString(peerId)).length > 0,
@@ -74,5 +83,14 @@ export async function connect (
     }
   })
 
-  return { client, connector, pool, cluster: catalog.cluster, user: credential?.user ?? client.peerId }
+  return {
+    client,
+    connector,
+    pool,
+    cluster: catalog.cluster,
+    user: credential?.user ?? client.peerId,
+    userAccess: credential?.access ?? [],
+    checkpoints: storedCheckpoints,
+    dashboard
+  }
 }

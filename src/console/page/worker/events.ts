@@ -1,23 +1,36 @@
 /** Reads what has happened in the cluster: the catalog's commands, verified, and the log lines of nodes. */
 import { ALL } from '../../../access/rules.js'
-import { applyBlock, foundCatalog } from '../../../cluster/state/catalog-state.js'
+import { inheritedState } from '../../../cluster/catalog-snapshot.js'
+import { applyBlock, decodeState, foundCatalog, partOf } from '../../../cluster/state/catalog-state.js'
+import { streams } from '../../../cluster/state/streams.js'
 import { decodeGenesis, hashToId, isInternalStreamName, readCommand, streamIdOf } from '../../../chain/index.js'
 import { StreamVerifier } from './stream-verifier.js'
 import type { CatalogCommand, AnyCatalogChange, Genesis } from '../../../chain/index.js'
-import type { Stream, VerifiedBatch } from '../../../client/index.js'
+import type { Client, NodeConnector, Stream, VerifiedBatch } from '../../../client/index.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { PeerAddresses } from '../../../protocols/directory/service.js'
 import type { EventRow } from '../messages.js'
-import type { Connected } from './connect.js'
+import type { NodePool } from './node-pool.js'
+import type { Checkpoints } from './stream-verifier.js'
 
 /** number of events that are shown, of each kind */
 const EVENTS_MAX = 300
+/** a larger catalog is read from a snapshot of its state, not from its genesis */
+const CATALOG_BYTES_MAX = 16 * 1024 * 1024
 /** a stream's id in a line of a log */
 const ID = /\bb[a-z2-7]{52}\b/g
 
+interface Sources {
+  readonly client: Client
+  readonly connector: NodeConnector
+  readonly pool: NodePool
+  readonly cluster: string
+  readonly checkpoints: Checkpoints
+}
+
 /** The commands of the catalog that took effect. Keeps what it has read while the user opens other pages. */
 export class CatalogEvents {
-  readonly #connected: Connected
+  readonly #sources: Sources
   readonly #onInvalidData: (peerId: string, error: Error) => void
   /** of streams, by id */
   readonly #names = new Map<string, string>()
@@ -26,10 +39,14 @@ export class CatalogEvents {
   #events: EventRow[] = []
   /** the last batch of each read that no majority has confirmed yet, by the height at which the read began */
   readonly #unconfirmed = new Map<number, VerifiedBatch>()
+  readonly #bytesMax: number
   #readAsOf = 0
+  /** the height from which the catalog was read */
+  from = 0
 
-  constructor (connected: Connected, onInvalidData: (peerId: string, error: Error) => void) {
-    this.#connected = connected
+  constructor (sources: Sources, onInvalidData: (peerId: string, error: Error) => void, bytesMax = CATALOG_BYTES_MAX) {
+    this.#bytesMax = bytesMax
+    this.#sources = sources
     this.#onInvalidData = onInvalidData
   }
 
@@ -63,20 +80,43 @@ export class CatalogEvents {
   }
 
   async #open (signal: AbortSignal): Promise<{ stream: Stream, verifier: StreamVerifier, state: CatalogState }> {
-    const { client, connector, cluster } = this.#connected
+    const { checkpoints, client, connector, cluster } = this.#sources
     const stream = await client.openStream(cluster, { signal })
     const verifier = new StreamVerifier({
       stream,
+      checkpoints,
       connector,
       onInvalidData: this.#onInvalidData,
       peers: () => client.peers
     })
 
-    return { stream, verifier, state: foundCatalog(stream.genesis!) }
+    const state = await this.#snapshot(stream, verifier, signal) ?? foundCatalog(stream.genesis!)
+    this.from = state.end
+    partOf(state, streams).byId.forEach(({ name }, id) => this.#names.set(id, name))
+
+    return { stream, verifier, state }
+  }
+
+  /**
+   * Returns the state of a large catalog at the start of its newest segment, if most nodes of that segment agree on it.
+   */
+  async #snapshot (stream: Stream, verifier: StreamVerifier, signal: AbortSignal): Promise<CatalogState | undefined> {
+    const { client, connector, pool } = this.#sources
+    const { number } = (await stream.info({ signal })).segments.at(-1)!
+    if (number * stream.settings.segmentBytes < this.#bytesMax) {
+      return undefined
+    }
+    const bytes = await inheritedState(await verifier.nodesOf(number, signal), async (peerId, from) => {
+      const peer = client.peers.find(peer => peer.peerId === peerId) ?? { peerId, addresses: [] }
+      return await pool.ask(peerId, signal, async signal => await connector.catalogSnapshot(peer, { from }, signal))
+    }, () => {/* the page shows which nodes don't answer */})
+    signal.throwIfAborted()
+
+    return bytes == null ? undefined : decodeState(bytes)
   }
 
   async #apply (batch: VerifiedBatch, state: CatalogState): Promise<void> {
-    const { cluster, connector } = this.#connected
+    const { cluster, connector } = this.#sources
     for (const { height, timestamp, data } of batch.blocks()) {
       // what isn't a valid command has no effect
       const command = await readCommand(data, cluster, connector.verify).catch(() => undefined)
@@ -94,11 +134,11 @@ export class CatalogEvents {
 
 /** The newest lines of the nodes' logs. */
 export class NodeLogs {
-  readonly #connected: Connected
+  readonly #sources: Sources
   readonly #logs = new Map<string, { readonly after: number, readonly lines: readonly EventRow[] }>()
 
-  constructor (connected: Connected) {
-    this.#connected = connected
+  constructor (sources: Sources) {
+    this.#sources = sources
   }
 
   /** @param names - of streams by id, which replace the ids */
@@ -107,7 +147,7 @@ export class NodeLogs {
     names: ReadonlyMap<string, string>,
     signal: AbortSignal
   ): Promise<readonly EventRow[]> {
-    const { connector, pool } = this.#connected
+    const { connector, pool } = this.#sources
     await pool.askAll(peers, signal, async (peer, signal) => {
       const { after = 0, lines = [] } = this.#logs.get(peer.peerId) ?? {}
       const more = await connector.logLines(peer, { after }, signal)

@@ -2,12 +2,14 @@
 import { systemClock } from '../../../base/clock.js'
 import { NotAllowedError } from '../../../base/errors.js'
 import { sourceOfGroupStream } from '../../../chain/index.js'
-import { METRICS_EVERY_MS } from '../../../protocols/observe/intervals.js'
+import { HISTORY_EVERY_MS, METRICS_EVERY_MS } from '../../../protocols/observe/intervals.js'
 import { RECENT_EVENTS } from '../messages.js'
 import { CatalogEvents, NodeLogs } from './events.js'
 import { readGroup, readGroups } from './groups.js'
+import { permissionsOf } from './permissions.js'
 import { readPipelines } from './pipelines.js'
 import { merged } from './series.js'
+import { WriteRates } from './write-rates.js'
 import type { Series } from '../../../protocols/observe/service.js'
 import type { FromWorker } from '../messages.js'
 import type { Place } from '../view/address.js'
@@ -18,8 +20,6 @@ import type { Overview } from './overview.js'
 /** how often the main content of a page is read again, and everything else on it, in ms */
 const MAIN_MS = 3_000
 const ASIDE_MS = 15_000
-/** a longer catalog, in blocks, is only read for the page of events */
-const RECENT_CATALOG_MAX = 20_000
 
 type Source = readonly [
   everyMs: number,
@@ -88,7 +88,7 @@ export class Pages {
       case 'node':
         return [this.#metricsOf(place.peerId)]
       case 'streams':
-        return [[ASIDE_MS, groups], [ASIDE_MS, sizes]]
+        return [[ASIDE_MS, groups], [ASIDE_MS, sizes], this.#byteRates(), this.#permissions()]
       case 'stream':
         return [
           [ASIDE_MS, sizes],
@@ -113,9 +113,6 @@ export class Pages {
   }
 
   async #readRecent ({ catalogEnd }: Overview, signal: AbortSignal): Promise<FromWorker | undefined> {
-    if (catalogEnd > RECENT_CATALOG_MAX) {
-      return { type: 'recent', events: undefined }
-    }
     try {
       const events = await this.#catalog.read(catalogEnd, signal)
       return {
@@ -136,6 +133,36 @@ export class Pages {
     })
 
     return this.#lags == null ? undefined : { type: 'lags', lags: this.#lags }
+  }
+
+  #byteRates (): Source {
+    const { connector, pool } = this.#connected
+    const rates = new WriteRates()
+    const endMs = new Map<string, number>()
+
+    return [HISTORY_EVERY_MS, async (_, signal) => {
+      await pool.askAll(this.#cluster.peers, signal, async (peer, signal) => {
+        const more = await connector.byteHistory(peer, { afterMs: endMs.get(peer.peerId) ?? 0 }, signal)
+        endMs.set(peer.peerId, more.endMs)
+        rates.add(more)
+      })
+      return { type: 'byte-rates', rates: rates.read() }
+    }]
+  }
+
+  #permissions (): Source {
+    const { client, user, userAccess } = this.#connected
+    let readAsOf = -1
+
+    return [MAIN_MS, async ({ catalogEnd, streams }, signal) => {
+      if (catalogEnd === readAsOf) {
+        return undefined
+      }
+      readAsOf = catalogEnd
+      // nodes tell the user's permissions to a page with another key only if it may observe the cluster
+      const entries = [...userAccess, ...await client.access.list({ peer: user, signal })]
+      return { type: 'permissions', permissions: permissionsOf(entries, streams.map(({ name }) => name)) }
+    }]
   }
 
   #metricsOf (peerId: string): Source {
@@ -171,7 +198,11 @@ export class Pages {
         this.#catalog.read(catalogEnd, signal),
         logs.read(this.#cluster.peers, names, signal)
       ])
-      return { type: 'events', events: events.flat().sort((a, b) => b.timestamp - a.timestamp) }
+      return {
+        type: 'events',
+        events: events.flat().sort((a, b) => b.timestamp - a.timestamp),
+        from: this.#catalog.from
+      }
     }]
   }
 }

@@ -1,9 +1,8 @@
 /** The key of a browser, which no script can read, not even the page's own. */
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
+import { inStore } from './database.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 
-const DATABASE = 'catenary'
-const STORE = 'keys'
 const NAME = 'own'
 
 /**
@@ -12,26 +11,15 @@ const NAME = 'own'
  * @throws {Error} if the browser can't keep one
  */
 export async function storedKey (): Promise<Ed25519PrivateKey> {
-  if (!isSecureContext) {
-    throw new Error(
-      'Browsers keep keys only for pages from localhost or over HTTPS. Forward the port, or use a proxy with TLS'
-    )
-  }
-  const database = await settled(Object.assign(indexedDB.open(DATABASE), {
-    onupgradeneeded (this: IDBOpenDBRequest) {
-      this.result.createObjectStore(STORE)
-    }
-  }))
   const read = async (): Promise<CryptoKeyPair | undefined> =>
-    await settled<CryptoKeyPair | undefined>(database.transaction(STORE).objectStore(STORE).get(NAME))
+    await inStore<CryptoKeyPair | undefined>('keys', store => store.get(NAME))
   let pair = await read()
   if (pair == null) {
     const created = await crypto.subtle.generateKey('Ed25519', false, ['sign', 'verify'])
     // another tab may have been faster
-    await settled(database.transaction(STORE, 'readwrite').objectStore(STORE).add(created, NAME)).catch(() => {})
+    await inStore('keys', store => store.add(created, NAME)).catch(() => {})
     pair = await read() ?? created
   }
-  database.close()
   const { privateKey } = pair
   const publicKey = publicKeyFromRaw(new Uint8Array(await crypto.subtle.exportKey('raw', pair.publicKey)))
   if (publicKey.type !== 'Ed25519') {
@@ -48,15 +36,4 @@ export async function storedKey (): Promise<Ed25519PrivateKey> {
     sign: async data =>
       new Uint8Array(await crypto.subtle.sign('Ed25519', privateKey, Uint8Array.from(data.subarray())))
   }
-}
-
-async function settled<T> (request: IDBRequest<T>): Promise<T> {
-  return await new Promise((resolve, reject) => {
-    request.onsuccess = () => {
-      resolve(request.result)
-    }
-    request.onerror = () => {
-      reject(request.error ?? new Error('The browser stores nothing for this page'))
-    }
-  })
 }

@@ -12,15 +12,24 @@ import {
 import { withTimeout } from '../../../base/deadline.js'
 import { systemClock } from '../../../base/clock.js'
 import { SealWalk } from '../../../protocols/directory/seal-walk.js'
-import type { Certificate, DescribedSegment, Descriptor, Frame } from '../../../chain/index.js'
+import type { Certificate, Checkpoint, DescribedSegment, Descriptor, Frame } from '../../../chain/index.js'
 import type { NodeConnector, Stream, VerifiedBatch } from '../../../client/index.js'
 import type { PeerAddresses } from '../../../protocols/directory/service.js'
 
 const ANSWER_TIMEOUT_MS = 5_000
 /** how long a node may take to learn that a block is committed, in ms */
 const COMMIT_WAIT_MS = 1_000
+/** number of a stream's newest segments that are remembered. Their seals are verified again, because they are drawn */
+const CHECKPOINTS_MAX = 16
+
+/** Keeps the newest verified segments of streams between visits, the oldest first. */
+export interface Checkpoints {
+  read(stream: string): Promise<readonly Checkpoint[]>
+  write(stream: string, checkpoints: readonly Checkpoint[]): Promise<void>
+}
 
 export interface StreamVerifierOptions {
+  readonly checkpoints: Checkpoints
   readonly stream: Pick<Stream, 'id' | 'genesis'>
   readonly connector: Pick<NodeConnector, 'certify' | 'read' | 'seals' | 'verify'>
   readonly peers: () => readonly PeerAddresses[]
@@ -46,14 +55,17 @@ export class ForeignSegmentError extends Error {}
  * The stream's id is the hash of its genesis, which names the nodes of the first segment. A majority of them has signed
  * the segment's seal, which names the nodes of the next one, and so on. So the page knows by the id alone which nodes
  * are responsible for a block. Each of them is asked for it, over a connection that authenticates the node.
+ *
+ * Later visits continue from a checkpoint, and reject a history that doesn't contain the segments of earlier visits.
  */
 export class StreamVerifier {
   readonly #options: StreamVerifierOptions
   readonly #walk: SealWalk
-  /** verified segments, by number */
-  readonly #segments: DescribedSegment[]
+  /** verified segments, by number. Those between the first one and a checkpoint may be missing */
+  readonly #segments: Array<DescribedSegment | undefined>
   /** why each verified seal was written, by the number of its segment */
   readonly #reasons: string[] = []
+  #remembered: Promise<readonly Checkpoint[]> | undefined
 
   /** @throws {Error} if no node has returned the genesis, or it isn't the stream's */
   constructor (options: StreamVerifierOptions) {
@@ -73,7 +85,7 @@ export class StreamVerifier {
     })
   }
 
-  /** number of seals that were verified, each signed by a majority */
+  /** number of seals that were verified on this visit or an earlier one, each signed by a majority */
   get seals (): number {
     return this.#segments.length - 1
   }
@@ -150,6 +162,11 @@ export class StreamVerifier {
     throw new Error(`No node has signatures for height ${height}`, { cause: failure })
   }
 
+  /** Returns the peer ids of a segment's nodes. */
+  async nodesOf (number: number, signal: AbortSignal): Promise<readonly string[]> {
+    return (await this.#segment(number, signal)).descriptor.shards.map(({ peerId }) => peerId)
+  }
+
   async #known ({ number, segment, descriptorBytes }: Place, signal: AbortSignal): Promise<DescribedSegment> {
     const known = await this.#segment(number, signal)
     if (known.segment !== segment || descriptorBytes == null || !bytesEqual(known.descriptorBytes, descriptorBytes)) {
@@ -160,10 +177,24 @@ export class StreamVerifier {
   }
 
   async #segment (number: number, signal: AbortSignal): Promise<DescribedSegment> {
-    while (this.#segments.length <= number) {
+    const { stream: { id }, checkpoints } = this.#options
+    const remembered = await (this.#remembered ??= checkpoints.read(id))
+    const [start] = remembered
+    if (start != null && start.number <= number && this.#segments[start.number] == null) {
+      // if no node has it, the walk from the genesis finds out why
+      this.#segments[start.number] = await this.#walk.at(id, start, signal).catch(() => this.#segments[start.number])
+    }
+    while (this.#segments[number] == null) {
       // concurrent calls may get the same seals
-      const first = this.#segments.length - 1
+      const first = this.#segments.findLastIndex((segment, at) => segment != null && at < number)
       const seals = await this.#walk.next(this.#segments[first]!, signal)
+      const other = remembered.find(({ number, segment }) => {
+        const checked = seals[number - first - 1]
+        return checked != null && checked.next?.segment !== segment
+      })
+      if (other != null) {
+        throw new ForeignSegmentError(`segment ${other.number} is not the one that this browser has verified earlier`)
+      }
       for (const [at, { seal, next }] of seals.entries()) {
         const [data] = parseFrame(seal.frameBytes).data()
         this.#reasons[first + at] = SealReason[decodeSeal(data!).reason]
@@ -174,9 +205,16 @@ export class StreamVerifier {
       if (seals[0]?.next == null) {
         throw new Error(`the stream ends before segment ${number}`)
       }
+      if (this.seals > (remembered.at(-1)?.number ?? 0)) {
+        const newest = this.#segments.slice(Math.max(1, this.#segments.length - CHECKPOINTS_MAX))
+        void checkpoints.write(
+          id,
+          newest.flatMap(known => known == null ? [] : [{ number: known.descriptor.number, segment: known.segment }])
+        )
+      }
     }
 
-    return this.#segments[number]!
+    return this.#segments[number]
   }
 
   /**

@@ -47,7 +47,7 @@ interface Kept {
   readonly run: Run
 }
 
-export interface WatchOptions extends Pick<Connected, 'client' | 'connector'> {
+export interface WatchOptions extends Pick<Connected, 'checkpoints' | 'client' | 'connector'> {
   readonly name: string
   /** @default the live tail */
   readonly search: Search | undefined
@@ -77,12 +77,12 @@ export class StreamWatch {
   #isScheduled = false
 
   private constructor (options: WatchOptions, stream: Stream, signal: AbortSignal) {
-    const { client, connector, onInvalidData } = options
+    const { checkpoints, client, connector, onInvalidData } = options
     this.#options = options
     this.#stream = stream
     this.#signal = signal
     this.#isRecord = stream.settings.content === 'records'
-    this.#verifier = new StreamVerifier({ stream, connector, onInvalidData, peers: () => client.peers })
+    this.#verifier = new StreamVerifier({ stream, checkpoints, connector, onInvalidData, peers: () => client.peers })
   }
 
   /** Watches a stream until the signal aborts, or until the search is complete. */

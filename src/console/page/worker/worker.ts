@@ -3,7 +3,8 @@ import '../../../base/polyfill.js'
 import { AnySignal } from '../../../base/abort.js'
 import { CatenaryError, NotAllowedError } from '../../../base/errors.js'
 import { systemClock } from '../../../base/clock.js'
-import { decodeRecord, encodeProof, verifyProofFiles, verifyWithWebCrypto } from '../../../chain/index.js'
+import { decodeRecord, encodeProof, verifyProofFiles } from '../../../chain/index.js'
+import { verifySignature } from '../../../transport/signatures.js'
 import { preview } from '../value.js'
 import { counted } from '../view/format.js'
 import { ClusterWatch } from './cluster-watch.js'
@@ -128,7 +129,7 @@ async function open (base: URL, pinned: string | undefined): Promise<Session> {
 
 async function readStream (
   { name, search, hasAccess }: Extract<Place, { page: 'stream' }>,
-  { client, connector }: Connected,
+  { checkpoints, client, connector }: Connected,
   signal: AbortSignal
 ): Promise<void> {
   openedStream = name
@@ -136,6 +137,7 @@ async function readStream (
     postToPage({ type: 'access', stream: name, entries: await client.access.list({ pattern: name, signal }) })
   }
   await StreamWatch.run({
+    checkpoints,
     client,
     connector,
     name,
@@ -173,14 +175,20 @@ function watch (place: Place): void {
 /** Shows a block after a majority of its nodes has confirmed it. */
 async function showBlock (token: string, isWhole: boolean): Promise<void> {
   try {
-    const { client, connector } = await connected!
+    const { checkpoints, client, connector } = await connected!
     const stream = await client.openStream(openedStream)
     const isRecord = stream.settings.content === 'records'
     for await (const batch of stream.frames({ from: token, limit: 1 })) {
       const [block] = batch.blocks()
       if (block != null) {
         postToPage({ type: 'block', block: detailOf(block, isRecord, 'linked', isWhole) })
-        const verifier = new StreamVerifier({ stream, connector, onInvalidData, peers: () => client.peers })
+        const verifier = new StreamVerifier({
+          stream,
+          checkpoints,
+          connector,
+          onInvalidData,
+          peers: () => client.peers
+        })
         const { isMajority } = await verifier.confirm(batch, systemClock.timeout(CONFIRM_MS))
         postToPage({ type: 'block', block: detailOf(block, isRecord, isMajority ? 'verified' : 'linked', isWhole) })
       }
@@ -257,7 +265,7 @@ async function verifyFile (name: string, file: Uint8Array): Promise<void> {
   const result = { type: 'proven', name, reason: undefined, stream: '', from: 0, to: 0, preview: '' } as const
   try {
     let first: Proven | undefined
-    for await (const proven of verifyProofFiles([file], verifyWithWebCrypto)) {
+    for await (const proven of verifyProofFiles([file], verifySignature)) {
       first ??= proven
       const { data = new Uint8Array(0) } = first.blocks[0] ?? {}
       const value = first.content === 'records' && data.length > 0 ? decodeRecord(data).value : data
@@ -287,8 +295,8 @@ addEventListener('message', ({ data }: MessageEvent<ToWorker>) => {
   switch (data.type) {
     case 'connect':
       connected = open(new URL(data.base), data.pinned)
-      connected.then(({ client, cluster }) => {
-        postToPage({ type: 'connected', cluster, peerId: client.peerId })
+      connected.then(({ client, cluster, dashboard }) => {
+        postToPage({ type: 'connected', cluster, peerId: client.peerId, dashboard })
       }, (err: Error) => {
         postToPage(
           err instanceof OtherClusterError

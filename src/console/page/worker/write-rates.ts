@@ -2,7 +2,7 @@
 import { HISTORY_INTERVALS } from '../../../protocols/observe/intervals.js'
 import type { Series } from '../../../protocols/observe/service.js'
 
-/** Blocks per second in each interval, the oldest first. */
+/** Blocks or bytes per second in each interval, the oldest first. */
 export interface RatesView {
   /** when the last interval ended, in ms since 1970 */
   readonly endMs: number
@@ -14,14 +14,14 @@ export interface RatesView {
 }
 
 export class WriteRates {
-  /** blocks by interval, modulo their number */
+  /** blocks or bytes by interval, modulo their number */
   readonly #streams = new Map<string, Float32Array>()
   #everyMs = 1
   /** the first interval that a node knows, and the one after the last */
   #from = Infinity
   #to = 0
 
-  add ({ endMs, everyMs, count, values: blocks }: Series): void {
+  add ({ endMs, everyMs, count, values: streams }: Series): void {
     const to = endMs / everyMs
     const from = to - count
     if (count === 0 || count > HISTORY_INTERVALS) {
@@ -36,7 +36,7 @@ export class WriteRates {
     }
     this.#to = Math.max(this.#to, to)
     this.#from = Math.max(Math.min(this.#from, from), this.#to - HISTORY_INTERVALS)
-    for (const [stream, written] of blocks) {
+    for (const [stream, written] of streams) {
       const values = this.#streams.get(stream) ?? new Float32Array(HISTORY_INTERVALS)
       this.#streams.set(stream, values)
       written.forEach((value, at) => {

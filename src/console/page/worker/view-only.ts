@@ -1,0 +1,28 @@
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { ADMIN } from '../../../protocols/admin/calls.js'
+import { DIRECTORY } from '../../../protocols/directory/calls.js'
+import { GROUP } from '../../../protocols/group/calls.js'
+import { OBSERVE } from '../../../protocols/observe/calls.js'
+import type { Right } from '../../../access/rights.js'
+import type { NodeConnector } from '../../../client/index.js'
+
+const VIEWING: readonly Right[] = ['describe', 'observe', 'find', 'read']
+
+/** Returns a connector that rejects every call whose right allows more than viewing, whatever its key may do. */
+export function viewOnly (connector: NodeConnector): NodeConnector {
+  const rejection = (name: string): Error =>
+    new InvalidArgumentError(`The console is read-only, so it rejects the call ${name}. Use the command line`)
+  const changing = [ADMIN, DIRECTORY, GROUP, OBSERVE]
+    .flatMap(({ calls }) => Object.entries<{ readonly right: Right }>(calls))
+    .flatMap(([name, { right }]) => VIEWING.includes(right) ? [] : [name])
+
+  return {
+    ...connector,
+    ...Object.fromEntries([...changing, 'appendSession'].map(name => [name, async () => {
+      throw rejection(name)
+    }])),
+    subscribe: () => {
+      throw rejection('subscribe')
+    }
+  }
+}

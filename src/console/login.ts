@@ -22,8 +22,8 @@ const FILE = 'open.html'
 
 export class Login {
   /**
-   * The path of the page and its cookie, which gives no access. It is random because browsers send a cookie to all ports
-   * of a host: the server of another user can't make the browser request this path.
+   * The path of the page and its cookie, which gives no access. It is random because browsers send a cookie to all
+   * ports of a host: the server of another user can't make the browser request this path.
    */
   readonly path = `/${randomBytes(SECRET_BYTES).toString('base64url')}/`
   readonly #secret = randomBytes(SECRET_BYTES).toString('base64url')

@@ -24,7 +24,7 @@ const PREVIOUS = 'previous'
 const README_SIZE = [1200, 800] as const
 const CUSTOMERS = ['ada', 'alan', 'grace', 'edsger', 'barbara', 'donald', 'tony']
 /** how long the streams are written to before the first picture, for rates and the chart */
-const WRITE_MS = 45_000
+const WRITE_MS = 95_000
 const WRITE_EVERY_MS = 50
 /** slow enough for a picture of the progress */
 const REPAIR_BYTES_PER_SECOND = 1024 * 1024
@@ -63,7 +63,7 @@ try {
   await take('node')
 
   await browser.open(`${server.url}#/stream/orders`)
-  await browser.textWith('Verified up to')
+  await browser.textWith(/blocks\/s[^]*Verified up to/)
   await browser.run("document.querySelectorAll('.blocks a')[4].click()")
   await browser.textWith(/Block [\d,]+ ◆ verified/)
   await take('stream')

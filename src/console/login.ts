@@ -74,7 +74,10 @@ export class Login {
     const isPost = request.method === 'POST'
     const code = isPost ? await codeIn(request) : ''
     response.setHeader('content-type', 'text/html; charset=utf-8')
-    response.setHeader('content-security-policy', "default-src 'none'; form-action 'self'; frame-ancestors 'none'")
+    response.setHeader(
+      'content-security-policy',
+      "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; frame-ancestors 'none'"
+    )
     if (this.#isValid(code)) {
       this.#codes.delete(code)
       await this.#renew()
@@ -91,7 +94,7 @@ export class Login {
 ${isPost ? '<p role="alert">This code is wrong, was already used, or is older than a minute.</p>' : ''}
 <form method="post" action="/">
 <p>Type the code that the command has just printed in its terminal.</p>
-<label>Code <input name="code" autocomplete="off" autofocus required></label> <button>Open</button>
+<label>Code <input name="code" placeholder="XXXX-XXXX-XXXX" autocomplete="off" autofocus required></label> <button>Open</button>
 </form>
 </main>`))
   }
@@ -143,6 +146,11 @@ function pageWith (content: string): string {
 <meta name="viewport" content="width=device-width">
 <meta name="color-scheme" content="light dark">
 <title>Catenary console</title>
+<style>
+body { font: 1rem/1.5 system-ui, sans-serif; max-width: 34rem; margin: 15vh auto; padding: 0 1rem }
+input, button { font: inherit; padding: 0.35rem 0.7rem }
+input { width: 11rem }
+</style>
 ${content}
 `
 }

@@ -80,7 +80,8 @@ export interface StreamView {
     readonly of: number,
     readonly atMs: number
   } | undefined
-  readonly blocksPerSecond: number
+  /** undefined in the first second */
+  readonly blocksPerSecond: number | undefined
   /** blocks that were left out because the page couldn't keep up */
   readonly skipped: number
   /** undefined in the live tail */

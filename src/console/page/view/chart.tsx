@@ -23,10 +23,14 @@ interface ChartProps {
   readonly times: { readonly everyMs: number, readonly endMs: number }
   readonly format: (value: number) => string
   readonly markers?: readonly Marker[]
+  /** the top of the chart stands for at least this value, so that noise stays flat @default 0 */
+  readonly topMin?: number
 }
 
 /** Values of the last hour. The text below it and its table say the same to screen readers. */
-export function Chart ({ name, values, times: { everyMs, endMs }, format, markers = [] }: ChartProps): JSX.Element {
+export function Chart (
+  { name, values, times: { everyMs, endMs }, format, markers = [], topMin = 0 }: ChartProps
+): JSX.Element {
   const [isOpen, setOpen] = useState(false)
   const known = values?.filter(value => !Number.isNaN(value))
   if (values == null || known == null || known.length === 0) {
@@ -34,7 +38,7 @@ export function Chart ({ name, values, times: { everyMs, endMs }, format, marker
   }
   const most = Math.max(...known)
   const intervals = Math.max(values.length, SHORTEST_MS / everyMs)
-  const lines = linesOf(values, intervals)
+  const lines = linesOf(values, intervals, topMin)
   const perRow = Math.ceil(values.length / ROWS_MAX)
 
   return (
@@ -101,12 +105,12 @@ export function Chart ({ name, values, times: { everyMs, endMs }, format, marker
 }
 
 /** A small line without axes for the history of a stream or a group. Screen readers get the number next to it. */
-export function Sparkline ({ values }: { readonly values: Float32Array | undefined }): JSX.Element {
+export function Sparkline ({ values, topMin = 0 }: Pick<ChartProps, 'topMin' | 'values'>): JSX.Element {
   const intervals = Math.max(values?.length ?? 0, SHORTEST_MS / HISTORY_EVERY_MS)
 
   return (
     <svg class='spark' viewBox={`0 0 ${WIDTH} ${HEIGHT}`} preserveAspectRatio='none' aria-hidden='true'>
-      {values == null ? '' : <path d={pathOf(linesOf(values, intervals))} />}
+      {values == null ? '' : <path d={pathOf(linesOf(values, intervals, topMin))} />}
     </svg>
   )
 }
@@ -116,8 +120,8 @@ export const minuteOf = (atMs: number): string => time(atMs * 1000, false).slice
 type Line = ReadonlyArray<readonly [x: number, y: number]>
 
 /** Returns a line for each run of known values. A value is drawn at the end of its interval. */
-function linesOf (values: Float32Array, intervals: number): readonly Line[] {
-  const most = values.reduce((most, value) => value > most ? value : most, 0) || 1
+function linesOf (values: Float32Array, intervals: number, topMin: number): readonly Line[] {
+  const most = values.reduce((most, value) => value > most ? value : most, topMin) || 1
   const x = (at: number): number => Math.round((intervals - values.length + at) / intervals * WIDTH * 10) / 10
   const lines: Array<Array<readonly [number, number]>> = []
   values.forEach((value, at) => {

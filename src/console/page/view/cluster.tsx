@@ -1,5 +1,5 @@
 import { Fragment } from 'preact'
-import { useState } from 'preact/hooks'
+import { useMemo, useState } from 'preact/hooks'
 import { RECENT_EVENTS } from '../messages.js'
 import { hashOf, streamHash } from './address.js'
 import { Chart, minuteOf } from './chart.js'
@@ -216,15 +216,7 @@ function Placement (
                 </th>
                 <td class='number'>{blocksPerSecond == null ? '' : count(blocksPerSecond)}</td>
                 <td class='number end'>{count(end)}</td>
-                {nodes.map(({ peerId }) => (
-                  <td key={peerId} class='node'>
-                    {copies[peerId] == null ? '' : (
-                      <span class={`cell ${copies[peerId]}`} title={copies[peerId]}>
-                        <span class='hidden'>{copies[peerId]}</span>
-                      </span>
-                    )}
-                  </td>
-                ))}
+                <Copies nodes={nodes} copies={copies} />
               </tr>
             ))}
           </tbody>
@@ -248,6 +240,25 @@ function Placement (
       </p>
     </section>
   )
+}
+
+/** The cells of a stream. There may be a hundred, and they rarely change. */
+function Copies ({ nodes, copies }: Pick<StreamRow, 'copies'> & { readonly nodes: readonly NodeRow[] }): JSX.Element {
+  const states = nodes.map(({ peerId }) => copies[peerId])
+
+  return useMemo(() => (
+    <>
+      {states.map((state, at) => (
+        <td key={at} class='node'>
+          {state == null ? '' : (
+            <span class={`cell ${state}`} title={state}>
+              <span class='hidden'>{state}</span>
+            </span>
+          )}
+        </td>
+      ))}
+    </>
+  ), [states.join()])
 }
 
 function NodeHead (

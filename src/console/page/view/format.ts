@@ -23,7 +23,7 @@ export function size (bytes: number): string {
 
 export function duration (ms: number): string {
   if (ms < 10 * SECOND) {
-    return `${(Math.max(0, ms) / SECOND).toFixed(1)} s`
+    return ms < SECOND ? `${Math.max(0, Math.floor(ms))} ms` : `${(ms / SECOND).toFixed(1)} s`
   }
   const [unit, name] = ms < MINUTE
     ? [SECOND, 's']

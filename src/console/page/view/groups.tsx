@@ -8,6 +8,9 @@ import type { JSX } from 'preact'
 import type { GroupDetail, GroupRow } from '../messages.js'
 import type { State } from './state.js'
 
+/** a shorter lag doesn't fill a chart */
+const LAG_SECONDS_MIN = 1
+
 export function GroupsPage ({ state: { groups, lags } }: { readonly state: State }): JSX.Element {
   return (
     <main>
@@ -58,7 +61,10 @@ function GroupTable ({ groups, lags }: Pick<State, 'groups' | 'lags'>): JSX.Elem
           value: ({ oldestMs = 0 }) => oldestMs,
           cell: ({ oldestMs }) => oldestMs == null ? '–' : duration(oldestMs)
         },
-        { title: 'Last hour', cell: ({ stream }) => <Sparkline values={lags?.values.get(stream)} /> },
+        {
+          title: 'Last hour',
+          cell: ({ stream }) => <Sparkline values={lags?.values.get(stream)} topMin={LAG_SECONDS_MIN} />
+        },
         { title: 'Waiting', isNumber: true, value: ({ waiting }) => waiting, cell: ({ waiting }) => count(waiting) },
         { title: 'Leased', isNumber: true, value: ({ leased }) => leased, cell: ({ leased }) => count(leased) },
         {
@@ -157,6 +163,7 @@ function Group ({ info, members, deadLetters, lags }: GroupDetail & Pick<State, 
             name='Lag'
             values={lags.values.get(info.stream)}
             times={lags}
+            topMin={LAG_SECONDS_MIN}
             format={seconds => duration(seconds * 1000)}
           />
         </section>

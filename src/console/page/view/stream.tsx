@@ -61,7 +61,8 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
         </span>
         {locked ? '' : (
           <span class='rate'>
-            {count(blocksPerSecond)} blocks/s <Sparkline values={rates?.streams.get(stream.id)} />
+            {blocksPerSecond == null ? '' : `${count(blocksPerSecond)} blocks/s`}{' '}
+            <Sparkline values={rates?.streams.get(stream.id)} />
           </span>
         )}
         <span class='buttons'>
@@ -87,7 +88,7 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
         </span>
       </h1>
       {hasSettings ? <SettingsOf stream={stream} /> : ''}
-      <Summary text={`${counted(end, 'block')}, ${count(blocksPerSecond)} per second`} />
+      <Summary text={`${counted(end, 'block')}, ${count(blocksPerSecond ?? 0)} per second`} />
       {place.hasAccess !== true
         ? ''
         : <Permissions name={name} entries={access?.stream === place.name ? access.entries : undefined} />}
@@ -470,7 +471,7 @@ function Detail (
         ))}
         <button type='button' class='close' onClick={close}>Close</button>
       </p>
-      <pre tabIndex={0} aria-label='Value'>{formatted(value, shown, isWhole)}</pre>
+      <pre class={shown} tabIndex={0} aria-label='Value'>{formatted(value, shown, isWhole)}</pre>
       {isWhole ? '' : (
         <p class='quiet'>
           The first {size(value.length)} of {size(bytes)}.{' '}
@@ -488,7 +489,7 @@ function Detail (
         <dt>Time</dt>
         <dd>
           {day(timestamp, isUtc)} {time(timestamp, isUtc)}
-          {isUtc ? ' UTC' : ''} <span class='quiet'>{ago(timestamp, Date.now())}</span>
+          {isUtc ? ' UTC' : ''} <span class='fact'>{ago(timestamp, Date.now())}</span>
         </dd>
         {key == null ? '' : [<dt key='k'>Key</dt>, <dd key='v'>{key}</dd>]}
         {headers.map(([name, value]) => [<dt key={`${name} k`}>{name}</dt>, <dd key={`${name} v`}>{value}</dd>])}

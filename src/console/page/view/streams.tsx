@@ -112,7 +112,7 @@ export function StreamsPage (
                 groups.filter(({ of }) => of === name).map(({ of, group, lagBlocks }) => (
                   <a key={group} class='tag' href={hashOf({ page: 'group', stream: of, name: group })}>
                     {group}
-                    {lagBlocks === 0 ? '' : <span class='quiet'>{' '}{count(lagBlocks)}</span>}
+                    {lagBlocks === 0 ? '' : <span class='quiet'>{' '}lag {count(lagBlocks)}</span>}
                   </a>
                 ))
             },

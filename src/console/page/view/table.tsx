@@ -39,7 +39,7 @@ export function Table<Row> ({ labelledBy, columns, rows, keyOf, empty }: TablePr
   return (
     <>
       <div class='scroll' tabIndex={0} role='group' aria-labelledby={labelledBy}>
-        <table>
+        <table class='list'>
           <thead>
             <tr>
               {columns.map(({ title, isNumber, value }, at) => {
@@ -76,7 +76,7 @@ export function Table<Row> ({ labelledBy, columns, rows, keyOf, empty }: TablePr
                   const kind = isNumber === true ? 'number' : ''
                   return at === 0
                     ? <th key={title} scope='row' class={kind}>{cell(row)}</th>
-                    : <td key={title} class={kind}>{cell(row)}</td>
+                    : <td key={title} class={kind} data-title={title}>{cell(row)}</td>
                 })}
               </tr>
             ))}

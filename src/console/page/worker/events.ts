@@ -155,7 +155,7 @@ export class NodeLogs {
         key: `${peer.peerId} ${number}`,
         timestamp: atMs * 1000,
         by: peer.peerId,
-        text: `${part}: ${message.replaceAll(ID, id => names.get(id) ?? id)}`,
+        text: `${part === 'node' ? '' : `${part}: `}${message.replaceAll(ID, id => names.get(id) ?? id)}`,
         stream: undefined,
         kind: level === 'error' ? 'error' : 'log',
         mark: 'reported'

@@ -142,7 +142,7 @@ export function overviewOf (
       name,
       id,
       end: sample?.end ?? last.get(id)?.end ?? 0,
-      ...ratesOf(samples.get(id)!),
+      ...ratesOf(samples.get(id)!, last.get(id)),
       copies: { ...Object.fromEntries(unreachable), ...copies.get(id) },
       wanted: wanted.get(id),
       isForked: forked.has(id)
@@ -162,19 +162,24 @@ function withSample (earlier: readonly Sample[], sample: Sample): readonly Sampl
   return samples.slice(Math.max(0, samples.findLastIndex(({ atMs }) => atMs <= sample.atMs - RATE_MS)))
 }
 
-function ratesOf (samples: readonly Sample[]): Pick<StreamRow, 'blocksPerSecond' | 'bytesPerSecond'> {
+function ratesOf (
+  samples: readonly Sample[],
+  before: StreamRow | undefined
+): Pick<StreamRow, 'blocksPerSecond' | 'bytesPerSecond'> {
   const [first, last] = [samples[0], samples.at(-1)]
   if (first == null || last == null || last.atMs - first.atMs < FIRST_RATE_MS) {
     return { blocksPerSecond: undefined, bytesPerSecond: undefined }
   }
   const seconds = (last.atMs - first.atMs) / 1000
-  // unknown while a new segment is younger than that
+  // a new segment has a single sample, so the previous rate remains
   const inSegment = samples.find(({ number }) => number === last.number)!
   const inSegmentSeconds = (last.atMs - inSegment.atMs) / 1000
 
   return {
     blocksPerSecond: Math.max(0, last.end - first.end) / seconds,
-    bytesPerSecond: inSegmentSeconds === 0 ? undefined : Math.max(0, last.bytes - inSegment.bytes) / inSegmentSeconds
+    bytesPerSecond: inSegmentSeconds === 0
+      ? before?.bytesPerSecond
+      : Math.max(0, last.bytes - inSegment.bytes) / inSegmentSeconds
   }
 }
 

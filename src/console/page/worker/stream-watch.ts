@@ -335,14 +335,16 @@ export class StreamWatch {
     }
   }
 
-  #rate (): number {
+  #rate (): number | undefined {
     const atMs = systemClock.nowMs()
     if (this.#end > 0) {
       this.#ends = [...this.#ends.filter(({ atMs: then }) => atMs - then < RATE_MS), { atMs, end: this.#end }]
     }
     const [first] = this.#ends
 
-    return first == null || atMs - first.atMs < RATE_MS / 5 ? 0 : (this.#end - first.end) * 1000 / (atMs - first.atMs)
+    return first == null || atMs - first.atMs < RATE_MS / 5
+      ? undefined
+      : (this.#end - first.end) * 1000 / (atMs - first.atMs)
   }
 }
 

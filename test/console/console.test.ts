@@ -343,7 +343,7 @@ describe('the console', () => {
 
     await browser.show(390, 844, 'light')
     await browser.open(server.link)
-    await browser.textWith(/3 nodes, 1 stream[^]*Recent events[^]*verified[^]*created stream orders/)
+    await browser.textWith(/3 nodes, 1 stream[^]*Recent events[^]*◆[^]*created stream orders/)
     expect(await browser.run("document.querySelectorAll('.cards li').length")).to.equal(3)
     expect(await browser.run("document.querySelector('.dashboard a').href")).to.equal(DASHBOARD)
     await browser.show(1440, 900, 'light')

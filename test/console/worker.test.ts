@@ -4,6 +4,7 @@ import { healthOf } from '../../src/console/page/worker/health.js'
 import { KEPT_MAX, NodePool, VISITS_MAX } from '../../src/console/page/worker/node-pool.js'
 import { permissionsOf } from '../../src/console/page/worker/permissions.js'
 import { merged } from '../../src/console/page/worker/series.js'
+import { LIVE_ROWS_MAX, TailSample } from '../../src/console/page/worker/tail-sample.js'
 import { viewOnly } from '../../src/console/page/worker/view-only.js'
 import { failureOf } from '../cluster/eventually.js'
 import { ManualClock } from '../manual-clock.js'
@@ -84,6 +85,22 @@ describe("the console's worker", () => {
     for (const name of changing) {
       expect((await failureOf(call(name))).message).to.contain(`read-only, so it rejects the call ${name}`)
     }
+  })
+
+  it('shows a sample while all rows would be new each time, and consecutive blocks after a burst', () => {
+    const sample = new TailSample()
+    const shown = (end: number): [boolean, number[]] => {
+      const rows = sample.next(Array.from({ length: LIVE_ROWS_MAX }, (_, at) => ({ height: end - LIVE_ROWS_MAX + at })))
+      return [sample.isSample, rows.slice(-5).map(({ height }) => height)]
+    }
+
+    expect([100, 1_000, 2_000, 3_000, 3_000].map(shown)).to.deep.equal([
+      [false, [95, 96, 97, 98, 99]],
+      [false, [995, 996, 997, 998, 999]],
+      [true, [998, 999, 1_997, 1_998, 1_999]],
+      [true, [1_998, 1_999, 2_997, 2_998, 2_999]],
+      [false, [2_995, 2_996, 2_997, 2_998, 2_999]]
+    ])
   })
 
   describe('with fake nodes', () => {

@@ -368,6 +368,10 @@ async function measureTail (
       globalThis.pauses = [0]
       new PerformanceObserver(list => pauses.push(...list.getEntries().map(({ duration }) => duration)))
         .observe({ type: 'longtask' })
+      // drawing that runs no script may not count as a long task
+      new PerformanceObserver(list => list.getEntries().forEach(({ startTime, duration, renderStart }) => {
+        pauses.push(renderStart === 0 ? 0 : startTime + duration - renderStart)
+      })).observe({ type: 'long-animation-frame' })
     }`)
     const verified = async (): Promise<number> =>
       Number(/([\d,]+) verified/.exec(await browser.run('document.body.innerText'))?.[1]?.replaceAll(',', ''))

@@ -82,6 +82,8 @@ export interface StreamView {
   } | undefined
   /** undefined in the first second */
   readonly blocksPerSecond: number | undefined
+  /** true if the live tail shows only some of the blocks that were read */
+  readonly isSample: boolean
   /** blocks that were left out because the page couldn't keep up */
   readonly skipped: number
   /** undefined in the live tail */

@@ -27,10 +27,11 @@ export function MarkOf ({ mark, bare = false }: { readonly mark: Mark, readonly 
   const { sign, means } = MARKS[mark]
   const name = NAMES[mark] ?? mark
 
-  return (
-    <span class={`mark ${mark}`} title={means}>
-      <span aria-hidden='true'>{sign}</span>
-      {bare ? <span class='hidden'>{name}</span> : ` ${name}`}
-    </span>
-  )
+  return bare
+    ? <span class={`mark ${mark}`} title={means} role='img' aria-label={name}>{sign}</span>
+    : (
+      <span class={`mark ${mark}`} title={means}>
+        <span aria-hidden='true'>{sign}</span> {name}
+      </span>
+    )
 }

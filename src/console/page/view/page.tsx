@@ -44,7 +44,8 @@ function update (next: State): void {
   state = next
   if (hasChanged && !isDrawing) {
     isDrawing = true
-    requestAnimationFrame(() => {
+    // in a task of its own: the browser's layout follows in another one, so that neither pauses the page for long
+    setTimeout(() => {
       isDrawing = false
       render(<Console state={state} />, document.querySelector('#app')!)
     })

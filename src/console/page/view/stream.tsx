@@ -33,8 +33,6 @@ export interface StreamPageProps {
 }
 
 const SUMMARY_MS = 10_000
-/** more than the number of rows of the live tail, because seals have heights, too */
-const KEYS = 40
 
 export function StreamPage (props: StreamPageProps): JSX.Element {
   const { state: { stream, block, invalid, rates, access, sizes, streamGroups, cluster }, place, go } = props
@@ -273,9 +271,6 @@ function Blocks (
   const isHeld = place.search == null && held != null
   const newest = new Map(stream.rows.map(row => [row.height, row]))
   const rows = isHeld ? held.map(row => newest.get(row.height) ?? row) : stream.rows
-  // at full speed, all rows are new each time: then their elements are used again, which is much faster
-  const span = (rows[0]?.height ?? 0) - (rows.at(-1)?.height ?? 0)
-  const keyOf = ({ height }: BlockRow): number => span >= 0 && span < KEYS ? height % KEYS : height
 
   return (
     <section aria-labelledby='blocks'>
@@ -325,7 +320,7 @@ function Blocks (
           >
             {rows.map(row => (
               <BlockLine
-                key={keyOf(row)}
+                key={row.height}
                 row={row}
                 isRecord={isRecord}
                 isUtc={isUtc}
@@ -347,9 +342,11 @@ function Blocks (
   )
 }
 
-function statusOf ({ rows, search }: StreamView, wanted: Search | undefined): string {
+function statusOf ({ rows, search, isSample }: StreamView, wanted: Search | undefined): string {
   if (wanted == null) {
-    return 'Live: the newest blocks appear first.'
+    return isSample
+      ? 'Live: blocks arrive too fast to read them, so this is a sample. Search from a height to see all of them.'
+      : 'Live: the newest blocks appear first.'
   }
   const found = `${counted(rows.length, 'block')} found`
 

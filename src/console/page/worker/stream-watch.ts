@@ -4,19 +4,20 @@ import { TrimmedError } from '../../../base/errors.js'
 import { bytesEqual } from '../../../chain/index.js'
 import { matcher, rowOf } from './rows.js'
 import { ForeignSegmentError, StreamVerifier } from './stream-verifier.js'
+import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
 import type { Stream, StreamBlock, StreamInfo, VerifiedBatch } from '../../../client/index.js'
 import type { StreamView } from '../messages.js'
 import type { Search } from '../view/address.js'
 import type { Connected } from './connect.js'
 import type { Confirmation } from './stream-verifier.js'
 
-/** number of blocks that the page shows of a search, and of the live tail: as many as fit on a large screen */
+/** number of blocks that the page shows of a search */
 const ROWS_MAX = 100
-const LIVE_ROWS_MAX = 30
 /** limit of the memory that shown blocks keep: each keeps the frame that it arrived in */
 const KEPT_BYTES_MAX = 32 * 1024 * 1024
-/** how often the page gets an update, in ms */
+/** how often the page gets an update, in ms, and how often while it shows a sample */
 const UPDATE_MS = 250
+const SAMPLE_MS = 1_000
 const INFO_MS = 3_000
 /** a live tail that is further behind, in blocks and in ms, continues at the end */
 const BEHIND_BLOCKS = 20_000
@@ -43,6 +44,7 @@ interface Run {
 }
 
 interface Kept {
+  readonly height: number
   readonly block: StreamBlock
   readonly run: Run
 }
@@ -65,6 +67,7 @@ export class StreamWatch {
   readonly #isRecord: boolean
   /** the shown blocks, the newest last */
   #kept: Kept[] = []
+  readonly #sample = new TailSample<Kept>()
   /** the run that is being read */
   #run: Run | undefined
   #info: StreamInfo | undefined
@@ -206,7 +209,7 @@ export class StreamWatch {
     const found: Kept[] = []
     for (const block of shown.blocks()) {
       if (isWanted(block)) {
-        found.push({ block, run })
+        found.push({ height: block.height, block, run })
         if (this.#isForward && this.#kept.length + found.length >= ROWS_MAX) {
           break
         }
@@ -296,16 +299,20 @@ export class StreamWatch {
       return
     }
     this.#isScheduled = true
-    systemClock.after(UPDATE_MS, () => {
+    systemClock.after(this.#sample.isSample ? SAMPLE_MS : UPDATE_MS, () => {
       this.#isScheduled = false
       if (!this.#signal.aborted && this.#info != null) {
         this.#options.onView(this.#view(this.#info))
+        if (this.#sample.isSample) {
+          this.#update()
+        }
       }
     })
   }
 
   #view ({ name, stream, settings, locked, master, segments }: StreamInfo): StreamView {
-    const rows = this.#kept.map(({ block, run }) =>
+    const shown = this.#options.search == null ? this.#sample.next(this.#kept) : this.#kept
+    const rows = shown.map(({ block, run }) =>
       rowOf(block, this.#isRecord, run.isForged ? 'invalid' : block.height < run.verifiedTo ? 'verified' : 'linked')
     )
 
@@ -330,6 +337,7 @@ export class StreamWatch {
       end: this.#end,
       verified: this.#verified,
       blocksPerSecond: this.#rate(),
+      isSample: this.#sample.isSample,
       skipped: this.#skipped,
       search: this.#search
     }

@@ -161,14 +161,14 @@ describe("the console's worker", () => {
       stop.abort()
     })
 
-    it('sends new numbers every five seconds, and a new state immediately', async () => {
+    it('sends new numbers every ten seconds, and a new state immediately', async () => {
       follow(3)
       await clock.advance(10_000)
       expect(sent.at(-1)!.streams[0]!.blocksPerSecond).to.be.closeTo(100, 0.01)
       expect(sent.at(-1)!.nodes.find(({ peerId }) => peerId === 'n2')!.error).to.contain('another cluster')
 
       sent = []
-      await clock.advance(20_000)
+      await clock.advance(40_000)
       expect(sent).to.have.length(4)
       while (sent.length === 4) {
         await clock.advance(100)

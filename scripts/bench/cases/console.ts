@@ -8,6 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { gunzipSync } from 'node:zlib'
 import PQueue from 'p-queue'
 import { connect } from '../../../src/connect.js'
+import { PROGRESS_MS } from '../../../src/console/page/worker/cluster-watch.js'
 import { startConsole } from '../../../src/console/server.js'
 import { Chromium, findChromium } from '../../../test/console/chromium.js'
 import { MAIN, cpuMsOf } from '../harness/command.js'
@@ -251,8 +252,10 @@ async function show (windows: readonly Chromium[], url: string): Promise<void> {
 async function measureAppends (
   { url }: ConsoleServer,
   member: Member,
-  { runs, seconds, report }: BenchContext
+  { runs, seconds: wanted, report }: BenchContext
 ): Promise<void> {
+  // a run that is shorter than the time between two updates of a page could miss its work
+  const seconds = Math.ceil(wanted * 1000 / PROGRESS_MS) * PROGRESS_MS / 1000
   const without = 'no console open, 3 copies, quorum, sync, 100 B'
   await withBrowser(async browser => {
     const windows = await open(browser, url, BUSY_PAGES)

@@ -1,7 +1,7 @@
 /** Follows the state of the cluster: every node reports what changes on it. */
 import { AnySignal } from '../../../base/abort.js'
 import { NotAllowedError } from '../../../base/errors.js'
-import { HISTORY_EVERY_MS } from '../../../protocols/observe/intervals.js'
+import { HISTORY_EVERY_MS, METRICS_EVERY_MS } from '../../../protocols/observe/intervals.js'
 import { healthOf } from './health.js'
 import { overviewOf } from './overview.js'
 import { merged } from './series.js'
@@ -20,10 +20,10 @@ import type { RatesView } from './write-rates.js'
 const UPDATE_MS = 1_000
 /** the same until the first update, which needs an answer of every node */
 const FIRST_MS = 20
-/** how often it gets new heights and rates: drawing them takes more CPU time than everything else */
-const PROGRESS_MS = 5_000
+/** how often it gets new heights and rates: nearly all CPU time of an open page is spent on these updates */
+export const PROGRESS_MS = 10_000
 /** a node that has been silent for longer has had no progress since its last answer */
-const QUIET_MS = 8_000
+const QUIET_MS = PROGRESS_MS + 3_000
 /** longest wait for a change on a node */
 const WAIT_MS = 15_000
 const RETRY_MS = 2_000
@@ -187,7 +187,7 @@ export class ClusterWatch {
     while (!signal.aborted) {
       // the second answer comes as soon as possible, because rates need two
       const isPrompt = !isKept || node.cursor == null || node.answers < 2
-      const waitMs = !isKept || node.cursor == null ? 0 : isPrompt || this.#isWorking(node) ? PROGRESS_MS : WAIT_MS
+      const waitMs = !isKept || node.cursor == null ? 0 : isPrompt || this.#isWorking(node) ? METRICS_EVERY_MS : WAIT_MS
       try {
         await pool.ask(peer.peerId, signal, async signal => {
           await this.#readStatus(node, waitMs, isPrompt ? 0 : PROGRESS_MS, signal)
@@ -241,7 +241,7 @@ export class ClusterWatch {
   async #readHistories (node: WatchedNode, signal: AbortSignal): Promise<void> {
     const { connector, clock, onNoHistory } = this.#options
     const isEarly = node.metrics?.count === 0 || this.#isWorking(node)
-    if (clock.nowMs() - node.historyMs < (isEarly ? PROGRESS_MS : HISTORY_EVERY_MS)) {
+    if (clock.nowMs() - node.historyMs < (isEarly ? METRICS_EVERY_MS : HISTORY_EVERY_MS)) {
       return
     }
     node.historyMs = clock.nowMs()

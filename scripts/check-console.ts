@@ -21,7 +21,7 @@ import type { CopyState, NodeRow, StreamRow } from '../src/console/page/worker/o
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const SIZES = [[1440, 900], [900, 1000], [390, 844]] as const
 const PREVIOUS = 'previous'
-const README_SIZE = [1200, 800] as const
+const README_SIZE = [1320, 860] as const
 const CUSTOMERS = ['ada', 'alan', 'grace', 'edsger', 'barbara', 'donald', 'tony']
 /** how long the streams are written to before the first picture, for rates and the chart */
 const WRITE_MS = 95_000
@@ -62,13 +62,13 @@ try {
   await browser.textWith('Event loop utilization')
   await take('node')
 
+  await browser.show(...README_SIZE, 'light')
   await browser.open(`${server.url}#/stream/orders`)
   await browser.textWith(/blocks\/s[^]*Verified up to/)
-  await browser.run("document.querySelectorAll('.blocks a')[4].click()")
+  await browser.run("document.querySelectorAll('.blocks a')[0].click()")
   await browser.textWith(/Block [\d,]+ ◆ verified/)
-  await take('stream')
-  await browser.show(...README_SIZE, 'light')
   await writeFile(join(ROOT, 'docs/console.webp'), await browser.picture({ format: 'webp', quality: 65 }))
+  await take('stream')
 
   await browser.open(`${server.url}#/stream/firmware`)
   await browser.textWith('Verified up to')

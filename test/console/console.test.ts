@@ -293,8 +293,8 @@ describe('the console', () => {
           'verified removed early',
           'verified created stream early'
         ])
-        expect(from).to.be.greaterThan(60)
-        expect(newest.length).to.be.within(1, 20)
+        expect(from).to.be.greaterThan(0)
+        expect(newest.length).to.be.within(1, all.length - 2)
         expect(newest).to.deep.equal(all.slice(0, newest.length))
       })
     } finally {

@@ -94,11 +94,11 @@ describe("the console's worker", () => {
       return [sample.isSample, rows.slice(-5).map(({ height }) => height)]
     }
 
-    expect([100, 1_000, 2_000, 3_000, 3_000].map(shown)).to.deep.equal([
+    expect([100, 1_000, 2_000, 3_000, 3_000, 3_000, 3_000].map(shown)).to.deep.equal([
       [false, [95, 96, 97, 98, 99]],
       [false, [995, 996, 997, 998, 999]],
       [true, [998, 999, 1_997, 1_998, 1_999]],
-      [true, [1_998, 1_999, 2_997, 2_998, 2_999]],
+      ...Array.from({ length: 3 }, () => [true, [1_998, 1_999, 2_997, 2_998, 2_999]]),
       [false, [2_995, 2_996, 2_997, 2_998, 2_999]]
     ])
   })

@@ -161,7 +161,7 @@ export class ClusterWatch {
     this.#sent.isNewest = isDue || outline !== this.#sent.outline
     if (this.#sent.isNewest) {
       this.#sent = { outline, atMs: nowMs, isNewest: true }
-      this.#options.onOverview(overview, this.#hasNewRates ? this.#rates.read() : undefined)
+      this.#options.onOverview(overview, this.#hasNewRates ? this.#rates.read(overview.streams) : undefined)
       this.#hasNewRates = false
       this.#first.resolve()
     }

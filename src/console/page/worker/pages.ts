@@ -140,13 +140,13 @@ export class Pages {
     const rates = new WriteRates()
     const endMs = new Map<string, number>()
 
-    return [HISTORY_EVERY_MS, async (_, signal) => {
+    return [HISTORY_EVERY_MS, async ({ streams }, signal) => {
       await pool.askAll(this.#cluster.peers, signal, async (peer, signal) => {
         const more = await connector.byteHistory(peer, { afterMs: endMs.get(peer.peerId) ?? 0 }, signal)
         endMs.set(peer.peerId, more.endMs)
         rates.add(more)
       })
-      return { type: 'byte-rates', rates: rates.read() }
+      return { type: 'byte-rates', rates: rates.read(streams) }
     }]
   }
 

@@ -2,6 +2,8 @@
 export const LIVE_ROWS_MAX = 30
 /** number of blocks that each update adds to a sample */
 const SAMPLED = 3
+/** number of updates with few new blocks that end a sample: a single one may be a pause of the writer */
+const CALM_UPDATES = 3
 
 /**
  * Selects the blocks of a live tail. If every update would replace all rows, nobody could read them, and drawing them
@@ -11,25 +13,21 @@ export class TailSample<Block extends { readonly height: number }> {
   #shown: readonly Block[] = []
   /** height of the newest block at the last update */
   #newest = -1
-  /** number of consecutive updates in which all blocks were new */
-  #replaced = 0
+  /** 1 after an update in which all blocks were new, and more after several. Each other update reduces it by 1 */
+  #pressure = 0
 
   /** true if blocks are left out between the shown ones. Then another update is needed, even if no block arrives */
   get isSample (): boolean {
-    return this.#replaced > 1
+    return this.#pressure > 1
   }
 
   /** Returns the blocks to show. @param newest - consecutive blocks, the newest last */
   next (newest: readonly Block[]): readonly Block[] {
-    const [first, last] = [newest[0], newest.at(-1)]
-    if (first != null && last != null) {
-      this.#replaced = this.#newest >= 0 && first.height > this.#newest && newest.length >= LIVE_ROWS_MAX
-        ? this.#replaced + 1
-        : 0
-      this.#newest = last.height
-      this.#shown = this.isSample ? [...this.#shown, ...newest.slice(-SAMPLED)].slice(-LIVE_ROWS_MAX) : newest
-    }
+    const added = newest.filter(({ height }) => height > this.#newest)
+    const isAllNew = this.#newest >= 0 && added.length >= LIVE_ROWS_MAX
+    this.#pressure = !isAllNew ? Math.max(0, this.#pressure - 1) : this.#pressure === 0 ? 1 : 1 + CALM_UPDATES
+    this.#newest = added.at(-1)?.height ?? this.#newest
 
-    return this.#shown
+    return this.#shown = this.isSample ? [...this.#shown, ...added.slice(-SAMPLED)].slice(-LIVE_ROWS_MAX) : newest
   }
 }

@@ -47,12 +47,14 @@ export class WriteRates {
     }
   }
 
-  read (): RatesView {
+  /** @param shown - the streams to include: those of groups and pipelines aren't counted anywhere else either */
+  read (shown: ReadonlyArray<{ readonly id: string }>): RatesView {
     const length = Math.max(0, this.#to - this.#from)
     const seconds = this.#everyMs / 1000
     const total = new Float32Array(length)
     const streams = new Map<string, Float32Array>()
-    for (const [stream, values] of this.#streams) {
+    for (const { id: stream } of shown.filter(({ id }) => this.#streams.has(id))) {
+      const values = this.#streams.get(stream)!
       const rates = Float32Array.from({ length }, (_, at) => values[(this.#from + at) % HISTORY_INTERVALS]! / seconds)
       if (rates.some(rate => rate > 0)) {
         streams.set(stream, rates)

@@ -6,8 +6,8 @@ const SAMPLED = 3
 const CALM_UPDATES = 3
 
 /**
- * Selects the blocks of a live tail. If every update would replace all rows, nobody could read them, and drawing them
- * would keep the page busy. Then each update adds only a few of the newest blocks.
+ * Selects the blocks of a live tail. If every update would replace all rows, users could not read them, and drawing
+ * them would keep the page busy. Then each update adds only a few of the newest blocks.
  */
 export class TailSample<Block extends { readonly height: number }> {
   #shown: readonly Block[] = []

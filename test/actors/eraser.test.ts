@@ -21,6 +21,7 @@ describe('a node with data that must be destroyed', () => {
   let others: ShardRecord[]
   let damaged: Set<string>
   let overwriteFailures: number
+  let replaceMs: number
 
   beforeEach(() => {
     clock = new ManualClock()
@@ -31,6 +32,7 @@ describe('a node with data that must be destroyed', () => {
     others = []
     damaged = new Set()
     overwriteFailures = 0
+    replaceMs = 0
     record = {
       stream: 'stream',
       segment: 'segment',
@@ -46,6 +48,9 @@ describe('a node with data that must be destroyed', () => {
           }
           if (steps.includes(`replaced ${segment}`)) {
             return undefined
+          }
+          if (replaceMs > 0) {
+            await clock.delay(replaceMs)
           }
           steps.push(`replaced ${segment}`)
           return async () => {
@@ -127,6 +132,16 @@ describe('a node with data that must be destroyed', () => {
     }
     expect(steps).to.deep.equal(['replaced segment', 'overwritten'])
     expect((await eraser.state()).left).to.deep.equal([])
+  })
+
+  it('releases the files that readers had while it still replaces others', async () => {
+    replaceMs = READERS_MS
+    others = ['first', 'second'].map(segment => ({ ...record, segment }))
+    eraser.start()
+    for (let looks = 0; looks < 3; looks++) {
+      await look()
+    }
+    expect(steps.slice(0, 4)).to.deep.equal(['replaced first', 'replaced second', 'overwritten', 'replaced segment'])
   })
 
   it('destroys nothing while its clock differs from those of most nodes', async () => {

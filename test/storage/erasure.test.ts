@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { NotErasableError, StorageError, UnknownSegmentError } from '../../src/base/errors.js'
+import { CorruptSegmentError, NotErasableError, StorageError, UnknownSegmentError } from '../../src/base/errors.js'
 import { MemoryStorage } from '../../src/storage/memory-storage.js'
 import { append, appendSeal, segmentHeader, texts } from './frames.js'
 import type { Frame } from '../../src/chain/index.js'
@@ -122,6 +122,19 @@ describe('erasing data of a sealed segment', () => {
     expect(failure).to.be.instanceOf(NotErasableError)
     expect(texts(store)).to.deep.equal([MARKER, 'the seal'])
     expect(await isWhole(store)).to.equal(true)
+  })
+
+  it('does not replace a file that is damaged, whether in a block that is erased or in another one', async () => {
+    await sealed(storage)
+    const file = storage.memory.bytes(storage.memory.paths.find(name => name.endsWith('.data'))!)
+    for (const at of [file.indexOf(MARKER), file.indexOf('between')]) {
+      file[at]! ^= 1
+      expect(await storage.erase(header.segment, RANGES).catch((err: unknown) => err)).to.be.instanceOf(
+        CorruptSegmentError
+      )
+      file[at]! ^= 1
+    }
+    expect(await storage.erase(header.segment, RANGES)).to.be.a('function')
   })
 
   it('deletes damaged files in quarantine, and reports what they are', async () => {

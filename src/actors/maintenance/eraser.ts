@@ -5,6 +5,7 @@
 import { Job } from '../runtime/job.js'
 import { REPAIR_BYTES_PER_SECOND } from './repairer.js'
 import { CorruptSegmentError } from '../../base/errors.js'
+import { RateLimiter } from '../../base/rate-limiter.js'
 import { rangesWithin, SealReason } from '../../chain/index.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
@@ -24,6 +25,8 @@ const LOOK_EVERY_MS = 10_000
 export const READERS_MS = 10_000
 /** maximum number of segments whose old files are kept open at a time */
 const SEGMENTS_AT_ONCE = 64
+/** bytes that are written without a pause, if the work before has taken that long */
+const BURST_BYTES = 256 * 1024
 const SEAL_TIMEOUT_MS = 30_000
 /** pause after an error, such as that of a full disk, in ms: each attempt reads whole segments */
 const RETRY_MS = 60_000
@@ -62,6 +65,10 @@ interface Concerned {
 /** A file that was replaced by one without the data. It has no name any longer, but maps keep it on the disk. */
 interface ReplacedFile {
   readonly record: ShardRecord
+  /** when readers have stopped using it */
+  readonly unusedAtMs: number
+  /** earliest time of the next attempt to overwrite it */
+  retryAtMs: number
   /** overwrites the data in it; can be repeated if it fails */
   readonly overwrite: () => Promise<void>
 }
@@ -152,9 +159,11 @@ export class Eraser extends Job {
     const { storage, sealedSegments, scrubber, clock, log, maintenance = {} } = this.#options
     const { repairBytesPerSecond = REPAIR_BYTES_PER_SECOND } = maintenance
     const done: ShardRecord[] = []
+    const limiter = new RateLimiter({ clock, perSecond: repairBytesPerSecond, most: BURST_BYTES })
     /** Leaves the disk to writers and readers. */
     const pace = async (bytes: number): Promise<void> => {
-      await clock.delay(bytes / repairBytesPerSecond * 1000, signal)
+      limiter.use('', bytes)
+      await clock.delay(limiter.backInMs(''), signal)
     }
     for (const { record, ranges } of concerned) {
       if (signal.aborted) {
@@ -163,7 +172,7 @@ export class Eraser extends Job {
       try {
         const overwrite = await storage.erase(record.segment, ranges, pace)
         if (overwrite != null) {
-          this.#replaced.add({ record, overwrite })
+          this.#replaced.add({ record, unusedAtMs: clock.nowMs() + READERS_MS, retryAtMs: 0, overwrite })
         }
         done.push(record)
         this.#failed.delete(record.segment)
@@ -176,8 +185,10 @@ export class Eraser extends Job {
         }
         log.error('could not erase data of segment %s, will retry: %e', record.segment, err)
       }
+      // releases their disk space early, and not all of it at the same time
+      await this.#overwriteReplaced(clock.nowMs(), signal)
     }
-    await this.#overwriteReplaced(signal)
+    await this.#overwriteReplaced(Infinity, signal)
     const left = new Set([...this.#replaced].map(({ record: { segment } }) => segment))
     const erased = done.filter(({ segment }) => !left.has(segment))
     if (erased.length === 0 || signal.aborted || !await storage.wipeJournal()) {
@@ -189,18 +200,23 @@ export class Eraser extends Job {
     }
   }
 
-  /** Overwrites the data in replaced files. Those that fail are tried again: until then the data counts as left. */
-  async #overwriteReplaced (signal: AbortSignal): Promise<void> {
+  /**
+   * Overwrites the data in the replaced files that are unused by a time. Those that fail are tried again later: until
+   * then the data counts as left.
+   */
+  async #overwriteReplaced (untilMs: number, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options
-    if (this.#replaced.size > 0) {
-      await clock.delay(READERS_MS, signal)
-    }
     for (const file of this.#replaced) {
+      if (file.unusedAtMs > untilMs || file.retryAtMs > clock.nowMs()) {
+        continue
+      }
+      await clock.delay(Math.max(0, file.unusedAtMs - clock.nowMs()), signal)
       try {
         await file.overwrite()
         this.#replaced.delete(file)
       } catch (err) {
-        this.#retryAtMs = clock.nowMs() + RETRY_MS
+        file.retryAtMs = clock.nowMs() + RETRY_MS
+        this.#retryAtMs = file.retryAtMs
         log.error('could not erase data in the replaced file of segment %s, will retry: %e', file.record.segment, err)
       }
     }

@@ -14,6 +14,11 @@ import type { HeightRange } from '../../chain/index.js'
 import type { Disk, DiskFile } from '../disk/disk.js'
 import type { SealPlace } from './sealed-index.js'
 
+/** size of one durable write of the copy: appends wait for the disk until it is done */
+const WRITE_BYTES = 256 * 1024
+/** what the verification of a byte counts, in written bytes: it reads from the page cache */
+const VERIFY_COST = 0.5
+
 /** A changed part of a file. */
 interface Part {
   readonly offset: number
@@ -28,7 +33,7 @@ export interface SegmentErasure {
   readonly place: SealPlace
   /** heights whose data is destroyed, ascending */
   readonly ranges: readonly HeightRange[]
-  /** called after these many bytes were written; the copy continues when it resolves */
+  /** called after these many bytes were written, or as much other work was done; it continues when it resolves */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined
 }
 
@@ -86,7 +91,8 @@ async function writeCopy (
     const head = Buffer.alloc(start.offset)
     await old.read(head, 0)
     await file.write([head], 0)
-    const walk = walkFrames(old, start, place.endOffset, header.descriptor.settings.erasable)
+    // damage is copied, and found when the copy is verified
+    const walk = walkFrames(old, start, place.endOffset, { isErasable: true, skipsHashes: true })
     let step = await walk.next()
     for (; step.done !== true; step = await walk.next()) {
       let { offset } = step.value
@@ -96,17 +102,16 @@ async function writeCopy (
         }
         offset += frame.length
       }
-      await file.write(step.value.frames.map(({ bytes }) => bytes), step.value.offset)
-      // in small parts: writers would wait for the sync of a whole file
-      await file.datasync()
-      await pace?.(offset - step.value.offset)
+      const { bytes } = step.value
+      for (let at = 0; at < bytes.length; at += WRITE_BYTES) {
+        const part = bytes.subarray(at, at + WRITE_BYTES)
+        await file.writeDurably([part], step.value.offset + at)
+        await pace?.(part.length)
+      }
     }
     const { offset, fault } = step.value
     if (offset !== place.endOffset) {
       throw new CorruptSegmentError(old.path, fault ?? 'frames are missing', offset)
-    }
-    if (changed.length === 0) {
-      return changed
     }
     await file.write(zeroPieces(wholePages(offset) - offset), offset)
     await file.sync()
@@ -118,8 +123,9 @@ async function writeCopy (
     lastHash: place.lastHash,
     stale: () => false
   })
-  while ((await verified.next()).done !== true) {
-    // throws at the first error
+  // throws at the first error
+  for await (const { bytes } of verified) {
+    await pace?.(bytes * VERIFY_COST)
   }
 
   return changed

@@ -224,7 +224,7 @@ export function diskFault (file: string, err: unknown): Error {
 }
 
 async function walkInto (index: OpenIndex, file: DiskFile, header: SegmentHeader, limit: number): Promise<WalkEnd> {
-  const walk = walkFrames(file, startOf(header), limit, header.descriptor.settings.erasable)
+  const walk = walkFrames(file, startOf(header), limit, { isErasable: header.descriptor.settings.erasable })
   let step = await walk.next()
   for (; step.done !== true; step = await walk.next()) {
     let { offset } = step.value

@@ -46,7 +46,9 @@ async function* verified (
     throw new CorruptSegmentError(file.path, 'the header is not what it was', 0)
   }
 
-  const walk = walkFrames(file, startOf(header), expected.endOffset, header.descriptor.settings.erasable)
+  const walk = walkFrames(file, startOf(header), expected.endOffset, {
+    isErasable: header.descriptor.settings.erasable
+  })
   let bytes = segmentHeaderBytes(descriptorBytes.length)
   let step = await walk.next()
   for (; step.done !== true; step = await walk.next()) {

@@ -36,23 +36,28 @@ export interface WalkEnd extends LogEnd {
   readonly fault?: string
 }
 
-/** Adjacent verified frames of the file; valid until the next chunk. */
+/** Adjacent valid frames of the file; valid until the next chunk. */
 export interface Chunk {
   readonly frames: readonly Frame[]
+  /** the memory of all of them */
+  readonly bytes: Uint8Array
   /** offset of the first frame */
   readonly offset: number
 }
 
-/**
- * Yields the frames from `start` to the first invalid position or `limit`, chunk by chunk. Returns where they end.
- *
- * @param isErasable - whether the data of blocks may be erased
- */
+export interface WalkOptions {
+  /** whether the data of blocks may be erased @default false */
+  readonly isErasable?: boolean | undefined
+  /** true to check only the structure and the order of the frames @default false */
+  readonly skipsHashes?: boolean
+}
+
+/** Yields the frames from `start` to the first invalid position or `limit`, chunk by chunk. Returns where they end. */
 export async function* walkFrames (
   file: DiskFile,
   start: LogEnd,
   limit: number,
-  isErasable = false
+  options: WalkOptions = {}
 ): AsyncGenerator<Chunk, WalkEnd, undefined> {
   const memory = Buffer.allocUnsafeSlow(Math.max(0, Math.min(CHUNK_BYTES, limit - start.offset)))
   let at: LogEnd = start
@@ -70,7 +75,7 @@ export async function* walkFrames (
       if (left.length === 0 || (more && needsMore(left))) {
         break
       }
-      const frame = await frameHere(left, at, isErasable)
+      const frame = await frameHere(left, at, options)
       if (frame == null || typeof frame === 'string') {
         fault = frame
         more = false
@@ -89,7 +94,7 @@ export async function* walkFrames (
     // the chunk's memory is reused
     at = { ...at, lastHash: Buffer.from(at.lastHash) }
     if (frames.length > 0) {
-      yield { frames, offset }
+      yield { frames, bytes: chunk.subarray(0, at.offset - offset), offset }
     }
     if (!more) {
       return { ...at, fault }
@@ -105,7 +110,11 @@ function needsMore (left: Buffer): boolean {
 }
 
 /** Returns the frame at this position, undefined if there is no data, or what is wrong with it. */
-async function frameHere (bytes: Buffer, at: LogEnd, isErasable: boolean): Promise<Frame | string | undefined> {
+async function frameHere (
+  bytes: Buffer,
+  at: LogEnd,
+  { isErasable = false, skipsHashes = false }: WalkOptions
+): Promise<Frame | string | undefined> {
   if (isFrameEnd(bytes)) {
     return undefined
   }
@@ -119,10 +128,13 @@ async function frameHere (bytes: Buffer, at: LogEnd, isErasable: boolean): Promi
       return "data was erased, which the stream's settings don't allow"
     }
 
+    const gap = follows(frame, at.end, at.lastHash, at.timestamp)
+    if (gap != null || skipsHashes) {
+      return gap ?? frame
+    }
     await verifyAhead(frame)
 
-    return follows(frame, at.end, at.lastHash, at.timestamp) ??
-      (verifyFrame(frame) ? frame : "the hashes don't match the blocks")
+    return verifyFrame(frame) ? frame : "the hashes don't match the blocks"
   } catch (err) {
     if (err instanceof InvalidFrameError) {
       return err.message

@@ -11,8 +11,9 @@ import { blockToErase } from '../validators.js'
 import { checkErasable } from './erasable.js'
 import { NodeReports } from './node-reports.js'
 import type { OptionTable } from '../../base/options.js'
-import type { CatalogChange, ErasureStatement, Height } from '../../chain/index.js'
+import type { CatalogChange, ErasureStatement, Height, StreamId } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
+import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { CallOptions } from '../options.js'
 import type { VerifiedBatch } from '../read/block.js'
@@ -66,6 +67,12 @@ export interface ErasureReport {
    * `cluster.forget`
    */
   readonly removed: readonly string[]
+}
+
+interface NodeStatement {
+  readonly statement: ErasureReport['statements'][number]
+  /** the places with data that may belong to this stream */
+  readonly left: readonly string[]
 }
 
 type ErasureContext = ReaderContext & ClientContext & {
@@ -179,45 +186,7 @@ export class StreamErasures {
 
   /** Asks every node for a signed statement that it has destroyed all data that is due. */
   async report (options: CallOptions = {}): Promise<ErasureReport> {
-    const { signal } = SIGNAL_OPTIONS.erasureReport.of(options)
-    const due = (await this.#listedByAny(signal)).reduce((last, erasure) => Math.max(last, erasure.due ?? -1), -1)
-    const reports = await this.#reports.once(signal)
-    const cluster = reports.find(({ status }) => status != null)!.status!.cluster
-    const statements: Array<ErasureStatement & { readonly signed: Uint8Array }> = []
-    const missing: Array<{ readonly peerId: string, readonly reason: string }> = []
-
-    await Promise.all(reports.map(async ({ peerId, addresses, error }) => {
-      try {
-        if (error != null) {
-          throw error
-        }
-        const { connector, metadata, options: { clock, requestTimeoutMs } } = this.#context
-        const nonce = clock.randomHex(NONCE_BYTES)
-        const signed = await metadata.nodeHealth.ask(
-          { peerId, addresses },
-          requestTimeoutMs,
-          signal,
-          async signal => connector.stateErased({ peerId, addresses }, nonce, signal)
-        )
-        const statement = await readErasureStatement(signed, { cluster, peerId, nonce }, connector.verify)
-        const left = statement.left.filter(entry =>
-          !/^b[a-z2-7]{52}\//.test(entry) || entry.startsWith(this.#context.stream)
-        )
-        if (statement.asOf > due && left.length === 0) {
-          statements.push({ ...statement, signed })
-        } else {
-          missing.push({
-            peerId,
-            reason: left.length === 0 ? "doesn't know yet" : `still has data in ${left.join(', ')}`
-          })
-        }
-      } catch (err) {
-        signal?.throwIfAborted()
-        missing.push({ peerId, reason: (err as Error).message })
-      }
-    }))
-
-    return { statements, missing, removed: [...new Set(statements.flatMap(({ removed }) => removed))] }
+    return (await this.#survey(SIGNAL_OPTIONS.erasureReport.of(options).signal)).report
   }
 
   /**
@@ -233,9 +202,16 @@ export class StreamErasures {
           const isPending = (await this.#listedByAny(signal)).some(({ due, canceled }) =>
             due == null && canceled == null
           )
-          const report = isPending ? undefined : await this.report({ signal })
+          const { report, isWorking } = isPending ? {} : await this.#survey(signal)
           if (report?.missing.length === 0) {
             return report
+          }
+          if (isWorking != null) {
+            // one node is asked until it is done: a report of all nodes every second would delay their writers
+            do {
+              await pause(clock, ASK_EVERY_MS, signal)
+            } while (await isWorking())
+            continue
           }
         } catch (err) {
           if (!(err instanceof CatenaryError && err.retryable)) {
@@ -258,6 +234,58 @@ export class StreamErasures {
       }
       throw err
     })
+  }
+
+  /** Returns the report and, if a node states that it still has data, a function that asks this node again. */
+  async #survey (
+    signal: AbortSignal | undefined
+  ): Promise<{ readonly report: ErasureReport, readonly isWorking: (() => Promise<boolean>) | undefined }> {
+    const due = (await this.#listedByAny(signal)).reduce((last, erasure) => Math.max(last, erasure.due ?? -1), -1)
+    const reports = await this.#reports.once(signal)
+    const cluster = reports.find(({ status }) => status != null)!.status!.cluster
+    const statements: Array<ErasureReport['statements'][number]> = []
+    const missing: Array<ErasureReport['missing'][number]> = []
+    let isWorking: (() => Promise<boolean>) | undefined
+
+    await Promise.all(reports.map(async ({ peerId, addresses, error }) => {
+      const ask = async (): Promise<NodeStatement> => await this.#statementOf({ peerId, addresses }, cluster, signal)
+      try {
+        if (error != null) {
+          throw error
+        }
+        const { statement, left } = await ask()
+        if (left.length > 0) {
+          missing.push({ peerId, reason: `still has data in ${left.join(', ')}` })
+          // the next report names the error
+          isWorking = async () => await ask().then(({ left }) => left.length > 0, () => false)
+        } else if (statement.asOf > due) {
+          statements.push(statement)
+        } else {
+          missing.push({ peerId, reason: "doesn't know yet" })
+        }
+      } catch (err) {
+        signal?.throwIfAborted()
+        missing.push({ peerId, reason: (err as Error).message })
+      }
+    }))
+    const removed = [...new Set(statements.flatMap(({ removed }) => removed))]
+
+    return { report: { statements, missing, removed }, isWorking }
+  }
+
+  async #statementOf (peer: PeerAddresses, cluster: StreamId, signal: AbortSignal | undefined): Promise<NodeStatement> {
+    const { connector, metadata, stream, options: { clock, requestTimeoutMs } } = this.#context
+    const nonce = clock.randomHex(NONCE_BYTES)
+    const signed = await metadata.nodeHealth.ask(
+      peer,
+      requestTimeoutMs,
+      signal,
+      async signal => connector.stateErased(peer, nonce, signal)
+    )
+    const statement = await readErasureStatement(signed, { cluster, peerId: peer.peerId, nonce }, connector.verify)
+    const left = statement.left.filter(entry => !/^b[a-z2-7]{52}\//.test(entry) || entry.startsWith(stream))
+
+    return { statement: { ...statement, signed }, left }
   }
 
   /** Returns what any node lists, with repetitions: one node could leave out an erasure that isn't done yet. */

@@ -25,6 +25,9 @@ export interface StreamAnswer<Event> {
 /** most bytes waiting to be written for one peer: beyond it, each of its runs sends one piece at a time */
 export const PEER_QUEUED_BYTES_MAX = 32 * 1024 * 1024
 
+/** After an answer of this size, the node handles its other input: encrypting a whole window would delay appends. */
+const TURN_BYTES = 256 * 1024
+
 interface Answers<Request, Event> {
   readonly protocol: string
   /** which peers may use the protocol at all */
@@ -162,6 +165,8 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
         channel.send(...definition.encodeEvent(event))
         if (queuedBytes(ofPeer) > PEER_QUEUED_BYTES_MAX) {
           await channel.drained()
+        } else if (bytes >= TURN_BYTES) {
+          await new Promise<void>(resolve => channel.clock.defer(resolve))
         }
       }
       if (definition.encodeEnd != null && !stop.signal.aborted) {

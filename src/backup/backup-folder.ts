@@ -5,6 +5,7 @@
 import { mkdir, open, readdir, readFile, rename, rm, stat, truncate } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
+import { systemClock } from '../base/clock.js'
 import { InvalidArgumentError, InvalidBackupError } from '../base/errors.js'
 import { isRunning, thisProcess } from '../base/process-mark.js'
 import { concat, decodeSeals, encodeSeals, fromText, idToHash, toText } from '../chain/index.js'
@@ -26,6 +27,9 @@ const MODE = 0o600
 const FOLDER_MODE = 0o700
 const SEGMENT_FILE = /^(\d{10})-(\d+)\.frames$/
 const RUN_FILE = /^(\d{6,})\.json$/
+/** a file is synced after this many bytes, as long as that takes at most `QUICK_SYNC_MS` */
+const SYNC_BYTES = 512 * 1024
+const QUICK_SYNC_MS = 50
 
 export interface SegmentFile {
   readonly number: number
@@ -254,6 +258,7 @@ export class SegmentFileWriter {
   readonly #folder: string
   readonly #path: string
   readonly #file: Awaited<ReturnType<typeof open>>
+  #untilSyncBytes = SYNC_BYTES
   bytes: number
 
   private constructor (
@@ -291,10 +296,24 @@ export class SegmentFileWriter {
     const bytes = concat(frames.map(frame => frame.bytes))
     try {
       await this.#file.appendFile(bytes)
+      await this.#syncIfQuick(bytes.length)
     } catch (err) {
       throw failedFile('write', this.#path, err)
     }
     this.bytes += bytes.length
+  }
+
+  /**
+   * Syncs the file in small parts, because a node on the same disk would wait for the sync of a whole segment. Stops if
+   * that is slow: a mounted bucket uploads the whole file each time.
+   */
+  async #syncIfQuick (written: number): Promise<void> {
+    this.#untilSyncBytes -= written
+    if (this.#untilSyncBytes <= 0) {
+      const startedMs = systemClock.nowMs()
+      await this.#file.datasync()
+      this.#untilSyncBytes = systemClock.nowMs() - startedMs > QUICK_SYNC_MS ? Infinity : SYNC_BYTES
+    }
   }
 
   /** Makes the file durable, and names it after the height where it ends. */

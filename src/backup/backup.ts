@@ -30,7 +30,7 @@ import type { StreamCut } from './copy-stream.js'
 /** small requests, which mostly wait for signatures */
 const CUTS_AT_ONCE = 32
 const COPIES_AT_ONCE = 4
-const RATE_DEFAULT = 32 * 1024 * 1024
+const RATE_DEFAULT = 16 * 1024 * 1024
 const KEPT_DEFAULT = 30
 
 export interface BackupProgress {
@@ -42,7 +42,7 @@ export interface BackupProgress {
 }
 
 export interface BackupOptions {
-  /** most bytes to read per second, so that a backup doesn't slow down other clients @default 32 MiB */
+  /** most bytes to read per second, so that a backup doesn't slow down other clients @default 16 MiB */
   readonly bytesPerSecond?: number | undefined
   /** number of runs that can be restored; older ones are deleted @default 30 */
   readonly keep?: number | undefined

@@ -63,7 +63,7 @@ export const command = defineCommand(
     ],
     options: cli =>
       directoryArgument(cli)
-        .option('rate', rateOption('bytes to read per second at most [default: 32MiB]'))
+        .option('rate', rateOption('bytes to read per second at most [default: 16MiB]'))
         .option(
           'keep',
           numberOption(

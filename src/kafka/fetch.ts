@@ -95,6 +95,12 @@ export class Fetch {
     this.#nodes = nodes
   }
 
+  /** Drops the converted batches, so that erased data doesn't stay in memory. */
+  clearCache (): void {
+    this.#cache.clear()
+    this.#cacheBytes = 0
+  }
+
   async #fetch ({ maxWaitMs, minBytes, maxBytes, ...request }: FetchRequest, session: Session): Promise<Message> {
     const { clock, shards, catalog } = this.#runtime
     const topics = distinctPartitions(request.topics)
@@ -233,6 +239,10 @@ export class Fetch {
     let bytes = 0
     try {
       for await (const frame of this.#frames(stream, { from, to, session })) {
+        if (bytes > 0 && bytes + frame.length > bytesMax) {
+          this.#convertAhead(stream, frame, content)
+          break
+        }
         const batch = this.#converted(stream, frame, content)
         if (bytes + batch.length > bytesMax && (bytes > 0 || !isFirst)) {
           break
@@ -343,6 +353,17 @@ export class Fetch {
         return
       }
     }
+  }
+
+  /** Converts the frame that a consumer will ask for next, while the consumer receives the response before it. */
+  #convertAhead (stream: StreamId, frame: Frame, content: Content): void {
+    this.#runtime.clock.defer(() => {
+      try {
+        this.#converted(stream, frame, content)
+      } catch {
+        // the request for this frame gets the error
+      }
+    })
   }
 
   #converted (stream: StreamId, frame: Frame, content: Content): Uint8Array {

@@ -111,6 +111,9 @@ export class KafkaGateway {
     runtime.positions.add(() => this.#groups.positions())
     this.#nodes = new NodeWatch(runtime.clock, () => metadata.nodes(0).keys())
     const fetch = new Fetch(runtime, { sent: counter('read'), nodes: this.#nodes })
+    runtime.events.on('erasure:due', () => {
+      fetch.clearCache()
+    })
     this.#handlers = new Map(Object.entries({
       ...metadata.handlers,
       ...this.#produce.handlers,

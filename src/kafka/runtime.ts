@@ -4,6 +4,7 @@ import type { ShardManager } from '../actors/lifecycle/shard-manager.js'
 import type { SegmentList } from '../actors/archive/segment-list.js'
 import type { ShardAppendResult } from '../actors/shard/segment-owner.js'
 import type { Clock } from '../base/clock.js'
+import type { Events } from '../base/events.js'
 import type { Logger } from '../base/log.js'
 import type { Members } from '../base/members.js'
 import type { Meter } from '../base/meter.js'
@@ -51,6 +52,7 @@ export interface GatewayRuntime {
   findMaster(stream: StreamId, peer: string): Promise<PeerAddresses | undefined>
   /** functions that return the positions of groups, for the metrics */
   readonly positions: Set<() => Iterable<CommittedPosition>>
+  readonly events: Pick<Events<{ 'erasure:due': unknown }>, 'on'>
   readonly verify: VerifySignature
   readonly clock: Clock
   readonly meter: Meter

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect } from 'chai'
 import { NotAllowedError } from '../../src/base/errors.js'
+import { Events } from '../../src/base/events.js'
 import { KAFKA } from '../../src/kafka/errors.js'
 import { Fetch } from '../../src/kafka/fetch.js'
 import { kafkaGateway, STRANGERS_MAX } from '../../src/kafka/gateway.js'
@@ -39,6 +40,7 @@ describe('the Kafka gateway', () => {
       meter: { gauge: () => {}, total: () => {} },
       members: { all: () => [] },
       positions: new Set(),
+      events: new Events(),
       shards: { isLocked: () => true, tail: () => undefined },
       access: {
         may: () => isAllowed,

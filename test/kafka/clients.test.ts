@@ -257,6 +257,34 @@ describe('Kafka clients', function () {
       LINES.slice(0, 50)
     )
   })
+
+  it('count offsets up within a batch, in which no segment ends (where kafkajs is installed)', async function () {
+    const module = kafkaJs()
+    if (module == null) {
+      this.skip()
+    }
+    // a batch takes three frames, and a segment has space for eight
+    const stream = await (await cluster.connect()).createStream('batches', { segmentBytes: 256 * 1024 })
+    const producer = new module.Kafka(kafkaJsOptions()).producer({})
+    await producer.connect()
+    const offsets: number[] = []
+    try {
+      for (let batch = 0; batch < 4; batch++) {
+        const messages = Array.from({ length: 90 }, () => ({ value: 'x'.repeat(1000) }))
+        const [sent] = await producer.send({ topic: 'batches', messages })
+        offsets.push(...messages.map((_, index) => Number(sent!.baseOffset) + index))
+      }
+    } finally {
+      await producer.disconnect()
+    }
+    const heights: number[] = []
+    for await (const { height } of stream.stream({ fresh: true })) {
+      heights.push(height)
+    }
+    expect((await stream.info()).segments).to.have.length.above(1)
+    expect(heights).to.deep.equal(offsets)
+  })
+
   it('share a topic in a group, and continue where it was (where kcat and kafkajs are installed)', async function () {
     const module = kafkaJs()
     if (module == null || !hasKcat) {

@@ -16,6 +16,7 @@ import { percentile } from '../harness/statistics.js'
 import { warmUp } from '../harness/warm-up.js'
 import { catenary, runningTestnet } from '../peers/catenary.js'
 import type { Testnet } from '../../../src/cli/testnet.js'
+import type { NodeReport } from '../../../src/client/index.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
 import type { Figure } from '../harness/figure.js'
 
@@ -32,6 +33,7 @@ const IDLE_CONSUMERS_QUICK = 50
 const IDLE_SETTLE_MS = 20_000
 const IDLE_MS = 10_000
 const KILLS = 3
+const OPENED_EVERY_MS = 200
 /** of an idempotent producer: its master is killed in the middle */
 const COUNT_SECONDS = 5
 /**
@@ -65,9 +67,10 @@ export const kafka: BenchCase = {
     )
     try {
       report.note(await warmUp(member))
+      // first, while both clusters have the same amount of data
+      await besideNoGateway(context, plain!, member)
       await besideNative(context, member, testnet, data)
       await oneInFlight(context, member, testnet, python)
-      await besideNoGateway(context, plain!, member)
       // before the kills: a node that was just restarted is busy, which would count as the CPU time without consumers
       await idleConsumers(context, testnet, python)
       await kills(context, testnet, python)
@@ -263,6 +266,12 @@ async function kills ({ quick, report }: BenchContext, testnet: Testnet, python:
         report.fail(`kafka: ${written} records were acknowledged, and there are ${next}`)
       }
       await master.restart()
+      // a kill while this node still verifies its open segments would be a second failure
+      while (
+        openShards((await client.status()).find(({ peerId }) => peerId === master.peerId)) < openShards(masters[0])
+      ) {
+        await delay(OPENED_EVERY_MS)
+      }
     }
   } finally {
     await client.close()
@@ -272,6 +281,10 @@ async function kills ({ quick, report }: BenchContext, testnet: Testnet, python:
     { ...common, unit: 'ms without an ack', runs: pauses },
     { ...common, unit: 'ms without an ack, max', runs: [Math.max(...pauses)], goals: [{ atMost: 1_000 }] }
   )
+}
+
+function openShards (report: NodeReport | undefined): number {
+  return report?.status?.shards.filter(({ state }) => state === 'opened').length ?? 0
 }
 
 /** Runs kcat. Resolves with the seconds that it took. */

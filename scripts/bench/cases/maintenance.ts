@@ -24,8 +24,8 @@ const CHANGED_BYTES = 100 * MIB
 const ERASED = 100
 /** pause between two appends whose latency is measured */
 const PAUSE_MS = 5
-/** how long latencies are measured without other work */
-const ALONE_MS = 10_000
+/** how long latencies are measured without other work, before and after it: the machine's speed drifts */
+const ALONE_MS = 15_000
 const HIDDEN_EVERY_MS = 20
 
 interface Filled {
@@ -67,6 +67,7 @@ export const erase: BenchCase = {
         { ...common, unit: 's until hidden', runs: [hiddenMs / 1000], goals: [{ atMost: 2 }] },
         { ...common, unit: 's until all nodes stated it', runs: [statedMs / 1000], goals: [{ atMost: 60 }] }
       )
+      alone.push(...await latenciesDuring(busy, delay(ALONE_MS)))
       addLatencies(context, 'erase', { alone, during: erasing, what: 'while segments are replaced' })
     })
   }
@@ -81,6 +82,7 @@ export const backups: BenchCase = {
     await withStream(context, async ({ stream, busy, folder, setting }) => {
       const alone = await latenciesAlone(busy)
       const during = await latenciesDuring(busy, backUp(folder))
+      alone.push(...await latenciesDuring(busy, delay(ALONE_MS)))
       await fill(stream, context.quick ? QUICK_BYTES / 8 : CHANGED_BYTES)
       const bytes = await backUp(folder)
       context.report.add({

@@ -32,8 +32,8 @@ const RULES = Object.keys(BROKEN) as BrokenName[]
 const LEVELS = ['node', 'core'] as const
 /** a longer run prints its progress after this many seeds */
 const SEEDS_PER_NEWS = 1000
-/** with so many seeds of whole nodes everything must have happened at least once */
-const SEEDS_FOR_EVERYTHING = 200
+/** with so many seeds of whole nodes everything must have happened: the rarest event occurs in one of 80 */
+const SEEDS_FOR_EVERYTHING = 1000
 
 const args = await yargs(process.argv.slice(2))
   .usage('$0 [options]')

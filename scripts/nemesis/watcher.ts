@@ -5,6 +5,7 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as delay } from 'node:timers/promises'
+import { orIfMissing } from '../../src/storage/disk/disk.js'
 import type { Client, NodeReport, ScrubReport, Stream } from '../../src/client/index.js'
 import type { ShardStatus } from '../../src/protocols/admin/service.js'
 import type { Victim } from './victims.js'
@@ -91,7 +92,11 @@ export class Watcher {
     for (const { id, name } of this.#streams) {
       const { number } = newest(shards.filter(({ stream }) => stream === id))
       for (const [file, folders] of await this.#sealedFiles(id, number)) {
-        const hashes = new Set(await Promise.all(folders.map(async folder => await hashOf(join(folder, file)))))
+        // a node may delete its copy meanwhile, if the segment has more than it needs
+        const found = await Promise.all(
+          folders.map(async folder => await hashOf(join(folder, file)).catch(orIfMissing(undefined)))
+        )
+        const hashes = new Set(found.filter(hash => hash != null))
         if (hashes.size > 1) {
           wrong.push(`${file} of ${name} has ${hashes.size} contents on ${folders.length} nodes`)
         }
@@ -207,14 +212,7 @@ function newest (shards: readonly ShardStatus[]): { number: number, epoch: numbe
 }
 
 async function filesOf (folder: string): Promise<string[]> {
-  try {
-    return await readdir(folder)
-  } catch (err) {
-    if ((err as NodeJS.ErrnoException).code === 'ENOENT') {
-      return []
-    }
-    throw err
-  }
+  return await readdir(folder).catch(orIfMissing<string[]>([]))
 }
 
 async function hashOf (file: string): Promise<string> {

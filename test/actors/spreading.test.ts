@@ -6,6 +6,7 @@ import { eventually } from '../cluster/eventually.js'
 import { memoryLog } from './fixtures.js'
 import { ShardWorld } from './shard-world.js'
 import type { MasterBalancerOptions } from '../../src/actors/maintenance/master-balancer.js'
+import type { WorldNode } from './shard-world.js'
 import type { StreamId } from '../../src/chain/index.js'
 
 const STREAMS = 30
@@ -142,5 +143,33 @@ describe('masterships that a node with disk space for small segments could take'
       await masterBalancer.stop()
     }
     expect(new Set(moved)).to.deep.equal(new Set([64]))
+  })
+})
+
+describe('a node that drains', () => {
+  it('has its open segments moved before its sealed ones are copied, so that writers pause less', async () => {
+    const world = await ShardWorld.start(4)
+    try {
+      const [first, , , spare] = world.nodes as [WorldNode, WorldNode, WorldNode, WorldNode]
+      world.drain(spare, true)
+      const stream = await world.createStream('orders', 3)
+      await world.fill(stream, 0, world.nodes.slice(0, 3))
+      for (const number of [0, 1]) {
+        const segment = world.segment(stream, number)
+        const descriptorBytes = (await first.runtime.segments.descriptorBytesOf(segment))!
+        await spare.runtime.segments.learn([{ stream, segment, number, descriptorBytes }])
+      }
+      const newestAtCopies: number[] = []
+      spare.runtime.events.on('segment:copied', () => {
+        newestAtCopies.push(spare.runtime.segments.newest(stream)!.number)
+      })
+      world.drain(spare, false)
+      world.drain(first, true)
+
+      await eventually('a segment is copied', () => newestAtCopies.length > 0)
+      expect(newestAtCopies[0]).to.equal(2)
+    } finally {
+      await world.stop()
+    }
   })
 })

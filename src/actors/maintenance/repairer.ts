@@ -17,7 +17,7 @@ import {
   UnknownSegmentError
 } from '../../base/errors.js'
 import { encodeOpenProof } from '../../protocols/open/codec.js'
-import { holdersOf } from '../../placement/holders.js'
+import { activeMembers, holdersOf } from '../../placement/holders.js'
 import { Job } from '../runtime/job.js'
 import { copyFrames } from '../lifecycle/catch-up.js'
 import { copiedHead, copyOf, paced } from '../lifecycle/copy-of.js'
@@ -45,6 +45,11 @@ export const REPAIR_BYTES_PER_SECOND = 64 * 1024 * 1024
  * its bytes, and hundreds of them in a row would delay the writers.
  */
 const COPIES_PER_SECOND = 16
+/**
+ * When a node leaves, copies wait until the open segments have moved away from it, because writers pause during a move,
+ * and copies would prolong that: at most this long after the change, and this long after the last move, in ms
+ */
+const MOVES_FIRST = { maxMs: 3_000, afterMs: 400 }
 /** interval between checks of the list of segments, in ms, in addition to those after changes */
 const LOOK_EVERY_MS = 30_000
 /** the same while segments are being copied */
@@ -96,6 +101,9 @@ export class Repairer extends Job {
   readonly #readInVain = new Map<SegmentId, Trouble>()
   #wanted: ListedSegment[] | undefined
   #lookedMs = 0
+  /** when the members last changed, and when a segment that has to move was last seen */
+  #changedMs = -Infinity
+  #movingMs = -Infinity
 
   constructor (options: RepairerOptions) {
     super('repair', RETRY.firstMs, options)
@@ -104,6 +112,7 @@ export class Repairer extends Job {
     this.#limiter = new RateLimiter({ clock: options.clock, perSecond, most: perSecond * BURST_S })
     this.#copyLimiter = new RateLimiter({ clock: options.clock, perSecond: COPIES_PER_SECOND, most: COPIES_MAX })
     options.events.on('members:changed', () => {
+      this.#changedMs = options.clock.nowMs()
       this.wake()
     })
     options.events.on('shard:quarantined', () => {
@@ -152,6 +161,9 @@ export class Repairer extends Job {
       this.#lookedMs = nowMs
       this.#giveUp(this.#wanted)
     }
+    if (this.#waitsForMoves(this.#wanted, nowMs)) {
+      return
+    }
     for (const listed of this.#wanted) {
       if (this.#copies.size >= COPIES_MAX) {
         return
@@ -161,6 +173,21 @@ export class Repairer extends Job {
         this.beside(this.#repair(listed))
       }
     }
+  }
+
+  #waitsForMoves (wanted: readonly ListedSegment[], nowMs: number): boolean {
+    if (nowMs - this.#changedMs >= MOVES_FIRST.maxMs) {
+      return false
+    }
+    const { peers, segments } = this.#options
+    const staying = new Set(activeMembers(peers.members()).map(({ peerId }) => peerId))
+    const hasToMove = (stream: StreamId): boolean =>
+      segments.of(stream).at(-1)?.shards.some(({ peerId }) => !staying.has(peerId)) === true
+    if ([...new Set(wanted.map(({ stream }) => stream))].some(hasToMove)) {
+      this.#movingMs = nowMs
+    }
+
+    return nowMs - this.#movingMs < MOVES_FIRST.afterMs
   }
 
   /** Returns those of these segments that are assigned to this node and not complete here. */

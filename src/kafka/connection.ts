@@ -75,6 +75,8 @@ export class Connection {
   /** requests that were begun since the node last had time for something else */
   #begun = 0
   #inFlightBytes = 0
+  /** how long the next request has waited for its client's quota, in ms */
+  #throttleMs = 0
   /** releases the memory of the first request in `#received`, once it is counted */
   #releaseFirst: (() => void) | undefined
   #stopIncomplete: (() => void) | undefined
@@ -292,9 +294,13 @@ export class Connection {
         this.#interrupt = call
       }
     }
-    if (this.#waits(delayMs(api.name, request, session))) {
+    const waitMs = delayMs(api.name, request, session)
+    if (this.#waits(waitMs)) {
+      this.#throttleMs += waitMs
       return
     }
+    const throttleMs = this.#throttleMs
+    this.#throttleMs = 0
 
     this.#received.remove(size)
     this.#begun++
@@ -304,7 +310,10 @@ export class Connection {
       this.#stopTimer()
       socket.setTimeout(IDLE_MS)
     }
-    const run = async (): Promise<Message | undefined> => await handler(request, session)
+    const run = async (): Promise<Message | undefined> => {
+      const response = await handler(request, session)
+      return response == null || throttleMs === 0 ? response : { ...response, throttleMs }
+    }
     // a response is made only when the ones before were taken, so that a slow client costs no memory
     this.#send(api, header, CONCURRENT.includes(api.name) ? run() : this.#sent.then(run), size)
   }

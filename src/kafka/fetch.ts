@@ -102,13 +102,18 @@ export class Fetch {
   }
 
   async #fetch ({ maxWaitMs, minBytes, maxBytes, ...request }: FetchRequest, session: Session): Promise<Message> {
-    const { clock, shards, catalog } = this.#runtime
+    const { clock, shards, catalog, access } = this.#runtime
     const topics = distinctPartitions(request.topics)
     const asked = topics.flatMap(({ name, partitions }) =>
       partitions.map(partition => ({ ...partition, named: partitionOf(catalog, name, partition.partition) }))
     )
     const found = new Map<object, Found>()
     const startedMs = clock.nowMs()
+    const quotaMs = asked.reduce(
+      (ms, { named }) =>
+        Math.max(ms, named == null ? 0 : access.rates.over(session.peer, 'read', named.stream)?.retryAfterMs ?? 0),
+      0
+    )
     const positions = asked.map(({ named, offset }) => `${named?.stream} ${offset}`).join()
     const waitMs = this.#waits.of(session.signal, positions, maxWaitMs, startedMs)
     const first = (this.#turns.get(session.signal) ?? 0) % Math.max(1, asked.length)
@@ -154,6 +159,7 @@ export class Fetch {
 
     let next = 0
     return {
+      throttleMs: Math.ceil(Math.min(quotaMs, clock.nowMs() - startedMs)),
       topics: topics.map(({ name, partitions }) => ({
         name,
         partitions: partitions.map(({ partition }) => {

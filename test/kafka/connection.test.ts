@@ -45,6 +45,8 @@ describe("a Kafka client's connection", () => {
   let budget: RequestBudget
   let memory: RequestMemory
   let hasAnyRight: boolean
+  /** the next waits for the quota, in ms */
+  let delays: number[]
   let server: ReturnType<typeof createServer>
   let connections: Connection[]
   let client: Socket
@@ -54,6 +56,7 @@ describe("a Kafka client's connection", () => {
     budget = new RequestBudget(clock)
     memory = new RequestMemory(2 * REQUEST_BYTES_MAX)
     hasAnyRight = true
+    delays = []
     connections = []
     handlers.clear()
     handlers.set('ApiVersions', () => ({ apis: versionsOf(handlers) }))
@@ -64,7 +67,7 @@ describe("a Kafka client's connection", () => {
         isPrivate: true,
         peer: 'nobody',
         handlers,
-        delayMs: () => 0,
+        delayMs: () => delays.shift() ?? 0,
         hasAnyRight: () => hasAnyRight,
         memory,
         budget,
@@ -133,6 +136,20 @@ describe("a Kafka client's connection", () => {
     const [answer] = await once(client, 'data') as [Buffer]
     expect(answer.readInt16BE(8)).to.equal(35)
     expect(answer.readInt32BE(10)).to.equal(handlers.size)
+  })
+
+  it('reports how long a request has waited for its quota', async () => {
+    handlers.set('ListGroups', () => ({}))
+    delays = [300, 200]
+    const throttleMs = async (): Promise<number> => (await once(client, 'data') as [Buffer])[0].readInt32BE(8)
+    const first = throttleMs()
+    client.write(request(LIST_GROUPS, 1))
+    await eventually('the request waits', () => delays.length === 1)
+    await clock.advance(500)
+    expect(await first).to.equal(500)
+
+    client.write(request(LIST_GROUPS, 1))
+    expect(await throttleMs()).to.equal(0)
   })
 
   it('sends responses in the order of the requests, and runs heartbeats alongside other requests', async () => {

@@ -24,7 +24,11 @@ const NAMES = ['single', 'orders/0', 'orders/1', 'orders/01', 'headless/1', 'bot
 const API_VERSIONS = Buffer.from('0000000a0012000000000001ffff', 'hex')
 
 describe('the Kafka gateway', () => {
-  const streams = NAMES.map((name, index) => ({ name, stream: someId(index + 1) }))
+  const streams = NAMES.map((name, index) => ({
+    name,
+    stream: someId(index + 1),
+    genesis: { descriptor: { settings: {} } }
+  }))
   const session = { peer: 'client', version: 6, listener: 0, signal: new AbortController().signal } as Session
   let isAllowed: boolean
   let scans: number
@@ -44,6 +48,7 @@ describe('the Kafka gateway', () => {
       shards: { isLocked: () => true, tail: () => undefined },
       access: {
         may: () => isAllowed,
+        rates: { over: () => undefined },
         check: async (peer: string, right: string, { stream = 'the cluster' } = {}) => {
           if (!isAllowed) {
             throw new NotAllowedError(peer, right, stream)
@@ -70,7 +75,7 @@ describe('the Kafka gateway', () => {
   })
 
   const ask = async (api: string, request: Message): Promise<unknown> =>
-    await handlers[api]!(request, { ...session, hasNext: () => false })
+    await handlers[api]!(request, { ...session, hasNext: () => false, onInterruption: () => {} })
 
   it('finds the partitions of topics, and no other streams', () => {
     const found = (topic: string, index: number): string | undefined => partitionOf(runtime.catalog, topic, index)?.name
@@ -100,6 +105,21 @@ describe('the Kafka gateway', () => {
       expect(await answer('missing')).to.include(`"error":${KAFKA.unknownTopicOrPartition}`)
     })
   }
+
+  it('reports how long a consumer has waited for its quota', async () => {
+    isAllowed = true
+    const clock = runtime.clock as ManualClock
+    Object.assign(runtime.access, { rates: { over: () => ({ retryAfterMs: 300 }) }, unchanged: session.signal })
+    Object.assign(runtime, {
+      segments: { firstKept: () => undefined },
+      client: { openStream: async () => ({ tail: async () => ({}) }) }
+    })
+    const topics = [{ name: 'single', partitions: [{ partition: 0, offset: 0 }] }]
+    const answer = ask('Fetch', { minBytes: 1, maxWaitMs: 500, topics })
+    await clock.advance(0)
+    await clock.advance(500)
+    expect(await answer).to.include({ throttleMs: 300 })
+  })
 
   it('logs once that a stream hides partitions, and that a master that is up has no listener', async () => {
     isAllowed = true

@@ -6,6 +6,7 @@ import { permissionsOf } from '../../src/console/page/worker/permissions.js'
 import { merged } from '../../src/console/page/worker/series.js'
 import { LIVE_ROWS_MAX, TailSample } from '../../src/console/page/worker/tail-sample.js'
 import { viewOnly } from '../../src/console/page/worker/view-only.js'
+import { WriteRates } from '../../src/console/page/worker/write-rates.js'
 import { failureOf } from '../cluster/eventually.js'
 import { ManualClock } from '../manual-clock.js'
 import type { NodeConnector } from '../../src/client/index.js'
@@ -32,6 +33,17 @@ describe("the console's worker", () => {
     expect(merged(known, series(10_000, {}))).to.equal(known)
     const later = merged(known, series(1e15, { c: [1] }))
     expect([later.count, ...later.values.keys()]).to.deep.equal([720, 'c'])
+  })
+
+  it('adds up the writes to listed streams, in the intervals that all nodes have reported', () => {
+    const rates = new WriteRates()
+    rates.add(series(15_000, { a: [5, 10, 15], group: [50, 50, 50] }))
+    rates.add(series(10_000, { b: [20, 20] }))
+
+    expect(rates.read([{ id: 'a' }, { id: 'b' }], 10_000)).to.deep.include({
+      endMs: 10_000,
+      total: Float32Array.of(5, 6)
+    })
   })
 
   it('computes the progress of copies, and the trends of the disk', () => {

@@ -161,7 +161,8 @@ export class ClusterWatch {
     this.#sent.isNewest = isDue || outline !== this.#sent.outline
     if (this.#sent.isNewest) {
       this.#sent = { outline, atMs: nowMs, isNewest: true }
-      this.#options.onOverview(overview, this.#hasNewRates ? this.#rates.read(overview.streams) : undefined)
+      const untilMs = Math.min(...nodes.map(({ error, writesEndMs }) => (error == null && writesEndMs) || Infinity))
+      this.#options.onOverview(overview, this.#hasNewRates ? this.#rates.read(overview.streams, untilMs) : undefined)
       this.#hasNewRates = false
       this.#first.resolve()
     }

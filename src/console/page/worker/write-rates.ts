@@ -47,9 +47,13 @@ export class WriteRates {
     }
   }
 
-  /** @param shown - the streams to include: those of groups and pipelines aren't counted anywhere else either */
-  read (shown: ReadonlyArray<{ readonly id: string }>): RatesView {
-    const length = Math.max(0, this.#to - this.#from)
+  /**
+   * @param shown - the streams to include: those of groups and pipelines aren't counted anywhere else either
+   * @param untilMs - leaves out later intervals, which not all nodes have reported yet
+   */
+  read (shown: ReadonlyArray<{ readonly id: string }>, untilMs = Infinity): RatesView {
+    const to = Math.min(this.#to, Math.floor(untilMs / this.#everyMs))
+    const length = Math.max(0, to - this.#from)
     const seconds = this.#everyMs / 1000
     const total = new Float32Array(length)
     const streams = new Map<string, Float32Array>()
@@ -64,6 +68,6 @@ export class WriteRates {
       }
     }
 
-    return { endMs: this.#to * this.#everyMs, everyMs: this.#everyMs, total, streams }
+    return { endMs: to * this.#everyMs, everyMs: this.#everyMs, total, streams }
   }
 }

@@ -32,6 +32,8 @@ const IDLE_CONSUMERS_QUICK = 50
 /** until the consumers have been idle for a while */
 const IDLE_SETTLE_MS = 20_000
 const IDLE_MS = 10_000
+/** a read is short and varies by a third, so a difference of 2 % only shows in many of them */
+const READS_PER_RUN = 15
 const KILLS = 3
 const OPENED_EVERY_MS = 200
 /** of an idempotent producer: its master is killed in the middle */
@@ -103,18 +105,22 @@ async function besideNative (
     for (let written = 0; written < count;) {
       written += (await client!.run('append', { ...read, size, ack: 'quorum', seconds })).records
     }
-    // what a process takes that writes or reads a single record is that of its start and its end
+    const shortest = { write: Infinity, read: Infinity }
+    /** Returns the rate without the time that kcat needs to start and end, which a run with a single record shows. */
+    const rateOf = async (kind: keyof typeof shortest, one: string[], all: string[]): Promise<number> => {
+      // a start sometimes takes half a second longer
+      shortest[kind] = Math.min(shortest[kind], await kcat(one))
+      return (count - 1) / (await kcat(all) - shortest[kind])
+    }
     const write = async (): Promise<number> => {
       const topic = member.newTopic()
       await client!.run('create', { topic, copies: COPIES, keys: 0 })
       const producer = ['-P', '-t', topic, ...PRODUCER, '-l']
-      const startSeconds = await kcat([...producer, line])
-      return (count - 1) / (await kcat([...producer, lines]) - startSeconds)
+      return await rateOf('write', [...producer, line], [...producer, lines])
     }
     const consume = async (): Promise<number> => {
       const consumer = ['-C', '-t', read.topic, '-q', '-o', 'beginning', '-c']
-      const startSeconds = await kcat([...consumer, '1'])
-      return (count - 1) / (await kcat([...consumer, `${count}`]) - startSeconds)
+      return await rateOf('read', [...consumer, '1'], [...consumer, `${count}`])
     }
     const writeNative = async (): Promise<number> => {
       const topic = member.newTopic()
@@ -188,7 +194,7 @@ async function besideNoGateway ({ runs, seconds, report }: BenchContext, plain: 
     topics.set(subject, { topic, records: result.records })
     return result.records / result.seconds
   })
-  const read = await inRounds(subjects, { runs, seconds }, async subject => {
+  const read = await inRounds(subjects, { runs: runs * READS_PER_RUN, seconds }, async subject => {
     const [client] = await subject.clients(1)
     const result = await client!.run('read', topics.get(subject)!)
     return result.records / result.seconds

@@ -1,7 +1,8 @@
 import { InvalidArgumentError } from '../base/errors.js'
 
-/** characters of a host name and a port */
+/** characters of a URL */
 export const WEB_ADDRESS_LENGTH_MAX = 2_048
+/** characters of a host name and a port */
 export const HTTP_ADDRESS_LENGTH_MAX = 260
 
 export interface HttpAddress {

@@ -28,7 +28,7 @@ const FOLDER_MODE = 0o700
 const SEGMENT_FILE = /^(\d{10})-(\d+)\.frames$/
 const RUN_FILE = /^(\d{6,})\.json$/
 /** a file is synced after this many bytes, as long as that takes at most `QUICK_SYNC_MS` */
-const SYNC_BYTES = 512 * 1024
+const SYNC_BYTES = 256 * 1024
 const QUICK_SYNC_MS = 50
 
 export interface SegmentFile {
@@ -295,8 +295,12 @@ export class SegmentFileWriter {
   async write (frames: readonly Frame[]): Promise<void> {
     const bytes = concat(frames.map(frame => frame.bytes))
     try {
-      await this.#file.appendFile(bytes)
-      await this.#syncIfQuick(bytes.length)
+      for (let at = 0; at < bytes.length;) {
+        const part = bytes.subarray(at, at + this.#untilSyncBytes)
+        await this.#file.appendFile(part)
+        await this.#syncIfQuick(part.length)
+        at += part.length
+      }
     } catch (err) {
       throw failedFile('write', this.#path, err)
     }

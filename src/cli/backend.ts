@@ -59,11 +59,17 @@ export interface Backend {
    * @param options.timeoutMs - how long a call may keep trying @default the client's own default
    * @param options.catalog - known position of the cluster's catalog
    * @param options.credential - credential issued by another key
+   * @param options.isBackground - the command transfers much data, and other work comes first
    */
   connect(
     peers: readonly string[],
     keyFile: string | undefined,
-    options: { readonly timeoutMs?: number, readonly catalog?: CatalogPlace, readonly credential?: string }
+    options: {
+      readonly timeoutMs?: number,
+      readonly catalog?: CatalogPlace,
+      readonly credential?: string,
+      readonly isBackground?: boolean
+    }
   ): Promise<Client>
   testnet(options: TestnetArguments, terminal: Terminal, output: Output): Promise<void>
   initCluster(options: ClusterInitArguments, terminal: Terminal, output: Output): Promise<void>

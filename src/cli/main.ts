@@ -49,12 +49,16 @@ const backend: Backend = {
     }
     return version
   },
-  async connect (peers, keyFile, { timeoutMs, catalog, credential }) {
+  async connect (peers, keyFile, { timeoutMs, catalog, credential, isBackground = false }) {
+    if (isBackground) {
+      ;(await import('./priority.js')).lowerPriority()
+    }
     const { connect } = await import('../connect.js')
     return connect({
       peers,
       catalog,
-      encryption: 'noise',
+      // Noise loads faster, and TLS costs the nodes less per byte
+      encryption: isBackground ? 'tls' : 'noise',
       deadlineMs: timeoutMs,
       credential,
       signal: interrupt.signal,

@@ -72,6 +72,7 @@ export const command = defineCommand(
             'number of runs to keep, each of which can be restored [default: 30]'
           )
         ),
+    needs: () => ({ isBackground: true }),
     run: ({ directory, rate: bytesPerSecond, keep }) => async ({ client, terminal, output }) => {
       const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
       const { run, moment, streams, groups, bytes, removed } = await backup(client, resolve(terminal.cwd, directory), {

@@ -108,7 +108,7 @@ const CLIENTS: Readonly<Record<string, ClientProgram>> = {
     isShipper: true
   },
   'syslog-ng': {
-    version: 'syslog-ng --version | head -1',
+    version: 'syslog-ng --version | grep -m1 syslog-ng',
     example: 'kafka-c',
     file: 'syslog-ng.conf',
     program: 'syslog-ng.conf',

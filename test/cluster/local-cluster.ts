@@ -6,6 +6,7 @@ import { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../../sr
 import { createNode } from '../../src/node/node.js'
 import { connect } from '../../src/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { patienceMs } from '../patience.js'
 import type { Client } from '../../src/client/index.js'
 import type { ConnectOptions } from '../../src/connect.js'
 import type { ClusterFile } from '../../src/node/cluster-file.js'
@@ -98,7 +99,9 @@ export class LocalCluster {
     indexes: readonly number[] = [...this.file.nodes.keys()],
     options: Partial<ConnectOptions> = {}
   ): Promise<Client> {
-    const client = await connect({ peers: indexes.flatMap(index => this.file.nodes[index]!.addresses), ...options })
+    const peers = indexes.flatMap(index => this.file.nodes[index]!.addresses)
+    // on a busy machine, the handshakes of all nodes in one process can take longer than the usual deadline
+    const client = await connect({ peers, deadlineMs: patienceMs(), ...options })
     this.#clients.add(client)
 
     return client

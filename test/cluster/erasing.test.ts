@@ -1,7 +1,13 @@
 import { cp, open, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { ErasedError, ErasureDueError, NodeLossError, NotAllowedError, NotErasableError } from '../../src/base/errors.js'
+import {
+  ErasedError,
+  ErasureDueError,
+  NodeLossError,
+  NotAllowedError,
+  NotErasableError
+} from '../../src/base/errors.js'
 import { encodeProof, verifyProofFile } from '../../src/chain/index.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { filesWith } from './data-files.js'
@@ -137,11 +143,14 @@ describe('erased data', () => {
     const operator = await cluster.connectOperator()
     const { peerId } = cluster.nodes[2]!
     // the others may not have confirmed their copies of the catalog's segments yet
-    await eventually('nothing would be lost', async () =>
-      await operator.cluster.remove(peerId, { force: true }).then(() => true, (err: unknown) => {
-        expect(err).to.be.instanceOf(NodeLossError)
-        return false
-      }))
+    await eventually(
+      'nothing would be lost',
+      async () =>
+        await operator.cluster.remove(peerId, { force: true }).then(() => true, (err: unknown) => {
+          expect(err).to.be.instanceOf(NodeLossError)
+          return false
+        })
+    )
     await eventually('statements name it', async () => (await stream.erasures.report()).removed.includes(peerId))
 
     await operator.cluster.forget(peerId)

@@ -16,7 +16,7 @@ import type { GrantedRight, Rule, Rules } from './rules.js'
 const SHARES_KNOWN_MAX = 16_384
 
 export type Measure = keyof Quota
-type RatedRight = 'append' | 'read'
+export type RatedRight = 'append' | 'read'
 
 /**
  * changes per hour, and burst, for a peer with a quota of streams or storage; twice the number of streams allowed is

@@ -8,6 +8,7 @@ import { timesOf, toBatches } from './batch.js'
 import { distinctPartitions } from './distinct.js'
 import { KAFKA, KafkaError, readCode } from './errors.js'
 import { FetchWaits } from './fetch-waits.js'
+import { quotaWaitMs } from './quota-wait.js'
 import { partitionOf } from './topics.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Counter } from '../base/meter.js'
@@ -109,11 +110,7 @@ export class Fetch {
     )
     const found = new Map<object, Found>()
     const startedMs = clock.nowMs()
-    const quotaMs = asked.reduce(
-      (ms, { named }) =>
-        Math.max(ms, named == null ? 0 : access.rates.over(session.peer, 'read', named.stream)?.retryAfterMs ?? 0),
-      0
-    )
+    const quotaMs = quotaWaitMs(access.rates, session.peer, 'read', asked.flatMap(({ named }) => named?.stream ?? []))
     const positions = asked.map(({ named, offset }) => `${named?.stream} ${offset}`).join()
     const waitMs = this.#waits.of(session.signal, positions, maxWaitMs, startedMs)
     const first = (this.#turns.get(session.signal) ?? 0) % Math.max(1, asked.length)

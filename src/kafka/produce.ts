@@ -7,6 +7,7 @@ import { parseBatch, toFrames } from './batch.js'
 import { BatchTurns } from './batch-turns.js'
 import { UNPACKED_BYTES_MAX, windowWork } from './codecs.js'
 import { KAFKA, KafkaError, produceCode } from './errors.js'
+import { quotaWaitMs } from './quota-wait.js'
 import { partitionOf } from './topics.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 import type { Frame, Height, StreamId } from '../chain/index.js'
@@ -96,7 +97,7 @@ export class Produce {
       partitions.flatMap(({ partition }) => partitionOf(catalog, name, partition)?.stream ?? [])
     )
 
-    return streams.reduce((ms, stream) => Math.max(ms, access.rates.over(peer, 'append', stream)?.retryAfterMs ?? 0), 0)
+    return quotaWaitMs(access.rates, peer, 'append', streams)
   }
 
   #init ({ transaction, producer, epoch }: InitRequest): Message {

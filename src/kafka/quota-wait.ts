@@ -1,0 +1,12 @@
+import type { RatedRight, Rates } from '../access/quotas.js'
+import type { StreamId } from '../chain/index.js'
+
+/** Returns how long a peer has to wait until its quotas allow it to use all of these streams, in ms. */
+export function quotaWaitMs (
+  rates: Pick<Rates, 'over'>,
+  peer: string,
+  right: RatedRight,
+  streams: readonly StreamId[]
+): number {
+  return streams.reduce((ms, stream) => Math.max(ms, rates.over(peer, right, stream)?.retryAfterMs ?? 0), 0)
+}

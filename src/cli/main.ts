@@ -51,7 +51,8 @@ const backend: Backend = {
   },
   async connect (peers, keyFile, { timeoutMs, catalog, credential, isBackground = false }) {
     if (isBackground) {
-      ;(await import('./priority.js')).lowerPriority()
+      const { lowerPriority } = await import('./priority.js')
+      lowerPriority()
     }
     const { connect } = await import('../connect.js')
     return connect({

@@ -43,7 +43,7 @@ async function execute (
   const { findCluster, findKey, findPeers, inContext } = await import('../find-cluster.js')
   const where = await orUsageError(inContext(options, terminal))
   const { peers, keyFile, credential, catalog } = await orUsageError(findCluster(options, terminal))
-  const { isPatient, withoutKey } = command.needs
+  const { isPatient, isBackground, withoutKey } = command.needs
   if (keyFile == null && withoutKey != null) {
     throw new UsageError(withoutKey)
   }
@@ -74,38 +74,36 @@ async function execute (
     }
   }
 
-  await withClient(
-    backend.connect(peers, keyFile, { timeoutMs, catalog, credential, isBackground: command.needs.isBackground }),
-    async client => {
-      try {
-        await command.run({ ...local, options: where, client, keyFile, withOther })
-        if (where.context != null) {
-          await (await import('./contexts.js')).noteNodes(client, where.context, terminal).catch(
-            () => {/* the command itself has succeeded */}
-          )
-        }
-      } catch (err) {
-        if (err instanceof CatenaryError && err.retryable) {
-          await introduceNodes(client, output)
-        }
-        if (err instanceof HistoryMismatchError && where.context != null) {
-          const options = [
-            ...where.key == null ? [] : ['--key', where.key],
-            ...(where.peer ?? []).flatMap(peer => ['--peer', peer])
-          ]
-          output.note(
-            `context ${where.context} knows a newer state of its cluster than the nodes. If the cluster was restored from a backup, create the context again: ${
-              ['catenary context add', where.context, ...options].join(' ')
-            }`
-          )
-        }
-        if (keyFile == null && err instanceof NotAllowedError) {
-          output.note('without a key each command runs as a new identity. Use --key, or create one: catenary key new')
-        }
-        throw err
+  const connecting = backend.connect(peers, keyFile, { timeoutMs, catalog, credential, isBackground })
+  await withClient(connecting, async client => {
+    try {
+      await command.run({ ...local, options: where, client, keyFile, withOther })
+      if (where.context != null) {
+        await (await import('./contexts.js')).noteNodes(client, where.context, terminal).catch(
+          () => {/* the command itself has succeeded */}
+        )
       }
+    } catch (err) {
+      if (err instanceof CatenaryError && err.retryable) {
+        await introduceNodes(client, output)
+      }
+      if (err instanceof HistoryMismatchError && where.context != null) {
+        const options = [
+          ...where.key == null ? [] : ['--key', where.key],
+          ...(where.peer ?? []).flatMap(peer => ['--peer', peer])
+        ]
+        output.note(
+          `context ${where.context} knows a newer state of its cluster than the nodes. If the cluster was restored from a backup, create the context again: ${
+            ['catenary context add', where.context, ...options].join(' ')
+          }`
+        )
+      }
+      if (keyFile == null && err instanceof NotAllowedError) {
+        output.note('without a key each command runs as a new identity. Use --key, or create one: catenary key new')
+      }
+      throw err
     }
-  )
+  })
 }
 
 /** how long a command runs before failing nodes are reported, and how often they are checked then */

@@ -36,6 +36,7 @@ const IDLE_MS = 10_000
 const READS_PER_RUN = 15
 const KILLS = 3
 const OPENED_EVERY_MS = 200
+const OPENED_MS_MAX = 120_000
 /** of an idempotent producer: its master is killed in the middle */
 const COUNT_SECONDS = 5
 /**
@@ -273,10 +274,11 @@ async function kills ({ quick, report }: BenchContext, testnet: Testnet, python:
       }
       await master.restart()
       // a kill while this node still verifies its open segments would be a second failure
+      const signal = AbortSignal.timeout(OPENED_MS_MAX)
       while (
         openShards((await client.status()).find(({ peerId }) => peerId === master.peerId)) < openShards(masters[0])
       ) {
-        await delay(OPENED_EVERY_MS)
+        await delay(OPENED_EVERY_MS, undefined, { signal })
       }
     }
   } finally {

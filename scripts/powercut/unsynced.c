@@ -194,7 +194,8 @@ static int known (uint64_t inode, int adding) {
 /** Notes the pages as they are. */
 static void note_pages (uint32_t kind, int fd, uint64_t inode, uint64_t from, uint64_t to) {
   static const char zeros[PAGE_BYTES];
-  char page[PAGE_BYTES];
+  /* aligned, because the descriptor may bypass the page cache */
+  _Alignas(PAGE_BYTES) char page[PAGE_BYTES];
 
   for (uint64_t at = from / PAGE_BYTES * PAGE_BYTES; at < to; at += PAGE_BYTES) {
     ssize_t length = pread(fd, page, PAGE_BYTES, at);

@@ -16,6 +16,7 @@ import { RESERVED_FOLDER, Reservations } from './room/reservations.js'
 import { Room } from './room/room.js'
 import { SegmentFile } from './segments/segment-file.js'
 import { Quarantine } from './segments/quarantine.js'
+import { TailCache } from './segments/tail-cache.js'
 import { eraseSealed } from './segments/segment-erasure.js'
 import { encodeSegmentHeader, wholePages } from './segments/segment-header.js'
 import {
@@ -42,6 +43,7 @@ import type { FinishIndex } from './segments/finish-index.js'
 import type { KeyValues } from './database/key-values.js'
 import type { SealPlace } from './segments/sealed-index.js'
 import type { SegmentFiles, SegmentContext } from './segments/segment-context.js'
+import type { TailCacheOptions } from './segments/tail-cache.js'
 import type { SegmentContent } from './segments/segment-recovery.js'
 import type {
   QuarantinedFile,
@@ -64,6 +66,8 @@ export interface StorageOptions {
   readonly markIntervalMs?: number
   /** when small writes of many segments are combined */
   readonly journal?: JournalOptions
+  /** which writes bypass the page cache, and how much of them stays in memory */
+  readonly tailCache?: TailCacheOptions
   /** changes whenever the machine boots @default random: all earlier data counts as written before a reboot */
   readonly bootId?: string
   /** its wall clock determines when reservations expire @default the system's */
@@ -89,6 +93,7 @@ export class DiskStorage implements Storage, SegmentContext {
   readonly bootId: string
   readonly disk: JournaledDisk
   readonly maps: MapCache
+  readonly tailCache: TailCache
   readonly finishIndex: FinishIndex
   readonly indexesOnWay = new Map<string, Promise<number>>()
   readonly #folder: string
@@ -118,6 +123,7 @@ export class DiskStorage implements Storage, SegmentContext {
     this.bootId = options.bootId ?? this.#clock.randomHex(16)
     this.disk = new JournaledDisk(parts.disk, options.journal, this.#clock)
     this.maps = new MapCache(options.mapsMax)
+    this.tailCache = new TailCache(parts.disk, options.tailCache)
     this.finishIndex = parts.finishIndex ?? finishIndex
     this.#folder = parts.folder
     this.#state = state

@@ -16,6 +16,10 @@ import type { CertifiedSeal } from '../../src/chain/index.js'
 import type { SegmentStore, ShardRecord, Storage } from '../../src/storage/segment-store.js'
 
 export const ROOM_BYTES = 1024 * 1024
+/** options of the tail cache, as if all frames were large */
+export const ALWAYS_DIRECT = { writeBytesMin: 1, bytes: 32 * 1024 }
+/** options of the tail cache with which everything is read from the files */
+export const NEVER_DIRECT = { writeBytesMin: Infinity }
 
 /** One storage under test, and how to come back to what it keeps. */
 export interface Bench {

@@ -6,7 +6,7 @@ import { DirectoryLockedError, WrongDirectoryError } from '../../src/base/errors
 import { LevelKeyValues } from '../../src/storage/database/level-key-values.js'
 import { CLUSTER_VALUE, initFolder, openFileStorage } from '../../src/storage/file-storage.js'
 import { SignedStream } from '../chain/signed-stream.js'
-import { ROOM_BYTES, storageContract } from './contract.js'
+import { ALWAYS_DIRECT, ROOM_BYTES, storageContract } from './contract.js'
 import { eachMaps } from './each-maps.js'
 import { segmentHeader } from './frames.js'
 import type { StorageOptions } from '../../src/storage/disk-storage.js'
@@ -41,6 +41,15 @@ eachMaps(maps => {
 })
 
 describe('FileStorage', () => {
+  describe('that bypasses the page cache as much as possible', () => {
+    storageContract(async clock => {
+      const folder = await mkdtemp(join(tmpdir(), 'catenary-'))
+      await initFolder(folder)
+
+      return await benchIn(folder, { roomBytes: ROOM_BYTES, clock, tailCache: ALWAYS_DIRECT })
+    })
+  })
+
   describe('a folder', () => {
     let folder: string
     const refused = async (call: Promise<unknown>): Promise<unknown> =>

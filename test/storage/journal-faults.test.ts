@@ -64,6 +64,7 @@ describe('a journal on a slow or failing disk', () => {
         writeDurably: async (pieces, at) => {
           await file.writeDurably(pieces, at)
         },
+        writeDirect: async (pages, at) => await file.writeDirect(pages, at),
         read: async (target, at) => await file.read(target, at),
         truncate: async bytes => {
           await file.truncate(bytes)

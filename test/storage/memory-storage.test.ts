@@ -2,7 +2,7 @@ import '../../src/base/polyfill.js'
 import { expect } from 'chai'
 import { ClosedError, StorageError } from '../../src/base/errors.js'
 import { MemoryStorage } from '../../src/storage/memory-storage.js'
-import { ROOM_BYTES, storageContract } from './contract.js'
+import { ALWAYS_DIRECT, NEVER_DIRECT, ROOM_BYTES, storageContract } from './contract.js'
 import { append, appendSeal, segmentHeader, texts } from './frames.js'
 import type { Bench } from './contract.js'
 
@@ -23,6 +23,11 @@ describe('MemoryStorage', () => {
   storageContract(async clock => benchOf(await MemoryStorage.make({ roomBytes: ROOM_BYTES, clock })))
   describe('that uses its journal as much as possible', () => {
     storageContract(async clock => benchOf(await MemoryStorage.make({ roomBytes: ROOM_BYTES, clock, journal: ALWAYS })))
+  })
+  describe('that bypasses the page cache as much as possible', () => {
+    storageContract(async clock =>
+      benchOf(await MemoryStorage.make({ roomBytes: ROOM_BYTES, clock, tailCache: ALWAYS_DIRECT }))
+    )
   })
 
   const header = segmentHeader()
@@ -181,7 +186,7 @@ describe('MemoryStorage', () => {
   })
 
   it('checks once whether an index is in memory, however large that is', async () => {
-    const storage = await MemoryStorage.make()
+    const storage = await MemoryStorage.make({ tailCache: NEVER_DIRECT })
     const store = await storage.create(segmentHeader({ capacity: 8 * 1024 * 1024 }))
     for (let frame = 0; frame < 20; frame++) {
       append(store, ...Array.from({ length: 4_000 }, () => 'x'))

@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { parseFrame } from '../../src/chain/index.js'
 import { CorruptSegmentError } from '../../src/base/errors.js'
 import { MemoryStorage } from '../../src/storage/index.js'
+import { NEVER_DIRECT } from './contract.js'
 import { append, appendSeal, segmentHeader, texts } from './frames.js'
 import type { SegmentStore, Verified } from '../../src/storage/segment-store.js'
 
@@ -163,7 +164,7 @@ describe('a sealed segment that is opened', () => {
   let indexReads: number
 
   beforeEach(async () => {
-    storage = await MemoryStorage.make()
+    storage = await MemoryStorage.make({ tailCache: NEVER_DIRECT })
     store = await storage.create(header)
     for (let count = 0; count < 8; count++) {
       append(store, Buffer.alloc(100_000, count))

@@ -35,13 +35,21 @@ class SmallDisk extends FileDisk {
 
   override async open (path: string, mode: DiskMode): Promise<DiskFile> {
     const file = await super.open(path, mode)
-    const limited = (write: DiskFile['write']): DiskFile['write'] => async (pieces, at) => {
+    const use = (pieces: readonly Uint8Array[]): void => {
       const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0)
       if (bytes > this.leftBytes) {
         throw Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' })
       }
       this.leftBytes -= bytes
+    }
+    const limited = (write: DiskFile['write']): DiskFile['write'] => async (pieces, at) => {
+      use(pieces)
       await write(pieces, at)
+    }
+    const writeDirect = file.writeDirect.bind(file)
+    file.writeDirect = async (pages, at) => {
+      use([pages])
+      return await writeDirect(pages, at)
     }
     file.write = limited(file.write.bind(file))
     file.writeDurably = limited(file.writeDurably.bind(file))

@@ -38,57 +38,63 @@ describe('a segment against its model', () => {
 
   it('contains what was appended and not cut, and after a crash at least what was synced', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), fc.boolean(), async (steps, hasJournal) => {
-        let storage = await MemoryStorage.make({
-          journal: hasJournal ? { directWrites: 0, halfBytes: 4096 } : undefined
-        })
-        let store: SegmentStore = await storage.create(header)
-        const model: Model = { log: [], durable: [] }
-        let counter = 0
+      fc.asyncProperty(
+        fc.array(step, { maxLength: 40 }),
+        fc.boolean(),
+        fc.boolean(),
+        async (steps, hasJournal, isDirect) => {
+          let storage = await MemoryStorage.make({
+            journal: hasJournal ? { directWrites: 0, halfBytes: 4096 } : undefined,
+            tailCache: isDirect ? { writeBytesMin: 500, bytes: 16 * 1024 } : undefined
+          })
+          let store: SegmentStore = await storage.create(header)
+          const model: Model = { log: [], durable: [] }
+          let counter = 0
 
-        for (const one of steps) {
-          switch (one.do) {
-            case 'append': {
-              const blocks = Array.from({ length: one.blocks }, () => `${counter++}${'.'.repeat(one.bytes)}`)
-              if (store.usedBytes + 200 + one.blocks * (one.bytes + 16) <= store.roomBytes) {
-                append(store, ...blocks)
-                model.log.push(blocks)
+          for (const one of steps) {
+            switch (one.do) {
+              case 'append': {
+                const blocks = Array.from({ length: one.blocks }, () => `${counter++}${'.'.repeat(one.bytes)}`)
+                if (store.usedBytes + 200 + one.blocks * (one.bytes + 16) <= store.roomBytes) {
+                  append(store, ...blocks)
+                  model.log.push(blocks)
+                }
+                break
               }
-              break
+              case 'cut': {
+                model.log.splice(Math.max(0, model.log.length - one.frames))
+                store.cut(model.log.flat().length)
+                break
+              }
+              case 'sync':
+                await store.sync()
+                model.durable = [...model.log]
+                break
+              case 'mark':
+                storage.markSynced(header.segment, model.durable.flat().length)
+                break
+              case 'reopen':
+                await store.sync()
+                model.durable = [...model.log]
+                storage = await storage.reopen()
+                store = await storage.open(header.segment)
+                break
+              case 'crash':
+                storage = await storage.crash()
+                store = await storage.open(header.segment)
+                model.log = [...model.durable]
+                break
             }
-            case 'cut': {
-              model.log.splice(Math.max(0, model.log.length - one.frames))
-              store.cut(model.log.flat().length)
-              break
-            }
-            case 'sync':
-              await store.sync()
-              model.durable = [...model.log]
-              break
-            case 'mark':
-              storage.markSynced(header.segment, model.durable.flat().length)
-              break
-            case 'reopen':
-              await store.sync()
-              model.durable = [...model.log]
-              storage = await storage.reopen()
-              store = await storage.open(header.segment)
-              break
-            case 'crash':
-              storage = await storage.crash()
-              store = await storage.open(header.segment)
-              model.log = [...model.durable]
-              break
+            expect(texts(store)).to.deep.equal(model.log.flat())
+            expect(store.end).to.equal(model.log.flat().length)
           }
-          expect(texts(store)).to.deep.equal(model.log.flat())
-          expect(store.end).to.equal(model.log.flat().length)
+          for (const frame of store.frames()) {
+            expect(store.frameAt(frame.height)?.end).to.equal(frame.end)
+            expect(store.heightOf(frame.lastHash)).to.equal(frame.end - 1)
+          }
+          await storage.close()
         }
-        for (const frame of store.frames()) {
-          expect(store.frameAt(frame.height)?.end).to.equal(frame.end)
-          expect(store.heightOf(frame.lastHash)).to.equal(frame.end - 1)
-        }
-        await storage.close()
-      }),
+      ),
       { numRuns: 150 }
     )
   })

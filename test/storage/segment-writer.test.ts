@@ -3,6 +3,7 @@ import { StorageError } from '../../src/base/errors.js'
 import { HandleFile } from '../../src/storage/disk/file-disk.js'
 import { FileRoom } from '../../src/storage/segments/file-room.js'
 import { SegmentWriter } from '../../src/storage/segments/segment-writer.js'
+import { SegmentTail, TailCache } from '../../src/storage/segments/tail-cache.js'
 import { frameAfter, segmentHeader, tipAfter, tipBefore } from './frames.js'
 import type { Frame } from '../../src/chain/index.js'
 import type { Handle } from '../../src/storage/disk/file-disk.js'
@@ -37,6 +38,10 @@ class SlowFile implements DiskFile {
     this.durableWrites++
     await this.write(pieces, at)
     await this.datasync()
+  }
+
+  async writeDirect (): Promise<boolean> {
+    return false
   }
 
   async datasync (): Promise<void> {
@@ -128,6 +133,7 @@ describe('SegmentWriter', () => {
     return new SegmentWriter({
       file,
       room,
+      tail: new SegmentTail(new TailCache({ alignedMemory: () => undefined })),
       offset: START,
       end: 0,
       lazy,

@@ -16,6 +16,12 @@ export interface DiskFile {
    */
   writeDurably(pieces: readonly Uint8Array[], at: number): Promise<void>
   /**
+   * Like `writeDurably`, but bypasses the page cache. `pages` are whole pages of `Disk.alignedMemory`, and `at` is at a
+   * page. No other write to the file may be in progress. Returns false, and writes nothing, if the file system doesn't
+   * support it.
+   */
+  writeDirect(pages: Uint8Array, at: number): Promise<boolean>
+  /**
    * Fills `target` with the bytes starting at `at`. Returns how many there were: fewer than requested only at the
    * file's end.
    */
@@ -58,6 +64,8 @@ export interface Disk {
    * disk. Returns false if the system can't tell. Fast: called before each read.
    */
   isInMemory(piece: Buffer): boolean
+  /** Allocates memory that begins at a page, for `writeDirect`. Returns undefined if the system has no such writes. */
+  alignedMemory(bytes: number): Buffer | undefined
   /** Returns the size of a file in bytes, -1 if it doesn't exist. Fast: called before each read of a map. */
   sizeOf(path: string): number
   /** Renames a file. Durable when it resolves, if the file was synced before. */

@@ -9,6 +9,9 @@ import type { FileHandle } from 'node:fs/promises'
 import type { Disk, DiskEntry, DiskFile, DiskMode, DiskRoom } from './disk.js'
 import type { Maps } from './maps.js'
 
+/** Node's types don't declare it. */
+declare const WebAssembly: { Memory: new(size: { initial: number }) => { readonly buffer: ArrayBuffer } }
+
 /** for a folder that was opened without a thread */
 const sync = promisify(fsync)
 const FLAGS: Record<DiskMode, string> = { make: 'w+', write: 'r+', read: 'r' }
@@ -19,6 +22,10 @@ const FOLDER_MODE = 0o700
 const FILE_MODE = 0o600
 /** each write waits for the disk: one round trip instead of two */
 const DURABLE_FLAGS = constants.O_RDWR | constants.O_DSYNC
+/** undefined on systems other than Linux, despite its type */
+const O_DIRECT = constants.O_DIRECT as number | undefined
+/** the unit of WebAssembly's memory */
+const WASM_PAGE_BYTES = 64 * 1024
 /** the unit of `stat`, whatever the file system's block size */
 const STAT_BLOCK_BYTES = 512
 
@@ -41,7 +48,7 @@ export class FileDisk implements Disk {
   async open (path: string, mode: DiskMode): Promise<DiskFile> {
     const name = join(this.folder, path)
 
-    return new HandleFile(path, await open(name, FLAGS[mode], FILE_MODE), async () => await open(name, DURABLE_FLAGS))
+    return new HandleFile(path, await open(name, FLAGS[mode], FILE_MODE), async flags => await open(name, flags))
   }
 
   map (path: string, from: number, to: number): Buffer {
@@ -56,6 +63,19 @@ export class FileDisk implements Disk {
 
   isInMemory (piece: Buffer): boolean {
     return this.#maps.isInMemory(piece)
+  }
+
+  alignedMemory (bytes: number): Buffer | undefined {
+    if (O_DIRECT == null) {
+      return undefined
+    }
+    try {
+      // unlike other buffers, WebAssembly's memory begins at a page
+      return Buffer.from(new WebAssembly.Memory({ initial: Math.ceil(bytes / WASM_PAGE_BYTES) }).buffer, 0, bytes)
+    } catch {
+      // V8 runs without WebAssembly, or the process may not reserve the address space that it needs
+      return undefined
+    }
   }
 
   sizeOf (path: string): number {
@@ -153,17 +173,32 @@ export class FileDisk implements Disk {
 /** A file over Node's handle: writes everything, even if the system accepts only a part at a time. */
 export class HandleFile implements DiskFile {
   #durable: Handle | undefined
+  #direct: Handle | undefined
 
-  /** @param openDurably - opens the file again, with each write waiting for the disk */
-  constructor (readonly path: string, readonly handle: Handle, readonly openDurably: () => Promise<Handle>) {}
+  /** @param reopen - opens the file again, with these flags of `open(2)` */
+  constructor (readonly path: string, readonly handle: Handle, readonly reopen: (flags: number) => Promise<Handle>) {}
 
   async write (pieces: readonly Uint8Array[], at: number): Promise<void> {
     await this.#writeAll(this.handle, pieces, at)
   }
 
   async writeDurably (pieces: readonly Uint8Array[], at: number): Promise<void> {
-    this.#durable ??= await this.openDurably()
+    this.#durable ??= await this.reopen(DURABLE_FLAGS)
     await this.#writeAll(this.#durable, pieces, at)
+  }
+
+  async writeDirect (pages: Uint8Array, at: number): Promise<boolean> {
+    try {
+      this.#direct ??= await this.reopen(DURABLE_FLAGS | (O_DIRECT ?? 0))
+      await this.#writeAll(this.#direct, [pages], at)
+      return true
+    } catch (err) {
+      // the file system rejects the flag, or the device has larger blocks than a page
+      if ((err as NodeJS.ErrnoException).code === 'EINVAL') {
+        return false
+      }
+      throw err
+    }
   }
 
   async read (target: Uint8Array, at: number): Promise<number> {
@@ -196,7 +231,7 @@ export class HandleFile implements DiskFile {
   }
 
   async close (): Promise<void> {
-    await Promise.all([this.#durable?.close(), this.handle.close()])
+    await Promise.all([this.#durable?.close(), this.#direct?.close(), this.handle.close()])
   }
 
   async #writeAll (handle: Handle, pieces: readonly Uint8Array[], at: number): Promise<void> {

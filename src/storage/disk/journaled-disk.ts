@@ -87,6 +87,10 @@ export class JournaledDisk implements Disk {
     return this.#disk.isInMemory(piece)
   }
 
+  alignedMemory (bytes: number): Buffer | undefined {
+    return this.#disk.alignedMemory(bytes)
+  }
+
   sizeOf (path: string): number {
     return this.#disk.sizeOf(path)
   }
@@ -167,14 +171,15 @@ class JournaledFile implements DiskFile, Journaled {
     if (this.disk.isForJournal(this, bytes) && await this.#writeByJournal(pieces, at)) {
       return
     }
-    this.disk.direct++
-    try {
-      await this.#durably(async () => {
-        await this.file.writeDurably(pieces, at)
-      })
-    } finally {
-      this.disk.direct--
-    }
+    await this.#writeToFile(async () => {
+      await this.file.writeDurably(pieces, at)
+    })
+  }
+
+  async writeDirect (pages: Uint8Array, at: number): Promise<boolean> {
+    await this.#makeWay(at, at + pages.length)
+
+    return await this.#writeToFile(async () => await this.file.writeDirect(pages, at))
   }
 
   async read (target: Uint8Array, at: number): Promise<number> {
@@ -227,6 +232,15 @@ class JournaledFile implements DiskFile, Journaled {
     return journaled.status === 'fulfilled' && journaled.value
   }
 
+  async #writeToFile<T> (write: () => Promise<T>): Promise<T> {
+    this.disk.direct++
+    try {
+      return await this.#durably(write)
+    } finally {
+      this.disk.direct--
+    }
+  }
+
   /** Prepares for other data, or none, to replace these bytes. */
   async #makeWay (from: number, to: number): Promise<void> {
     if (this.journal.has(this.path, from, to)) {
@@ -243,10 +257,10 @@ class JournaledFile implements DiskFile, Journaled {
   }
 
   /** After a failure what is on disk is unknown, even if the system reports success the next time. */
-  async #durably (act: () => Promise<void>): Promise<void> {
+  async #durably<T> (act: () => Promise<T>): Promise<T> {
     this.#check()
     try {
-      await act()
+      return await act()
     } catch (err) {
       this.#failure = err as Error
       throw err

@@ -124,6 +124,10 @@ export class MemoryDisk implements Disk {
     return true
   }
 
+  alignedMemory (bytes: number): Buffer {
+    return Buffer.alloc(bytes)
+  }
+
   sizeOf (path: string): number {
     return this.#files.get(path)?.size ?? -1
   }
@@ -188,6 +192,12 @@ class MemoryFile implements DiskFile {
   async writeDurably (pieces: readonly Uint8Array[], at: number): Promise<void> {
     await this.write(pieces, at)
     await this.datasync()
+  }
+
+  async writeDirect (pages: Uint8Array, at: number): Promise<boolean> {
+    await this.writeDurably([pages], at)
+
+    return true
   }
 
   async read (target: Uint8Array, at: number): Promise<number> {

@@ -3,7 +3,8 @@
  * file system's metadata. It extends the file in the background while the preallocated part is being used, so that no
  * append waits for it.
  *
- * The zeros go after all frames, including staged ones: writers of frames call `behind` first.
+ * The zeros go after all frames, including staged ones: writers of frames call `behind` first. Large writes
+ * that bypass the page cache need no zeros, since the metadata is a small part of their cost.
  */
 import { isRefused, ZEROS, zeroPieces } from '../disk/disk.js'
 import { wholePages } from './segment-header.js'
@@ -31,6 +32,8 @@ export interface FileRoomOptions {
 export class FileRoom {
   readonly #options: FileRoomOptions
   #writtenBytes: number
+  /** end of the last write that bypassed the page cache: the steps begin small again after it */
+  #directEnd = 0
   #growing: Promise<void> | undefined
   #failure: Error | undefined
   #closed = false
@@ -63,12 +66,25 @@ export class FileRoom {
     }
     if (
       this.#growing == null && !this.#closed && this.#writtenBytes < this.#options.fileBytes &&
-      this.#writtenBytes - to < extentBytes(to) / 2
+      this.#writtenBytes - to < this.#extentBytes(to) / 2
     ) {
       this.#growing = this.#grow(this.#extentEnd(this.#writtenBytes)).finally(() => {
         this.#growing = undefined
       })
     }
+  }
+
+  /** Waits until no zeros are being written. Returns true if frames up to `to` can be written in whole pages. */
+  async beforeDirect (to: number): Promise<boolean> {
+    await this.#growing
+
+    return this.#failure == null && wholePages(to) <= this.#options.fileBytes
+  }
+
+  /** Records that frames ending at `to` were written past the page cache. */
+  wroteDirect (to: number): void {
+    this.#directEnd = to
+    this.#wrote(Math.max(this.#writtenBytes, wholePages(to)))
   }
 
   /** Stops preallocation. Resolves when no write is in progress. */
@@ -102,10 +118,10 @@ export class FileRoom {
   }
 
   #extentEnd (from: number): number {
-    return Math.min(this.#options.fileBytes, wholePages(from + extentBytes(from)))
+    return Math.min(this.#options.fileBytes, wholePages(from + this.#extentBytes(from)))
   }
-}
 
-function extentBytes (at: number): number {
-  return Math.min(EXTENT_BYTES_MAX, Math.max(EXTENT_BYTES_MIN, at))
+  #extentBytes (at: number): number {
+    return Math.min(EXTENT_BYTES_MAX, Math.max(EXTENT_BYTES_MIN, at - this.#directEnd))
+  }
 }

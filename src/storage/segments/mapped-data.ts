@@ -2,7 +2,7 @@
  * Maps a segment's data file into memory, one window at a time. V8 counts maps as memory that it could free, and runs a
  * full garbage collection on all its threads for every 64 MiB (`countLess` in `maps.ts`). Mapping a whole segment
  * triggered that at the first read of each segment, in the middle of appends. If the disk only supports copies, each
- * piece is a separate copy.
+ * piece is a separate copy. Frames that were written past the page cache come from memory while it has them.
  */
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, frameLengthAt, parseFrame } from '../../chain/index.js'
 import { CorruptSegmentError, InvalidFrameError } from '../../base/errors.js'
@@ -12,6 +12,7 @@ import type { Frame } from '../../chain/index.js'
 import type { Disk } from '../disk/disk.js'
 import type { MapCache } from '../disk/map-cache.js'
 import type { SegmentFiles } from './segment-context.js'
+import type { SegmentTail } from './tail-cache.js'
 
 /** size of one map: it serves the frames that begin in it, to their ends. A multiple of every page size */
 export const WINDOW_BYTES = 8 * 1024 * 1024
@@ -24,22 +25,26 @@ export interface Run {
   readonly from: number
   to: number
   readonly lengths: number[]
+  /** true if the segment's tail has them: they haven't left memory since they were verified */
+  readonly isInTail: boolean
 }
 
 export class MappedData {
   readonly #disk: Disk
   readonly #maps: MapCache
   readonly #files: SegmentFiles
+  readonly #tail: SegmentTail
   /** identifies each window in the cache of maps */
   readonly #owners: object[] = []
 
-  constructor (disk: Disk, maps: MapCache, files: SegmentFiles) {
+  constructor (disk: Disk, maps: MapCache, files: SegmentFiles, tail: SegmentTail) {
     this.#disk = disk
     this.#maps = maps
     this.#files = files
+    this.#tail = tail
   }
 
-  /** Returns the frame, which aliases the map, without its hashes. @throws {CorruptSegmentError} */
+  /** Returns the frame, which may alias the map, without its hashes. @throws {CorruptSegmentError} */
   frame (offset: number, length: number): Frame {
     try {
       return parseFrame(this.piece({ from: offset, to: offset + length, lengths: [length] }))
@@ -48,23 +53,24 @@ export class MappedData {
     }
   }
 
-  /** Adds the next frame to the last run if it begins in the same window, otherwise as a new run. */
+  /** Adds the next frame to the last run if both are read from the same place, otherwise as a new run. */
   extend (runs: Run[], offset: number, length: number): void {
     const last = runs.at(-1)
-    if (last != null && windowAt(last.from) === windowAt(offset)) {
+    const isInTail = this.#tail.has({ from: offset, to: offset + length })
+    if (last?.isInTail === isInTail && windowAt(last.from) === windowAt(offset)) {
       last.to = offset + length
       last.lengths.push(length)
     } else {
-      runs.push({ from: offset, to: offset + length, lengths: [length] })
+      runs.push({ from: offset, to: offset + length, lengths: [length], isInTail })
     }
   }
 
   /**
-   * Returns the bytes of a run, which alias the map. @throws {CorruptSegmentError} if they aren't the frames that the
-   * index describes
+   * Returns the bytes of a run, which may alias the map. @throws {CorruptSegmentError} if they aren't the frames that
+   * the index describes
    */
-  piece ({ from, to, lengths }: Run): Buffer {
-    const bytes = this.#bytes(from, to)
+  piece ({ from, to, lengths }: Omit<Run, 'isInTail'>): Buffer {
+    const bytes = this.#tail.read({ from, to }) ?? this.#bytes(from, to)
     let at = 0
     for (const length of lengths) {
       if (length < FRAME_HEADER_BYTES || at + length > bytes.length || frameLengthAt(bytes, at) !== length) {

@@ -2,7 +2,8 @@
  * One segment: its data file, its index, and what is staged for both (`docs/storage.md`).
  *
  * Invariants: the index describes the log as its owner sees it, including staged frames; a frame is read from memory
- * until it is written, and from the map afterwards; the map is never accessed after the last written frame.
+ * until it is written and while the tail has it, and from the map afterwards; the map is never accessed after the last
+ * written frame.
  */
 import { bytesEqual, follows, leavesBelow, verifyFrame } from '../../chain/index.js'
 import { ClosedError, CorruptSegmentError, invariant } from '../../base/errors.js'
@@ -16,6 +17,7 @@ import { columnsOf, SealedIndex } from './sealed-index.js'
 import { wholeIndex } from './segment-recovery.js'
 import { checkFrames, verifyFile } from './segment-verify.js'
 import { writerOf } from './segment-writer.js'
+import { SegmentTail } from './tail-cache.js'
 import type { Frame, HashTree, Height, Timestamp } from '../../chain/index.js'
 import type { OpenIndex, SegmentIndex } from './segment-index.js'
 import type { SealPlace } from './sealed-index.js'
@@ -45,6 +47,7 @@ export class SegmentFile implements SegmentStore {
   #closed = false
   /** the files had their expected length in this turn: after that another process may have truncated them */
   #isWhole = false
+  readonly #tail: SegmentTail
   readonly #data: MappedData
   /** identifies the index in the cache of maps */
   readonly #indexOwner = {}
@@ -58,7 +61,8 @@ export class SegmentFile implements SegmentStore {
     this.cutAtOpen = content.cutAtOpen
     this.#context = context
     this.#files = files
-    this.#data = new MappedData(context.disk, context.maps, files)
+    this.#tail = new SegmentTail(context.tailCache)
+    this.#data = new MappedData(context.disk, context.maps, files, this.#tail)
     this.#firstOffset = segmentHeaderBytes(header.descriptorBytes.length)
     this.roomBytes = header.descriptor.capacity - this.#firstOffset
     this.#base = header.descriptor.baseHeight
@@ -77,7 +81,7 @@ export class SegmentFile implements SegmentStore {
     })
     if (content.open != null) {
       this.#open = content.open.index
-      this.#writer = writerOf(context, files, header, content.open.file, log)
+      this.#writer = writerOf(context, files, header, { file: content.open.file, tail: this.#tail }, log)
     }
   }
 
@@ -205,10 +209,11 @@ export class SegmentFile implements SegmentStore {
     const bytes = to >= this.#end
       ? this.#endOffset - offset
       : index.offsetAt(frameOfOrdinal(index, to - this.#base)) - offset
+    const end = offset + Math.max(this.#lengthOf(index, first), Math.min(maxBytes, bytes))
 
-    return this.#readable.load(
-      offset,
-      Math.min(this.#writtenOffset(), offset + Math.max(this.#lengthOf(index, first), Math.min(maxBytes, bytes)))
+    return allLoaded(
+      this.#tail.missing({ from: offset, to: Math.min(this.#writtenOffset(), end) })
+        .map(range => this.#readable.load(range.from, range.to))
     )
   }
 
@@ -220,24 +225,22 @@ export class SegmentFile implements SegmentStore {
         await this.loadBlock(blockHash)
       })
     }
-    const loads = this.#index.candidates(blockHash).map(ordinal => this.load(this.#base + ordinal, this.#end, 1))
-      .filter(load => load != null)
 
-    return loads.length === 0 ? undefined : Promise.all(loads).then(() => {})
+    return allLoaded(this.#index.candidates(blockHash).map(ordinal => this.load(this.#base + ordinal, this.#end, 1)))
   }
 
   read (from: Height, to: Height, maxBytes: number): Uint8Array[] {
-    const { written, staged } = this.#pieces(from, to, maxBytes)
+    const { stored, inMemory } = this.#pieces(from, to, maxBytes)
 
-    return [...written, ...staged]
+    return [...stored, ...inMemory]
   }
 
   readVerified (from: Height, to: Height, maxBytes: number): Uint8Array[] {
-    const { written, staged } = this.#pieces(from, to, maxBytes)
-    // unwritten frames are in memory, and were verified or made here
-    checkFrames(written, this.#names.data)
+    const { stored, inMemory } = this.#pieces(from, to, maxBytes)
+    // frames that haven't left memory were verified or made here
+    checkFrames(stored, this.#names.data)
 
-    return [...written, ...staged]
+    return [...stored, ...inMemory]
   }
 
   frameAt (height: Height): FramePlace | undefined {
@@ -317,6 +320,7 @@ export class SegmentFile implements SegmentStore {
 
   /** Call this after another file with the same frames and offsets has replaced the data file of a sealed segment. */
   fileReplaced (): void {
+    this.#tail.drop()
     this.#data.drop()
     this.#changes++
   }
@@ -326,6 +330,7 @@ export class SegmentFile implements SegmentStore {
       return
     }
     this.#closed = true
+    this.#tail.drop()
     this.#data.drop()
     this.#context.maps.drop(this.#indexOwner)
     try {
@@ -378,11 +383,11 @@ export class SegmentFile implements SegmentStore {
     return this.#readableIndex.load(from, to)
   }
 
-  /** Returns whole frames: views of the maps for written ones, and unwritten ones from memory. */
-  #pieces (from: Height, to: Height, maxBytes: number): { written: Uint8Array[], staged: Uint8Array[] } {
+  /** Returns whole frames: first those up to the last one that comes from the file, then those from memory. */
+  #pieces (from: Height, to: Height, maxBytes: number): { stored: Uint8Array[], inMemory: Uint8Array[] } {
     this.#checkReadable(from)
     if (from < this.#base || from >= this.#end) {
-      return { written: [], staged: [] }
+      return { stored: [], inMemory: [] }
     }
 
     const index = this.#index
@@ -403,8 +408,10 @@ export class SegmentFile implements SegmentStore {
       }
       bytes += length
     }
+    const pieces = runs.map(run => this.#data.piece(run))
+    const stored = runs.findLastIndex(({ isInTail }) => !isInTail) + 1
 
-    return { written: runs.map(run => this.#data.piece(run)), staged }
+    return { stored: pieces.slice(0, stored), inMemory: [...pieces.slice(stored), ...staged] }
   }
 
   async #sealOnce (): Promise<void> {
@@ -509,4 +516,11 @@ export class SegmentFile implements SegmentStore {
 
     return this.#data.frame(index.offsetAt(frame), this.#lengthOf(index, frame))
   }
+}
+
+/** Returns a promise for all loads that have to wait; undefined if none has to. */
+function allLoaded (loads: ReadonlyArray<Promise<void> | undefined>): Promise<void> | undefined {
+  const waiting = loads.filter(load => load != null)
+
+  return waiting.length <= 1 ? waiting[0] : Promise.all(waiting).then(() => {})
 }

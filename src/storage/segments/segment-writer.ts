@@ -4,7 +4,7 @@
  * Invariants:
  * - One group is written at a time, in the order of staging.
  * - One datasync runs at a time. It covers what was written before it began, and writes continue during it.
- * - `sync` resolves only after a datasync, or after a write that is itself durable (`writeDurably`).
+ * - `sync` resolves only after a datasync, or after a write that is itself durable.
  * - The bytes after the file's last frame are zero: they were never written, or a cut (truncation) zeroed them before
  *   anything else is written there.
  * - After a failure, nothing is written or synced again.
@@ -17,6 +17,7 @@ import type { DiskFile } from '../disk/disk.js'
 import type { SegmentFiles, SegmentContext } from './segment-context.js'
 import type { SegmentHeader } from '../segment-store.js'
 import type { LogEnd } from './segment-walk.js'
+import type { ByteRange, SegmentTail } from './tail-cache.js'
 
 type Waiting = PromiseWithResolvers<void>
 
@@ -34,6 +35,8 @@ class Group {
 export interface SegmentWriterOptions {
   readonly file: DiskFile
   readonly room: FileRoom
+  /** takes large durable writes, and keeps them in memory after they are written */
+  readonly tail: SegmentTail
   /** offset and height of the next frame; everything before is durable, everything after is zero */
   readonly offset: number
   readonly end: Height
@@ -130,6 +133,7 @@ export class SegmentWriter {
       this.#zeroTo = Math.max(this.#zeroTo, this.#takenEnd)
       this.#cutHeight = Math.min(this.#cutHeight, height)
       this.#takenEnd = offset
+      this.#options.tail.drop()
     }
     this.#end = height
     this.#durableEnd = Math.min(this.#durableEnd, height)
@@ -250,16 +254,12 @@ export class SegmentWriter {
       await this.#options.beforeCut(cutHeight)
       await this.#file.write(zeroPieces(zeroTo - zeroFrom), zeroFrom)
     }
-    const zeros = await this.#room.behind(to)
     // one durable write replaces write and datasync if no earlier write is unsynced
     const durably = !this.#options.lazy && group.synced != null && frames.length > 0 && zeroTo === 0 &&
       !this.#unsynced && this.#syncLoop == null
-    if (durably) {
-      await this.#file.writeDurably(pieces.concat(zeros), from)
-    } else if (frames.length > 0) {
-      await this.#file.write(pieces.concat(zeros), from)
+    if (!(durably && this.#options.tail.accepts(to - from) && await this.#writeDirect(pieces, { from, to }))) {
+      await this.#writeCached(pieces, { from, to }, durably)
     }
-    this.#room.wrote(to)
     this.#checkFailure() // a datasync may have failed meanwhile
 
     this.#running = undefined
@@ -276,6 +276,30 @@ export class SegmentWriter {
     } else if (this.#syncLoop == null) {
       this.#release()
     }
+  }
+
+  /** Writes durably past the page cache. Returns false if that isn't possible. */
+  async #writeDirect (pieces: readonly Uint8Array[], range: ByteRange): Promise<boolean> {
+    const { tail } = this.#options
+    if (!await this.#room.beforeDirect(range.to) || !await tail.write(this.#file, pieces, range)) {
+      return false
+    }
+    this.#room.wroteDirect(range.to)
+    if (this.#zeroTo > 0) {
+      tail.drop() // a cut has removed some of these frames meanwhile
+    }
+
+    return true
+  }
+
+  async #writeCached (pieces: readonly Uint8Array[], { from, to }: ByteRange, durably: boolean): Promise<void> {
+    const zeros = await this.#room.behind(to)
+    if (durably) {
+      await this.#file.writeDurably(pieces.concat(zeros), from)
+    } else if (pieces.length > 0) {
+      await this.#file.write(pieces.concat(zeros), from)
+    }
+    this.#room.wrote(to)
   }
 
   /** Resolves `waiting` once a datasync that begins after this call is done. */
@@ -341,7 +365,7 @@ export function writerOf (
   context: SegmentContext,
   files: SegmentFiles,
   { segment, descriptor }: SegmentHeader,
-  file: DiskFile,
+  { file, tail }: Pick<SegmentWriterOptions, 'file' | 'tail'>,
   { offset, end }: LogEnd
 ): SegmentWriter {
   const lazy = descriptor.settings.durability === 'interval'
@@ -358,6 +382,7 @@ export function writerOf (
   return new SegmentWriter({
     file,
     room,
+    tail,
     offset,
     end,
     lazy,

@@ -45,6 +45,7 @@ export const EVENTS = [
   'shards in doubt',
   'shards quarantined',
   'writes found in journals',
+  'direct writes',
   'shards copied',
   'receipts',
   'blocks proven',

@@ -92,6 +92,10 @@ export class DiskOfProcess implements Disk {
     return fails
   }
 
+  countDirectWrite (): void {
+    this.#disk.coverage.count('direct writes')
+  }
+
   /** True if it reports a sync that it hasn't done. */
   get lies (): boolean {
     return this.#disk.lies
@@ -138,6 +142,10 @@ export class DiskOfProcess implements Disk {
 
   isInMemory (): boolean {
     return true
+  }
+
+  alignedMemory (bytes: number): Buffer {
+    return Buffer.alloc(bytes)
   }
 
   sizeOf (path: string): number {
@@ -242,6 +250,13 @@ class FileOfProcess implements DiskFile {
     await this.write(pieces, at)
     const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0)
     await this.#sync(() => this.content.beginSyncOf(at, bytes))
+  }
+
+  async writeDirect (pages: Uint8Array, at: number): Promise<boolean> {
+    this.disk.countDirectWrite()
+    await this.writeDurably([pages], at)
+
+    return true
   }
 
   async datasync (): Promise<void> {

@@ -31,6 +31,8 @@ const LOST_AFTER_MS = 800
 const RESTART_MS = 150
 /** takes all that may go into it, and is full soon */
 const JOURNAL = { directWrites: 0, halfBytes: 64 * 1024 }
+/** takes most writes, and evicts them soon */
+const TAIL_CACHE = { writeBytesMin: 1024, bytes: 96 * 1024 }
 /** end of the key of what a folder shows of its past */
 const LIVES_KEY = '/generations'
 
@@ -187,6 +189,7 @@ export class Machine implements SimMachine {
         clock: process,
         bootId: this.bootId,
         journal: this.#world.profile.journal ? JOURNAL : undefined,
+        tailCache: this.#world.profile.bypassesCache ? TAIL_CACHE : undefined,
         onWarning: warning => {
           this.#world.trace?.(`${process.name} warns: ${warning.message}`)
         }

@@ -28,6 +28,8 @@ export interface Profile {
   readonly startsCalmly: boolean
   /** nodes write whatever they can to their journals, as if they had hundreds of streams */
   readonly journal: boolean
+  /** nodes write past the page cache, as if their frames were large */
+  readonly bypassesCache: boolean
   /** the durability of each stream */
   readonly streams: ReadonlyArray<'sync' | 'interval'>
   readonly clients: number
@@ -57,6 +59,8 @@ export interface Profile {
 
 /** In every so manieth seed, whatever else it is of, nodes write to their journals. */
 const JOURNALS_EVERY = 2
+/** In one of so many seeds, with and without journals, nodes write past the page cache. */
+const BYPASSES_EVERY = 3
 /**
  * Every so manieth seed is one of blackouts, of which four in ten lose blocks; of the others hardly one in a hundred
  * does.
@@ -162,7 +166,11 @@ export const ERASURES = {
 } as const
 
 export function profileOf (seed: number, generator: Random): Profile {
-  const profile = { ...drawn(generator), journal: seed % JOURNALS_EVERY === 0 }
+  const profile = {
+    ...drawn(generator),
+    journal: seed % JOURNALS_EVERY === 0,
+    bypassesCache: seed % BYPASSES_EVERY === 0
+  }
   const blackouts = seed % BLACKOUTS_EVERY === BLACKOUTS_EVERY - 1
   if (seed % RESTARTS_EVERY === RESTARTS_EVERY / 2) {
     return { ...profile, ...RESTARTS, faultEveryMs: 100 + profile.faultEveryMs }
@@ -209,6 +217,7 @@ function drawn (generator: Random): Profile {
     erasures: false,
     rollbacks: false,
     journal: false,
+    bypassesCache: false,
     startsCalmly: random(generator) < 0.85,
     streams: Array.from(
       { length: randomInteger(generator, 1, 3) },

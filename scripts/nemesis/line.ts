@@ -11,8 +11,8 @@ export interface AckNote extends PlacedLine {
 }
 
 /** `after`: token of the line that must come before it, or `empty`; undefined if any may */
-export function encodeLine (writer: string, sequence: number, after = '-'): Buffer {
-  return Buffer.from(`${writer} ${sequence} ${after} `.padEnd(LINE_BYTES, '.'))
+export function encodeLine (writer: string, sequence: number, after = '-', bytes = LINE_BYTES): Buffer {
+  return Buffer.from(`${writer} ${sequence} ${after} `.padEnd(bytes, '.'))
 }
 
 export function decodeLine (data: Uint8Array): Pick<FoundLine, 'writer' | 'sequence' | 'after'> {

@@ -22,7 +22,15 @@ export interface LoadOptions {
   readonly deadlineMs?: number
   /** what was acknowledged is noted there */
   readonly file: string
-  readonly streams: ReadonlyArray<{ readonly name: string, readonly writers: number, readonly conditional: boolean }>
+  readonly streams: readonly LoadedStream[]
+}
+
+export interface LoadedStream {
+  readonly name: string
+  readonly writers: number
+  readonly conditional: boolean
+  /** Some lines are so large that nodes write them past the page cache. @default false */
+  readonly hasLargeLines?: boolean
 }
 
 /** The status that the process reports. */

@@ -11,7 +11,7 @@ import { connect } from '../../src/connect.js'
 import { loadKey } from '../../src/transport/keys.js'
 import { encodeLine, encodeNote } from './line.js'
 import type { Client, Stream, Writer } from '../../src/client/index.js'
-import type { LoadMessage, LoadOptions } from './load-process.js'
+import type { LoadedStream, LoadMessage, LoadOptions } from './load-process.js'
 
 /** lines that a writer writes in one go, and how long it waits then */
 const LINES_A_TURN = 10
@@ -19,6 +19,9 @@ const TURN_MS = 25
 /** what isn't acknowledged by then fails the writer, and the run */
 const DEADLINE_MS = 10 * 60_000
 const IN_FLIGHT_BYTES = 32 * 1024
+/** in a stream with large lines, the last two of so many are large */
+const LARGE_EVERY = 100
+const LARGE_LINE_BYTES = 200_000
 const CONDITIONAL_MS = 100
 const TELL_MS = 200
 
@@ -44,9 +47,9 @@ const client = await connect({
 })
 const telling = setInterval(tell, TELL_MS)
 await Promise.all(
-  options.streams.flatMap(({ name, writers, conditional }) =>
-    Array.from({ length: writers }, async (_, index) => {
-      await (conditional ? writeConditionally : write)(client, name, `${name}-${index + 1}`)
+  options.streams.flatMap(stream =>
+    Array.from({ length: stream.writers }, async (_, index) => {
+      await (stream.conditional ? writeConditionally : write)(client, stream, `${stream.name}-${index + 1}`)
     })
   )
 )
@@ -71,7 +74,11 @@ function note (stream: string, writer: string, sequence: number, height: number,
 }
 
 /** Numbered lines, pipelined and batched. */
-async function write (client: Client, name: string, writerName: string): Promise<void> {
+async function write (
+  client: Client,
+  { name, hasLargeLines = false }: LoadedStream,
+  writerName: string
+): Promise<void> {
   const stream = await client.openStream(name)
   let ackedLines = 0
   const writer: Writer = stream.writer({
@@ -87,7 +94,8 @@ async function write (client: Client, name: string, writerName: string): Promise
 
   for (let sequence = 1; !ending.signal.aborted; await delay(TURN_MS)) {
     for (let count = 0; count < LINES_A_TURN; count++) {
-      if (!writer.write(encodeLine(writerName, sequence++))) {
+      const bytes = hasLargeLines && sequence % LARGE_EVERY >= LARGE_EVERY - 2 ? LARGE_LINE_BYTES : undefined
+      if (!writer.write(encodeLine(writerName, sequence++, undefined, bytes))) {
         await writer.drained()
       }
     }
@@ -99,7 +107,7 @@ async function write (client: Client, name: string, writerName: string): Promise
  * Appends one line at a time, each on condition that the tail is unchanged: if another writer is faster, the line isn't
  * written.
  */
-async function writeConditionally (client: Client, name: string, writerName: string): Promise<void> {
+async function writeConditionally (client: Client, { name }: LoadedStream, writerName: string): Promise<void> {
   const stream = await client.openStream(name)
 
   for (let sequence = 1; !ending.signal.aborted; sequence++) {

@@ -16,14 +16,17 @@ import { isRewriting, Secrets, untilRewriting } from './secrets.js'
 import { UnsyncedFolder } from './unsynced.js'
 import type { Testnet } from '../../src/cli/testnet.js'
 import type { Client } from '../../src/client/index.js'
+import type { LoadedStream } from '../nemesis/load-process.js'
 import type { Victim } from '../nemesis/victims.js'
 
 const NODES = 3
 /** small, so that the power fails while segments are sealed and opened */
 const SEGMENT_BYTES = 256 * 1024
-const STREAMS = [
+const LARGE_SEGMENT_BYTES = 4 * 1024 * 1024
+const STREAMS: readonly LoadedStream[] = [
   { name: 'lines', writers: 2, conditional: false },
   { name: 'tails', writers: 1, conditional: true },
+  { name: 'large', writers: 1, conditional: false, hasLargeLines: true },
   // as many as make nodes write to their journals
   ...Array.from({ length: 12 }, (_, index) => ({ name: `many-${index + 1}`, writers: 1, conditional: false }))
 ]
@@ -115,8 +118,11 @@ async function withClient (
   const victims = victimsOf(testnet)
   const dice = new Dice(seed)
   const streams = await Promise.all(
-    STREAMS.map(async ({ name }) =>
-      await client.createStream(name, { replication: NODES, segmentBytes: SEGMENT_BYTES })
+    STREAMS.map(async ({ name, hasLargeLines = false }) =>
+      await client.createStream(name, {
+        replication: NODES,
+        segmentBytes: hasLargeLines ? LARGE_SEGMENT_BYTES : SEGMENT_BYTES
+      })
     )
   )
   const secrets = await Secrets.create(client, NODES)

@@ -13,6 +13,7 @@ import { generateCertificate, toMessageStream, verifyPeerCertificate } from '@li
 import { systemClock } from '../base/clock.js'
 import { unlessAborted } from '../base/abort.js'
 import { coalesceBuffers } from '../protocols/wire/coalesce-buffers.js'
+import { batchRecords } from './batch-records.js'
 import type { SecureContext } from 'node:tls'
 import type {
   ConnectionEncrypter,
@@ -124,12 +125,12 @@ class DirectTls implements ConnectionEncrypter {
       if (expected != null && !remotePeer.equals(expected)) {
         throw new UnexpectedPeerError(`a different peer answered: ${remotePeer.toString()}`)
       }
+      const secured = toMessageStream(connection, socket) as AbstractMessageStream
+      batchRecords(socket, records => {
+        secured.onData(records)
+      })
 
-      return {
-        remotePeer,
-        connection: corked(toMessageStream(connection, socket), socket),
-        streamMuxer: muxerOf(socket, muxers)
-      }
+      return { remotePeer, connection: corked(secured, socket), streamMuxer: muxerOf(socket, muxers) }
     } catch (err) {
       socket.destroy()
       connection.abort(err as Error)
@@ -191,7 +192,7 @@ function takeSocket ({ socket, readBuffer }: SocketConnection): Socket {
  * Combines data that is sent in the same turn into one write: yamux sends a header and its data separately. Large data
  * isn't copied for that, unlike in Node's own socket.
  */
-function corked (connection: MessageStream, socket: TLSSocket): MessageStream {
+function corked (stream: AbstractMessageStream, socket: TLSSocket): MessageStream {
   const write = socket._write.bind(socket)
   socket._writev = (chunks, done) => {
     const pieces = coalesceBuffers(chunks.map(({ chunk }) => chunk as Uint8Array))
@@ -206,7 +207,6 @@ function corked (connection: MessageStream, socket: TLSSocket): MessageStream {
     next()
   }
 
-  const stream = connection as MessageStream & Pick<AbstractMessageStream, 'sendData'>
   const sendData = stream.sendData.bind(stream)
   stream.sendData = data => {
     socket.cork()

@@ -37,12 +37,9 @@ export function propose (state: ShardState, event: Propose): void {
   const timestamp = Math.max(event.now, log.lastTimestamp)
   fillFrame(frame, { height: log.end, timestamp, prevHash: log.hashTo(log.rows) })
   appendFrame(state, frame)
-  // with ack `all`, an unreachable shard can delay the call for long: copy the hashes, so that the frame can be freed
-  const own = (hash: Uint8Array): Uint8Array => event.ack === 'all' ? new Uint8Array(hash) : hash
-  settle(state, event, frame.end, {
-    id,
-    placed: { height: frame.height, timestamp, prevHash: own(frame.prevHash), lastHash: own(frame.lastHash) }
-  })
+  // copies, because views would keep the whole frame in memory as long as anything refers to the answer
+  const [prevHash, lastHash] = [new Uint8Array(frame.prevHash), new Uint8Array(frame.lastHash)]
+  settle(state, event, frame.end, { id, placed: { height: frame.height, timestamp, prevHash, lastHash } })
 }
 
 /**

@@ -23,11 +23,19 @@ export interface AppendMessage {
   readonly reply: Reply<ShardAppendResult>
 }
 
+/**
+ * Holds an append until it is settled, and nothing afterwards. V8 links each table that a `Map` has outgrown to the
+ * next one, and only a full collection frees that chain. If the map held the appends, their frames would wait for it.
+ */
+interface Slot {
+  append: AppendMessage | undefined
+}
+
 export class PendingAppends {
   readonly #shard: RefusingShard
   readonly #counts: AppendCounts
   #nextId = 1
-  readonly #appends = new Map<number, AppendMessage>()
+  readonly #appends = new Map<number, Slot>()
   readonly #confirms = new Map<number, Reply<Height>>()
   readonly #certifies = new Map<number, Reply<Receipt>>()
 
@@ -42,7 +50,7 @@ export class PendingAppends {
 
   /** Adds an append. Returns its id for the core. */
   add (append: AppendMessage): number {
-    this.#appends.set(this.#nextId, append)
+    this.#appends.set(this.#nextId, { append })
 
     return this.#nextId++
   }
@@ -64,9 +72,9 @@ export class PendingAppends {
    * is unreachable.
    */
   forget (message: AppendMessage, err: Error): void {
-    for (const [id, append] of this.#appends) {
+    for (const [id, { append }] of this.#appends) {
       if (append === message) {
-        this.#appends.delete(id)
+        this.#take(id)
         break
       }
     }
@@ -77,10 +85,9 @@ export class PendingAppends {
    * Answers the caller. Returns an append that doesn't fit into the segment, which then has to wait for the next one.
    */
   settle (settlement: Settlement): AppendMessage | undefined {
-    const append = this.#appends.get(settlement.id)
+    const append = this.#take(settlement.id)
     const confirm = this.#confirms.get(settlement.id)
     const certify = this.#certifies.get(settlement.id)
-    this.#appends.delete(settlement.id)
     this.#confirms.delete(settlement.id)
     this.#certifies.delete(settlement.id)
 
@@ -102,5 +109,17 @@ export class PendingAppends {
     }
 
     return undefined
+  }
+
+  #take (id: number): AppendMessage | undefined {
+    const slot = this.#appends.get(id)
+    if (slot == null) {
+      return undefined
+    }
+    const { append } = slot
+    slot.append = undefined
+    this.#appends.delete(id)
+
+    return append
   }
 }

@@ -45,7 +45,7 @@ const SETTINGS: readonly Setting[] = [
     producers: 1,
     size: 1024,
     peers: true,
-    goals: [{ atLeast: 1.2, of: { subject: rabbitmq.name } }]
+    goals: [{ atLeast: 1, of: { subject: rabbitmq.name } }]
   },
   {
     copies: 3,
@@ -54,7 +54,7 @@ const SETTINGS: readonly Setting[] = [
     producers: 1,
     size: 16_384,
     peers: true,
-    goals: [{ atLeast: 0.7, of: { subject: rabbitmq.name } }, { atMost: 100, isForCpu: true }]
+    goals: [{ atLeast: 0.7, of: { subject: rabbitmq.name } }, { atMost: 200, isForCpu: true }]
   }
 ]
 

@@ -2,6 +2,8 @@ import { SELF } from '../harness/figure.js'
 import { canDropPageCache, dropPageCache } from '../harness/page-cache.js'
 import { CpuMeter, diskReadBytes } from '../harness/processes.js'
 import { inRounds } from '../harness/rounds.js'
+import { median } from '../harness/statistics.js'
+import { describeWarmUp, untilStable } from '../harness/warm-up.js'
 import { rabbitmq } from '../peers/rabbitmq.js'
 import type { BenchCase } from '../harness/case.js'
 import type { Member } from '../harness/member.js'
@@ -13,6 +15,8 @@ const LARGE_SIZE = 16_384
 /** maximum to read, which limits the run time of fast readers */
 const BYTES_MAX = 100_000_000
 const LARGE_BYTES_MAX = 320_000_000
+/** about two seconds, like a round of appends */
+const READS_PER_WARM_UP_ROUND = 5
 const ONE_READER = 'from the start, 1 reader, 100 B'
 
 interface Topic {
@@ -71,7 +75,11 @@ export const read: BenchCase = {
       }
     }
 
-    await measure(ONE_READER, topics, 1)
+    // appends haven't compiled the code of readers
+    for (const topic of quick ? [] : topics) {
+      report.note(await warmUpReads(topic))
+    }
+    await measure(ONE_READER, topics, 1, { goals: [{ atLeast: 0.8, of: { subject: rabbitmq.name } }] })
     if (quick) {
       return
     }
@@ -101,6 +109,20 @@ async function fillAll (members: readonly Member[], size: number, bytesMax: numb
   }
 
   return topics
+}
+
+/** Reads the topic until the CPU time per MB is stable. Resolves with a sentence that says so. */
+async function warmUpReads (topic: Topic): Promise<string> {
+  const result = await untilStable(async () => {
+    const costs: number[] = []
+    for (let read = 0; read < READS_PER_WARM_UP_ROUND; read++) {
+      const { cpu } = await readAll(topic, 1)
+      costs.push([...cpu.values()].reduce((sum, some) => sum + some, 0) * 1000 / topic.size)
+    }
+    return median(costs)
+  })
+
+  return `${topic.member.name}: read ${result.costs.length * READS_PER_WARM_UP_ROUND} times, ${describeWarmUp(result)}`
 }
 
 async function readAll ({ member, name, size, records }: Topic, readers: number): Promise<Run> {

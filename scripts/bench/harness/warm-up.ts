@@ -41,17 +41,21 @@ export async function untilStable (round: () => Promise<number>): Promise<WarmUp
  */
 export async function warmUp (member: Member): Promise<string> {
   const { client, topic } = await member.makeTopic({ copies: member.copies })
-  const { costs, isStable } = await untilStable(async () => {
+  const result = await untilStable(async () => {
     const meter = await CpuMeter.start(member.processes)
     const { records } = await client.run('append', { topic, size: SIZE, ack: 'quorum', seconds: SECONDS })
     const seconds = [...(await meter.stop()).values()].reduce((sum, some) => sum + some, 0)
 
     return seconds * 1000 / (records * SIZE / 1e6)
   })
-  const [first = 0] = costs
-  const result = isStable ? 'was stable' : 'still fell'
+  const copies = member.copies === 1 ? '1 copy' : `${member.copies} copies`
 
-  return `${member.name}, ${member.copies === 1 ? '1 copy' : `${member.copies} copies`}: warmed up for ${
-    costs.length * SECONDS
-  } s, until its CPU time per MB ${result} (${first.toFixed(1)} to ${costs.at(-1)!.toFixed(1)} ms)`
+  return `${member.name}, ${copies}: warmed up for ${result.costs.length * SECONDS} s, ${describeWarmUp(result)}`
+}
+
+/** Returns the end of a sentence about a warm-up. */
+export function describeWarmUp ({ costs, isStable }: WarmUp): string {
+  const range = `${costs[0]!.toFixed(1)} to ${costs.at(-1)!.toFixed(1)} ms`
+
+  return `until its CPU time per MB ${isStable ? 'was stable' : 'still fell'} (${range})`
 }

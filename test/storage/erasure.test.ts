@@ -3,8 +3,9 @@ import { CorruptSegmentError, NotErasableError, StorageError, UnknownSegmentErro
 import { MemoryStorage } from '../../src/storage/memory-storage.js'
 import { append, appendSeal, segmentHeader, texts } from './frames.js'
 import type { Frame } from '../../src/chain/index.js'
-import type { SegmentStore } from '../../src/storage/segment-store.js'
+import type { SegmentHeader, SegmentStore } from '../../src/storage/segment-store.js'
 
+const MiB = 1024 * 1024
 const MARKER = 'the secret of customer 17'
 const header = segmentHeader({ erasable: true })
 /** the heights of the blocks with the marker */
@@ -24,6 +25,19 @@ async function sealed (storage: MemoryStorage): Promise<{ store: SegmentStore, f
   await store.seal()
 
   return { store, frame }
+}
+
+/** Creates a sealed segment with seven frames of a megabyte. */
+async function sealedLarge (storage: MemoryStorage): Promise<{ large: SegmentHeader, path: string }> {
+  const large = segmentHeader({ erasable: true, capacity: 8 * MiB })
+  const store = await storage.create(large)
+  for (let frame = 0; frame < 7; frame++) {
+    append(store, Buffer.alloc(1_000_000, MARKER))
+  }
+  appendSeal(store)
+  await store.seal()
+
+  return { large, path: storage.memory.paths.find(name => name.endsWith('.data'))! }
 }
 
 async function isWhole (store: SegmentStore): Promise<boolean> {
@@ -65,6 +79,59 @@ describe('erasing data of a sealed segment', () => {
     expect(await isWhole(reopened)).to.equal(true)
     expect(await storage.erase(header.segment, RANGES)).to.equal(undefined)
   })
+
+  it('overwrites only the pages of the old file that held the data', async () => {
+    const large = segmentHeader({ erasable: true, capacity: 1024 * 1024 })
+    const store = await storage.create(large)
+    const [other, long] = ['.'.repeat(300_000), MARKER.repeat(400)]
+    append(store, other, long, other, MARKER)
+    appendSeal(store)
+    await store.seal()
+    const path = storage.memory.paths.find(name => name.endsWith('.data'))!
+    const old = storage.memory.bytes(path)
+    let written = 0
+    const open = storage.memory.open.bind(storage.memory)
+    storage.memory.open = async (name, mode) => {
+      const file = await open(name, mode)
+      const write = file.write.bind(file)
+      file.write = async (pieces, at) => {
+        written += name === path ? pieces[0]!.length : 0
+        await write(pieces, at)
+      }
+      return file
+    }
+    await (await storage.erase(large.segment, RANGES))!()
+
+    expect(old.equals(storage.memory.bytes(path))).to.equal(true)
+    expect(old.includes(MARKER)).to.equal(false)
+    expect(written).to.be.within(long.length, 32 * 1024)
+  })
+
+  for (const damagedFrame of [0, 6]) {
+    it(`doesn't replace a large file whose frame ${damagedFrame} of 7 is damaged`, async () => {
+      const { large, path } = await sealedLarge(storage)
+      storage.memory.bytes(path).write('damage', 500_000 + damagedFrame * 1_000_000)
+
+      expect(await storage.erase(large.segment, RANGES).catch((err: unknown) => err))
+        .to.be.instanceOf(CorruptSegmentError)
+      expect(storage.memory.paths.filter(name => name.includes('erasing'))).to.deep.equal([])
+    })
+  }
+
+  for (const isMapped of [false, true]) {
+    it(isMapped ? "doesn't truncate an old file that is still mapped" : 'frees the old file in steps', async () => {
+      const { large, path } = await sealedLarge(storage)
+      const old = await storage.memory.open(path, 'read')
+      const sizes = new Set<number>()
+      storage.memory.watchMaps = () => () => isMapped
+      const finish = await storage.erase(large.segment, RANGES, async () => {
+        sizes.add(Math.ceil(await old.size() / MiB))
+      })
+      await finish!()
+
+      expect([...sizes]).to.deep.equal(isMapped ? [7] : [7, 5, 3, 1])
+    })
+  }
 
   it('gives the old or the new file after a power cut at any operation, and can be repeated', async () => {
     for (let step = 1, isDone = false; !isDone; step++) {

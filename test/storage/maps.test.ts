@@ -114,6 +114,29 @@ eachMaps(maps => {
       }
     })
 
+    it('is known to be in use as long as a part of it is referenced, unless it is a copy', () => {
+      const script = `
+        import { loadMaps } from '${MODULE}'
+        import { FileDisk } from '${new URL('file-disk.js', MODULE).href}'
+        const disk = new FileDisk('${folder}', loadMaps('${maps.kind}'))
+        const collect = async () => {
+          await new Promise(resolve => setImmediate(resolve))
+          globalThis.gc()
+        }
+        const parts = [disk.map('file', 0, ${bytes.length}).subarray(10, 20)]
+        const isMapped = disk.watchMaps('file')
+        const later = disk.map('file', 0, ${bytes.length})
+        await collect()
+        const whileReferenced = isMapped()
+        parts.pop()
+        await collect()
+        console.log([whileReferenced, isMapped(), later.length].join(' '))`
+
+      expect(
+        execFileSync(process.execPath, ['--expose-gc', '--input-type=module', '--eval', script], { encoding: 'utf8' })
+      ).to.equal(`${!maps.copies} false ${bytes.length}\n`)
+    })
+
     it('counts little as memory that could be freed, unless it is a copy', async () => {
       const native = addon.maps as { countLess(map: Uint8Array): number }
       const counted = (): number => native.countLess(new Uint8Array(0))

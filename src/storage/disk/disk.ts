@@ -64,6 +64,11 @@ export interface Disk {
    * disk. Returns false if the system can't tell. Fast: called before each read.
    */
   isInMemory(piece: Buffer): boolean
+  /**
+   * Returns a function that tells whether any of the maps that were made of this path so far may still be accessed. It
+   * always returns true if the disk can't tell.
+   */
+  watchMaps(path: string): () => boolean
   /** Allocates memory that begins at a page, for `writeDirect`. Returns undefined if the system has no such writes. */
   alignedMemory(bytes: number): Buffer | undefined
   /** Returns the size of a file in bytes, -1 if it doesn't exist. Fast: called before each read of a map. */

@@ -4,6 +4,7 @@ import { mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { orIfMissing } from './disk.js'
+import { LiveMaps } from './live-maps.js'
 import { chooseMaps } from './maps.js'
 import type { FileHandle } from 'node:fs/promises'
 import type { Disk, DiskEntry, DiskFile, DiskMode, DiskRoom } from './disk.js'
@@ -35,6 +36,7 @@ export type Handle = Pick<FileHandle, 'writev' | 'read' | 'truncate' | 'datasync
 export class FileDisk implements Disk {
   readonly copies: boolean
   readonly #maps: Maps
+  readonly #liveMaps = new LiveMaps()
   /** by folder: the next sync, which includes all changes until it begins, and the last one */
   readonly #nextSyncs = new Map<string, Promise<void>>()
   readonly #lastSyncs = new Map<string, Promise<void>>()
@@ -55,7 +57,11 @@ export class FileDisk implements Disk {
     // the map outlives the descriptor, so sealed segments need none
     const fd = openSync(join(this.folder, path), 'r')
     try {
-      return this.#maps.map(fd, from, to - from)
+      const map = this.#maps.map(fd, from, to - from)
+      if (!this.copies) {
+        this.#liveMaps.add(path, map)
+      }
+      return map
     } finally {
       closeSync(fd)
     }
@@ -63,6 +69,10 @@ export class FileDisk implements Disk {
 
   isInMemory (piece: Buffer): boolean {
     return this.#maps.isInMemory(piece)
+  }
+
+  watchMaps (path: string): () => boolean {
+    return this.#liveMaps.watch(path)
   }
 
   alignedMemory (bytes: number): Buffer | undefined {

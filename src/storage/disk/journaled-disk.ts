@@ -87,6 +87,10 @@ export class JournaledDisk implements Disk {
     return this.#disk.isInMemory(piece)
   }
 
+  watchMaps (path: string): () => boolean {
+    return this.#disk.watchMaps(path)
+  }
+
   alignedMemory (bytes: number): Buffer | undefined {
     return this.#disk.alignedMemory(bytes)
   }

@@ -124,6 +124,10 @@ export class MemoryDisk implements Disk {
     return true
   }
 
+  watchMaps (): () => boolean {
+    return () => true
+  }
+
   alignedMemory (bytes: number): Buffer {
     return Buffer.alloc(bytes)
   }

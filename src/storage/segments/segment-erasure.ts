@@ -3,21 +3,23 @@
  * a power cut could tear the same page on every node: a verified copy without the data replaces the file. Readers may
  * still have maps of the old file, which keep its bytes on the disk, so they are overwritten afterwards.
  */
-import { eraseInPlace } from '../../chain/index.js'
+import { bytesEqual, eraseInPlace } from '../../chain/index.js'
 import { CorruptSegmentError, NotErasableError } from '../../base/errors.js'
 import { orIfMissing, zeroPieces } from '../disk/disk.js'
-import { wholePages } from './segment-header.js'
+import { PAGE_BYTES, wholePages } from './segment-header.js'
 import { diskFault, readSegmentHeader, startOf } from './segment-recovery.js'
 import { verifyFile } from './segment-verify.js'
-import { walkFrames } from './segment-walk.js'
-import type { HeightRange } from '../../chain/index.js'
+import { CHUNK_BYTES, walkFrames } from './segment-walk.js'
+import type { Frame, HeightRange } from '../../chain/index.js'
 import type { Disk, DiskFile } from '../disk/disk.js'
 import type { SealPlace } from './sealed-index.js'
 
-/** size of one durable write of the copy: appends wait for the disk until it is done */
-const WRITE_BYTES = 256 * 1024
-/** what the verification of a byte counts, in written bytes: it reads from the page cache */
-const VERIFY_COST = 0.5
+/** size of one read of the file, and of one durable write of the copy: appends wait for the disk until it is done */
+const PART_BYTES = 256 * 1024
+/** how much of the old file is freed at a time */
+const SHRINK_BYTES = 2 * 1024 * 1024
+/** what verifying or freeing a byte counts, in written bytes: neither moves data to or from the disk */
+const LIGHT_WORK_COST = 1 / 8
 
 /** A changed part of a file. */
 interface Part {
@@ -60,9 +62,18 @@ export async function eraseSealed (
     }
     await disk.rename(copy, path)
     isReplaced = true
+    const isMapped = disk.watchMaps(path)
 
     return async () => {
-      await overwrite(disk, { path, old, changed })
+      try {
+        await overwrite(disk, { path, old, changed })
+        if (!isMapped()) {
+          await shrink(old, pace)
+        }
+        await old.close()
+      } catch (err) {
+        throw diskFault(path, err)
+      }
     }
   } catch (err) {
     await disk.remove(copy).catch(() => {/* the next start removes it */})
@@ -93,19 +104,20 @@ async function writeCopy (
     await file.write([head], 0)
     // damage is copied, and found when the copy is verified
     const walk = walkFrames(old, start, place.endOffset, { isErasable: true, skipsHashes: true })
+    const ahead = Buffer.allocUnsafeSlow(Math.min(PART_BYTES, place.endOffset))
     let step = await walk.next()
     for (; step.done !== true; step = await walk.next()) {
       let { offset } = step.value
       for (const frame of step.value.frames) {
-        if (eraseInPlace(frame, ranges) > 0) {
-          changed.push({ offset, length: frame.length })
-        }
+        changed.push(...erase(frame, ranges, offset))
         offset += frame.length
       }
       const { bytes } = step.value
-      for (let at = 0; at < bytes.length; at += WRITE_BYTES) {
-        const part = bytes.subarray(at, at + WRITE_BYTES)
-        await file.writeDurably([part], step.value.offset + at)
+      for (let at = 0; at < bytes.length; at += PART_BYTES) {
+        const [part, from] = [bytes.subarray(at, at + PART_BYTES), step.value.offset + at]
+        await file.writeDurably([part], from)
+        // brings the next chunk into the page cache in small parts: reading it as a whole would delay appends
+        await old.read(ahead.subarray(0, part.length), Math.min(from + CHUNK_BYTES, place.endOffset))
         await pace?.(part.length)
       }
     }
@@ -125,35 +137,61 @@ async function writeCopy (
   })
   // throws at the first error
   for await (const { bytes } of verified) {
-    await pace?.(bytes * VERIFY_COST)
+    await pace?.(bytes * LIGHT_WORK_COST)
   }
 
   return changed
 }
 
+/** Erases data in a frame that begins at `offset`. Returns the parts that have changed, to about a page. */
+function erase (frame: Frame, ranges: readonly HeightRange[], offset: number): Part[] {
+  if (!ranges.some(({ from, to }) => from < frame.end && frame.height < to)) {
+    return []
+  }
+  const before = Buffer.from(frame.bytes)
+  eraseInPlace(frame, ranges)
+  const parts: Part[] = []
+  for (let at = 0; at < before.length; at += PAGE_BYTES) {
+    const page = before.subarray(at, at + PAGE_BYTES)
+    if (!bytesEqual(page, frame.bytes.subarray(at, at + PAGE_BYTES))) {
+      const last = parts.at(-1)
+      const begun = last != null && last.offset + last.length === offset + at ? parts.pop() : undefined
+      parts.push({ offset: begun?.offset ?? offset + at, length: (begun?.length ?? 0) + page.length })
+    }
+  }
+
+  return parts
+}
+
 /**
- * Copies the changed parts of the new file into the old one, and closes that. If it fails, it can be repeated. Once the
- * process has ended, the old file no longer exists.
+ * Copies the changed parts of the new file into the old one. If it fails, it can be repeated. Once the process has
+ * ended, the old file no longer exists.
  */
 async function overwrite (
   disk: Disk,
   { path, old, changed }: { readonly path: string, readonly old: DiskFile, readonly changed: readonly Part[] }
 ): Promise<void> {
+  // the segment may have been trimmed since: then no reader needs valid frames
+  const file = await disk.open(path, 'read').catch(orIfMissing(undefined))
   try {
-    // the segment may have been trimmed since: then no reader needs valid frames
-    const file = await disk.open(path, 'read').catch(orIfMissing(undefined))
-    try {
-      for (const { offset, length } of changed) {
-        const bytes = Buffer.alloc(length)
-        await file?.read(bytes, offset)
-        await old.write([bytes], offset)
-      }
-      await old.datasync()
-    } finally {
-      await file?.close()
+    for (const { offset, length } of changed) {
+      const bytes = Buffer.alloc(length)
+      await file?.read(bytes, offset)
+      await old.write([bytes], offset)
     }
-    await old.close()
-  } catch (err) {
-    throw diskFault(path, err)
+    await old.datasync()
+  } finally {
+    await file?.close()
+  }
+}
+
+/**
+ * Frees a file's disk space step by step. Freeing all of it takes a disk that discards unused blocks so long that
+ * appends notice. No map of the file may be in use, because an access beyond its end would kill the process.
+ */
+async function shrink (file: DiskFile, pace: SegmentErasure['pace']): Promise<void> {
+  for (let bytes = await file.size() - SHRINK_BYTES; bytes > 0; bytes -= SHRINK_BYTES) {
+    await file.truncate(bytes)
+    await pace?.(SHRINK_BYTES * LIGHT_WORK_COST)
   }
 }

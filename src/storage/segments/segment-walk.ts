@@ -19,7 +19,7 @@ import type { Frame, Height, Timestamp } from '../../chain/index.js'
 import type { DiskFile } from '../disk/disk.js'
 
 /** bytes per read: twice the size of the largest frame, so that most frames of a chunk are complete */
-const CHUNK_BYTES = 2 * FRAME_BYTES_MAX
+export const CHUNK_BYTES = 2 * FRAME_BYTES_MAX
 
 /** The end of a run of frames, on which the next one must follow. */
 export interface LogEnd {

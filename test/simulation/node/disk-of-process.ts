@@ -144,6 +144,10 @@ export class DiskOfProcess implements Disk {
     return true
   }
 
+  watchMaps (): () => boolean {
+    return () => true
+  }
+
   alignedMemory (bytes: number): Buffer {
     return Buffer.alloc(bytes)
   }

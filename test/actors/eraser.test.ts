@@ -144,6 +144,17 @@ describe('a node with data that must be destroyed', () => {
     expect(steps.slice(0, 4)).to.deep.equal(['replaced first', 'replaced second', 'overwritten', 'replaced segment'])
   })
 
+  it('replaces a segment that is sealed meanwhile before it waits for readers', async () => {
+    replaceMs = 1_000
+    eraser.start()
+    eraser.wake()
+    await clock.advance(replaceMs / 2)
+    others = [{ ...record, segment: 'late' }]
+    await clock.advance(READERS_MS)
+
+    expect(steps).to.deep.equal(['replaced segment', 'replaced late'])
+  })
+
   it('destroys nothing while its clock differs from those of most nodes', async () => {
     isClockGood = false
     eraser.start()

@@ -27,6 +27,8 @@ export const READERS_MS = 10_000
 const SEGMENTS_AT_ONCE = 64
 /** bytes that are written without a pause, if the work before has taken that long */
 const BURST_BYTES = 256 * 1024
+/** share of the rate for repairs: unlike a repair, this work slows all shards of a stream at the same time */
+const RATE_SHARE = 0.5
 const SEAL_TIMEOUT_MS = 30_000
 /** pause after an error, such as that of a full disk, in ms: each attempt reads whole segments */
 const RETRY_MS = 60_000
@@ -60,6 +62,12 @@ export interface ErasureState {
 interface Concerned {
   readonly record: ShardRecord
   readonly ranges: readonly HeightRange[]
+}
+
+/** A segment whose file lacks everything that became due below a height in the catalog. */
+interface Replaced {
+  readonly record: ShardRecord
+  readonly erasedTo: Height
 }
 
 /** A file that was replaced by one without the data. It has no name any longer, but maps keep it on the disk. */
@@ -132,7 +140,9 @@ export class Eraser extends Job {
     for (const owner of open) {
       await this.#seal(owner)
     }
-    await this.#destroy(sealed.slice(0, SEGMENTS_AT_ONCE), end, signal)
+    const replaced = await this.#replace(sealed.slice(0, SEGMENTS_AT_ONCE), end, signal)
+    // the segments that were sealed meanwhile share the wait for readers with the others
+    await this.#destroyReplaced([...replaced, ...await this.#replaceOthers(sealed, signal)], signal)
     await this.#removeQuarantined(quarantined)
     if (sealed.length > SEGMENTS_AT_ONCE) {
       this.wake()
@@ -154,12 +164,23 @@ export class Eraser extends Job {
     ])]
   }
 
-  /** Replaces the files of sealed segments. It counts once nothing of the data is left on the disk. */
-  async #destroy (concerned: readonly Concerned[], erasedTo: Height, signal: AbortSignal): Promise<void> {
-    const { storage, sealedSegments, scrubber, clock, log, maintenance = {} } = this.#options
+  /** Replaces the files of the sealed segments that weren't among `known`, as far as this run has capacity left. */
+  async #replaceOthers (known: readonly Concerned[], signal: AbortSignal): Promise<Replaced[]> {
+    const { catalog, clockCheck } = this.#options
+    const { end } = catalog
+    const segments = new Set(known.map(({ record }) => record.segment))
+    const others = this.#sealed().filter(({ record }) => !segments.has(record.segment))
+      .slice(0, Math.max(0, SEGMENTS_AT_ONCE - known.length))
+
+    return others.length > 0 && await clockCheck.confirm() ? await this.#replace(others, end, signal) : []
+  }
+
+  /** Replaces the files of sealed segments. Returns those that no longer have the data. */
+  async #replace (concerned: readonly Concerned[], erasedTo: Height, signal: AbortSignal): Promise<Replaced[]> {
+    const { storage, scrubber, clock, log, maintenance = {} } = this.#options
     const { repairBytesPerSecond = REPAIR_BYTES_PER_SECOND } = maintenance
-    const done: ShardRecord[] = []
-    const limiter = new RateLimiter({ clock, perSecond: repairBytesPerSecond, most: BURST_BYTES })
+    const done: Replaced[] = []
+    const limiter = new RateLimiter({ clock, perSecond: repairBytesPerSecond * RATE_SHARE, most: BURST_BYTES })
     /** Leaves the disk to writers and readers. */
     const pace = async (bytes: number): Promise<void> => {
       limiter.use('', bytes)
@@ -174,7 +195,7 @@ export class Eraser extends Job {
         if (overwrite != null) {
           this.#replaced.add({ record, unusedAtMs: clock.nowMs() + READERS_MS, retryAtMs: 0, overwrite })
         }
-        done.push(record)
+        done.push({ record, erasedTo })
         this.#failed.delete(record.segment)
       } catch (err) {
         this.#retryAtMs = clock.nowMs() + RETRY_MS
@@ -188,13 +209,20 @@ export class Eraser extends Job {
       // releases their disk space early, and not all of it at the same time
       await this.#overwriteReplaced(clock.nowMs(), signal)
     }
+
+    return done
+  }
+
+  /** Destroys the data in the old files and the journal. Only then does a segment count as erased. */
+  async #destroyReplaced (done: readonly Replaced[], signal: AbortSignal): Promise<void> {
+    const { storage, sealedSegments, log } = this.#options
     await this.#overwriteReplaced(Infinity, signal)
     const left = new Set([...this.#replaced].map(({ record: { segment } }) => segment))
-    const erased = done.filter(({ segment }) => !left.has(segment))
+    const erased = done.filter(({ record }) => !left.has(record.segment))
     if (erased.length === 0 || signal.aborted || !await storage.wipeJournal()) {
       return
     }
-    for (const record of erased) {
+    for (const { record, erasedTo } of erased) {
       await sealedSegments.markErased(record, erasedTo)
       log('erased data of segment %d of %s', record.number, record.stream)
     }

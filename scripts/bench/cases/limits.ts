@@ -1,8 +1,9 @@
 /** What the machine can do: the figures that others are held against, measured in the same run. */
-import { hash, randomBytes } from 'node:crypto'
+import { hash, randomBytes, randomFillSync } from 'node:crypto'
 import { mkdtemp, open, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { FileDisk } from '../../../src/storage/disk/file-disk.js'
 import { median, percentile } from '../harness/statistics.js'
 import { loopbackBytesPerSecond } from '../limits/loopback.js'
 import { STREAM_KINDS } from '../limits/stream-host.js'
@@ -14,6 +15,9 @@ const SYNCS = 100
 const SYNC_BYTES = 256 * 1024
 const SMALL_SYNC_BYTES = 4096
 const WRITE_BYTES = 256 * 1024 * 1024
+const COPIES = 3
+const COPY_WRITE_BYTES = 1024 * 1024
+const COPY_BYTES = 64 * COPY_WRITE_BYTES
 /** a block's header and 100 bytes */
 const BLOCK_BYTES = 180
 
@@ -40,6 +44,7 @@ export const limits: BenchCase = {
 
     await add('SHA-256', `one block of ${BLOCK_BYTES} bytes at a time, one core`, 'blocks/s', hashesPerSecond)
     await add('disk', 'positioned writes of 256 KiB, and one fsync', 'MB/s', writesPerSecond)
+    await add('disk', `durable writes of 1 MiB to each of ${COPIES} files`, 'MB/s', copiesPerSecond)
     for (const [bytes, name] of [[SMALL_SYNC_BYTES, '4 KiB'], [SYNC_BYTES, '256 KiB']] as const) {
       const all: number[][] = []
       await add('disk', `write of ${name} and fsync`, 'ms, p50', async () => {
@@ -120,6 +125,33 @@ async function writesPerSecond (): Promise<number> {
 
     return WRITE_BYTES / (performance.now() - startedMs) / 1000
   })
+}
+
+/** Returns the MB per second that the disk can store in three copies, if it does nothing else. */
+async function copiesPerSecond (): Promise<number> {
+  const folder = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
+  const disk = new FileDisk(folder)
+  const aligned = disk.alignedMemory(COPY_WRITE_BYTES)
+  const data = randomFillSync(aligned ?? Buffer.alloc(COPY_WRITE_BYTES))
+  const files = await Promise.all(Array.from({ length: COPIES }, async (_, copy) => await disk.open(`${copy}`, 'make')))
+  try {
+    const startedMs = performance.now()
+    await Promise.all(files.map(async file => {
+      await file.truncate(COPY_BYTES)
+      for (let at = 0; at < COPY_BYTES; at += data.length) {
+        if (aligned == null || !await file.writeDirect(data, at)) {
+          await file.writeDurably([data], at)
+        }
+      }
+    }))
+
+    return COPY_BYTES / (performance.now() - startedMs) / 1000
+  } finally {
+    await Promise.all(files.map(async file => {
+      await file.close()
+    }))
+    await rm(folder, { recursive: true })
+  }
 }
 
 async function inFile<T> (measure: (file: Awaited<ReturnType<typeof open>>) => Promise<T>): Promise<T> {

@@ -123,7 +123,7 @@ describe('erasing data of a sealed segment', () => {
       const { large, path } = await sealedLarge(storage)
       const old = await storage.memory.open(path, 'read')
       const sizes = new Set<number>()
-      storage.memory.watchMaps = () => () => isMapped
+      storage.memory.watchUse = () => () => isMapped
       const finish = await storage.erase(large.segment, RANGES, async () => {
         sizes.add(Math.ceil(await old.size() / MiB))
       })

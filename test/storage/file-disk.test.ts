@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { link, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -31,6 +31,14 @@ describe('a disk of files', () => {
       (await Promise.all(Array.from({ length: 10 }, async (_, index) => await readdir(join(folder, 'to', `${index}`)))))
         .map(({ length }) => length)
     ).to.deep.equal([0, 10, 0, 10, 0, 10, 0, 10, 0, 10])
+  })
+
+  it('counts a file with a hard link as in use, such as one in a snapshot', async () => {
+    await writeFile(join(folder, 'file'), '')
+    expect(disk.watchUse('file')()).to.equal(false)
+    await link(join(folder, 'file'), join(folder, 'snapshot'))
+
+    expect(disk.watchUse('file')()).to.equal(true)
   })
 
   it('rejects all changes in a missing folder, and none once it exists', async () => {

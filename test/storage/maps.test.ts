@@ -124,7 +124,7 @@ eachMaps(maps => {
           globalThis.gc()
         }
         const parts = [disk.map('file', 0, ${bytes.length}).subarray(10, 20)]
-        const isMapped = disk.watchMaps('file')
+        const isMapped = disk.watchUse('file')
         const later = disk.map('file', 0, ${bytes.length})
         await collect()
         const whileReferenced = isMapped()

@@ -65,10 +65,10 @@ export interface Disk {
    */
   isInMemory(piece: Buffer): boolean
   /**
-   * Returns a function that tells whether any of the maps that were made of this path so far may still be accessed. It
-   * always returns true if the disk can't tell.
+   * Returns a function that tells whether this file may still be used once it has lost this name: through a map that
+   * was made of the path so far, or through a hard link. It always returns true if the disk can't tell.
    */
-  watchMaps(path: string): () => boolean
+  watchUse(path: string): () => boolean
   /** Allocates memory that begins at a page, for `writeDirect`. Returns undefined if the system has no such writes. */
   alignedMemory(bytes: number): Buffer | undefined
   /** Returns the size of a file in bytes, -1 if it doesn't exist. Fast: called before each read of a map. */

@@ -71,8 +71,8 @@ export class FileDisk implements Disk {
     return this.#maps.isInMemory(piece)
   }
 
-  watchMaps (path: string): () => boolean {
-    return this.#liveMaps.watch(path)
+  watchUse (path: string): () => boolean {
+    return statSync(join(this.folder, path)).nlink > 1 ? () => true : this.#liveMaps.watch(path)
   }
 
   alignedMemory (bytes: number): Buffer | undefined {

@@ -87,8 +87,8 @@ export class JournaledDisk implements Disk {
     return this.#disk.isInMemory(piece)
   }
 
-  watchMaps (path: string): () => boolean {
-    return this.#disk.watchMaps(path)
+  watchUse (path: string): () => boolean {
+    return this.#disk.watchUse(path)
   }
 
   alignedMemory (bytes: number): Buffer | undefined {

@@ -15,7 +15,7 @@ export class LiveMaps {
     this.#freed.register(buffer, { path, map })
   }
 
-  /** See `Disk.watchMaps`. */
+  /** Returns a function that tells whether any of the maps that this path has now is still alive. */
   watch (path: string): () => boolean {
     const maps = [...this.#maps.get(path) ?? []]
 

@@ -124,7 +124,7 @@ export class MemoryDisk implements Disk {
     return true
   }
 
-  watchMaps (): () => boolean {
+  watchUse (): () => boolean {
     return () => true
   }
 

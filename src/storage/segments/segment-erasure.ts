@@ -60,14 +60,16 @@ export async function eraseSealed (
       await disk.remove(copy)
       return undefined
     }
+    const uses = [disk.watchUse(path)]
     await disk.rename(copy, path)
+    // readers may have mapped the old file during the rename
+    uses.push(disk.watchUse(path))
     isReplaced = true
-    const isMapped = disk.watchMaps(path)
 
     return async () => {
       try {
         await overwrite(disk, { path, old, changed })
-        if (!isMapped()) {
+        if (!uses.some(isInUse => isInUse())) {
           await shrink(old, pace)
         }
         await old.close()
@@ -187,7 +189,7 @@ async function overwrite (
 
 /**
  * Frees a file's disk space step by step. Freeing all of it takes a disk that discards unused blocks so long that
- * appends notice. No map of the file may be in use, because an access beyond its end would kill the process.
+ * appends notice. Nothing else may use the file: an access beyond the end of a map would kill the process.
  */
 async function shrink (file: DiskFile, pace: SegmentErasure['pace']): Promise<void> {
   for (let bytes = await file.size() - SHRINK_BYTES; bytes > 0; bytes -= SHRINK_BYTES) {

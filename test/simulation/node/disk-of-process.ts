@@ -144,7 +144,7 @@ export class DiskOfProcess implements Disk {
     return true
   }
 
-  watchMaps (): () => boolean {
+  watchUse (): () => boolean {
     return () => true
   }
 

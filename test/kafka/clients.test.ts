@@ -5,6 +5,7 @@ import { connect } from 'node:net'
 import { expect } from 'chai'
 import { toText } from '../../src/chain/index.js'
 import { freePorts } from '../../src/node/free-ports.js'
+import { orIfMissing } from '../../src/storage/disk/disk.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { patienceMs } from '../patience.js'
@@ -77,7 +78,6 @@ async function kcat (args: readonly string[], input = ''): Promise<Ended | undef
 /** Runs a program. Returns its output and what it reports; undefined if it isn't installed. */
 async function run (program: string, args: readonly string[], input = ''): Promise<Ended | undefined> {
   const child = spawn(program, args)
-  const missing = once(child, 'error').then(() => true)
   const text = { out: '', notes: '' }
   child.stdout.setEncoding('utf8').on('data', (part: string) => {
     text.out += part
@@ -86,9 +86,9 @@ async function run (program: string, args: readonly string[], input = ''): Promi
     text.notes += part
   })
   child.stdin.on('error', () => {}).end(input)
-  const ended = once(child, 'close')
+  const isInstalled = await once(child, 'close').then(() => true, orIfMissing(false))
 
-  return await Promise.race([missing, ended]) === true ? undefined : { ...text, code: child.exitCode ?? -1 }
+  return isInstalled ? { ...text, code: child.exitCode ?? -1 } : undefined
 }
 
 function kafkaJs (): KafkaJs | undefined {

@@ -20,7 +20,7 @@ import { limits } from './limits.js'
 import { loopDelayCase } from './loop-delay.js'
 import { backups, erase } from './maintenance.js'
 import { many } from './many.js'
-import { memory } from './memory.js'
+import { memory, memoryLarge } from './memory.js'
 import { pipelines } from './pipelines.js'
 import { publisher } from './publisher.js'
 import { read } from './read.js'
@@ -45,6 +45,7 @@ export const CASES: readonly BenchCase[] = [
   followers,
   many,
   memory,
+  memoryLarge,
   loopDelayCase,
   start,
   cold,

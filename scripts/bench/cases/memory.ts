@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { SELF } from '../harness/figure.js'
 import { memoryOf } from '../harness/processes.js'
-import type { BenchCase } from '../harness/case.js'
+import { formatBytes } from '../harness/report.js'
+import type { BenchCase, BenchContext } from '../harness/case.js'
 import type { Member } from '../harness/member.js'
 import type { MemoryUse } from '../harness/processes.js'
 
 const COPIES = 3
-const SIZE = 100
 const PRODUCERS = 2
 const MINUTES = 0.5
 const QUICK_MINUTES = 0.1
@@ -20,44 +20,68 @@ const SLICE_SECONDS = 2
 const DISK_SHARE = 0.6
 const MIB = 2 ** 20
 
+interface Load {
+  /** of each record, in bytes */
+  readonly size: number
+  /** the stream's retention @default everything is kept */
+  readonly keptBytes?: number | undefined
+}
+
 export const memory: BenchCase = {
   name: 'memory',
   summary: 'memory of nodes under full load, over --minutes',
-
-  async run ({ quick, minutes = quick ? QUICK_MINUTES : MINUTES, report, fleet }) {
-    const [member] = await fleet.need({ copies: COPIES, load: 'append', peers: false })
-    const samples = Math.max(SAMPLES, Math.floor(minutes))
-    const everyMs = minutes * 60_000 / samples
-    const stop = new AbortController()
-    const load = keepLoaded(member!, await bytesPerSecondMax(minutes * 60), stop.signal)
-    // it runs until it is stopped; an earlier failure is thrown below
-    load.catch(() => {
-      stop.abort()
-    })
-
-    for (let sample = 1; sample <= samples && !stop.signal.aborted; sample++) {
-      await delay(everyMs)
-      const uses = await Promise.all(member!.running.processes.map(async ({ pid }) => memoryOf(pid)))
-      const setting = `full load, after ${
-        (sample * everyMs / 60_000).toLocaleString('en-US', { maximumFractionDigits: 2 })
-      } minutes, 3 nodes as runs`
-      const add = (unit: string, of: (use: MemoryUse) => number): void => {
-        report.add({ case: 'memory', setting, subject: SELF, unit, runs: uses.map(use => of(use) / MIB) })
-      }
-      add('MiB resident', use => use.residentBytes)
-      add('MiB of it no files', use => use.anonymousBytes)
-    }
-    stop.abort()
-    const { records, seconds, wasHeldBack } = await load
-    report.add({
-      case: 'memory',
-      setting: `full load, ${PRODUCERS} producers, 3 copies, quorum, sync, 100 B`,
-      subject: SELF,
-      unit: 'records/s',
-      runs: [records / seconds],
-      note: wasHeldBack ? 'held back so that the disk is enough' : undefined
-    })
+  run: async context => {
+    await measure(context, memory.name, { size: 100 })
   }
+}
+
+export const memoryLarge: BenchCase = {
+  name: 'memory-large',
+  summary: 'memory of nodes under full load with records of 16 KiB, over --minutes',
+  onlyByName: true,
+  run: async context => {
+    await measure(context, memoryLarge.name, { size: 16_384, keptBytes: 1024 * MIB })
+  }
+}
+
+async function measure (
+  { quick, minutes = quick ? QUICK_MINUTES : MINUTES, report, fleet }: BenchContext,
+  name: string,
+  { size, keptBytes }: Load
+): Promise<void> {
+  const [member] = await fleet.need({ copies: COPIES, load: 'append', peers: false })
+  const samples = Math.max(SAMPLES, Math.floor(minutes))
+  const everyMs = minutes * 60_000 / samples
+  const stop = new AbortController()
+  const bytesPerSecond = keptBytes == null ? await bytesPerSecondMax(minutes * 60) : Infinity
+  const load = keepLoaded(member!, { size, keptBytes, bytesPerSecond }, stop.signal)
+  // it runs until it is stopped; an earlier failure is thrown below
+  load.catch(() => {
+    stop.abort()
+  })
+
+  for (let sample = 1; sample <= samples && !stop.signal.aborted; sample++) {
+    await delay(everyMs)
+    const uses = await Promise.all(member!.running.processes.map(async ({ pid }) => memoryOf(pid)))
+    const setting = `full load, after ${
+      (sample * everyMs / 60_000).toLocaleString('en-US', { maximumFractionDigits: 2 })
+    } minutes, 3 nodes as runs`
+    const add = (unit: string, of: (use: MemoryUse) => number): void => {
+      report.add({ case: name, setting, subject: SELF, unit, runs: uses.map(use => of(use) / MIB) })
+    }
+    add('MiB resident', use => use.residentBytes)
+    add('MiB of it no files', use => use.anonymousBytes)
+  }
+  stop.abort()
+  const { records, seconds, wasHeldBack } = await load
+  report.add({
+    case: name,
+    setting: `full load, ${PRODUCERS} producers, 3 copies, quorum, sync, ${formatBytes(size)}`,
+    subject: SELF,
+    unit: 'records/s',
+    runs: [records / seconds],
+    note: wasHeldBack ? 'held back so that the disk is enough' : undefined
+  })
 }
 
 interface Loaded {
@@ -67,20 +91,24 @@ interface Loaded {
 }
 
 /** Appends as fast as it goes, or as the disk has room for. */
-async function keepLoaded (member: Member, bytesPerSecond: number, signal: AbortSignal): Promise<Loaded> {
+async function keepLoaded (
+  member: Member,
+  { size, keptBytes, bytesPerSecond }: Load & { readonly bytesPerSecond: number },
+  signal: AbortSignal
+): Promise<Loaded> {
   const topic = member.newTopic()
   const clients = await member.clients(PRODUCERS)
-  await clients[0]!.run('create', { topic, copies: COPIES })
+  await clients[0]!.run('create', { topic, copies: COPIES, keptBytes })
 
   const startedMs = performance.now()
   let records = 0
   let wasHeldBack = false
   while (!signal.aborted) {
     const results = await Promise.all(
-      clients.map(async client => client.run('append', { topic, size: SIZE, ack: 'quorum', seconds: SLICE_SECONDS }))
+      clients.map(async client => client.run('append', { topic, size, ack: 'quorum', seconds: SLICE_SECONDS }))
     )
     records += results.reduce((sum, result) => sum + result.records, 0)
-    const aheadMs = records * SIZE / bytesPerSecond * 1000 - (performance.now() - startedMs)
+    const aheadMs = records * size / bytesPerSecond * 1000 - (performance.now() - startedMs)
     if (aheadMs > 0) {
       wasHeldBack = true
       await delay(aheadMs)

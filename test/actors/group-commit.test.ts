@@ -226,9 +226,9 @@ describe('a sync groupCommit', () => {
   it('loses unsynced data with the power, and knows afterwards that it is in doubt', async () => {
     const bench = await Bench.open('interval')
     bench.append('a', true)
-    await bench.until(() => bench.told.length === 1)
+    await bench.until(() => bench.told.includes('synced 1'))
     bench.append('b', false)
-    await bench.until(() => bench.told.length === 2)
+    await bench.until(() => bench.told.includes('written 2'))
 
     const next = await afterPowerCut(bench, 'interval')
     expect(texts(next.store)).to.deep.equal(['a'])

@@ -196,6 +196,8 @@ class MapCommand {
         } catch (err) {
           this.#running = undefined
           kill()
+          // replies that are never read would keep the pipe open
+          child.stdout.destroy()
           throw err
         } finally {
           clearTimeout(impatient)

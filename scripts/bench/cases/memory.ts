@@ -20,18 +20,11 @@ const SLICE_SECONDS = 2
 const DISK_SHARE = 0.6
 const MIB = 2 ** 20
 
-interface Load {
-  /** of each record, in bytes */
-  readonly size: number
-  /** the stream's retention @default everything is kept */
-  readonly keptBytes?: number | undefined
-}
-
 export const memory: BenchCase = {
   name: 'memory',
   summary: 'memory of nodes under full load, over --minutes',
   run: async context => {
-    await measure(context, memory.name, { size: 100 })
+    await measure(context, memory.name, 100)
   }
 }
 
@@ -40,21 +33,20 @@ export const memoryLarge: BenchCase = {
   summary: 'memory of nodes under full load with records of 16 KiB, over --minutes',
   onlyByName: true,
   run: async context => {
-    await measure(context, memoryLarge.name, { size: 16_384, keptBytes: 1024 * MIB })
+    await measure(context, memoryLarge.name, 16_384)
   }
 }
 
 async function measure (
   { quick, minutes = quick ? QUICK_MINUTES : MINUTES, report, fleet }: BenchContext,
   name: string,
-  { size, keptBytes }: Load
+  size: number
 ): Promise<void> {
   const [member] = await fleet.need({ copies: COPIES, load: 'append', peers: false })
   const samples = Math.max(SAMPLES, Math.floor(minutes))
   const everyMs = minutes * 60_000 / samples
   const stop = new AbortController()
-  const bytesPerSecond = keptBytes == null ? await bytesPerSecondMax(minutes * 60) : Infinity
-  const load = keepLoaded(member!, { size, keptBytes, bytesPerSecond }, stop.signal)
+  const load = keepLoaded(member!, size, await bytesPerSecondMax(minutes * 60), stop.signal)
   // it runs until it is stopped; an earlier failure is thrown below
   load.catch(() => {
     stop.abort()
@@ -91,14 +83,10 @@ interface Loaded {
 }
 
 /** Appends as fast as it goes, or as the disk has room for. */
-async function keepLoaded (
-  member: Member,
-  { size, keptBytes, bytesPerSecond }: Load & { readonly bytesPerSecond: number },
-  signal: AbortSignal
-): Promise<Loaded> {
+async function keepLoaded (member: Member, size: number, bytesPerSecond: number, signal: AbortSignal): Promise<Loaded> {
   const topic = member.newTopic()
   const clients = await member.clients(PRODUCERS)
-  await clients[0]!.run('create', { topic, copies: COPIES, keptBytes })
+  await clients[0]!.run('create', { topic, copies: COPIES })
 
   const startedMs = performance.now()
   let records = 0

@@ -16,6 +16,7 @@ import { RESERVED_FOLDER, Reservations } from './room/reservations.js'
 import { Room } from './room/room.js'
 import { SegmentFile } from './segments/segment-file.js'
 import { Quarantine } from './segments/quarantine.js'
+import { SyncWatch } from './segments/sync-watch.js'
 import { TailCache } from './segments/tail-cache.js'
 import { eraseSealed } from './segments/segment-erasure.js'
 import { encodeSegmentHeader, wholePages } from './segments/segment-header.js'
@@ -94,6 +95,7 @@ export class DiskStorage implements Storage, SegmentContext {
   readonly disk: JournaledDisk
   readonly maps: MapCache
   readonly tailCache: TailCache
+  readonly syncs: SyncWatch
   readonly finishIndex: FinishIndex
   readonly indexesOnWay = new Map<string, Promise<number>>()
   readonly #folder: string
@@ -124,6 +126,7 @@ export class DiskStorage implements Storage, SegmentContext {
     this.disk = new JournaledDisk(parts.disk, options.journal, this.#clock)
     this.maps = new MapCache(options.mapsMax)
     this.tailCache = new TailCache(parts.disk, options.tailCache)
+    this.syncs = new SyncWatch(this.#clock)
     this.finishIndex = parts.finishIndex ?? finishIndex
     this.#folder = parts.folder
     this.#state = state
@@ -299,6 +302,10 @@ export class DiskStorage implements Storage, SegmentContext {
 
   async wipeJournal (): Promise<boolean> {
     return await this.disk.wipeJournal()
+  }
+
+  async afterNextSync (intervalMs: number): Promise<void> {
+    await this.syncs.next(intervalMs)
   }
 
   async remove (segment: SegmentId): Promise<void> {

@@ -320,6 +320,11 @@ export interface Storage {
    * isn't possible yet.
    */
   wipeJournal(): Promise<boolean>
+  /**
+   * Resolves when appends to any segment have next become durable, which is a good time for other work on the disk.
+   * It waits until `intervalMs` after the last such time at most, so not at all on an idle node.
+   */
+  afterNextSync(intervalMs: number): Promise<void>
   /** Returns the size of a segment's data file; undefined if there is none. */
   fileBytes(segment: SegmentId): number | undefined
   /** Removes a segment's files, record and reserved space. */

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import { expect } from 'chai'
 import { CorruptSegmentError, NotErasableError, StorageError, UnknownSegmentError } from '../../src/base/errors.js'
 import { MemoryStorage } from '../../src/storage/memory-storage.js'
@@ -6,6 +7,7 @@ import type { Frame } from '../../src/chain/index.js'
 import type { SegmentHeader, SegmentStore } from '../../src/storage/segment-store.js'
 
 const MiB = 1024 * 1024
+const HOUR_MS = 3_600_000
 const MARKER = 'the secret of customer 17'
 const header = segmentHeader({ erasable: true })
 /** the heights of the blocks with the marker */
@@ -106,6 +108,25 @@ describe('erasing data of a sealed segment', () => {
     expect(old.includes(MARKER)).to.equal(false)
     expect(written).to.be.within(long.length, 32 * 1024)
   })
+
+  for (const durability of ['sync', 'interval'] as const) {
+    it(`can wait for the next append with durability ${durability}, and doesn't wait on an idle node`, async () => {
+      const store = await storage.create(segmentHeader({ durability }))
+      await storage.afterNextSync(HOUR_MS)
+      append(store, 'first')
+      await store.sync()
+      let isWaiting = true
+      const waiting = storage.afterNextSync(HOUR_MS).then(() => {
+        isWaiting = false
+      })
+      await delay(10)
+      expect(isWaiting).to.equal(true)
+
+      append(store, 'second')
+      await store.sync()
+      await waiting
+    })
+  }
 
   for (const damagedFrame of [0, 6]) {
     it(`doesn't replace a large file whose frame ${damagedFrame} of 7 is damaged`, async () => {

@@ -131,6 +131,7 @@ describe('SegmentWriter', () => {
     })
 
     return new SegmentWriter({
+      syncs: { synced: () => {} },
       file,
       room,
       tail: new SegmentTail(new TailCache({ alignedMemory: () => undefined })),

@@ -3,9 +3,9 @@
  * that all holders of a segment end with the same file. Every step can be repeated after a crash.
  */
 import { Job } from '../runtime/job.js'
+import { paceBetweenAppends } from './pace.js'
 import { REPAIR_BYTES_PER_SECOND } from './repairer.js'
 import { CorruptSegmentError } from '../../base/errors.js'
-import { RateLimiter } from '../../base/rate-limiter.js'
 import { rangesWithin, SealReason } from '../../chain/index.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
@@ -25,8 +25,6 @@ const LOOK_EVERY_MS = 10_000
 export const READERS_MS = 10_000
 /** maximum number of segments whose old files are kept open at a time */
 const SEGMENTS_AT_ONCE = 64
-/** bytes that are written without a pause, if the work before has taken that long */
-const BURST_BYTES = 256 * 1024
 /** share of the rate for repairs: unlike a repair, this work slows all shards of a stream at the same time */
 const RATE_SHARE = 0.5
 const SEAL_TIMEOUT_MS = 30_000
@@ -180,12 +178,7 @@ export class Eraser extends Job {
     const { storage, scrubber, clock, log, maintenance = {} } = this.#options
     const { repairBytesPerSecond = REPAIR_BYTES_PER_SECOND } = maintenance
     const done: Replaced[] = []
-    const limiter = new RateLimiter({ clock, perSecond: repairBytesPerSecond * RATE_SHARE, most: BURST_BYTES })
-    /** Leaves the disk to writers and readers. */
-    const pace = async (bytes: number): Promise<void> => {
-      limiter.use('', bytes)
-      await clock.delay(limiter.backInMs(''), signal)
-    }
+    const pace = paceBetweenAppends({ bytesPerSecond: repairBytesPerSecond * RATE_SHARE, storage, clock, signal })
     for (const { record, ranges } of concerned) {
       if (signal.aborted) {
         break

@@ -3,6 +3,7 @@ import type { Disk } from '../disk/disk.js'
 import type { FinishIndex } from './finish-index.js'
 import type { MapCache } from '../disk/map-cache.js'
 import type { SealPlace } from './sealed-index.js'
+import type { SyncWatch } from './sync-watch.js'
 import type { TailCache } from './tail-cache.js'
 
 /** The location of a segment's files, and the disk space they take; shared with the storage, which accounts for it. */
@@ -22,6 +23,7 @@ export interface SegmentContext {
   readonly disk: Disk
   readonly maps: MapCache
   readonly tailCache: TailCache
+  readonly syncs: SyncWatch
   readonly finishIndex: FinishIndex
   /** index files that are being written, by path, with their lengths in bytes */
   readonly indexesOnWay: Map<string, Promise<number>>

@@ -3,7 +3,7 @@
  * a power cut could tear the same page on every node: a verified copy without the data replaces the file. Readers may
  * still have maps of the old file, which keep its bytes on the disk, so they are overwritten afterwards.
  */
-import { bytesEqual, eraseInPlace } from '../../chain/index.js'
+import { bytesEqual, eraseInPlace, rangesWithin } from '../../chain/index.js'
 import { CorruptSegmentError, NotErasableError } from '../../base/errors.js'
 import { orIfMissing, zeroPieces } from '../disk/disk.js'
 import { PAGE_BYTES, wholePages } from './segment-header.js'
@@ -14,8 +14,11 @@ import type { Frame, HeightRange } from '../../chain/index.js'
 import type { Disk, DiskFile } from '../disk/disk.js'
 import type { SealPlace } from './sealed-index.js'
 
-/** size of one read of the file, and of one durable write of the copy: appends wait for the disk until it is done */
-const PART_BYTES = 256 * 1024
+/**
+ * size of one read of the file, and of one durable write of the copy: appends wait for the disk until it is done. Two
+ * frames of a busy writer make seven parts
+ */
+const PART_BYTES = 288 * 1024
 /** how much of the old file is freed at a time */
 const SHRINK_BYTES = 2 * 1024 * 1024
 /** what verifying or freeing a byte counts, in written bytes: neither moves data to or from the disk */
@@ -147,7 +150,7 @@ async function writeCopy (
 
 /** Erases data in a frame that begins at `offset`. Returns the parts that have changed, to about a page. */
 function erase (frame: Frame, ranges: readonly HeightRange[], offset: number): Part[] {
-  if (!ranges.some(({ from, to }) => from < frame.end && frame.height < to)) {
+  if (rangesWithin(ranges, frame.height, frame.end).length === 0) {
     return []
   }
   const before = Buffer.from(frame.bytes)

@@ -17,6 +17,7 @@ import type { DiskFile } from '../disk/disk.js'
 import type { SegmentFiles, SegmentContext } from './segment-context.js'
 import type { SegmentHeader } from '../segment-store.js'
 import type { LogEnd } from './segment-walk.js'
+import type { SyncWatch } from './sync-watch.js'
 import type { ByteRange, SegmentTail } from './tail-cache.js'
 
 type Waiting = PromiseWithResolvers<void>
@@ -37,6 +38,7 @@ export interface SegmentWriterOptions {
   readonly room: FileRoom
   /** takes large durable writes, and keeps them in memory after they are written */
   readonly tail: SegmentTail
+  readonly syncs: Pick<SyncWatch, 'synced'>
   /** offset and height of the next frame; everything before is durable, everything after is zero */
   readonly offset: number
   readonly end: Height
@@ -268,8 +270,7 @@ export class SegmentWriter {
     this.#writtenFrames = this.#inFlight.length
     group.written?.resolve()
     if (durably) {
-      this.#durableEnd = this.#flightEnd
-      this.#release()
+      this.#becameDurable(this.#flightEnd)
       group.synced?.resolve()
     } else if (group.synced != null) {
       this.#resolveSynced(group.synced)
@@ -316,8 +317,7 @@ export class SegmentWriter {
       this.#syncEnd = this.#writtenEnd
       try {
         await this.#file.datasync()
-        this.#durableEnd = this.#syncEnd
-        this.#release()
+        this.#becameDurable(this.#syncEnd)
         this.#runningSync.forEach(waiting => {
           waiting.resolve()
         })
@@ -332,6 +332,12 @@ export class SegmentWriter {
       this.#runningSync = []
     }
     this.#syncLoop = undefined
+  }
+
+  #becameDurable (end: Height): void {
+    this.#durableEnd = end
+    this.#release()
+    this.#options.syncs.synced()
   }
 
   /** Releases written frames: from now on they are read from the file. */
@@ -383,6 +389,7 @@ export function writerOf (
     file,
     room,
     tail,
+    syncs: context.syncs,
     offset,
     end,
     lazy,

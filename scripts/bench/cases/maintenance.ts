@@ -29,7 +29,7 @@ const ALONE_MS = 15_000
 const HIDDEN_EVERY_MS = 20
 
 interface Filled {
-  readonly stream: Stream
+  readonly streams: readonly Stream[]
   /** another stream, which is written to meanwhile */
   readonly busy: Stream
   readonly nodes: readonly string[]
@@ -38,37 +38,48 @@ interface Filled {
   readonly setting: string
 }
 
+/** Latencies of appends in ms. */
+interface Latencies {
+  /** before and after the work */
+  readonly alone: number[]
+  readonly during: number[]
+}
+
+interface Erasure extends Latencies {
+  readonly hiddenMs: number
+  readonly statedMs: number
+}
+
 export const erase: BenchCase = {
   name: 'erase',
   summary: 'time until erased data is hidden and destroyed, and the latency of appends meanwhile',
   onlyByName: true,
 
   async run (context) {
-    await withStream(context, async ({ stream, busy, nodes, setting }) => {
-      const alone = await latenciesAlone(busy)
-      const { end } = await stream.tail()
-      const heights = Array.from({ length: ERASED }, (_, index) => Math.floor((index + 0.5) * end / ERASED))
-      let [hiddenMs, statedMs] = [0, 0]
-      const erasing = await latenciesDuring(
-        busy,
-        (async () => {
-          const startedMs = performance.now()
-          await stream.erase(heights, { delayMs: 0 })
-          await Promise.all(nodes.map(async node => {
-            await hiddenAt(stream, heights.at(-1)!, node)
-          }))
-          hiddenMs = performance.now() - startedMs
-          await stream.erasures.gone()
-          statedMs = performance.now() - startedMs
-        })()
-      )
+    await withStreams(context, 1 + context.runs, async ({ streams, busy, nodes, setting }) => {
+      const erasures: Erasure[] = []
+      let before = await latenciesAlone(busy)
+      for (const stream of streams) {
+        const erasing = eraseFrom(stream, nodes)
+        const during = await latenciesDuring(busy, erasing)
+        const after = await latenciesDuring(busy, delay(ALONE_MS))
+        erasures.push({ ...await erasing, alone: [...before, ...after], during })
+        before = after
+      }
       const common = { case: 'erase', setting, subject: SELF }
+      const seconds = (of: (erasure: Erasure) => number): number[] => erasures.map(erasure => of(erasure) / 1000)
       context.report.add(
-        { ...common, unit: 's until hidden', runs: [hiddenMs / 1000], goals: [{ atMost: 2 }] },
-        { ...common, unit: 's until all nodes stated it', runs: [statedMs / 1000], goals: [{ atMost: 60 }] }
+        { ...common, unit: 's until hidden', runs: seconds(({ hiddenMs }) => hiddenMs), goals: [{ atMost: 2 }] },
+        {
+          ...common,
+          unit: 's until all nodes stated it',
+          runs: seconds(({ statedMs }) => statedMs),
+          goals: [{ atMost: 60 }]
+        }
       )
-      alone.push(...await latenciesDuring(busy, delay(ALONE_MS)))
-      addLatencies(context, 'erase', { alone, during: erasing, what: 'while segments are replaced' })
+      // the nodes compile the code that the first erasure needs, which takes CPU time from the appends
+      addLatencies(context, 'erase', 'during the first erasure since the start', erasures.slice(0, 1))
+      addLatencies(context, 'erase', 'while segments are replaced', erasures.slice(1))
     })
   }
 }
@@ -79,11 +90,11 @@ export const backups: BenchCase = {
   onlyByName: true,
 
   async run (context) {
-    await withStream(context, async ({ stream, busy, folder, setting }) => {
+    await withStreams(context, 1, async ({ streams: [stream], busy, folder, setting }) => {
       const alone = await latenciesAlone(busy)
       const during = await latenciesDuring(busy, backUp(folder))
       alone.push(...await latenciesDuring(busy, delay(ALONE_MS)))
-      await fill(stream, context.quick ? QUICK_BYTES / 8 : CHANGED_BYTES)
+      await fill(stream!, context.quick ? QUICK_BYTES / 8 : CHANGED_BYTES)
       const bytes = await backUp(folder)
       context.report.add({
         case: 'backup',
@@ -93,28 +104,51 @@ export const backups: BenchCase = {
         runs: [bytes / MIB],
         goals: [{ atMost: 200 }]
       })
-      addLatencies(context, 'backup', { alone, during, what: 'during a backup' })
+      addLatencies(context, 'backup', 'during a backup', [{ alone, during }])
     })
   }
 }
 
-async function withStream ({ quick }: BenchContext, work: (filled: Filled) => Promise<void>): Promise<void> {
+async function withStreams (
+  { quick }: BenchContext,
+  count: number,
+  work: (filled: Filled) => Promise<void>
+): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
   const data = join(folder, 'nodes')
   const testnet = await startTestnet({ nodes: 3, data })
   const client = await connect({ peers: testnet.peers, privateKey: await loadKey(join(data, OPERATOR_KEY_FILE)) })
   try {
     const bytes = quick ? QUICK_BYTES : STREAM_BYTES
-    const stream = await client.createStream('people', quick ? { segmentBytes: 8 * MIB } : {})
     const busy = await client.createStream('busy')
-    await fill(stream, bytes)
+    const streams: Stream[] = []
+    while (streams.length < count) {
+      const stream = await client.createStream(`people-${streams.length}`, quick ? { segmentBytes: 8 * MIB } : {})
+      await fill(stream, bytes)
+      streams.push(stream)
+    }
     const nodes = testnet.nodes.map(({ peerId }) => peerId)
-    await work({ stream, busy, nodes, folder, setting: `${bytes / MIB} MiB, 3 nodes` })
+    await work({ streams, busy, nodes, folder, setting: `${bytes / MIB} MiB, 3 nodes` })
   } finally {
     await client.close()
     await testnet.stop()
     await rm(folder, { recursive: true, force: true })
   }
+}
+
+/** Erases records in all segments. Returns when no node served them any longer, and when all had stated that. */
+async function eraseFrom (stream: Stream, nodes: readonly string[]): Promise<Omit<Erasure, keyof Latencies>> {
+  const { end } = await stream.tail()
+  const heights = Array.from({ length: ERASED }, (_, index) => Math.floor((index + 0.5) * end / ERASED))
+  const startedMs = performance.now()
+  await stream.erase(heights, { delayMs: 0 })
+  await Promise.all(nodes.map(async node => {
+    await hiddenAt(stream, heights.at(-1)!, node)
+  }))
+  const hiddenMs = performance.now() - startedMs
+  await stream.erasures.gone()
+
+  return { hiddenMs, statedMs: performance.now() - startedMs }
 }
 
 /** Runs the command in a process of its own, as operators do. Returns how many bytes it has read. */
@@ -179,15 +213,17 @@ async function hiddenAt (stream: Stream, height: number, node: string): Promise<
   }
 }
 
-function addLatencies (
-  { report }: BenchContext,
-  name: string,
-  { alone, during, what }: { readonly alone: number[], readonly during: number[], readonly what: string }
-): void {
-  const common = { case: name, subject: SELF, unit: 'ms, p99 of appends' }
-  const before = 'without other work'
+function addLatencies ({ report }: BenchContext, name: string, setting: string, runs: readonly Latencies[]): void {
+  const common = { case: name, setting, subject: SELF }
+  const p99s = runs.map(({ alone, during }) => ({ alone: percentile(alone, 0.99), during: percentile(during, 0.99) }))
   report.add(
-    { ...common, setting: before, runs: [percentile(alone, 0.99)] },
-    { ...common, setting: what, runs: [percentile(during, 0.99)], goals: [{ atMost: 1.5, of: { setting: before } }] }
+    { ...common, unit: 'ms, p99 of appends', runs: p99s.map(({ during }) => during) },
+    { ...common, unit: 'ms, p99 before and after', runs: p99s.map(({ alone }) => alone) },
+    {
+      ...common,
+      unit: 'times the p99 before and after',
+      runs: p99s.map(({ alone, during }) => during / alone),
+      goals: [{ atMost: 1.5 }]
+    }
   )
 }

@@ -12,7 +12,6 @@ import { tls } from '@libp2p/tls'
 import { generateCertificate, toMessageStream, verifyPeerCertificate } from '@libp2p/tls/utils'
 import { systemClock } from '../base/clock.js'
 import { unlessAborted } from '../base/abort.js'
-import { coalesceBuffers } from '../protocols/wire/coalesce-buffers.js'
 import { batchRecords } from './batch-records.js'
 import type { SecureContext } from 'node:tls'
 import type {
@@ -47,9 +46,6 @@ const CLOCK_BACK_MS = 60_000
  * written.
  */
 const WRITE_BUFFER_BYTES = 1024 * 1024
-
-/** Node's name for the encoding of a binary chunk, which its types lack */
-const BYTES = 'buffer' as BufferEncoding
 
 export function directTls (): (components: TLSComponents) => ConnectionEncrypter {
   return components => new DirectTls(components)
@@ -189,24 +185,10 @@ function takeSocket ({ socket, readBuffer }: SocketConnection): Socket {
 }
 
 /**
- * Combines data that is sent in the same turn into one write: yamux sends a header and its data separately. Large data
- * isn't copied for that, unlike in Node's own socket.
+ * Combines data that is sent in the same turn into one write: yamux sends a header and its data separately. Node.js
+ * copies the data for that, which costs less than waking the receiver for the header.
  */
 function corked (stream: AbstractMessageStream, socket: TLSSocket): MessageStream {
-  const write = socket._write.bind(socket)
-  socket._writev = (chunks, done) => {
-    const pieces = coalesceBuffers(chunks.map(({ chunk }) => chunk as Uint8Array))
-    let at = 0
-    const next = (err?: Error | null): void => {
-      if (err != null || at === pieces.length) {
-        done(err)
-      } else {
-        write(pieces[at++], BYTES, next)
-      }
-    }
-    next()
-  }
-
   const sendData = stream.sendData.bind(stream)
   stream.sendData = data => {
     socket.cork()

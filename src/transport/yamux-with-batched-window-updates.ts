@@ -12,6 +12,8 @@ import type { StreamMuxerFactory } from '@libp2p/interface'
 
 /** part of a stream's present window that may arrive without an update: so small that no sender ever waits for it */
 const UNANSWERED = 1 / 8
+/** A window needs no update while it has this much left: twice what a sender has in flight. */
+const AMPLE_BYTES = 8 * 1024 * 1024
 
 /** The properties of that muxer's streams that aren't in their interface. */
 interface WindowedStream {
@@ -49,11 +51,9 @@ export function yamuxWithBatchedWindowUpdates (init: Parameters<typeof yamux>[0]
 function sparing (stream: WindowedStream): WindowedStream {
   const sendWindowUpdate = stream.sendWindowUpdate.bind(stream)
   stream.sendWindowUpdate = () => {
+    const isDue = stream.recvWindowCapacity <= Math.min(AMPLE_BYTES, stream.recvWindow * (1 - UNANSWERED))
     // before a stream is established, its updates carry the flags that open it
-    if (
-      stream.state !== StreamState.Established ||
-      stream.recvWindow - stream.recvWindowCapacity >= stream.recvWindow * UNANSWERED
-    ) {
+    if (isDue || stream.state !== StreamState.Established) {
       try {
         sendWindowUpdate()
       } catch (err) {

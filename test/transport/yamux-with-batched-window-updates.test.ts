@@ -73,6 +73,18 @@ describe('yamux with batched window updates', () => {
     expect(writes).to.be.within(1, MESSAGES * bytes / (32 * 1024))
   })
 
+  it('sends no update while most of a large window is left', async () => {
+    const mebibyte = 1024 * 1024
+    Object.assign(far, { recvWindow: 16 * mebibyte })
+    await exchange(1, 1)
+    writes = 0
+    await exchange(7, mebibyte)
+    expect(writes).to.equal(0)
+
+    await exchange(20, mebibyte)
+    expect(writes).to.be.within(1, 3)
+  })
+
   it('still transfers more than its window, in messages of any size', async () => {
     for (const bytes of [100_000, 40_000, 31_000, 1_000_000]) {
       expect(await exchange(10, bytes)).to.be.at.least(10 * bytes)

@@ -13,6 +13,7 @@ import {
 } from '../../src/protocols/replicate/codec.js'
 import { ReplicateHub } from '../../src/protocols/replicate/hub.js'
 import { giveUpSignal } from '../patience.js'
+import { Channel } from '../../src/protocols/wire/channel.js'
 import { noGenerations, KiB, memberList, MiB, prefixed, settle, someId, somePeer, until, World } from './world.js'
 import type { Certificate, SegmentId } from '../../src/chain/index.js'
 import type { Stream } from '@libp2p/interface'
@@ -400,6 +401,26 @@ describe('replicate/1', () => {
     await until(() => stream.status === 'reset')
     expect(held.errors.some(err => err instanceof ProtocolError && err.message.startsWith('credit is 104857600'))).to
       .equal(true)
+  })
+
+  it('sends credit together with its answer while the other node has some left', async () => {
+    const [node, other] = [await world.node(), await world.node()]
+    const held = await side(node, hello(1), [other.where])
+    const stream = await other.libp2p.dialProtocol(node.libp2p.getMultiaddrs(), REPLICATE_PROTOCOL)
+    const channel = new Channel(stream, { messageBytesMax: MiB })
+    const types: string[] = []
+    channel.onMessage(message => types.push(decodeReplicate(message).type))
+    const others = (): string[] => types.filter(type => type !== 'heartbeat')
+    channel.send(encodeHello(hello(3)))
+    channel.send(...encodeMessage(SEGMENT, append([frame(2, 900 * KiB)])))
+    await until(() => held.told.messages.length === 1)
+    const beats = types.length
+    await until(() => types.length > beats + 1)
+    expect(others()).to.deep.equal(['hello'])
+
+    held.hub.send(other.peerId, SEGMENT, append([]))
+    await until(() => types.includes('message'))
+    expect(others()).to.deep.equal(['hello', 'credit', 'message'])
   })
 
   it('grants credit for messages that it has passed on', async () => {

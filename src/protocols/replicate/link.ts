@@ -1,6 +1,6 @@
 import { ProtocolError } from '../../base/errors.js'
 import { decodeError, encodeFailed } from '../wire/errors.js'
-import { ReceiveWindow, SendWindow } from '../wire/window.js'
+import { ReceiveWindow, SendWindow, WINDOW_BYTES } from '../wire/window.js'
 import { decodeReplicate, encodeCredit, encodeHeartbeat, encodeHello, encodeMessage } from './codec.js'
 import type { SegmentId } from '../../chain/index.js'
 import type { Channel } from '../wire/channel.js'
@@ -72,6 +72,7 @@ export class Link {
     }
 
     this.#options.generations.promised()
+    this.#grant(this.#receiveWindow.used(0))
     const pieces = encodeMessage(segment, message)
     const bytes = bytesOf(pieces)
     if (this.#queue.length === 0 && this.#sendWindow.take(bytes)) {
@@ -133,7 +134,8 @@ export class Link {
     switch (received.type) {
       case 'message':
         service.onMessage(this.peer, received.segment, received.message)
-        this.#used(bytes.length)
+        // credit leaves together with the answer, unless the other node has to wait for it
+        this.#grant(this.#receiveWindow.used(bytes.length, WINDOW_BYTES))
         break
       case 'heartbeat':
         service.onHeartbeat(this.peer, received.startId)
@@ -194,8 +196,7 @@ export class Link {
     })
   }
 
-  #used (bytes: number): void {
-    const credit = this.#receiveWindow.used(bytes)
+  #grant (credit: number): void {
     if (credit > 0 && !this.#channel.isClosed) {
       this.#channel.send(encodeCredit(credit))
     }

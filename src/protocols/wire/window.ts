@@ -73,10 +73,14 @@ export class SendWindow {
 export class ReceiveWindow {
   #used = 0
 
-  /** Returns the number of bytes to grant now, 0 if that isn't worthwhile yet. */
-  used (bytes: number): number {
+  /**
+   * Returns the number of bytes to grant now, 0 if that isn't worthwhile yet.
+   *
+   * @param grantBytes - smallest grant @default a quarter of the window
+   */
+  used (bytes: number, grantBytes = GRANT_BYTES): number {
     this.#used += bytes
-    if (this.#used < GRANT_BYTES) {
+    if (this.#used < grantBytes) {
       return 0
     }
     const granted = this.#used

@@ -73,7 +73,9 @@ export function storageContract (make: (clock: Clock) => Promise<Bench>): void {
       const first = append(store, 'a', 'b')
       const second = append(store, 'c')
       expect(store.end).to.equal(3)
-      expect(store.lastHash).to.deep.equal(second.lastHash)
+      expect(Buffer.from(store.lastHash)).to.deep.equal(Buffer.from(second.lastHash))
+      // an idle segment doesn't keep its last frame in memory
+      expect(store.lastHash.buffer).not.to.equal(second.bytes.buffer)
       expect(store.usedBytes).to.equal(first.length + second.length)
       expect(Buffer.concat(store.read(0, 3, 1e6))).to.deep.equal(Buffer.concat([first.bytes, second.bytes]))
       await store.sync()

@@ -264,5 +264,10 @@ export function copyRecord (record: ShardRecord): ShardRecord {
 function certificateInOwnMemory (certificate: Certificate): Certificate {
   const signatures = certificate.signatures.map(entry => ({ ...entry, signature: Uint8Array.from(entry.signature) }))
 
-  return { ...certificate, hash: Uint8Array.from(certificate.hash), signatures }
+  return {
+    ...certificate,
+    hash: Uint8Array.from(certificate.hash),
+    root: Uint8Array.from(certificate.root),
+    signatures
+  }
 }

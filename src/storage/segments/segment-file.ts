@@ -122,7 +122,8 @@ export class SegmentFile implements SegmentStore {
     writer.append(frame)
     this.#end = frame.end
     this.#endOffset += frame.length
-    this.#lastHash = frame.lastHash
+    // a view would keep the memory in which the frame arrived until the next append
+    this.#lastHash = new Uint8Array(frame.lastHash)
     this.#timestamp = frame.timestamp
   }
 
@@ -441,8 +442,6 @@ export class SegmentFile implements SegmentStore {
     await this.#context.putSeal(place)
 
     this.#seal = place
-    // a view of the last frame would keep the memory in which it arrived as long as the segment is open
-    this.#lastHash = place.lastHash
     this.#open = undefined
     this.#writer = undefined
     await writer.close()

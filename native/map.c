@@ -1,5 +1,5 @@
 /*
- * Parts of files as memory, to be read.
+ * Parts of files as memory, to be read, and advice to the system about other memory.
  *
  * Invariants: a map is let go once, when its buffer is collected; it is never written to. Touching it after the file's
  * end kills the process, so its user checks the file's size first.
@@ -20,6 +20,7 @@
 #define PAGES_ASKED 1024
 /* the part of a map that counts as memory which a garbage collection could free */
 #define COUNTED_PART 8
+#define HUGE_PAGE_BYTES ((uintptr_t) 2 * 1024 * 1024)
 
 #if defined(__APPLE__)
 typedef char residence;
@@ -130,11 +131,36 @@ static napi_value count_less_call(napi_env env, napi_callback_info info) {
   return out;
 }
 
+/*
+ * useHugePages(memory: Uint8Array): number. Asks the system for huge pages wherever a whole one fits into this memory, which
+ * should be untouched. Returns the offset of the first one. The content is the same whether the system agrees or not.
+ */
+static napi_value use_huge_pages_call(napi_env env, napi_callback_info info) {
+  napi_value argument, out = NULL;
+  size_t count = 1;
+  array memory;
+  if (napi_get_cb_info(env, info, &count, &argument, NULL, NULL) != napi_ok || !read_array(env, argument, napi_uint8_array, &memory)) {
+    napi_throw_type_error(env, NULL, "This is no memory");
+    return NULL;
+  }
+
+  const uintptr_t offset = -(uintptr_t) memory.bytes % HUGE_PAGE_BYTES;
+#if defined(MADV_HUGEPAGE)
+  if (memory.length > offset) {
+    madvise((uint8_t *) memory.bytes + offset, (memory.length - offset) / HUGE_PAGE_BYTES * HUGE_PAGE_BYTES, MADV_HUGEPAGE);
+  }
+#endif
+  napi_create_uint32(env, (uint32_t) offset, &out);
+
+  return out;
+}
+
 bool add_maps(napi_env env, napi_value exports) {
   const napi_property_descriptor properties[] = {
     { "map", NULL, map_call, NULL, NULL, NULL, napi_enumerable, NULL },
     { "isInMemory", NULL, is_in_memory_call, NULL, NULL, NULL, napi_enumerable, NULL },
-    { "countLess", NULL, count_less_call, NULL, NULL, NULL, napi_enumerable, NULL }
+    { "countLess", NULL, count_less_call, NULL, NULL, NULL, napi_enumerable, NULL },
+    { "useHugePages", NULL, use_huge_pages_call, NULL, NULL, NULL, napi_enumerable, NULL }
   };
 
   return add_part(env, exports, "maps", properties, sizeof properties / sizeof properties[0]);

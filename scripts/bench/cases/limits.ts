@@ -44,7 +44,12 @@ export const limits: BenchCase = {
 
     await add('SHA-256', `one block of ${BLOCK_BYTES} bytes at a time, one core`, 'blocks/s', hashesPerSecond)
     await add('disk', 'positioned writes of 256 KiB, and one fsync', 'MB/s', writesPerSecond)
-    await add('disk', `durable writes of 1 MiB to each of ${COPIES} files`, 'MB/s', copiesPerSecond)
+    await add(
+      'disk',
+      `durable writes of 1 MiB to each of ${COPIES} files`,
+      'MB/s',
+      async () => await inFolder(copiesPerSecond)
+    )
     for (const [bytes, name] of [[SMALL_SYNC_BYTES, '4 KiB'], [SYNC_BYTES, '256 KiB']] as const) {
       const all: number[][] = []
       await add('disk', `write of ${name} and fsync`, 'ms, p50', async () => {
@@ -128,8 +133,7 @@ async function writesPerSecond (): Promise<number> {
 }
 
 /** Returns the MB per second that the disk can store in three copies, if it does nothing else. */
-async function copiesPerSecond (): Promise<number> {
-  const folder = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
+async function copiesPerSecond (folder: string): Promise<number> {
   const disk = new FileDisk(folder)
   const aligned = disk.alignedMemory(COPY_WRITE_BYTES)
   const data = randomFillSync(aligned ?? Buffer.alloc(COPY_WRITE_BYTES))
@@ -150,17 +154,21 @@ async function copiesPerSecond (): Promise<number> {
     await Promise.all(files.map(async file => {
       await file.close()
     }))
-    await rm(folder, { recursive: true })
   }
 }
 
 async function inFile<T> (measure: (file: Awaited<ReturnType<typeof open>>) => Promise<T>): Promise<T> {
-  const folder = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
-  const file = await open(join(folder, 'file'), 'w')
-  try {
+  return await inFolder(async folder => {
+    await using file = await open(join(folder, 'file'), 'w')
     return await measure(file)
+  })
+}
+
+async function inFolder<T> (measure: (folder: string) => Promise<T>): Promise<T> {
+  const folder = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
+  try {
+    return await measure(folder)
   } finally {
-    await file.close()
     await rm(folder, { recursive: true })
   }
 }

@@ -3,15 +3,13 @@ import { closeSync, constants, fsync, openSync, statfsSync, statSync } from 'nod
 import { mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import { alignedMemory } from './aligned-memory.js'
 import { orIfMissing } from './disk.js'
 import { LiveMaps } from './live-maps.js'
 import { chooseMaps } from './maps.js'
 import type { FileHandle } from 'node:fs/promises'
 import type { Disk, DiskEntry, DiskFile, DiskMode, DiskRoom } from './disk.js'
 import type { Maps } from './maps.js'
-
-/** Node's types don't declare it. */
-declare const WebAssembly: { Memory: new(size: { initial: number }) => { readonly buffer: ArrayBuffer } }
 
 /** for a folder that was opened without a thread */
 const sync = promisify(fsync)
@@ -25,8 +23,6 @@ const FILE_MODE = 0o600
 const DURABLE_FLAGS = constants.O_RDWR | constants.O_DSYNC
 /** undefined on systems other than Linux, despite its type */
 const O_DIRECT = constants.O_DIRECT as number | undefined
-/** the unit of WebAssembly's memory */
-const WASM_PAGE_BYTES = 64 * 1024
 /** the unit of `stat`, whatever the file system's block size */
 const STAT_BLOCK_BYTES = 512
 
@@ -76,16 +72,7 @@ export class FileDisk implements Disk {
   }
 
   alignedMemory (bytes: number): Buffer | undefined {
-    if (O_DIRECT == null) {
-      return undefined
-    }
-    try {
-      // unlike other buffers, WebAssembly's memory begins at a page
-      return Buffer.from(new WebAssembly.Memory({ initial: Math.ceil(bytes / WASM_PAGE_BYTES) }).buffer, 0, bytes)
-    } catch {
-      // V8 runs without WebAssembly, or the process may not reserve the address space that it needs
-      return undefined
-    }
+    return O_DIRECT == null ? undefined : alignedMemory(bytes)
   }
 
   sizeOf (path: string): number {

@@ -74,8 +74,6 @@ export function storageContract (make: (clock: Clock) => Promise<Bench>): void {
       const second = append(store, 'c')
       expect(store.end).to.equal(3)
       expect(Buffer.from(store.lastHash)).to.deep.equal(Buffer.from(second.lastHash))
-      // an idle segment doesn't keep its last frame in memory
-      expect(store.lastHash.buffer).not.to.equal(second.bytes.buffer)
       expect(store.usedBytes).to.equal(first.length + second.length)
       expect(Buffer.concat(store.read(0, 3, 1e6))).to.deep.equal(Buffer.concat([first.bytes, second.bytes]))
       await store.sync()
@@ -314,10 +312,10 @@ export function storageContract (make: (clock: Clock) => Promise<Bench>): void {
       }
     })
 
-    it('keeps no frames in memory once it is sealed', async () => {
+    it("doesn't keep its last frame in memory for the sake of its hash", async () => {
       append(store, 'a')
+      expect(store.lastHash.buffer.byteLength).to.equal(HASH_BYTES)
       appendSeal(store)
-      expect(store.lastHash.buffer.byteLength).to.be.above(HASH_BYTES)
       await store.seal()
       expect(store.lastHash.buffer.byteLength).to.equal(HASH_BYTES)
     })

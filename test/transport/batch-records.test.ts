@@ -16,7 +16,7 @@ interface Pair {
   readonly receiver: TLSSocket
   /** the pieces of each delivery or `data` event */
   readonly deliveries: Uint8Array[][]
-  received(bytes: number): Promise<Buffer>
+  readonly received: (bytes: number) => Promise<Buffer>
 }
 
 describe('batchRecords', () => {

@@ -39,6 +39,7 @@ export interface NodeArguments {
   readonly repairDelayMs: number
   readonly repairBytesPerSecond: number
   readonly lostAfterMs: number
+  readonly trimDelayMs: number
   /** address that serves health and metrics */
   readonly http?: string
   /** addresses that serve Kafka clients */

@@ -642,7 +642,8 @@ describe('the command line', () => {
     await shell.run('cluster init --nodes 4 dir')
     await shell.run('node --cluster c --data d --listen /a --listen /b')
     await shell.run(
-      'node --cluster c --data d --new-directory --scrub-days 0.5 --repair-delay 5 --repair-rate 1MiB --lost-after 10'
+      'node --cluster c --data d --new-directory --scrub-days 0.5 --repair-delay 5 --repair-rate 1MiB ' +
+        '--lost-after 10 --trim-delay 20'
     )
 
     expect(shell.calls).to.deep.equal([
@@ -662,6 +663,7 @@ describe('the command line', () => {
         repairDelayMs: 30_000,
         repairBytesPerSecond: 2 ** 26,
         lostAfterMs: 3_600_000,
+        trimDelayMs: 3_600_000,
         http: undefined,
         log: 'text',
         logLevel: 'error'
@@ -680,6 +682,7 @@ describe('the command line', () => {
         repairDelayMs: 5_000,
         repairBytesPerSecond: 2 ** 20,
         lostAfterMs: 600_000,
+        trimDelayMs: 20_000,
         http: undefined,
         log: 'text',
         logLevel: 'error'

@@ -27,6 +27,8 @@ const REPAIR_DELAY_S_MAX = 86_400
 /** as `createNode` takes it */
 const REPAIR_RATE_MIN = 1024 * 1024
 const LOST_AFTER_MINUTES_MAX = 30_000
+const TRIM_DELAY_S_DEFAULT = 3_600
+const TRIM_DELAY_S_MAX = 7 * 86_400
 
 const checkHttpAddress = checkedBy(parseHttpAddress)
 
@@ -222,6 +224,14 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       ),
       default: 60
     },
+    'trim-delay': {
+      ...numberOption(
+        'trim-delay',
+        { min: 1, max: TRIM_DELAY_S_MAX, unit: 'seconds' },
+        'seconds until the files of trimmed segments are deleted, unless their disk space is needed earlier'
+      ),
+      default: TRIM_DELAY_S_DEFAULT
+    },
     http: textOption(
       'http',
       'port, or host:port, that serves /livez, /readyz, /can-stop and /metrics; without a host on loopback',
@@ -299,6 +309,7 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       repairDelay,
       repairRate,
       lostAfter,
+      trimDelay,
       http,
       kafka,
       kafkaCert,
@@ -356,6 +367,7 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       repairDelayMs: Math.round(repairDelay * 1000),
       repairBytesPerSecond: repairRate,
       lostAfterMs: Math.round(lostAfter * 60_000),
+      trimDelayMs: Math.round(trimDelay * 1000),
       http,
       kafka,
       kafkaCertificate: kafkaCert == null || kafkaKey == null ? undefined : { cert: kafkaCert, key: kafkaKey },

@@ -7,8 +7,12 @@ const MIB = 2 ** 20
 const PART_MS = 100
 
 describe('background work that is paced between appends', () => {
-  /** Returns when each of some parts may begin, in ms, while appends are synced at the given interval. */
-  async function starts (parts: number, partMs: number, syncEveryMs?: number): Promise<number[]> {
+  /**
+   * Returns when each of some parts may begin, in ms, while appends are synced at the given interval.
+   *
+   * @param pauseMs - time before the first part ends
+   */
+  async function starts (parts: number, partMs: number, syncEveryMs?: number, pauseMs = 0): Promise<number[]> {
     const clock = new ManualClock()
     const syncs = new SyncWatch(clock)
     if (syncEveryMs != null) {
@@ -26,6 +30,7 @@ describe('background work that is paced between appends', () => {
     const startedMs = clock.nowMs()
     const times: number[] = []
     await clock.until((async () => {
+      await clock.delay(pauseMs)
       while (times.length < parts) {
         await pace(MIB)
         times.push(clock.nowMs() - startedMs)
@@ -46,6 +51,12 @@ describe('background work that is paced between appends', () => {
 
     expect(new Set(times.map(ms => ms % 30))).to.deep.equal(new Set([SETTLE_MS]))
     expect(times.at(-1)).to.be.within(19 * PART_MS, 20 * PART_MS)
+  })
+
+  it('still waits for syncs after the work has paused', async () => {
+    const times = await starts(3, PART_MS, 30, 3 * SLACK_MS + 10)
+
+    expect(times.map(ms => ms % 30)).to.deep.equal([SETTLE_MS, SETTLE_MS, SETTLE_MS])
   })
 
   it('stops waiting for appends that are too rare for its rate', async () => {

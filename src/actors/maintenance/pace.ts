@@ -28,12 +28,17 @@ export function paceBetweenAppends (
 ): (bytes: number) => Promise<void> {
   const limiter = new RateLimiter({ clock, perSecond: bytesPerSecond, most: BURST_BYTES })
   let dueMs = clock.nowMs() + SLACK_MS
+  let resumedMs = clock.nowMs()
 
   return async bytes => {
+    const partMs = clock.nowMs() - resumedMs
+    // no part takes that long: the work has paused, which it doesn't have to make up for
+    dueMs += partMs > SLACK_MS ? partMs : 0
     dueMs += SLOWDOWN_MAX * bytes / bytesPerSecond * 1000
     if (limiter.use('', bytes) < 0) {
       await clock.delay(limiter.backInMs(''), signal)
     }
     await storage.afterNextSync(Math.min(QUIET_MS, dueMs - clock.nowMs()))
+    resumedMs = clock.nowMs()
   }
 }

@@ -1,11 +1,13 @@
-import { statfs } from 'node:fs/promises'
+import { mkdtemp, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { SELF } from '../harness/figure.js'
+import { Member } from '../harness/member.js'
 import { memoryOf } from '../harness/processes.js'
 import { formatBytes } from '../harness/report.js'
+import { catenary, startCatenary } from '../peers/catenary.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
-import type { Member } from '../harness/member.js'
 import type { MemoryUse } from '../harness/processes.js'
 
 const COPIES = 3
@@ -18,13 +20,22 @@ const SAMPLES = 5
 const SLICE_SECONDS = 2
 /** of the disk's free space that the data may take */
 const DISK_SHARE = 0.6
+const TRIM_DELAY_SECONDS = 5
 const MIB = 2 ** 20
+
+interface Load {
+  /** of each record, in bytes */
+  readonly size: number
+  /** the stream's retention @default everything is kept */
+  readonly keptBytes?: number | undefined
+}
 
 export const memory: BenchCase = {
   name: 'memory',
   summary: 'memory of nodes under full load, over --minutes',
   run: async context => {
-    await measure(context, memory.name, 100)
+    const [member] = await context.fleet.need({ copies: COPIES, load: 'append', peers: false })
+    await measure(context, memory.name, member!, { size: 100 })
   }
 }
 
@@ -33,20 +44,32 @@ export const memoryLarge: BenchCase = {
   summary: 'memory of nodes under full load with records of 16 KiB, over --minutes',
   onlyByName: true,
   run: async context => {
-    await measure(context, memoryLarge.name, 16_384)
+    await context.fleet.stop()
+    const folder = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
+    // no disk would hold minutes of such records, unless the nodes delete the old ones soon
+    const running = await startCatenary(COPIES, folder, () => ['--trim-delay', String(TRIM_DELAY_SECONDS)])
+    const member = new Member(catenary, catenary.modes![0]!, COPIES, running)
+    try {
+      await measure(context, memoryLarge.name, member, { size: 16_384, keptBytes: 1024 * MIB })
+    } finally {
+      await member.leave()
+      await running.stop()
+      await rm(folder, { recursive: true, force: true })
+    }
   }
 }
 
 async function measure (
-  { quick, minutes = quick ? QUICK_MINUTES : MINUTES, report, fleet }: BenchContext,
+  { quick, minutes = quick ? QUICK_MINUTES : MINUTES, report }: BenchContext,
   name: string,
-  size: number
+  member: Member,
+  { size, keptBytes }: Load
 ): Promise<void> {
-  const [member] = await fleet.need({ copies: COPIES, load: 'append', peers: false })
   const samples = Math.max(SAMPLES, Math.floor(minutes))
   const everyMs = minutes * 60_000 / samples
   const stop = new AbortController()
-  const load = keepLoaded(member!, size, await bytesPerSecondMax(minutes * 60), stop.signal)
+  const bytesPerSecond = keptBytes == null ? await bytesPerSecondMax(minutes * 60) : Infinity
+  const load = keepLoaded(member, { size, keptBytes, bytesPerSecond }, stop.signal)
   // it runs until it is stopped; an earlier failure is thrown below
   load.catch(() => {
     stop.abort()
@@ -54,7 +77,7 @@ async function measure (
 
   for (let sample = 1; sample <= samples && !stop.signal.aborted; sample++) {
     await delay(everyMs)
-    const uses = await Promise.all(member!.running.processes.map(async ({ pid }) => memoryOf(pid)))
+    const uses = await Promise.all(member.running.processes.map(async ({ pid }) => memoryOf(pid)))
     const setting = `full load, after ${
       (sample * everyMs / 60_000).toLocaleString('en-US', { maximumFractionDigits: 2 })
     } minutes, 3 nodes as runs`
@@ -83,10 +106,14 @@ interface Loaded {
 }
 
 /** Appends as fast as it goes, or as the disk has room for. */
-async function keepLoaded (member: Member, size: number, bytesPerSecond: number, signal: AbortSignal): Promise<Loaded> {
+async function keepLoaded (
+  member: Member,
+  { size, keptBytes, bytesPerSecond }: Load & { readonly bytesPerSecond: number },
+  signal: AbortSignal
+): Promise<Loaded> {
   const topic = member.newTopic()
   const clients = await member.clients(PRODUCERS)
-  await clients[0]!.run('create', { topic, copies: COPIES })
+  await clients[0]!.run('create', { topic, copies: COPIES, keptBytes })
 
   const startedMs = performance.now()
   let records = 0

@@ -9,6 +9,8 @@ export interface TopicSettings {
   readonly durability?: Durability
   /** of Catenary's segments @default its default */
   readonly segmentBytes?: number
+  /** retention of Catenary's stream, in bytes @default everything is kept */
+  readonly keptBytes?: number | undefined
   /**
    * Catenary's stream is one of records, with so many different keys, by chance; 0: without keys @default a stream of
    * bytes

@@ -19,11 +19,12 @@ export const open: OpenConnection<CatenaryTarget & CatenaryMode> = async (
   const keyed = new Map<string, number>()
 
   return {
-    async create (topic, { copies, durability = 'sync', segmentBytes, keys }) {
+    async create (topic, { copies, durability = 'sync', segmentBytes, keptBytes, keys }) {
       await client.createStream(topic, {
         replication: copies,
         durability,
         segmentBytes,
+        retention: { bytes: keptBytes },
         content: keys == null ? 'bytes' : 'records'
       })
       if (keys != null) {

@@ -23,8 +23,9 @@ export class NoRoomError extends CatenaryError {
     retryable: true,
     fields: { neededBytes: 'number', availableBytes: 'number' }
   }
-  constructor (readonly neededBytes: number, readonly availableBytes: number) {
-    super(`Not enough disk space for ${neededBytes} bytes: ${availableBytes} available`)
+  /** `why` explains the available bytes, and says what to do */
+  constructor (readonly neededBytes: number, readonly availableBytes: number, why?: string) {
+    super(`Not enough disk space for ${neededBytes} bytes: ${availableBytes} available${why == null ? '' : `. ${why}`}`)
   }
 }
 

@@ -52,7 +52,7 @@ export interface NodeOptions {
    * @default the addresses that it listens on
    */
   readonly announce?: readonly string[] | undefined
-  /** maximum bytes to reserve for segments @default the disk's free space, less 5 % */
+  /** maximum bytes to reserve for segments @default the disk's free space, less 5 % or at most 2 GiB */
   readonly roomBytes?: number | undefined
   /** create the data directory again if it contains only its key @default false */
   readonly newDirectory?: boolean | undefined

@@ -59,7 +59,7 @@ export const STREAMS_FOLDER = 'streams'
 const MARK_INTERVAL_MS = 1000
 
 export interface StorageOptions {
-  /** most bytes for all segments together @default the disk's capacity, less 5 % */
+  /** most bytes for all segments together @default the disk's capacity, less 5 % or at most 2 GiB */
   readonly roomBytes?: number
   /** most segment files mapped into memory @default 16,384 */
   readonly mapsMax?: number

@@ -8,6 +8,8 @@ import type { SegmentFiles } from '../segments/segment-context.js'
 
 /** part of a disk that is never reserved */
 const RESERVE = 0.05
+/** limits that part, so that a large disk can be used even if it is nearly full */
+const RESERVE_BYTES_MAX = 2 * 1024 ** 3
 /** how long an answer of the disk about its free space remains valid */
 const FRESH_MS = 1000
 
@@ -37,11 +39,20 @@ export class Room {
   get capacityBytes (): number {
     const disk = this.#diskRoom()
 
-    return Math.floor(Math.min(this.limitBytes, disk == null ? Infinity : disk.totalBytes * (1 - RESERVE)))
+    return Math.floor(Math.min(this.limitBytes, disk == null ? Infinity : disk.totalBytes - reserveOf(disk)))
   }
 
   /** Negative if more is reserved than there is: some reservations count on space that will be freed in time. */
   get #leftBytes (): number {
+    const { promised, unwritten } = this.#usage()
+    const disk = this.#diskRoom()
+    const onDisk = disk == null ? Infinity : disk.freeBytes - reserveOf(disk) - unwritten
+
+    return Math.floor(Math.min(this.limitBytes - promised, onDisk))
+  }
+
+  /** Returns the reserved bytes: all of them, and those that the disk still counts as free. */
+  #usage (): { promised: number, unwritten: number } {
     let promised = 0
     let unwritten = 0
     const now = this.now()
@@ -53,10 +64,20 @@ export class Room {
       unwritten += Math.max(0, bytes - writtenBytes)
     }
 
-    const disk = this.#diskRoom()
-    const onDisk = disk == null ? Infinity : disk.freeBytes - disk.totalBytes * RESERVE - unwritten
+    return { promised, unwritten }
+  }
 
-    return Math.floor(Math.min(this.limitBytes - promised, onDisk))
+  /** Explains which of the two limits applies, and what to do about it. */
+  #explainShortage (): string {
+    const { promised, unwritten } = this.#usage()
+    const disk = this.#diskRoom()
+    if (disk == null || this.limitBytes - promised <= this.#leftBytes) {
+      return `The node may use ${this.limitBytes} bytes, and its segments have reserved ${promised}. ` +
+        'Raise its limit, or use smaller segments'
+    }
+
+    return `The node's disk has ${disk.freeBytes} bytes free, of which ${reserveOf(disk)} must remain free and ` +
+      `${unwritten} are reserved for segments. Free some space, or use smaller segments`
   }
 
   /** Counts `held`, which already exists. */
@@ -78,11 +99,11 @@ export class Room {
       this.#held.delete(before)
     }
     if (held.bytes > Math.max(this.availableBytes + comingBytes, before?.bytes ?? 0)) {
-      const { availableBytes } = this
+      const err = new NoRoomError(held.bytes, this.availableBytes, this.#explainShortage())
       if (before != null) {
         this.#held.add(before)
       }
-      throw new NoRoomError(held.bytes, availableBytes)
+      throw err
     }
     this.#held.add(held)
   }
@@ -101,4 +122,8 @@ export class Room {
 
     return this.#disk
   }
+}
+
+function reserveOf ({ totalBytes }: DiskRoom): number {
+  return Math.min(Math.ceil(totalBytes * RESERVE), RESERVE_BYTES_MAX)
 }

@@ -41,7 +41,8 @@ const PROCESSES = availableParallelism() + 2
 const V8 = [
   '--single-threaded-gc',
   '--always-sparkplug',
-  '--interrupt-budget=400000',
+  // later versions of V8 reject this flag
+  ...process.versions.v8.startsWith('11.') ? ['--interrupt-budget=400000'] : [],
   '--heap-growing-percent=300',
   '--initial-old-space-size=512',
   '--min-semi-space-size=32',

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { expect } from 'chai'
+import { addon } from '../../src/base/addon.js'
 import { alignedMemory } from '../../src/storage/disk/aligned-memory.js'
 
 const KIB = 1024
@@ -20,7 +21,7 @@ describe('memory for direct writes', () => {
   })
 
   it('asks Linux for huge pages', function () {
-    if (!existsSync('/sys/kernel/mm/transparent_hugepage/enabled')) {
+    if (addon.maps == null || !existsSync('/sys/kernel/mm/transparent_hugepage/enabled')) {
       this.skip()
     }
     const memory = alignedMemory(50 * MIB)!

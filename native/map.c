@@ -18,8 +18,6 @@
 
 /* pages that one call asks about */
 #define PAGES_ASKED 1024
-/* the part of a map that counts as memory which a garbage collection could free */
-#define COUNTED_PART 8
 #define HUGE_PAGE_BYTES ((uintptr_t) 2 * 1024 * 1024)
 
 #if defined(__APPLE__)
@@ -101,36 +99,6 @@ static napi_value is_in_memory_call(napi_env env, napi_callback_info info) {
   return out;
 }
 
-static void count_fully(napi_env env, void *data, void *hint) {
-  (void) data;
-  int64_t counted;
-  napi_adjust_external_memory(env, (int64_t) (uintptr_t) hint, &counted);
-}
-
-/*
- * countLess(map: Uint8Array): number. V8 counts a map like memory of the process until it is collected, and collects garbage
- * for it. Afterwards only a part of this map counts. Returns how many bytes V8 counts in total. Call it once for each map.
- */
-static napi_value count_less_call(napi_env env, napi_callback_info info) {
-  napi_value map, memory, out = NULL;
-  size_t count = 1, bytes = 0;
-  int64_t counted = 0;
-  if (napi_get_cb_info(env, info, &count, &map, NULL, NULL) != napi_ok ||
-      napi_get_typedarray_info(env, map, NULL, NULL, NULL, &memory, NULL) != napi_ok ||
-      napi_get_arraybuffer_info(env, memory, NULL, &bytes) != napi_ok) {
-    napi_throw_type_error(env, NULL, "This is no map");
-    return NULL;
-  }
-
-  const size_t less = bytes - bytes / COUNTED_PART;
-  if (napi_add_finalizer(env, memory, NULL, count_fully, (void *) (uintptr_t) less, NULL) == napi_ok) {
-    napi_adjust_external_memory(env, -(int64_t) less, &counted);
-  }
-  napi_create_int64(env, counted, &out);
-
-  return out;
-}
-
 /*
  * useHugePages(memory: Uint8Array): number. Asks the system for huge pages wherever a whole one fits into this memory, which
  * should be untouched. Returns the offset of the first one. The content is the same whether the system agrees or not.
@@ -159,7 +127,6 @@ bool add_maps(napi_env env, napi_value exports) {
   const napi_property_descriptor properties[] = {
     { "map", NULL, map_call, NULL, NULL, NULL, napi_enumerable, NULL },
     { "isInMemory", NULL, is_in_memory_call, NULL, NULL, NULL, napi_enumerable, NULL },
-    { "countLess", NULL, count_less_call, NULL, NULL, NULL, napi_enumerable, NULL },
     { "useHugePages", NULL, use_huge_pages_call, NULL, NULL, NULL, napi_enumerable, NULL }
   };
 

@@ -5,7 +5,6 @@ import { mkdtemp, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { addon } from '../../src/base/addon.js'
 import { FileDisk } from '../../src/storage/disk/file-disk.js'
 import { loadMaps, MAP_KINDS } from '../../src/storage/disk/maps.js'
 import { eachMaps } from './each-maps.js'
@@ -137,18 +136,22 @@ eachMaps(maps => {
       ).to.equal(`${!maps.copies} false ${bytes.length}\n`)
     })
 
-    it('counts little as memory that could be freed, unless it is a copy', async () => {
-      const native = addon.maps as { countLess(map: Uint8Array): number }
-      const counted = (): number => native.countLess(new Uint8Array(0))
-      const [count, mapBytes] = [8, 8 * 1024 * 1024]
-      await truncate(path, mapBytes)
-      const fd = openSync(path, 'r')
-      const before = counted()
-      const held = Array.from({ length: count }, () => maps.map(fd, 0, mapBytes))
-      const share = (counted() - before) / (count * mapBytes)
-      closeSync(fd)
+    it('can be collected, and can outlive its process, without a fault in the count of external memory', async () => {
+      // From Node.js 24 on, V8 ends the process if that count becomes negative.
+      await truncate(path, 64 * 1024 * 1024)
+      const script = `
+        import { openSync } from 'node:fs'
+        import { loadMaps } from '${MODULE}'
+        const maps = loadMaps('${maps.kind}')
+        const fd = openSync(${JSON.stringify(path)}, 'r')
+        maps.map(fd, 0, 64 * 1024 * 1024)
+        globalThis.gc()
+        await new Promise(resolve => setImmediate(resolve))
+        globalThis.gc()
+        globalThis.kept = maps.map(fd, 0, 64 * 1024 * 1024)`
+      const { status, signal } = spawnSync(process.execPath, ['--expose-gc', '--input-type=module', '--eval', script])
 
-      expect([held.length, share < 0.5]).to.deep.equal([count, !maps.copies])
+      expect({ status, signal }).to.deep.equal({ status: 0, signal: null })
     })
 
     it('is what a process gets that requests it', () => {

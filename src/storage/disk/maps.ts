@@ -46,8 +46,6 @@ interface NativeMaps {
   /** returns the system's error number on failure */
   map(fd: number, from: number, bytes: number): Buffer | number
   isInMemory(piece: Buffer): boolean
-  /** V8 then counts only an eighth of a map as memory that it could free. Returns the bytes that it counts in total. */
-  countLess(map: Buffer): number
 }
 
 const reads: Maps = {
@@ -61,9 +59,9 @@ const reads: Maps = {
 export function loadMaps (kind: MapKind): Maps {
   switch (kind) {
     case 'mmap-io':
-      return countedLess(checked(mmapIo()))
+      return checked(mmapIo())
     case 'addon':
-      return countedLess(checked(ofAddon()))
+      return checked(ofAddon())
     case 'reads':
       return reads
   }
@@ -154,23 +152,6 @@ function ofAddon (): Maps {
       return map
     },
     isInMemory: piece => maps.isInMemory(piece)
-  }
-}
-
-/**
- * Makes maps count less as memory that V8 could free. Otherwise it runs a full garbage collection for every 64 MiB
- * mapped, and a busy master maps that much each second.
- */
-function countedLess (maps: Maps): Maps {
-  const native = addon.maps as NativeMaps | undefined
-
-  return native == null ? maps : {
-    ...maps,
-    map: (fd, from, bytes) => {
-      const map = maps.map(fd, from, bytes)
-      native.countLess(map)
-      return map
-    }
   }
 }
 

@@ -1,8 +1,8 @@
 /**
  * Maps a segment's data file into memory, one window at a time. V8 counts maps as memory that it could free, and runs a
- * full garbage collection on all its threads for every 64 MiB (`countLess` in `maps.ts`). Mapping a whole segment
- * triggered that at the first read of each segment, in the middle of appends. If the disk only supports copies, each
- * piece is a separate copy. Frames that were written past the page cache come from memory while it has them.
+ * full garbage collection on all its threads for every 64 MiB. Mapping a whole segment triggered that at the first read
+ * of each segment, in the middle of appends. If the disk only supports copies, each piece is a separate copy. Frames
+ * that were written past the page cache come from memory while it has them.
  */
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, frameLengthAt, parseFrame } from '../../chain/index.js'
 import { CorruptSegmentError, InvalidFrameError } from '../../base/errors.js'

@@ -16,12 +16,12 @@ const QUORUM = 2
 
 // libp2p 3 requires this, and Node 20 lacks it
 Promise.withResolvers ??= function () {
-  const made = {}
-  made.promise = new Promise((resolve, reject) => {
-    Object.assign(made, { resolve, reject })
+  let resolve, reject
+  const promise = new Promise((...settlers) => {
+    ;[resolve, reject] = settlers
   })
 
-  return made
+  return { promise, resolve, reject }
 }
 
 const [peer] = process.env.CATENARY_PEERS.split(',')

@@ -7,7 +7,7 @@ Needs only Python's standard library. Written from docs/formats.md, as a reader 
 import json
 import sys
 from hashlib import sha256
-from struct import pack, unpack_from
+from struct import error as StructError, pack, unpack_from
 
 DATA, SEAL = 1, 2
 ERASED, LENGTH = 1 << 31, (1 << 30) - 1
@@ -15,7 +15,7 @@ ERASED, LENGTH = 1 << 31, (1 << 30) - 1
 
 def check(condition, message):
     if not condition:
-        raise ValueError(message)
+        sys.exit(message)
 
 
 def varint(data, at):
@@ -105,15 +105,19 @@ def read(path, last_hash):
         check(content[at:at + 4] == b"CTN2", f"{path}: no frame at {at}")
         frame = content[at:at + unpack_from("<I", content, at + 8)[0]]
         check(unpack_from("<Q", frame, 16)[0] == height and frame[64:96] == hash_, f"{path}: a gap at height {height}")
-        for height, data, hash_ in blocks(frame, hash_):
+        found = list(blocks(frame, hash_))
+        check(found[-1][2] == frame[96:128], f"{path}: the chain is broken at height {height}")
+        for height, data, hash_ in found:
             if frame[4] == DATA:
                 shown = record(data) if data and settings.get(10) == b"records" else {"data": text(data)}
                 print(json.dumps({"height": height, "time": unpack_from("<Q", frame, 24)[0], **shown}, ensure_ascii=False))
-        check(hash_ == frame[96:128], f"{path}: the chain is broken at height {height}")
         height, at = height + 1, at + len(frame)
     return hash_ if frame[4] == SEAL else None
 
 
 last_hash = None
 for path in sys.argv[1:]:
-    last_hash = read(path, last_hash)
+    try:
+        last_hash = read(path, last_hash)
+    except StructError:
+        sys.exit(f"{path}: a length points beyond the end of the data")

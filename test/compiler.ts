@@ -18,10 +18,10 @@ const OPTIONS = [
   '--skipLibCheck'
 ]
 
-/** Returns the compiler's errors for a file. The output is written next to the file. */
-export async function compile (file: string, ...options: readonly string[]): Promise<string> {
-  return await promisify(execFile)(process.execPath, [COMPILER, ...OPTIONS, ...options, file]).then(
+/** Returns the compiler's errors for one or more files. The output is written next to them. */
+export async function compile (files: string | readonly string[], ...options: readonly string[]): Promise<string> {
+  return await promisify(execFile)(process.execPath, [COMPILER, ...OPTIONS, ...options, ...[files].flat()]).then(
     () => '',
-    ({ stdout }: { readonly stdout: string }) => stdout
+    ({ stdout, message }: Error & { readonly stdout: string }) => stdout || message
   )
 }

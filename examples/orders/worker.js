@@ -21,4 +21,8 @@ await booking.consume(async ({ block }) => {
     'INSERT INTO bookings (token, customer, price) VALUES ($1, $2, $3) ON CONFLICT (token) DO NOTHING',
     [block.token, customer, price]
   )
+}, {
+  onError: err => {
+    console.error(String(err))
+  }
 })

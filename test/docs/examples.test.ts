@@ -1,15 +1,16 @@
-import { execFile, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
+import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { build } from 'esbuild'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { Postgres } from '../cluster/postgres.js'
+import { outputOf, WITHOUT_ADDON } from './snippets.js'
 
 const FOLDER = join(import.meta.dirname, '../../../examples')
 
@@ -19,7 +20,7 @@ const printed: Readonly<Record<string, readonly string[]>> = {
   'compare-and-set.js': ['the balance is 540'],
   'follow.js': ['0: good morning', '1: nothing happened', '2: good night', 'stopped'],
   'proofs.js': ['proven: "the house belongs to Ada" at height 0, signed by 2 of 3', 'changed: rejected'],
-  'test-your-program.js': ['# pass 1', '# fail 0'],
+  'test-your-program.js': ['ok 1 - counts the orders', '# pass 1', '# fail 0'],
   'raw-libp2p.js': ['0: one', '1: two', '2: three', `refused with 12: Stream b${'a'.repeat(52)} not found`]
 }
 
@@ -44,8 +45,8 @@ describe('examples', () => {
     const installed = [...page.matchAll(/`npm install ([^`]*)`/g)].flatMap(([, names]) => names!.split(' '))
     const files = (await readdir(FOLDER, { recursive: true })).filter(name => name.endsWith('.js'))
     const texts = await Promise.all(files.map(async name => await readFile(join(FOLDER, name), 'utf8')))
-    const imported = texts.flatMap(text =>
-      [...text.matchAll(/^import .* from '(?!node:)(.*)'$/gm)].map(([, name]) => name!)
+    const imported = texts.flatMap(source =>
+      [...source.matchAll(/^import .* from '(?!node:)(.*)'$/gm)].map(([, name]) => name!)
     )
 
     expect(imported).to.include('libp2p')
@@ -58,12 +59,10 @@ describe('examples', () => {
 
   for (const [name, lines] of Object.entries(printed)) {
     it(`${name} prints what its first lines describe`, async () => {
-      const { stdout } = await promisify(execFile)(process.execPath, ['--test-reporter=tap', join(FOLDER, name)], {
-        env: { ...process.env, CATENARY_PEERS: cluster.file.nodes.flatMap(({ addresses }) => addresses).join() }
-      })
+      const output = await outputOf(cluster, ['--test-reporter=tap', join(FOLDER, name)])
 
-      // a test runner reports its version's own details besides
-      const found = stdout.trim().split('\n').filter(line => name !== 'test-your-program.js' || lines.includes(line))
+      // A test runner also reports durations, and details that depend on its version.
+      const found = output.filter(line => name !== 'test-your-program.js' || /^(ok|not ok|# pass|# fail) /.test(line))
       expect(found).to.deep.equal(lines)
     })
   }
@@ -81,8 +80,12 @@ describe('examples', () => {
       CATENARY_PEERS: cluster.file.nodes.flatMap(({ addresses }) => addresses).join()
     }
     const parts = ['shop', 'worker', 'invoices'].map(name =>
-      spawn(process.execPath, [join(FOLDER, 'orders', `${name}.js`)], { env, stdio: 'ignore' })
+      spawn(process.execPath, [WITHOUT_ADDON, join(FOLDER, 'orders', `${name}.js`)], {
+        env,
+        stdio: ['ignore', 'ignore', 'pipe']
+      })
     )
+    const errors = Promise.all(parts.map(async ({ stderr }) => await text(stderr)))
     const client = await cluster.connect()
     const valuesOf = async (name: string): Promise<unknown[]> => {
       const stream = await client.createStream(
@@ -97,11 +100,17 @@ describe('examples', () => {
         'all orders are handled',
         async () =>
           (await valuesOf('orders.dead')).length > 0 && (await valuesOf('invoices')).length >= 19 &&
-          await postgres.query('SELECT count(*) FROM bookings') >= '19'
+          Number(await postgres.query('SELECT count(*) FROM bookings')) >= 19
       )
       expect(await postgres.query('SELECT count(*), sum(price) FROM bookings')).to.equal('19|200')
       expect(await valuesOf('orders.dead')).to.deep.equal([{ id: 10, customer: 'customer 3' }])
-      expect(await valuesOf('invoices')).to.have.length(19)
+      expect(await valuesOf('invoices')).to.deep.equal(
+        Array.from({ length: 20 }, (_, index) => index + 1).filter(id => id !== 10).map(id => ({
+          order: id,
+          customer: `customer ${id % 7}`,
+          total: id * 1.2
+        }))
+      )
     } finally {
       await Promise.all(
         parts.filter(({ exitCode }) => exitCode == null).map(async part => {
@@ -112,6 +121,9 @@ describe('examples', () => {
       await client.close()
       await postgres.stop()
     }
+    const [shop, worker, invoices] = await errors
+    expect({ shop, invoices }).to.deep.equal({ shop: '', invoices: '' })
+    expect(worker).to.equal('Error: order 10 has no price\n'.repeat(3))
   })
 
   it('run as one file without node_modules, bundled as CommonJS or as a module', async () => {
@@ -138,11 +150,7 @@ describe('examples', () => {
           outfile,
           logLevel: 'silent'
         })
-        const { stdout } = await promisify(execFile)(process.execPath, [outfile], {
-          cwd: folder,
-          env: { ...process.env, CATENARY_PEERS: cluster.file.nodes.flatMap(({ addresses }) => addresses).join() }
-        })
-        expect(stdout, format).to.equal('0\n')
+        expect(await outputOf(cluster, [WITHOUT_ADDON, outfile], folder), format).to.deep.equal(['0'])
       }
     } finally {
       await rm(folder, { recursive: true })

@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,12 +12,15 @@ const ROOT = join(import.meta.dirname, '../../..')
 const hasPython = spawnSync('python3', ['--version']).status === 0
 
 function read (...files: string[]): unknown[] {
-  const printed = execFileSync('python3', [join(ROOT, 'examples/read_segment.py'), ...files], {
-    encoding: 'utf8',
-    stdio: ['ignore', 'pipe', 'pipe']
+  const { status, stdout, stderr } = spawnSync('python3', [join(ROOT, 'examples/read_segment.py'), ...files], {
+    encoding: 'utf8'
   })
+  if (status !== 0) {
+    throw new Error(stderr)
+  }
+  expect(stderr).to.equal('')
 
-  return printed.trim().split('\n').map(line => JSON.parse(line) as unknown)
+  return stdout.trim().split('\n').map(line => JSON.parse(line) as unknown)
 }
 
 describe('examples/read_segment.py, a reader written from docs/formats.md (where Python is installed)', function () {
@@ -64,7 +67,7 @@ describe('examples/read_segment.py, a reader written from docs/formats.md (where
       const changed = Buffer.from(readFileSync(path))
       changed[at]! ^= 1
       writeFileSync(path, changed)
-      expect(() => read(path), `byte ${at}`).to.throw()
+      expect(() => read(path), `byte ${at}`).to.throw(Error, `${path}: `)
       writeFileSync(path, file)
     }
   })

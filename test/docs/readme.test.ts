@@ -1,11 +1,10 @@
-import { execFile } from 'node:child_process'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { compile } from '../compiler.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { outputOf, snippetsOf } from './snippets.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 /** within the package, so that they find `catenary` by its own name, as a user's files do */
@@ -23,38 +22,24 @@ describe('the examples in the documents', () => {
     await rm(FOLDER, { recursive: true })
   })
 
-  async function codeOf (page: string, language: string): Promise<string> {
-    const text = await readFile(join(ROOT, page), 'utf8')
-
-    return new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'ms').exec(text)![1]!
-  }
-
-  async function linesOf (file: string): Promise<string[]> {
-    const { stdout } = await promisify(execFile)(process.execPath, [file], {
-      env: { ...process.env, CATENARY_PEERS: cluster.file.nodes.flatMap(({ addresses }) => addresses).join() }
-    })
-
-    return stdout.trim().split('\n')
-  }
-
-  it('run as pasted from the README', async () => {
+  it('run as pasted from the README, any number of times', async () => {
     const file = join(FOLDER, 'orders.mjs')
-    await writeFile(file, await codeOf('README.md', 'js'))
-    const [appended, billed, ...others] = await linesOf(file)
+    await writeFile(file, snippetsOf('README.md', 'js')[0]!)
 
-    expect(appended).to.equal('appended block 0')
-    expect(billed).to.match(/^billed \d+$/)
-    expect(others).to.deep.equal([])
+    expect(await outputOf(cluster, [file])).to.deep.equal(['appended block 0', 'billed 500520'])
+    expect(await outputOf(cluster, [file])).to.deep.equal(['appended block 1001', 'billed 500520'])
   })
 
   it('compile and run as pasted from docs/library.md', async () => {
     const file = join(FOLDER, 'example.ts')
-    await writeFile(file, await codeOf('docs/library.md', 'ts'))
+    await writeFile(file, snippetsOf('docs/library.md', 'ts')[0]!)
     expect(await compile(file)).to.equal('')
-    const [first, ...rest] = await linesOf(file.replace(/ts$/, 'js'))
+    const lines = await outputOf(cluster, [file.replace(/ts$/, 'js')])
+    await using client = await cluster.connect()
+    const [first] = await (await client.openStream('sales')).poll({ limit: 1 })
 
-    expect(first).to.match(/^block 0 is b[a-z2-7]{52}\.b[a-z2-7]{52}$/)
-    expect(rest).to.deep.equal([
+    expect(lines).to.deep.equal([
+      `block 0 is ${first!.token}`,
       '0 order 1',
       '1 order 2',
       '2 order 3',

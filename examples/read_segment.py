@@ -15,7 +15,7 @@ ERASED, LENGTH = 1 << 31, (1 << 30) - 1
 
 def check(condition, message):
     if not condition:
-        sys.exit(message)
+        raise ValueError(message)
 
 
 def varint(data, at):
@@ -92,21 +92,21 @@ def read(path, last_hash):
     with open(path, "rb") as file:
         content = file.read()
     magic, version, header_bytes = unpack_from("<4sII", content)
-    check((magic, version) == (b"CTNS", 2), f"{path}: not a segment file of version 2")
+    check((magic, version) == (b"CTNS", 2), "not a segment file of version 2")
     descriptor_bytes, = unpack_from("<I", content, 104)
     end = 112 + descriptor_bytes
-    check(sha256(content[:end]).digest() == content[end:end + 32], f"{path}: the header is damaged")
+    check(sha256(content[:end]).digest() == content[end:end + 32], "the header is damaged")
     settings = fields(fields(content[112:end])[10])
     segment, at = content[48:80], header_bytes
     height, hash_ = unpack_from("<Q", content, 88)[0], segment
-    check(last_hash is None or last_hash == segment, f"{path}: doesn't follow the previous file")
+    check(last_hash is None or last_hash == segment, "doesn't follow the previous file")
 
     while any(content[at:at + 8]):
-        check(content[at:at + 4] == b"CTN2", f"{path}: no frame at {at}")
+        check(content[at:at + 4] == b"CTN2", f"no frame at {at}")
         frame = content[at:at + unpack_from("<I", content, at + 8)[0]]
-        check(unpack_from("<Q", frame, 16)[0] == height and frame[64:96] == hash_, f"{path}: a gap at height {height}")
+        check(unpack_from("<Q", frame, 16)[0] == height and frame[64:96] == hash_, f"a gap at height {height}")
         found = list(blocks(frame, hash_))
-        check(found[-1][2] == frame[96:128], f"{path}: the chain is broken at height {height}")
+        check(found[-1][2] == frame[96:128], f"the chain is broken at height {height}")
         for height, data, hash_ in found:
             if frame[4] == DATA:
                 shown = record(data) if data and settings.get(10) == b"records" else {"data": text(data)}
@@ -119,5 +119,7 @@ last_hash = None
 for path in sys.argv[1:]:
     try:
         last_hash = read(path, last_hash)
+    except ValueError as error:
+        sys.exit(f"{path}: {error}")
     except StructError:
         sys.exit(f"{path}: a length points beyond the end of the data")

@@ -2,14 +2,15 @@
  * The directory of a backup (`docs/formats.md`). Files of sealed segments never change, except that data is erased. The
  * file of an open segment only grows. A run ends with its manifest, so an interrupted one leaves earlier ones intact.
  */
-import { mkdir, open, readdir, readFile, rename, rm, stat, truncate } from 'node:fs/promises'
+import { mkdir, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { systemClock } from '../base/clock.js'
 import { InvalidArgumentError, InvalidBackupError } from '../base/errors.js'
 import { isRunning, thisProcess } from '../base/process-mark.js'
 import { concat, decodeSeals, encodeSeals, fromText, idToHash, toText } from '../chain/index.js'
-import { syncFolder, writeInstead } from '../storage/disk/fresh-file.js'
+import { writeInstead } from '../storage/disk/fresh-file.js'
+import { renameFile, syncPath } from '../storage/disk/portable-files.js'
 import { failedFile } from './failed-file.js'
 import { framesIn } from './frame-file.js'
 import { BACKUP_VERSION, checkVersion, decodeManifest, encodeManifest } from './manifest.js'
@@ -325,8 +326,8 @@ export class SegmentFileWriter {
     try {
       await this.#file.datasync()
       await this.#file.close()
-      await rename(this.#path, join(this.#folder, `${nameOf(this.number)}-${end}.frames`))
-      await syncFolder(this.#folder)
+      await renameFile(this.#path, join(this.#folder, `${nameOf(this.number)}-${end}.frames`))
+      await syncPath(this.#folder)
     } catch (err) {
       await this.abandon()
       throw failedFile('write', this.#path, err)

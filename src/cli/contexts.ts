@@ -1,7 +1,8 @@
 /** Saved contexts: where the nodes of a cluster are, and which key to use. Stored next to the user's key. */
-import { mkdir, rename, writeFile } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { contextsFile, readContexts, withPeerId } from '../find-cluster.js'
+import { renameFile } from '../storage/disk/portable-files.js'
 import type { Client } from '../client/index.js'
 import type { Contexts } from '../find-cluster.js'
 import type { ClusterContext } from './command.js'
@@ -57,7 +58,7 @@ export async function writeContexts (env: Terminal['env'], contexts: Contexts): 
   const fresh = `${path}.${process.pid}` // other commands may write at the same time
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   await writeFile(fresh, `${JSON.stringify(contexts, undefined, 2)}\n`, { mode: 0o600 })
-  await rename(fresh, path)
+  await renameFile(fresh, path)
 }
 
 /** Updates the context that a command runs in, before it changes the cluster. */

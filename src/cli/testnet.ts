@@ -1,5 +1,5 @@
 /** Runs a cluster of real processes on this machine, for trying it out, tests and benchmarks. */
-import { access, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { access, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { CLUSTER_FILE, initCluster, listenAddresses, nodeFolder, readClusterFile } from '../node/cluster-file.js'
 import { DirectoryLockedError, InvalidArgumentError, StorageError } from '../base/errors.js'
@@ -10,6 +10,7 @@ import { interrupted } from './interrupted.js'
 import { portsFrom } from '../node/free-ports.js'
 import { NodeProcess } from './node-process.js'
 import { operatorKeyOf, TESTNET_FILE, TESTNET_FOLDER } from '../find-cluster.js'
+import { renameFile } from '../storage/disk/portable-files.js'
 import type { ProcessMark } from '../base/process-mark.js'
 import type { Output, Terminal } from './terminal.js'
 
@@ -253,7 +254,7 @@ class TestnetClaim {
   async write (cluster: string, nodes: TestnetFile['nodes']): Promise<void> {
     const temporary = `${this.#file}.${process.pid}`
     await writeFile(temporary, formatClaim({ ...this.#mark, cluster, nodes }))
-    await rename(temporary, this.#file)
+    await renameFile(temporary, this.#file)
   }
 
   async release (): Promise<void> {

@@ -2,8 +2,9 @@
  * Records the process that uses a directory, so that an error can name it. This file is only informative: the lock on
  * the database protects a data directory, and the system releases it when the process dies.
  */
-import { readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { renameFile } from '../storage/disk/portable-files.js'
 import type { ProcessMark } from '../base/process-mark.js'
 
 /** name of the file in a data directory */
@@ -19,7 +20,7 @@ export interface LockHolder extends ProcessMark {
 export async function writeLockHolder (folder: string, lockHolder: LockHolder): Promise<void> {
   const file = join(folder, LOCK_HOLDER_FILE)
   await writeFile(`${file}.new`, `${JSON.stringify(lockHolder, undefined, 2)}\n`)
-  await rename(`${file}.new`, file)
+  await renameFile(`${file}.new`, file)
 }
 
 export async function removeLockHolder (folder: string): Promise<void> {

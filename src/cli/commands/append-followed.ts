@@ -4,7 +4,7 @@
  * the stream drops the repeats.
  */
 import { createHash, randomUUID } from 'node:crypto'
-import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { AnySignal } from '../../base/abort.js'
 import { DELAY_MS_MAX, systemClock } from '../../base/clock.js'
@@ -12,6 +12,7 @@ import { ClosedError, InvalidArgumentError, MalformedRecordError } from '../../b
 import { frameBytesMax } from '../../chain/index.js'
 import { blockBytesMax } from '../../client/index.js'
 import { configFolder } from '../../find-cluster.js'
+import { renameFile } from '../../storage/disk/portable-files.js'
 import { closerOf } from '../closing.js'
 import { followFile } from '../followed-file.js'
 import { recordMaker } from '../records.js'
@@ -192,5 +193,5 @@ async function readState (file: string): Promise<ShippedState | undefined> {
 async function writeState (file: string, state: ShippedState): Promise<void> {
   await mkdir(dirname(file), { recursive: true, mode: 0o700 })
   await writeFile(`${file}.new`, `${JSON.stringify(state)}\n`, { mode: 0o600, flush: true })
-  await rename(`${file}.new`, file)
+  await renameFile(`${file}.new`, file)
 }

@@ -36,6 +36,9 @@ export interface DiskFile {
   close(): Promise<void>
 }
 
+/** The part of a file that readers need. */
+export type ReadableFile = Pick<DiskFile, 'path' | 'read' | 'size'>
+
 export interface DiskEntry {
   readonly name: string
   readonly folder: boolean
@@ -54,6 +57,8 @@ export interface Disk {
    * much memory, and may begin at any offset.
    */
   readonly copies: boolean
+  /** False if a rename fails while the file that it would replace is open, as on Windows. Such a disk has no maps. */
+  readonly replacesOpenFiles: boolean
   /**
    * Maps a file between `from`, a multiple of the page size, and `to`. The memory follows later writes. Never access it
    * beyond the file's end.

@@ -3,10 +3,10 @@
  * system, which takes a small part of the time of a sync for each file.
  */
 import { closeSync, constants, openSync, writeSync } from 'node:fs'
-import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { getSystemErrorName } from 'node:util'
 import { addon } from '../../base/addon.js'
+import { syncPath } from './portable-files.js'
 
 interface FileSystem {
   /** Resolves with the system's error number, 0 for none. */
@@ -77,12 +77,7 @@ export class FileBatch {
       }
     }
     for (const path of paths) {
-      const file = await open(path, 'r')
-      try {
-        await file.sync()
-      } finally {
-        await file.close()
-      }
+      await syncPath(path)
     }
   }
 }

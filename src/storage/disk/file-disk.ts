@@ -1,18 +1,18 @@
 /** A `Disk` in a folder of a real file system. */
-import { closeSync, constants, fsync, openSync, statfsSync, statSync } from 'node:fs'
-import { mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
+import { closeSync, constants, openSync, statfsSync, statSync } from 'node:fs'
+import { mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { promisify } from 'node:util'
+import { fileRulesOf } from '../../base/platform.js'
 import { alignedMemory } from './aligned-memory.js'
 import { orIfMissing } from './disk.js'
 import { LiveMaps } from './live-maps.js'
 import { chooseMaps } from './maps.js'
+import { renameFile, syncPath } from './portable-files.js'
 import type { FileHandle } from 'node:fs/promises'
+import type { FileRules } from '../../base/platform.js'
 import type { Disk, DiskEntry, DiskFile, DiskMode, DiskRoom } from './disk.js'
 import type { Maps } from './maps.js'
 
-/** for a folder that was opened without a thread */
-const sync = promisify(fsync)
 const FLAGS: Record<DiskMode, string> = { make: 'w+', write: 'r+', read: 'r' }
 /** with fewer inodes left, the disk counts as full: the database needs some */
 const INODES_MIN = 64
@@ -31,22 +31,31 @@ export type Handle = Pick<FileHandle, 'writev' | 'read' | 'truncate' | 'datasync
 
 export class FileDisk implements Disk {
   readonly copies: boolean
+  readonly replacesOpenFiles: boolean
   readonly #maps: Maps
+  readonly #rules: FileRules
   readonly #liveMaps = new LiveMaps()
   /** by folder: the next sync, which includes all changes until it begins, and the last one */
   readonly #nextSyncs = new Map<string, Promise<void>>()
   readonly #lastSyncs = new Map<string, Promise<void>>()
 
   /** @param folder - the data directory */
-  constructor (readonly folder: string, maps = chooseMaps()) {
+  constructor (readonly folder: string, maps = chooseMaps(), rules = fileRulesOf()) {
     this.copies = maps.copies
+    this.replacesOpenFiles = rules.replacesOpenFiles
     this.#maps = maps
+    this.#rules = rules
   }
 
   async open (path: string, mode: DiskMode): Promise<DiskFile> {
     const name = join(this.folder, path)
+    const handle = await open(name, FLAGS[mode], FILE_MODE)
 
-    return new HandleFile(path, await open(name, FLAGS[mode], FILE_MODE), async flags => await open(name, flags))
+    return new HandleFile(
+      path,
+      handle,
+      this.#rules.hasDurableWrites ? async flags => await open(name, flags) : undefined
+    )
   }
 
   map (path: string, from: number, to: number): Buffer {
@@ -72,7 +81,7 @@ export class FileDisk implements Disk {
   }
 
   alignedMemory (bytes: number): Buffer | undefined {
-    return O_DIRECT == null ? undefined : alignedMemory(bytes)
+    return O_DIRECT != null && this.#rules.hasDurableWrites ? alignedMemory(bytes) : undefined
   }
 
   sizeOf (path: string): number {
@@ -80,7 +89,7 @@ export class FileDisk implements Disk {
   }
 
   async rename (from: string, to: string): Promise<void> {
-    await rename(join(this.folder, from), join(this.folder, to))
+    await renameFile(join(this.folder, from), join(this.folder, to))
     // file systems make both changes of a rename in one step, so these two can share it
     await Promise.all([...new Set([dirname(to), dirname(from)])].map(async folder => {
       await this.#syncFolder(folder)
@@ -157,13 +166,7 @@ export class FileDisk implements Disk {
   async #syncAfter (folder: string, before: Promise<void> | undefined): Promise<void> {
     await before?.catch(() => {/* its own callers get the error */})
     this.#nextSyncs.delete(folder)
-    // a folder is opened within microseconds: waiting for a thread would take longer, twice
-    const fd = openSync(join(this.folder, folder), 'r')
-    try {
-      await sync(fd)
-    } finally {
-      closeSync(fd)
-    }
+    await syncPath(join(this.folder, folder))
   }
 }
 
@@ -172,19 +175,27 @@ export class HandleFile implements DiskFile {
   #durable: Handle | undefined
   #direct: Handle | undefined
 
-  /** @param reopen - opens the file again, with these flags of `open(2)` */
-  constructor (readonly path: string, readonly handle: Handle, readonly reopen: (flags: number) => Promise<Handle>) {}
+  /** @param reopen - opens the file again, with these flags of `open(2)`; undefined if no flag makes writes durable */
+  constructor (readonly path: string, readonly handle: Handle, readonly reopen?: (flags: number) => Promise<Handle>) {}
 
   async write (pieces: readonly Uint8Array[], at: number): Promise<void> {
     await this.#writeAll(this.handle, pieces, at)
   }
 
   async writeDurably (pieces: readonly Uint8Array[], at: number): Promise<void> {
+    if (this.reopen == null) {
+      await this.write(pieces, at)
+      await this.datasync()
+      return
+    }
     this.#durable ??= await this.reopen(DURABLE_FLAGS)
     await this.#writeAll(this.#durable, pieces, at)
   }
 
   async writeDirect (pages: Uint8Array, at: number): Promise<boolean> {
+    if (this.reopen == null) {
+      return false
+    }
     try {
       this.#direct ??= await this.reopen(DURABLE_FLAGS | (O_DIRECT ?? 0))
       await this.#writeAll(this.#direct, [pages], at)

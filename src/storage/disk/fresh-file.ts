@@ -3,8 +3,9 @@
  * unless that is requested.
  */
 import { randomBytes } from 'node:crypto'
-import { link, mkdir, open, rename, stat, unlink } from 'node:fs/promises'
+import { link, mkdir, open, stat, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { renameFile, syncPath } from './portable-files.js'
 
 /**
  * Writes a new file, and creates its folder if necessary.
@@ -19,7 +20,7 @@ export async function writeFresh (file: string, content: string | Uint8Array, mo
   } finally {
     await unlink(temporary)
   }
-  await syncFolder(dirname(file))
+  await syncPath(dirname(file))
 }
 
 /**
@@ -27,8 +28,8 @@ export async function writeFresh (file: string, content: string | Uint8Array, mo
  * system's errors
  */
 export async function writeInstead (file: string, content: string | Uint8Array, mode: number): Promise<void> {
-  await rename(await writeBeside(file, content, mode), file)
-  await syncFolder(dirname(file))
+  await renameFile(await writeBeside(file, content, mode), file)
+  await syncPath(dirname(file))
 }
 
 /** Writes the content durably to a temporary file in the same folder, and returns its name. */
@@ -48,16 +49,6 @@ async function writeBeside (file: string, content: string | Uint8Array, mode: nu
   }
 
   return temporary
-}
-
-/** Makes the names in a folder durable. */
-export async function syncFolder (folder: string): Promise<void> {
-  const directory = await open(folder, 'r')
-  try {
-    await directory.sync()
-  } finally {
-    await directory.close()
-  }
 }
 
 export async function exists (path: string): Promise<boolean> {

@@ -26,6 +26,7 @@ export interface JournalOptions {
 
 export class JournaledDisk implements Disk {
   readonly copies: boolean
+  readonly replacesOpenFiles: boolean
   readonly #disk: Disk
   readonly #journal: Journal
   readonly #options: JournalOptions
@@ -39,6 +40,7 @@ export class JournaledDisk implements Disk {
 
   constructor (disk: Disk, options: JournalOptions = {}, clock = systemClock) {
     this.copies = disk.copies
+    this.replacesOpenFiles = disk.replacesOpenFiles
     this.#disk = disk
     this.#journal = new Journal(disk, clock, options.halfBytes)
     this.#options = options

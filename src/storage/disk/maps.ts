@@ -10,6 +10,7 @@ import { getSystemErrorName } from 'node:util'
 import { addon, addonProblem } from '../../base/addon.js'
 import { StorageError } from '../../base/errors.js'
 import { MODULE_URL } from '../../base/module-url.js'
+import { IS_WINDOWS } from '../../base/platform.js'
 
 /** in order of preference */
 export const MAP_KINDS = ['mmap-io', 'addon', 'reads'] as const
@@ -57,6 +58,10 @@ const reads: Maps = {
 
 /** @throws the reason if this kind isn't available */
 export function loadMaps (kind: MapKind): Maps {
+  if (IS_WINDOWS && kind !== 'reads') {
+    // and only the garbage collector releases a map
+    throw new Error("Windows can't truncate or replace a mapped file")
+  }
   switch (kind) {
     case 'mmap-io':
       return checked(mmapIo())
@@ -83,6 +88,9 @@ export function chooseMaps (): Maps {
 function choose (asked: string | undefined): Maps {
   if (asked != null && asked !== '') {
     return loadAsked(asked)
+  }
+  if (IS_WINDOWS) {
+    return reads
   }
 
   const problems: string[] = []

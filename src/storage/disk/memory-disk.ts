@@ -78,6 +78,7 @@ export type Failing = 'everything' | 'syncs' | 'file syncs'
 
 export class MemoryDisk implements Disk {
   readonly copies = false
+  readonly replacesOpenFiles = true
   readonly #files = new Map<string, MemoryContent>()
   #failure: { readonly reason: string, readonly what: Failing, readonly code: string } | undefined
 

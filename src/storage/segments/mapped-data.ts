@@ -18,7 +18,7 @@ import type { SegmentTail } from './tail-cache.js'
 export const WINDOW_BYTES = 8 * 1024 * 1024
 
 /** a multiple of every page size */
-const ALIGNMENT_BYTES = 64 * 1024
+export const ALIGNMENT_BYTES = 64 * 1024
 
 /** Adjacent frames that begin in one window: their offsets in the file, and the length of each. */
 export interface Run {

@@ -53,7 +53,7 @@ export async function eraseSealed (
   disk: Disk,
   { path, copy, place, ranges, pace }: SegmentErasure
 ): Promise<(() => Promise<void>) | undefined> {
-  let isReplaced = false
+  let mustClose = true
   const old = await disk.open(path, 'write').catch((err: unknown) => {
     throw diskFault(path, err)
   })
@@ -63,11 +63,18 @@ export async function eraseSealed (
       await disk.remove(copy)
       return undefined
     }
+    if (!disk.replacesOpenFiles) {
+      // such a disk has no maps that could keep the old file
+      mustClose = false
+      await old.close()
+      await disk.rename(copy, path)
+      return async () => {}
+    }
     const uses = [disk.watchUse(path)]
     await disk.rename(copy, path)
     // readers may have mapped the old file during the rename
     uses.push(disk.watchUse(path))
-    isReplaced = true
+    mustClose = false
 
     return async () => {
       try {
@@ -84,7 +91,7 @@ export async function eraseSealed (
     await disk.remove(copy).catch(() => {/* the next start removes it */})
     throw diskFault(path, err)
   } finally {
-    if (!isReplaced) {
+    if (mustClose) {
       await old.close()
     }
   }

@@ -9,9 +9,9 @@ import { bytesEqual, follows, leavesBelow, verifyFrame } from '../../chain/index
 import { ClosedError, CorruptSegmentError, invariant } from '../../base/errors.js'
 import { mapped } from '../disk/disk.js'
 import { writeIndex } from './index-file.js'
-import { MappedData } from './mapped-data.js'
+import { ALIGNMENT_BYTES, MappedData } from './mapped-data.js'
 import { ReadableParts } from './readable-parts.js'
-import { PAGE_BYTES, segmentHeaderBytes, wholePages } from './segment-header.js'
+import { segmentHeaderBytes, wholePages } from './segment-header.js'
 import { endsWithSeal, frameAtOrAfter, frameOfOrdinal } from './segment-index.js'
 import { columnsOf, SealedIndex } from './sealed-index.js'
 import { wholeIndex } from './segment-recovery.js'
@@ -376,7 +376,7 @@ export class SegmentFile implements SegmentStore {
       disk,
       path: this.#names.index,
       bytes: this.#files.indexBytes,
-      isInMemory: (from, to) => disk.isInMemory(this.#mappedIndex.bytes.subarray(from - from % PAGE_BYTES, to)),
+      isInMemory: (from, to) => disk.isInMemory(this.#mappedIndex.bytes.subarray(from - from % ALIGNMENT_BYTES, to)),
       isOneMap: true,
       isKnown: true
     })

@@ -19,7 +19,7 @@ import {
 import { frameOfOrdinal, OpenIndex } from './segment-index.js'
 import { usedBytesFrom, walkFrames } from './segment-walk.js'
 import type { Height, SegmentId } from '../../chain/index.js'
-import type { Disk, DiskFile } from '../disk/disk.js'
+import type { Disk, DiskFile, ReadableFile } from '../disk/disk.js'
 import type { SealPlace } from './sealed-index.js'
 import type { SegmentContext } from './segment-context.js'
 import type { SegmentHeader } from '../segment-store.js'
@@ -198,7 +198,7 @@ async function makeIndex (
 }
 
 /** @throws {CorruptSegmentError} if the file doesn't begin with an intact header */
-export async function readSegmentHeader (file: DiskFile): Promise<SegmentHeader> {
+export async function readSegmentHeader (file: ReadableFile): Promise<SegmentHeader> {
   // most headers have one page; the first page contains the actual length
   const first = Buffer.alloc(PAGE_BYTES)
   const read = await file.read(first, 0)

@@ -4,7 +4,7 @@ import { CorruptSegmentError, InvalidFrameError } from '../../base/errors.js'
 import { PAGE_BYTES, segmentHeaderBytes, wholePages } from './segment-header.js'
 import { diskFault, readSegmentHeader, startOf } from './segment-recovery.js'
 import { usedBytesFrom, walkFrames } from './segment-walk.js'
-import type { Disk, DiskFile } from '../disk/disk.js'
+import type { Disk, DiskFile, ReadableFile } from '../disk/disk.js'
 import type { SegmentHeader, Verified } from '../segment-store.js'
 
 export interface Expectation {
@@ -25,8 +25,9 @@ export async function* verifyFile (
 ): AsyncGenerator<Verified, void, undefined> {
   let file: DiskFile | undefined
   try {
-    file = await disk.open(path, 'read')
-    yield* verified(file, header, expected)
+    // the caller may pause for hours after a chunk, which must not keep an erasure from replacing the file
+    file = disk.replacesOpenFiles ? await disk.open(path, 'read') : undefined
+    yield* verified(file ?? openedPerCall(disk, path), header, expected)
   } catch (err) {
     if (!expected.stale()) {
       throw diskFault(path, err)
@@ -36,8 +37,26 @@ export async function* verifyFile (
   }
 }
 
+/** Returns a file that is only open during each call. */
+function openedPerCall (disk: Disk, path: string): ReadableFile {
+  const withFile = async (use: (file: DiskFile) => Promise<number>): Promise<number> => {
+    const file = await disk.open(path, 'read')
+    try {
+      return await use(file)
+    } finally {
+      await file.close()
+    }
+  }
+
+  return {
+    path,
+    read: async (target, at) => await withFile(async file => await file.read(target, at)),
+    size: async () => await withFile(async file => await file.size())
+  }
+}
+
 async function* verified (
-  file: DiskFile,
+  file: ReadableFile,
   header: SegmentHeader,
   expected: Expectation
 ): AsyncGenerator<Verified, void, undefined> {

@@ -16,7 +16,7 @@ import {
 } from '../../chain/index.js'
 import { InvalidFrameError } from '../../base/errors.js'
 import type { Frame, Height, Timestamp } from '../../chain/index.js'
-import type { DiskFile } from '../disk/disk.js'
+import type { ReadableFile } from '../disk/disk.js'
 
 /** bytes per read: twice the size of the largest frame, so that most frames of a chunk are complete */
 export const CHUNK_BYTES = 2 * FRAME_BYTES_MAX
@@ -54,7 +54,7 @@ export interface WalkOptions {
 
 /** Yields the frames from `start` to the first invalid position or `limit`, chunk by chunk. Returns where they end. */
 export async function* walkFrames (
-  file: DiskFile,
+  file: ReadableFile,
   start: LogEnd,
   limit: number,
   options: WalkOptions = {}
@@ -144,7 +144,7 @@ async function frameHere (
 }
 
 /** Returns the number of bytes from `offset` to the last one before `limit` that isn't zero. */
-export async function usedBytesFrom (file: DiskFile, offset: number, limit: number): Promise<number> {
+export async function usedBytesFrom (file: ReadableFile, offset: number, limit: number): Promise<number> {
   const memory = Buffer.allocUnsafeSlow(Math.max(0, Math.min(CHUNK_BYTES, limit - offset)))
   const zeros = Buffer.alloc(memory.length)
   let used = 0

@@ -17,6 +17,7 @@ function refusal (code: string): Error {
 }
 
 export class DiskOfProcess implements Disk {
+  readonly replacesOpenFiles = true
   readonly copies = false
   readonly #disk: SimDisk
   readonly #process: SimProcess

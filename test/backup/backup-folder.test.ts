@@ -5,6 +5,7 @@ import { expect } from 'chai'
 import { BackupFolder } from '../../src/backup/backup-folder.js'
 import { InvalidArgumentError, InvalidBackupError, StorageError } from '../../src/base/errors.js'
 import { failureOf } from '../cluster/eventually.js'
+import { needs } from '../needs.js'
 import type { Manifest } from '../../src/backup/manifest.js'
 
 const CLUSTER = `b${'a'.repeat(52)}`
@@ -61,7 +62,8 @@ describe("a backup's directory", () => {
     expect(await folder.manifest(2)).to.deep.equal(manifest(2))
   })
 
-  it('fails with the path where no directory can be created', async () => {
+  it('fails with the path where no directory can be created', async function () {
+    needs(this, '/proc')
     const file = join(path, 'file')
     await writeFile(file, '')
     for (const wrong of [file, join(file, 'backup'), '/proc/catenary/backup']) {

@@ -25,6 +25,7 @@ import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { needs } from '../needs.js'
 import type { StreamCut } from '../../src/backup/copy-stream.js'
 import type { Client, Stream, StreamInfo } from '../../src/client/index.js'
 
@@ -299,7 +300,8 @@ describe('a backup of a cluster', () => {
     await small.remove()
   })
 
-  it('restores everything into a cluster of another size, by the commands in the documents', async () => {
+  it('restores everything into a cluster of another size, by the commands in the documents', async function () {
+    needs(this, 'a Unix shell')
     const [backUp, verify] = await commandsIn('## Backup')
     const [recover] = await commandsIn('### Disaster recovery')
     const home = await mkdtemp(join(tmpdir(), 'catenary-recovery-'))

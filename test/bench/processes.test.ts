@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { CpuMeter, cpuSecondsIn, memoryIn, memoryOf } from '../../scripts/bench/harness/processes.js'
+import { needs } from '../needs.js'
 
 describe('bench processes', () => {
   it("finds the CPU time regardless of the process's name", () => {
@@ -14,13 +15,15 @@ describe('bench processes', () => {
     expect(memoryIn(status)).to.deep.equal({ residentBytes: 2 * 1024 * 1024, anonymousBytes: 1024 * 1024 })
   })
 
-  it('reads both from a running process', async () => {
+  it('reads both from a running process', async function () {
+    needs(this, '/proc')
     const { residentBytes, anonymousBytes } = await memoryOf(process.pid)
     expect(residentBytes).to.be.greaterThan(anonymousBytes)
     expect(anonymousBytes).to.be.greaterThan(0)
   })
 
-  it('adds up processes of one name, and counts from the start of the meter', async () => {
+  it('adds up processes of one name, and counts from the start of the meter', async function () {
+    needs(this, '/proc')
     const meter = await CpuMeter.start([{ name: 'self', pid: process.pid }, { name: 'self', pid: process.pid }])
     const begin = process.cpuUsage()
     while (process.cpuUsage(begin).user < 50_000) {

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { settings, signer } from '../chain/examples.js'
 import { someId } from '../protocols/world.js'
+import { needs } from '../needs.js'
 import { FakeShell } from './support.js'
 
 describe('contexts', () => {
@@ -23,7 +24,8 @@ describe('contexts', () => {
     await rm(home, { recursive: true, force: true })
   })
 
-  it('select the cluster, and the first one is the default', async () => {
+  it('select the cluster, and the first one is the default', async function () {
+    needs(this, 'file modes')
     const [first, second] = peers.split(',') as [string, string]
     expect(await shell.run('stream list')).to.have.property('code', 2)
 

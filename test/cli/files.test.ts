@@ -5,6 +5,7 @@ import { expect } from 'chai'
 import { clusterFileOf, keyOf } from '../../src/cli/files.js'
 import { initCluster } from '../../src/node/index.js'
 import { makeKey, peerIdOf } from '../../src/transport/keys.js'
+import { needs } from '../needs.js'
 
 describe('a file on the command line', () => {
   let folder: string
@@ -22,7 +23,8 @@ describe('a file on the command line', () => {
     expect(peerIdOf(await keyOf('key', folder))).to.equal(peerIdOf(made))
   })
 
-  it('that is not a key is rejected with its name and the reason, and left unchanged', async () => {
+  it('that is not a key is rejected with its name and the reason, and left unchanged', async function () {
+    needs(this, 'file modes')
     await writeFile(join(folder, 'other'), 'no key')
     await chmod(join(folder, 'other'), 0o644)
 

@@ -8,6 +8,7 @@ import { expect } from 'chai'
 import { Output } from '../../src/cli/terminal.js'
 import { runTestnet, startTestnet } from '../../src/cli/testnet.js'
 import { createNode, initCluster, readClusterFile } from '../../src/node/index.js'
+import { IS_LINUX } from '../../src/base/platform.js'
 import { thisProcess } from '../../src/base/process-mark.js'
 import { DirectoryLockedError, InvalidArgumentError } from '../../src/base/errors.js'
 import type { TestnetFile } from '../../src/cli/testnet.js'
@@ -40,8 +41,10 @@ describe("a testnet's folder", () => {
       expect(err!.message).to.contain(data).and.contain(`process ${process.pid}`).and.contain(testnet.peers.join(', '))
       expect(await files()).to.deep.equal(before)
       expect(await claim()).to.deep.include({ pid: process.pid, cluster: testnet.cluster })
-      const threads = await readdir(`/proc/${testnet.nodes[0]!.pid}/task`)
-      expect(threads, 'for files, more than the dozen of any Node.js process').to.have.length.above(16)
+      if (IS_LINUX) {
+        const threads = await readdir(`/proc/${testnet.nodes[0]!.pid}/task`)
+        expect(threads, 'for files, more than the dozen of any Node.js process').to.have.length.above(16)
+      }
     } finally {
       await testnet.stop()
     }

@@ -3,6 +3,7 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { ClosedError } from '../../src/base/errors.js'
 import { busiest, streamsOf } from '../../src/cli/commands/top.js'
+import { needs } from '../needs.js'
 import { FakeShell } from './support.js'
 import type { NodeReport } from '../../src/client/index.js'
 
@@ -88,7 +89,8 @@ describe('watching on the command line', () => {
     ).and.match(/≤ .*█/)
   })
 
-  it('completes command lines in bash', async () => {
+  it('completes command lines in bash', async function () {
+    needs(this, 'a Unix shell')
     const { stdout: script } = await shell.run('completion bash')
     const completed = async (...words: readonly string[]): Promise<string[]> => {
       const line = `${script}\nCOMP_WORDS=(catenary "$@"); COMP_CWORD=$#; _catenary; echo "\${COMPREPLY[@]}"`

@@ -9,6 +9,7 @@ import { READ } from '../../src/protocols/read/calls.js'
 import { Libp2pNetwork } from '../../src/protocols/wire/network.js'
 import { createClientHost } from '../../src/transport/client-host.js'
 import { verifySignature } from '../../src/transport/signatures.js'
+import { needs } from '../needs.js'
 import { eventually } from './eventually.js'
 import { ProcessCluster } from './process-cluster.js'
 
@@ -35,9 +36,6 @@ describe('a client of real nodes', () => {
   })
 
   after(async () => {
-    await Promise.all(cluster.nodes.map(async node => {
-      await node.kill('SIGCONT')
-    }))
     await cluster.stop()
   })
 
@@ -128,7 +126,8 @@ describe('a client of real nodes', () => {
     }
   })
 
-  it('ends all waiting calls when it is closed while no node answers, and no longer keeps its process alive', async () => {
+  it('ends all waiting calls when it is closed while no node answers, and no longer keeps its process alive', async function () {
+    needs(this, 'Unix signals')
     const child = fork(PROGRAM, peers)
     const exited = once(child, 'exit')
     const message = async (): Promise<unknown[]> =>

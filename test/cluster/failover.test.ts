@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { dialAppend } from '../../src/protocols/append/dialer.js'
 import { giveUpSignal } from '../patience.js'
+import { needs } from '../needs.js'
 import { appendOf, startPeer } from './clients.js'
 import { eventually, failureOf } from './eventually.js'
 import { expectLines, LineWriter, writeLines } from './lines.js'
@@ -38,7 +39,8 @@ describe('a cluster of processes', () => {
     expect(await cluster.caughtUp(client, stream)).to.be.at.least(1)
   })
 
-  it('rejects acknowledgements of a master that was stalled while another one took over', async () => {
+  it('rejects acknowledgements of a master that was stalled while another one took over', async function () {
+    needs(this, 'Unix signals')
     const stream = await client.createStream('stalled', { segmentBytes: SEGMENT_BYTES })
     const writer = new LineWriter(stream)
     await eventually('lines are written', () => writer.acked > 200)

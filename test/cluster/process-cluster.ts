@@ -2,6 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { IS_WINDOWS } from '../../src/base/platform.js'
 import { startTestnet } from '../../src/cli/testnet.js'
 import { connect } from '../../src/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
@@ -13,7 +14,7 @@ import type { ConnectOptions } from '../../src/connect.js'
 import type { NodeStatus } from '../../src/protocols/admin/service.js'
 
 /** Starts nodes that V8 doesn't optimize: they live for seconds, and that takes a quarter of their CPU time. */
-const UNOPTIMIZED = ['sh', '-c', 'exec "$0" --no-opt "$@"']
+const UNOPTIMIZED = IS_WINDOWS ? [] : ['sh', '-c', 'exec "$0" --no-opt "$@"']
 
 export class ProcessCluster {
   readonly #dir: string

@@ -6,12 +6,14 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { readLockHolder } from '../../src/node/lock-holder.js'
+import { needs } from '../needs.js'
 import { eventually } from './eventually.js'
 
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
 
 describe('a node whose log is written to a full disk', () => {
-  it('continues to serve', async () => {
+  it('continues to serve', async function () {
+    needs(this, '/dev/full')
     const folder = await mkdtemp(join(tmpdir(), 'catenary-unheard-'))
     const full = await open('/dev/full', 'w')
     const child = spawn(process.execPath, [

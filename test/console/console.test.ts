@@ -32,6 +32,7 @@ import { CATALOG_SEGMENT_BYTES } from '../../src/node/cluster-file.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { ManualClock } from '../manual-clock.js'
+import { needs } from '../needs.js'
 import { Chromium, findChromium } from './chromium.js'
 import type { IncomingMessage } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
@@ -104,7 +105,8 @@ describe('the console', () => {
     expect(await status('', {}, 'POST')).to.equal(405)
   })
 
-  it('sets its cookie for a code that is used once and within a minute, from a private file or typed', async () => {
+  it('sets its cookie for a code that is used once and within a minute, from a private file or typed', async function () {
+    needs(this, 'file modes')
     const clock = new ManualClock()
     const told: string[] = []
     const own = await startConsole(client, { clock, onCode: code => told.push(code) })

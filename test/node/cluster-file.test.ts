@@ -17,6 +17,7 @@ import {
 import { KEY_FILE, loadKey, OPERATOR_KEY_FILE, peerIdOf } from '../../src/transport/keys.js'
 import { openNodeFolder } from '../../src/node/node-folder.js'
 import { foundCluster } from '../../src/node/join.js'
+import { needs } from '../needs.js'
 import type { AddressInfo } from 'node:net'
 
 async function failure (work: Promise<unknown>): Promise<Error> {
@@ -78,7 +79,8 @@ describe('the file of a cluster', () => {
     expect(genesis.creator).to.equal(nodes[0]?.peerId)
   })
 
-  it('comes with an operator key that only its owner can read, and gives no other key access', async () => {
+  it('comes with an operator key that only its owner can read, and gives no other key access', async function () {
+    needs(this, 'file modes')
     const { genesis } = await readClusterFile(file)
     const key = join(root, OPERATOR_KEY_FILE)
 

@@ -10,6 +10,7 @@ import { ClosedError, DirectoryLockedError, StorageError } from '../../src/base/
 import { randomInteger } from '../../src/replication/random.js'
 import { LevelKeyValues } from '../../src/storage/database/level-key-values.js'
 import { encodeTally, newTally } from '../../src/storage/database/tally.js'
+import { needs } from '../needs.js'
 
 const WRITER = fileURLToPath(new URL('./values-until-full.js', import.meta.url))
 /** in blocks of 512 bytes, as `ulimit` counts: 256 KiB */
@@ -91,7 +92,8 @@ describe('LevelKeyValues', () => {
     await rm(dataFolder, { recursive: true })
   })
 
-  it('restricts its folder to its owner, whatever the umask, even if it was open before', async () => {
+  it('restricts its folder to its owner, whatever the umask, even if it was open before', async function () {
+    needs(this, 'file modes')
     const modeOf = async (): Promise<number> => (await stat(folder)).mode & 0o777
     await values.close()
     await chmod(folder, 0o755)
@@ -180,7 +182,8 @@ describe('LevelKeyValues', () => {
     }
   })
 
-  it('keeps acknowledged writes when a record was only half written', async () => {
+  it('keeps acknowledged writes when a record was only half written', async function () {
+    needs(this, 'a Unix shell')
     const { stdout } = await promisify(execFile)('sh', [
       '-c',
       `ulimit -f ${FILE_SIZE_LIMIT} && exec "$@"`,

@@ -94,7 +94,7 @@ eachMaps(maps => {
         import { openSync, readFileSync } from 'node:fs'
         import { loadMaps } from '${MODULE}'
         const maps = loadMaps('${maps.kind}')
-        const fd = openSync('${path}', 'r')
+        const fd = openSync(${JSON.stringify(path)}, 'r')
         const mapped = () => readFileSync('/proc/self/maps', 'utf8').split('\\n').filter(line => line.endsWith('${path}')).length
         let most = 0
         for (let turn = 0; turn < 50; turn++) {
@@ -117,7 +117,7 @@ eachMaps(maps => {
       const script = `
         import { loadMaps } from '${MODULE}'
         import { FileDisk } from '${new URL('file-disk.js', MODULE).href}'
-        const disk = new FileDisk('${folder}', loadMaps('${maps.kind}'))
+        const disk = new FileDisk(${JSON.stringify(folder)}, loadMaps('${maps.kind}'))
         const collect = async () => {
           await new Promise(resolve => setImmediate(resolve))
           globalThis.gc()

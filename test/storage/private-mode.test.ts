@@ -4,12 +4,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { makePrivate } from '../../src/storage/disk/private-mode.js'
+import { needs } from '../needs.js'
 
 /** the user `nobody` on most systems */
 const OTHER_USER = 65_534
 
 describe('a file that other users may read', () => {
-  it('is made private', async () => {
+  it('is made private', async function () {
+    needs(this, 'file modes')
     const folder = await mkdtemp(join(tmpdir(), 'catenary-mode-'))
     const file = join(folder, 'key')
     await writeFile(file, '')
@@ -20,7 +22,8 @@ describe('a file that other users may read', () => {
     await rm(folder, { recursive: true })
   })
 
-  it('is used with a warning if it belongs to another user, like a mounted secret or a restored volume', async () => {
+  it('is used with a warning if it belongs to another user, like a mounted secret or a restored volume', async function () {
+    needs(this, 'file modes')
     // a file of root's, which this process can't change unless it is root's, too
     const file = '/etc/passwd'
     const isRoot = process.geteuid!() === 0

@@ -12,6 +12,7 @@ import { FileDisk } from '../../src/storage/disk/file-disk.js'
 import { finishIndex } from '../../src/storage/segments/finish-index.js'
 import { initFolder, openFileStorage, openState } from '../../src/storage/file-storage.js'
 import { WINDOW_BYTES } from '../../src/storage/segments/mapped-data.js'
+import { needs } from '../needs.js'
 import { eachMaps } from './each-maps.js'
 import { append, appendSeal, frameAfter, segmentHeader, texts, tipAfter, tipBefore } from './frames.js'
 import type { Frame } from '../../src/chain/index.js'
@@ -313,7 +314,8 @@ eachMaps(maps => {
       expect(Buffer.concat(pieces).equals(Buffer.concat(frames.map(frame => frame.bytes)))).to.equal(true)
     })
 
-    it('are read like any file if they are no longer in memory, and mapped after that', async () => {
+    it('are read like any file if they are no longer in memory, and mapped after that', async function () {
+      needs(this, 'GNU dd')
       const disk = new FileDisk(folder, maps)
       const isInMemory = (): boolean => disk.isInMemory(disk.map(relative(folder, pathOf('data')), 0, 256 * 1024))
       const store = await storage.create(header)

@@ -15,6 +15,7 @@ import { mock } from 'node:test'
 import { directTls } from '../../src/transport/direct-tls.js'
 import { failureOf } from '../cluster/eventually.js'
 import { DamagingProxy } from '../damaging-proxy.js'
+import { needs } from '../needs.js'
 import type { Libp2p, MessageStream, Stream, StreamCloseEvent } from '@libp2p/interface'
 import type { TLSComponents } from '@libp2p/tls'
 
@@ -125,7 +126,8 @@ describe('TLS on the socket', () => {
     expect((await echoed(await from.dialProtocol(to.getMultiaddrs(), ECHO), BYTES)).length).to.equal(BYTES.length)
   })
 
-  it('keeps working when a node discovers another address of its own', async () => {
+  it('keeps working when a node discovers another address of its own', async function () {
+    needs(this, 'more loopback addresses than 127.0.0.1')
     const libp2p = await start(directTls, ['/ip4/0.0.0.0/tcp/0'])
     const { port } = libp2p.getMultiaddrs()[0]!.toString().match(/tcp\/(?<port>\d+)/)!.groups as { port: string }
     for (let times = 0; times < 3; times++) {

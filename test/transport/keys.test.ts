@@ -5,6 +5,7 @@ import { expect } from 'chai'
 import { generateKeyPair, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import { loadKey, loadOrMakeKey, makeKey, peerIdOf, signerOf } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
+import { needs } from '../needs.js'
 
 async function failure (work: Promise<unknown>): Promise<Error> {
   return await work.then(() => {
@@ -25,7 +26,8 @@ describe("a node's key", () => {
     await rm(folder, { recursive: true, force: true })
   })
 
-  it('is created once, readable only by its owner, and read again', async () => {
+  it('is created once, readable only by its owner, and read again', async function () {
+    needs(this, 'file modes')
     const made = await loadOrMakeKey(file)
     const read = await loadOrMakeKey(file)
 
@@ -42,7 +44,8 @@ describe("a node's key", () => {
     expect(await readFile(file)).to.deep.equal(before)
   })
 
-  it('is made private again if other users could read it', async () => {
+  it('is made private again if other users could read it', async function () {
+    needs(this, 'file modes')
     await makeKey(file)
     await chmod(file, 0o644)
     await loadKey(file)
@@ -60,7 +63,8 @@ describe("a node's key", () => {
     expect(await failure(loadKey(join(folder, 'none')))).to.have.property('name', 'StorageError')
   })
 
-  it("isn't created or changed if the path is something else: a file keeps its mode, and a folder stays", async () => {
+  it("isn't created or changed if the path is something else: a file keeps its mode, and a folder stays", async function () {
+    needs(this, 'file modes')
     const other = join(folder, 'other')
     await writeFile(other, 'of somebody else')
     await chmod(other, 0o644)

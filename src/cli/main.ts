@@ -1,8 +1,10 @@
 #!/usr/bin/env node
 import '../base/polyfill.js'
+import { closeSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
+import { isatty } from 'node:tty'
 import { unlessAborted } from '../base/abort.js'
 import { ClosedError, NotAdmittedError } from '../base/errors.js'
 import { withIoThreads } from './io-threads.js'
@@ -22,6 +24,21 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     interrupt.abort(new ClosedError('interrupted'))
   })
 }
+
+// Node.js undoes what `nohup` does to this signal. But `nohup` also takes the terminal away, and a process without one
+// has no reason to stop
+const terminals = [0, 1, 2].filter(fd => isatty(fd))
+process.on('SIGHUP', () => {
+  if (terminals.length > 0) {
+    interrupt.abort(new ClosedError('the terminal was closed'))
+  }
+})
+// on exit, Node.js restores the settings of its terminals, and aborts if one is gone but still open
+process.once('exit', () => {
+  for (const fd of terminals.filter(fd => !isatty(fd))) {
+    closeSync(fd)
+  }
+})
 
 // a node of a testnet stops with the process that started it
 process.once('disconnect', () => {

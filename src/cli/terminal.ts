@@ -18,7 +18,7 @@ export interface Terminal {
   readonly cwd: string
   /** when the command was given, ms since 1970 */
   readonly startedAtMs: number
-  /** aborted by Ctrl-C or SIGTERM */
+  /** aborted by Ctrl-C, by SIGTERM, or when the terminal is closed */
   readonly interrupt: AbortSignal
 }
 

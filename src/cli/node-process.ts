@@ -4,12 +4,13 @@ import { open, readFile } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { DeadlineError, InternalError } from '../base/errors.js'
+import { IS_WINDOWS } from '../base/platform.js'
 import { withIoThreads } from './io-threads.js'
 import type { ChildProcess } from 'node:child_process'
 
 /** limit for a node to start: it first verifies its data */
 const SERVING_TIMEOUT_MS = 60_000
-/** limit for a node to stop after SIGTERM */
+/** limit for a node to stop once it is asked to */
 const STOP_TIMEOUT_MS = 10_000
 
 /** the bundled command line, also if this module isn't part of it */
@@ -98,6 +99,7 @@ export class NodeProcess {
       const child = spawn(program, [...before, ...args], {
         stdio: ['ignore', 'pipe', log.fd, 'ipc'],
         detached: true,
+        windowsHide: true,
         env: withIoThreads(process.env)
       })
       this.#child = child
@@ -134,12 +136,17 @@ export class NodeProcess {
       return
     }
 
-    child.kill('SIGTERM')
     const timer = setTimeout(() => {
       child.kill('SIGKILL')
     }, STOP_TIMEOUT_MS)
-    // a stopped process handles SIGTERM only after it is continued
-    child.kill('SIGCONT')
+    if (!IS_WINDOWS) {
+      child.kill('SIGTERM')
+      // a stopped process handles SIGTERM only after it is continued
+      child.kill('SIGCONT')
+    } else if (child.connected) {
+      // every signal kills a process there, but a node also stops when its channel closes
+      child.disconnect()
+    }
     await this.#exited
     clearTimeout(timer)
   }

@@ -1,11 +1,12 @@
 import { readdirSync } from 'node:fs'
 import { constants, setPriority } from 'node:os'
+import { IS_LINUX } from '../base/platform.js'
 
 /** Lets other programs on this machine run first, such as a node. Does nothing where the system refuses it. */
 export function lowerPriority (): void {
   try {
     // on Linux, each thread has its own priority
-    const ids = process.platform === 'linux' ? readdirSync('/proc/self/task').map(Number) : [process.pid]
+    const ids = IS_LINUX ? readdirSync('/proc/self/task').map(Number) : [process.pid]
     for (const id of ids) {
       setPriority(id, constants.priority.PRIORITY_LOW)
     }

@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { IS_MACOS, IS_WINDOWS } from '../base/platform.js'
 import { startConsole } from '../console/server.js'
 import type { Client } from '../client/index.js'
 import type { ConsoleOptions, ConsoleServer } from '../console/server.js'
@@ -29,9 +30,12 @@ export async function serveConsole (client: Client, options: ConsoleOptions, out
 
 /** Opens a link in the user's browser, if the machine has a desktop. */
 export function openInBrowser (link: string, { env }: Terminal): void {
-  const isMac = process.platform === 'darwin'
-  if (isMac || (env.DISPLAY ?? env.WAYLAND_DISPLAY) != null) {
-    spawn(isMac ? 'open' : 'xdg-open', [link], { env, stdio: 'ignore', detached: true })
+  if (IS_MACOS || IS_WINDOWS || (env.DISPLAY ?? env.WAYLAND_DISPLAY) != null) {
+    // `start` would need a shell, which interprets some characters of a link
+    const [program, ...args] = IS_WINDOWS
+      ? ['rundll32', 'url.dll,FileProtocolHandler', link]
+      : [IS_MACOS ? 'open' : 'xdg-open', link]
+    spawn(program, args, { env, stdio: 'ignore', detached: true })
       .on('error', () => {/* the link was printed */})
       .unref()
   }

@@ -15,6 +15,12 @@ class Sink extends Writable {
   }
 }
 
+interface Running {
+  readonly done: Promise<number>
+  readonly stderr: Sink
+  readonly stop: () => void
+}
+
 /** reads a block, and does something */
 const program = (code: string): string => `exec ${process.execPath} -e '
 const { readSync, writeSync } = require("node:fs")
@@ -23,7 +29,7 @@ const read = size => { const bytes = Buffer.alloc(size); for (let at = 0; at < s
 const wait = ms => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 for (;;) { const data = read(read(4).readUInt32LE()).toString(); ${code} }'`
 
-describe('pipe --exec', () => {
+describe('--exec', () => {
   let cluster: LocalCluster
 
   before(async () => {
@@ -33,11 +39,9 @@ describe('pipe --exec', () => {
     await cluster.stop()
   })
 
-  const pipe = (
-    name: string,
-    command: string,
-    source = 'source'
-  ): { readonly done: Promise<number>, readonly stderr: Sink, readonly stop: () => void } => {
+  const pipe = (name: string, command: string, source = 'source'): Running =>
+    start(['pipe', source, name, '--name', 'p', '--exec', command])
+  const start = (args: string[], cwd = '/'): Running => {
     const [stdout, stderr, stdin] = [new Sink(), new Sink(), new PassThrough()]
     const interrupt = new AbortController()
     const backend = { connect: async () => await cluster.operator() } as unknown as Backend
@@ -45,13 +49,13 @@ describe('pipe --exec', () => {
       stdin,
       stdout,
       stderr,
-      cwd: '/',
+      cwd,
       env: { ...process.env, CATENARY_PEERS: cluster.file.nodes.flatMap(({ addresses }) => addresses).join() },
       interrupt: interrupt.signal,
       startedAtMs: Date.now()
     }
     return {
-      done: run(['pipe', source, name, '--name', 'p', '--exec', command], terminal, backend),
+      done: run(args, terminal, backend),
       stderr,
       stop: () => {
         interrupt.abort(new Error('stopped'))
@@ -90,6 +94,20 @@ describe('pipe --exec', () => {
     stop()
     expect(await done).to.equal(0)
     await eventually('its program has ended', () => !process.getActiveResourcesInfo().includes('ProcessWrap'))
+  })
+
+  it('stops consume if the shell does not start, and leaves the block to others', async () => {
+    const client = await cluster.operator()
+    const jobs = await client.createStream('jobs', { replication: 1 })
+    await jobs.append('one')
+    const consume = ['consume', 'jobs', '--group', 'workers', '--from', 'start', '--limit', '1', '--exec']
+    const failing = start([...consume, 'true'], '/no/such/folder')
+
+    expect(await failing.done).to.equal(1)
+    expect(failing.stderr.text).to.include('could not run the command, because the shell did not start: spawn /bin/sh')
+    const working = start([...consume, 'echo "delivery $CATENARY_DELIVERIES" >&2'])
+    expect(await working.done).to.equal(0)
+    expect(working.stderr.text).to.include('delivery 1\n')
   })
 
   it('gives a command the values of records, and keeps their keys, headers and tombstones', async () => {

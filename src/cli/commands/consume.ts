@@ -1,11 +1,11 @@
-import { spawn } from 'node:child_process'
-import { AnySignal, onAbort } from '../../base/abort.js'
+import { AnySignal, onAbort, unlessAborted } from '../../base/abort.js'
 import { systemClock } from '../../base/clock.js'
 import { ClosedError } from '../../base/errors.js'
 import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { groupOptionsOf, whyPaused, withGroupOptions } from '../group-arguments.js'
 import { checkFormat, contentOf, FORMAT_WORDS, parseFormat, valueOf } from '../records.js'
+import { NoShellError, ShellCommand } from '../shell-command.js'
 import { UsageError } from '../usage-error.js'
 import type { Client, Delivery, Group, GroupOptions, Stream } from '../../client/index.js'
 import type { Output, Terminal } from '../terminal.js'
@@ -103,6 +103,7 @@ async function consume (
   let left = limit === 0 ? Infinity : limit
   /** those that are not being processed yet */
   let free = left
+  let noShell: NoShellError | undefined
   let changed = new AbortController()
   const change = (): void => {
     changed.abort()
@@ -151,10 +152,14 @@ async function consume (
     } catch (err) {
       free++
       change()
-      if (!interrupt.aborted || delivery.isSettled) {
+      if (err instanceof NoShellError) {
+        noShell = err
+        enough.abort(err)
+      } else if (!interrupt.aborted || delivery.isSettled) {
         throw err
       }
-      // a block whose command was ended by Ctrl-C didn't fail: another member gets it as if it had not been delivered
+      // a block whose command didn't start, or was ended by Ctrl-C, didn't fail: another member gets it as if it had
+      // not been delivered
       await delivery.release()
       return
     }
@@ -175,6 +180,9 @@ async function consume (
     signal
   })
   enough.release()
+  if (noShell != null) {
+    throw noShell
+  }
 }
 
 function asObject ({ block, deliveries, fence }: Delivery, isRecord: boolean): object {
@@ -183,7 +191,7 @@ function asObject ({ block, deliveries, fence }: Delivery, isRecord: boolean): o
   return { height, token, timestamp, deliveries, fence, ...contentOf(block, isRecord) }
 }
 
-/** @throws an error with the command's last output on standard error, if it fails */
+/** @throws an error with the command's last output on standard error, if it fails; {@link NoShellError} */
 async function runCommand (
   command: string,
   { block, deliveries, fence, signal }: Delivery,
@@ -197,23 +205,25 @@ async function runCommand (
     CATENARY_DELIVERIES: String(deliveries),
     CATENARY_FENCE: String(fence)
   }
-  const child = spawn('sh', ['-c', command], {
-    cwd,
-    env: { ...env, ...facts },
-    stdio: ['pipe', 'inherit', 'pipe'],
-    signal
-  })
+  const shell = new ShellCommand(command, { cwd, env: { ...env, ...facts }, stdio: ['pipe', 'inherit', 'pipe'] })
+  const { child } = shell
   let errorOutput = ''
-  child.stderr.on('data', (text: Buffer) => {
+  child.stderr?.on('data', (text: Buffer) => {
     errorOutput = `${errorOutput}${text.toString()}`.slice(-REASON_LENGTH_MAX)
     stderr.write(text)
   })
   // a command that doesn't read its input is no failure
-  child.stdin.on('error', () => {})
-  child.stdin.end(valueOf(block, isRecord))
-  const code = await new Promise<number | null>((resolve, reject) => {
-    child.once('error', reject)
+  child.stdin?.on('error', () => {})
+  child.stdin?.end(valueOf(block, isRecord))
+  const closed = new Promise<number | null>((resolve, reject) => {
+    child.once('error', err => {
+      reject(new NoShellError(err))
+    })
     child.once('close', resolve)
+  })
+  const code = await unlessAborted(closed, signal).catch((err: unknown) => {
+    shell.kill('SIGTERM')
+    throw err
   })
   if (code !== 0) {
     throw new Error(

@@ -1,4 +1,3 @@
-import { spawn } from 'node:child_process'
 import { setImmediate } from 'node:timers/promises'
 import { onAbort, unlessAborted } from '../../base/abort.js'
 import { InvalidArgumentError } from '../../base/errors.js'
@@ -7,6 +6,8 @@ import { toRecords } from '../../client/index.js'
 import { positionOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { loadMap, mapOption } from '../map-module.js'
+import { NoShellError, ShellCommand } from '../shell-command.js'
+import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import type { BlockData, Stream, StreamBlock } from '../../client/index.js'
 import type { Terminal } from '../terminal.js'
 
@@ -140,11 +141,10 @@ class MapCommand {
     const { cwd, env, stderr } = this.#terminal
     // a separate process group: Ctrl-C only ends the command's input, and a signal reaches all that the shell has
     // started
-    const child = spawn('sh', ['-c', this.#command], { cwd, env, stdio: ['pipe', 'pipe', 'pipe'], detached: true })
+    const shell = new ShellCommand(this.#command, { cwd, env, stdio: 'pipe', isSeparate: true })
+    const child = shell.child as ChildProcessWithoutNullStreams
     const kill = (): void => {
-      try {
-        process.kill(-child.pid!, 'SIGKILL')
-      } catch { /* it has ended */ }
+      shell.kill('SIGKILL')
     }
     child.stderr.on('data', (text: Buffer) => {
       stderr.write(text)
@@ -152,7 +152,7 @@ class MapCommand {
     // a signal, not a promise: each wait for a reply would leave a reaction at the promise until the command exits
     const ended = new AbortController()
     child.once('error', err => {
-      ended.abort(new InvalidArgumentError(`could not run the command: ${err.message}`))
+      ended.abort(new NoShellError(err))
     })
     child.once('close', code => {
       ended.abort(

@@ -4,6 +4,7 @@
  * (docs/decisions/0008-tls-before-noise.md).
  */
 import { serviceCapabilities } from '@libp2p/interface'
+import { IS_BUN, IS_DENO } from '../base/platform.js'
 import type { ConnectionEncrypter, MessageStream, SecureConnectionOptions, SecuredConnection } from '@libp2p/interface'
 import type { Libp2pOptions } from 'libp2p'
 
@@ -12,16 +13,30 @@ export type Encrypters = NonNullable<Libp2pOptions['connectionEncrypters']>
 
 const KINDS = {
   tls: { protocol: '/tls/1.0.0', load: async () => (await import('./direct-tls.js')).directTls() },
-  noise: { protocol: '/noise', load: async () => (await import('@libp2p/noise')).noise() }
+  noise: { protocol: '/noise', load: loadNoise }
 } satisfies Record<Encryption, { protocol: string, load: () => Promise<Encrypters[number]> }>
+
+/** Deno's TLS can't connect to libp2p peers. */
+const HAS_TLS = !IS_DENO
+
+async function loadNoise (): Promise<Encrypters[number]> {
+  const { noise, pureJsCrypto } = await import('@libp2p/noise')
+
+  // Bun has no ChaCha20-Poly1305, which Noise takes from `node:crypto` for messages of 1,200 bytes or more
+  return noise(IS_BUN ? { crypto: pureJsCrypto } : {})
+}
 
 /** Returns both, TLS first. */
 export async function bothEncrypters (): Promise<Encrypters> {
-  return await Promise.all([KINDS.tls.load(), KINDS.noise.load()])
+  return await Promise.all(HAS_TLS ? [KINDS.tls.load(), loadNoise()] : [loadNoise()])
 }
 
 /** Returns the encrypters for clients: the preferred one, and the other on demand. */
 export async function dialEncrypters (first: Encryption): Promise<Encrypters> {
+  if (!HAS_TLS) {
+    return [await loadNoise()]
+  }
+
   return [await KINDS[first].load(), components => new OnDemand(first === 'tls' ? 'noise' : 'tls', components)]
 }
 

@@ -3,7 +3,12 @@
 #include "sha256.h"
 
 NAPI_MODULE_INIT() {
-  if (!add_maps(env, exports) || !add_file_system(env, exports) || !add_kafka_batch(env, exports) || (has_sha256() && !(add_chain(env, exports) && add_sealed_index(env, exports)))) {
+#if !defined(_WIN32)
+  if (!add_maps(env, exports)) {
+    return NULL;
+  }
+#endif
+  if (!add_file_system(env, exports) || !add_kafka_batch(env, exports) || (has_sha256() && !(add_chain(env, exports) && add_sealed_index(env, exports)))) {
     return NULL;
   }
 

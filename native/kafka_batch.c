@@ -13,7 +13,7 @@
 #include <nmmintrin.h>
 #include <string.h>
 
-#define WITH_CRC __attribute__((target("sse4.2")))
+#define WITH_CRC __attribute__((target("sse4.2,crc32")))
 
 #define BATCH_HEADER_BYTES 61
 /* bytes before those that the batch's length counts */

@@ -8,9 +8,11 @@ static const uint32_t KNOWN[8] = {
 };
 
 bool has_sha256(void) {
+#if !defined(_WIN32)
   if (SHA256_Init == NULL || SHA256_Update == NULL || SHA256_Final == NULL) {
     return false;
   }
+#endif
 
   /* with room behind it, lest another library's state be larger */
   union {

@@ -19,7 +19,10 @@ typedef struct {
   unsigned int waiting, digest_bytes;
 } sha256_state;
 
-#if defined(__APPLE__)
+#if defined(_WIN32)
+/* Windows has no weak imports: without these functions, the addon doesn't load. */
+#define LENT
+#elif defined(__APPLE__)
 #define LENT __attribute__((weak_import))
 #else
 #define LENT __attribute__((weak))

@@ -3,30 +3,37 @@
 // native part, but more slowly.
 //
 //   node scripts/build-addon.js [--if-changed]   for this checkout: build/Release/catenary.node
-//   node scripts/build-addon.js --prebuilds      for a package: prebuilds/<platform>-<arch>/catenary.node, as far as
-// there are compilers
+//   node scripts/build-addon.js --prebuilds      for a package: prebuilds/<platform>-<arch>/catenary.node
+//
+// zig builds for all machines, and is the only compiler that works for Windows. Without it, a package only gets the
+// addon for this machine. The variables CC and ZIG name other commands than `cc` and `zig`.
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { PREBUILDS } from './prebuilds.js'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const sources = readdirSync(join(root, 'native')).filter(name => /\.[ch]$/.test(name)).sort().map(name =>
   join(root, 'native', name)
 )
+const units = sources.filter(path => path.endsWith('.c'))
 const here = `${process.platform}-${process.arch}`
-const compilerHere = process.env.CC ?? 'cc'
-/** what a package has binaries for, and who makes them on another machine */
-const targets = { 'linux-x64': 'x86_64-linux-gnu-gcc', 'linux-arm64': 'aarch64-linux-gnu-gcc' }
+const CC = process.env.CC ?? 'cc'
+const ZIG = process.env.ZIG ?? 'zig'
 
-const COMMON = ['-std=c11', '-O3', '-Wall', '-Wextra', '-shared', '-fPIC', '-fvisibility=hidden', '-U_FORTIFY_SOURCE']
-const BY_PLATFORM = {
-  // Named after no C library, so that glibc and musl both do: what it calls of them, Node has loaded. A symbol that is
-  // missing is found out when the addon is loaded, not when it is first called.
-  linux: ['-nostdlib', '-Wl,-z,now', '-Wl,-z,relro', '-s'],
-  darwin: ['-undefined', 'dynamic_lookup']
+const COMMON = ['-std=c11', '-O3', '-Wall', '-Wextra', '-fPIC', '-fvisibility=hidden', '-U_FORTIFY_SOURCE']
+/** A missing symbol is noticed when the addon is loaded, not when it is first called. */
+const ELF = ['-z', 'now', '-z', 'relro', '-s']
+const LINKING = {
+  // names no C library, so that glibc and musl both work: Node has loaded the functions that the addon calls
+  linux: ['-shared', '-nostdlib', `-Wl,${ELF.join()}`],
+  darwin: ['-shared', '-undefined', 'dynamic_lookup']
 }
+
+/** The reason why the addon can't be built on this machine. */
+class BuildError extends Error {}
 
 if (process.argv.includes('--prebuilds')) {
   buildPrebuilds()
@@ -40,7 +47,7 @@ function buildHere () {
     return
   }
 
-  const problem = build(here, compilerHere, output)
+  const problem = build(process.platform === 'win32' ? withZig : withCc, here, output)
   if (problem != null) {
     console.warn(`catenary: the native part was not built, hashing will be several times slower (${problem})`)
   }
@@ -48,10 +55,12 @@ function buildHere () {
 
 function buildPrebuilds () {
   rmSync(join(root, 'prebuilds'), { recursive: true, force: true })
-  for (const [target, crossCompiler] of Object.entries(targets)) {
-    const compiler = target === here ? compilerHere : crossCompiler
-    const problem = build(target, compiler, join(root, 'prebuilds', target, 'catenary.node'))
-    console.warn(`catenary: prebuilds/${target} ${problem == null ? `built by ${compiler}` : `left out (${problem})`}`)
+  const hasZig = spawnSync(ZIG, ['version']).status === 0
+  for (const target of new Set([...Object.keys(PREBUILDS), here])) {
+    const usesCc = target === here && !(hasZig && target in PREBUILDS)
+    const problem = build(usesCc ? withCc : withZig, target, join(root, 'prebuilds', target, 'catenary.node'))
+    const result = problem == null ? `built by ${usesCc ? CC : ZIG}` : `left out (${problem})`
+    console.warn(`catenary: prebuilds/${target} ${result}`)
   }
 }
 
@@ -61,48 +70,78 @@ function isUpToDate (output) {
   return existsSync(output) && changed < statSync(output).mtimeMs
 }
 
-/** Why it couldn't be built, undefined if it was. */
-function build (target, compiler, output) {
-  const flags = BY_PLATFORM[target.slice(0, target.indexOf('-'))]
-  if (flags == null) {
-    return `it is untested on ${target}`
-  }
-  const headers = headersFolder()
-  if (headers == null) {
-    return 'node-api-headers is not installed'
-  }
-
+/** Returns why it couldn't be built, undefined if it was. */
+function build (compile, target, output) {
   const folder = dirname(output)
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
-  const [command, ...before] = compiler.split(' ')
-  const args = [
-    ...before,
-    ...COMMON,
-    ...flags,
-    `-I${headers}`,
-    '-o',
-    `${output}.new`,
-    ...sources.filter(path => path.endsWith('.c'))
-  ]
-  const { error, status, signal, stderr } = spawnSync(command, args, { encoding: 'utf8' })
-  if (status !== 0) {
+  // no process must load half a file, and compilers leave other files next to it
+  const scratch = mkdtempSync(join(folder, 'new-'))
+  try {
+    compile(target, join(scratch, basename(output)))
+    renameSync(join(scratch, basename(output)), output)
+    rmSync(scratch, { recursive: true })
+  } catch (err) {
     rmSync(folder, { recursive: true })
-    return error?.code === 'ENOENT'
-      ? `there is no ${command}`
-      : error?.message ?? `${command} ended with ${status ?? signal}: ${stderr.trim().split('\n', 1)[0]}`
+    if (!(err instanceof BuildError)) {
+      throw err
+    }
+    return err.message
   }
-  // never half a file under this name
-  renameSync(`${output}.new`, output)
 }
 
-function headersFolder () {
+function withCc (target, output) {
+  const linking = LINKING[target.split('-')[0]]
+  if (linking == null) {
+    throw new BuildError(`it is untested on ${target}`)
+  }
+  run([...CC.split(' '), ...COMMON, `-I${nodeApi().include_dir}`, ...linking, '-o', output, ...units])
+}
+
+function withZig (target, output) {
+  if (!(target in PREBUILDS)) {
+    throw new BuildError(`it is untested on ${target}`)
+  }
+  const cc = [ZIG, 'cc', '-target', PREBUILDS[target], ...COMMON, '-g0', `-I${nodeApi().include_dir}`]
+  const scratch = dirname(output)
+
+  if (target.startsWith('linux')) {
+    // in two steps, because zig's `-nostdlib` also removes the C library's headers
+    const objects = units.map(unit => join(scratch, `${basename(unit)}.o`))
+    units.forEach((unit, index) => run([...cc, '-c', '-o', objects[index], unit]))
+    run([ZIG, 'ld.lld', '-shared', ...ELF, '-o', output, ...objects])
+  } else if (target.startsWith('darwin')) {
+    run([...cc, ...LINKING.darwin, '-o', output, ...units])
+  } else {
+    const portable = units.filter(unit => basename(unit) !== 'map.c')
+    run([...cc, '-shared', '-s', '-o', output, ...portable, importLibrary(scratch)])
+  }
+}
+
+/** Creates the library that tells Windows' linker which functions come from node.exe, and returns its path. */
+function importLibrary (folder) {
+  const [definitions, library] = [join(folder, 'node.def'), join(folder, 'node.lib')]
+  const names = [...Object.values(nodeApi().symbols.v8).flat(), 'SHA256_Init', 'SHA256_Update', 'SHA256_Final']
+  writeFileSync(definitions, ['LIBRARY node.exe', 'EXPORTS', ...names, ''].join('\n'))
+  run([ZIG, 'dlltool', '-m', 'i386:x86-64', '-d', definitions, '-l', library])
+
+  return library
+}
+
+function run ([command, ...args]) {
+  const { error, status, signal, stderr } = spawnSync(command, args, { encoding: 'utf8' })
+  if (error != null) {
+    throw new BuildError(error.code === 'ENOENT' ? `there is no ${command}` : error.message)
+  }
+  if (status !== 0) {
+    throw new BuildError(`${command} ended with ${status ?? signal}: ${stderr.trim().split('\n', 1)[0]}`)
+  }
+}
+
+function nodeApi () {
   try {
-    return join(dirname(createRequire(import.meta.url).resolve('node-api-headers')), 'include')
+    return createRequire(import.meta.url)('node-api-headers')
   } catch (err) {
-    if (err.code === 'MODULE_NOT_FOUND') {
-      return undefined
-    }
-    throw err
+    throw err.code === 'MODULE_NOT_FOUND' ? new BuildError('node-api-headers is not installed') : err
   }
 }

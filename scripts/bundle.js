@@ -205,7 +205,7 @@ async function writeConsole () {
         build.onResolve(
           { filter: /\/(dialer|member)\.js$/ },
           ({ path, resolveDir }) =>
-            LEFT_OUT_OF_CONSOLE.includes(relative(root, join(resolveDir, path)))
+            LEFT_OUT_OF_CONSOLE.includes(withSlashes(relative(root, join(resolveDir, path))))
               ? { path: join(consolePage, 'worker/left-out.ts') }
               : undefined
         )
@@ -214,7 +214,10 @@ async function writeConsole () {
           const module = relative(join(root, 'src'), join(resolveDir, path))
           return module.startsWith('..') || module.startsWith(join('console', 'page'))
             ? undefined
-            : build.resolve(`./${module}`, { kind: 'import-statement', resolveDir: join(root, 'dist/src') })
+            : build.resolve(`./${withSlashes(module)}`, {
+              kind: 'import-statement',
+              resolveDir: join(root, 'dist/src')
+            })
         })
       }
     }]
@@ -224,6 +227,10 @@ async function writeConsole () {
   }
 
   return Object.keys(metafile.inputs)
+}
+
+function withSlashes (path) {
+  return path.split(sep).join('/')
 }
 
 /** What to do about each alert, by its name: the console shows it next to the problem. */
@@ -259,7 +266,7 @@ function copyDeclarations (path, written) {
 /** Whose code is in there, and on which terms: most licenses ask for that. */
 function licensesOf (inputs) {
   const folders = new Set(
-    inputs.flatMap(input => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input.split(sep).join('/')) ?? [])
+    inputs.flatMap(input => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(withSlashes(input)) ?? [])
   )
 
   return [...folders].sort().map(folder => {

@@ -1,11 +1,13 @@
-// Makes a release of this checkout, all of it but publishing: runs the tests, gives the changelog's unreleased part its
-// version, and the same to what installs the package or its image; commits, tags, and packs. Prints the remaining
-// steps. If anything fails before the commit, the files are as they were.
+// Makes a release of this checkout, all of it but publishing: checks that the addon can be built for all machines, runs
+// the tests, gives the changelog's unreleased part its version, and the same to what installs the package or its image;
+// commits, tags, and packs. Prints the remaining steps. If anything fails before the commit, the files are as they
+// were.
 //
 //   npm run release -- 0.2.0
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { packedIn } from './packed.js'
+import { missingPrebuilds } from './prebuilds.js'
 
 const CHANGELOG = 'CHANGELOG.md'
 const FILES = [CHANGELOG, 'package.json', 'package-lock.json']
@@ -35,6 +37,10 @@ function release (version) {
   const changes = released(readFileSync(CHANGELOG, 'utf8'), version, new Date().toISOString().slice(0, 10))
   const before = JSON.parse(readFileSync('package.json', 'utf8')).version
   const installing = run('git', 'ls-files', ...INSTALLING).split('\n').filter(file => file !== '')
+  const missing = missingPrebuilds(packedIn(run('npm', 'pack', '--dry-run', '--json')).files)
+  if (missing.length > 0) {
+    throw new Error(`the package would have no addon for ${missing.join(', ')}. Install zig, which builds all of them`)
+  }
   show('npm', 'test')
   show('npm', 'run', 'test:faults')
 

@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
+import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -53,7 +53,8 @@ const args = process.argv.slice(2)
 const isForFaults = args[0] === '--faults'
 const rank = file => (LONGEST.findIndex(start => file.startsWith(start)) + LONGEST.length + 1) % (LONGEST.length + 1)
 // found by their sources, because the build output of a deleted test remains
-const files = readdirSync(join(root, 'test'), { recursive: true }).filter(file => file.endsWith('.test.ts'))
+const files = readdirSync(join(root, 'test'), { recursive: true }).map(file => file.replaceAll(sep, '/'))
+  .filter(file => file.endsWith('.test.ts'))
   .filter(file => FAULTS.some(start => file.startsWith(start)) === isForFaults)
   .sort((one, other) => rank(one) - rank(other) || (one < other ? -1 : 1))
 

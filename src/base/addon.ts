@@ -4,15 +4,17 @@
  */
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { MODULE_URL } from './module-url.js'
+import { IS_WINDOWS } from './platform.js'
 
 export interface Addon {
   /** hashes the blocks of a frame; missing where this Node lends no SHA-256 */
   readonly chain?: unknown
   /** builds indexes off the main thread; missing where this Node lends no SHA-256 */
   readonly index?: unknown
-  /** parts of files as memory */
+  /** parts of files as memory; not on Windows */
   readonly maps?: unknown
   /** makes Kafka's record batches; missing where the processor computes no CRC-32C */
   readonly kafka?: unknown
@@ -37,6 +39,10 @@ export function loadAddon (files: readonly string[]): Loaded {
   const file = files.find(existsSync)
   if (file == null) {
     return { addon: {}, problem: `there is none for ${process.platform}-${process.arch}` }
+  }
+  if (IS_WINDOWS && basename(process.execPath).toLowerCase() !== 'node.exe') {
+    // the addon names the program that it imports from, and Windows would load another node.exe into this process
+    return { addon: {}, problem: 'on Windows, it only works in node.exe' }
   }
   try {
     const addon = createRequire(MODULE_URL)(file) as Addon

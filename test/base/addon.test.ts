@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { addon, addonProblem, loadAddon } from '../../src/base/addon.js'
+import { needs } from '../needs.js'
 
 const root = join(import.meta.dirname, '../../..')
 const here = `${process.platform}-${process.arch}`
@@ -26,11 +27,13 @@ describe('the native addon', () => {
   /** Returns the output of the build in a checkout with this compiler. */
   async function build (compiler: string, ...options: string[]): Promise<string> {
     cpSync(join(root, 'native'), join(folder, 'native'), { recursive: true })
-    cpSync(join(root, 'scripts/build-addon.js'), join(folder, 'scripts/build-addon.js'))
+    for (const script of ['scripts/build-addon.js', 'scripts/prebuilds.js']) {
+      cpSync(join(root, script), join(folder, script))
+    }
     await writeFile(join(folder, 'package.json'), '{ "type": "module" }')
     symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
     const { stdout, stderr } = await run(process.execPath, [join(folder, 'scripts/build-addon.js'), ...options], {
-      env: { ...process.env, CC: compiler }
+      env: { ...process.env, CC: compiler, ZIG: 'no-such-zig' }
     })
     expect(stdout).to.equal('')
 
@@ -40,7 +43,7 @@ describe('the native addon', () => {
   it('loads all its parts wherever the package is installed', () => {
     expect(addonProblem == null).to.equal(places.some(existsSync))
     const parts = [
-      'maps',
+      ...process.platform === 'win32' ? [] : ['maps'],
       ...process.platform === 'linux' ? ['fileSystem'] : [],
       ...process.arch === 'x64' ? ['kafka'] : [],
       'chain',
@@ -59,7 +62,8 @@ describe('the native addon', () => {
     expect(problem).to.contain('broken.node')
   })
 
-  it('logs a single line if the addon is missing', async () => {
+  it('logs a single line if the addon is missing', async function () {
+    needs(this, 'symbolic links')
     cpSync(join(root, 'dist/src'), join(folder, 'dist/src'), { recursive: true })
     await writeFile(join(folder, 'package.json'), '{ "type": "module" }')
     symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
@@ -75,7 +79,8 @@ describe('the native addon', () => {
     expect(stderr.match(/Warning:/g)).to.have.length(1)
   })
 
-  it('is skipped without an error if there is no compiler, or it fails', async () => {
+  it('is skipped without an error if there is no compiler, or it fails', async function () {
+    needs(this, 'a Unix shell')
     expect(await build('no-such-compiler')).to.equal(
       'catenary: the native part was not built, hashing will be several times slower (there is no no-such-compiler)\n'
     )
@@ -84,15 +89,18 @@ describe('the native addon', () => {
     expect(existsSync(join(folder, 'build/Release'))).to.equal(false)
   })
 
-  it('is built for a package as far as compilers are available, and reports what is missing', async () => {
+  it('is built for a package as far as compilers are available, and reports what is missing', async function () {
+    needs(this, 'a Unix shell')
     const said = await build('no-such-compiler', '--prebuilds')
     expect(said).to.contain(`prebuilds/${here} left out (there is no no-such-compiler)`)
-    expect(said.trim().split('\n')).to.have.length(2)
+    expect(said.match(/left out \(there is no no-such-zig\)/g)).to.have.length(4)
+    expect(said.trim().split('\n')).to.have.length(5)
     expect(existsSync(join(folder, 'prebuilds')) ? readdirSync(join(folder, 'prebuilds')) : []).not.to.include(here)
   })
 
   if (existsSync(places[0]!)) {
-    it('is built from the checkout alone, for any C library, and only when its sources change', async () => {
+    it('is built from the checkout alone, for any C library, and only when its sources change', async function () {
+      needs(this, 'a Unix shell')
       expect(await build(process.env.CC ?? 'cc')).to.equal('')
       const built = loadAddon([join(folder, 'build/Release/catenary.node')])
       expect(built.problem).to.equal(undefined)

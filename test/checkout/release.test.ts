@@ -31,7 +31,7 @@ describe('a release', () => {
       JSON.stringify({
         name: 'example',
         version: '0.1.0',
-        files: ['CHANGELOG.md'],
+        files: ['CHANGELOG.md', 'prebuilds'],
         scripts: { test, 'test:faults': test }
       })
     )
@@ -52,6 +52,11 @@ describe('a release', () => {
   beforeEach(async () => {
     folder = await mkdtemp(join(tmpdir(), 'catenary-release-'))
     await run('git', 'init', '--quiet')
+    await writeFile(join(folder, '.gitignore'), 'prebuilds/\n')
+    for (const machine of ['linux-x64', 'linux-arm64', 'darwin-x64', 'darwin-arm64', 'win32-x64']) {
+      await mkdir(join(folder, 'prebuilds', machine), { recursive: true })
+      await writeFile(join(folder, 'prebuilds', machine, 'catenary.node'), '')
+    }
   })
   afterEach(async () => {
     await rm(folder, { recursive: true })
@@ -87,12 +92,14 @@ describe('a release', () => {
     expect(await run('git', 'status', '--porcelain', '--untracked-files=no')).to.equal('')
   })
 
-  it('is not made of a checkout whose tests fail, nor twice, nor without a version', async () => {
+  it('is not made of a checkout whose tests fail, nor without all addons, nor twice, nor without a version', async () => {
     await write('exit 1')
     const refusal = async (...args: string[]): Promise<string> =>
       run('node', SCRIPT, ...args).then(() => 'none', (err: unknown) => (err as { stderr: string }).stderr)
 
     expect(await refusal('0.2.0')).to.include('not released: Command failed: npm test')
+    await rm(join(folder, 'prebuilds/darwin-arm64'), { recursive: true })
+    expect(await refusal('0.2.0')).to.include('not released: the package would have no addon for darwin-arm64. Install')
     expect(await refusal()).to.include('a version is like 1.2.3')
     await run('git', 'tag', 'v0.2.0')
     expect(await refusal('0.2.0')).to.include('there is a v0.2.0 already')

@@ -1,20 +1,16 @@
 // Whether Catenary works where people have it: packs it, installs the package into empty folders under every Node and
-// npm, with and without a compiler, runs the demo there and the tests that need nothing of a checkout, and prints what
-// came of it. Ends with 1 if anything failed.
+// npm, with and without a compiler, runs the demo there, `try-package.js` and the fast tests, starts `test.js`, and
+// prints the results. Ends with 1 if anything failed.
 //
 //   node scripts/check-nodes.js            all of it
 //   node scripts/check-nodes.js --quick    the lowest and the newest, without a compiler, and few tests
 //   node scripts/check-nodes.js 22 24      these versions of Node alone
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { chmod, cp, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { packedIn } from './packed.js'
+import { environment, fetched, mochaArguments, pack, prepareTests, root, run, testCountsIn } from './trial.js'
 
-const root = fileURLToPath(new URL('..', import.meta.url))
 const isQuick = process.argv.includes('--quick')
 if (process.argv.slice(2).some(argument => argument.startsWith('-') && argument !== '--quick')) {
   console.error('check-nodes [--quick] [version...]: all of it takes some twenty minutes')
@@ -26,8 +22,6 @@ const NPMS = ['10', '12']
 const COMPILERS = isQuick ? [false] : [false, true]
 /** what npm, a command's first line and the tests need of a system */
 const TOOLS = ['sh', 'env', 'dd']
-/** the files of a checkout that the tests need, besides the tests themselves */
-const TEST_PACKAGES = ['chai', 'fast-check', 'mocha']
 const FAST = 'dist/test/{chain,client,directory,placement,protocols,replication,storage}/**/*.test.js'
 const SMOKE = 'dist/test/{chain,replication,storage}/{chain-contract,file-storage,finish-index,maps,script}*.test.js'
 
@@ -42,14 +36,14 @@ console.table(rows)
 process.exitCode = rows.every(row => row.failed === '') ? 0 : 1
 
 async function checkAll () {
-  const tarball = await pack()
+  const { tarball } = await pack(folder)
   const nodes = new Map()
   for (const version of NODES) {
-    nodes.set(version, await fetched(`node-${process.platform}-${process.arch}`, version))
+    nodes.set(version, await fetched(folder, `node-${process.platform}-${process.arch}`, version))
   }
   const npms = new Map()
   for (const version of NPMS) {
-    npms.set(version, await fetched('npm', version))
+    npms.set(version, await fetched(folder, 'npm', version))
   }
 
   /** what the tests have run with */
@@ -62,27 +56,6 @@ async function checkAll () {
       }
     }
   }
-}
-
-async function pack () {
-  const { stdout } = await run('npm', ['pack', '--pack-destination', folder, '--json'], root, process.env)
-
-  return join(folder, packedIn(stdout).filename)
-}
-
-/** A package's folder, in which no script was run. */
-async function fetched (name, version) {
-  const home = join(folder, `${name}-${version}`)
-  await mkdir(home)
-  await writeFile(join(home, 'package.json'), '{}')
-  await run(
-    'npm',
-    ['install', '--ignore-scripts', '--no-audit', '--no-fund', `${name}@${version}`],
-    home,
-    environment()
-  )
-
-  return join(home, 'node_modules', name)
 }
 
 async function check ({ tarball, node, nodeVersion, npm, hasCompiler, tested }) {
@@ -139,7 +112,13 @@ async function check ({ tarball, node, nodeVersion, npm, hasCompiler, tested }) 
 
     // npm and compiler make no difference beyond what is loaded
     const subject = `${nodeVersion} ${maps} ${chain}`
-    row.tests = tested.has(subject) ? 'as above' : await test(join(empty, 'node_modules/catenary'), env)
+    if (tested.has(subject)) {
+      row.tests = 'as above'
+    } else {
+      // includes the exit code of a node that has served reads
+      await run('node', [join(root, 'scripts/try-package.js'), empty], empty, env)
+      row.tests = await test(join(empty, 'node_modules/catenary'), home, env)
+    }
     tested.add(subject)
   } catch (err) {
     row.failed = err.message.split('\n', 1)[0]
@@ -151,41 +130,16 @@ async function check ({ tarball, node, nodeVersion, npm, hasCompiler, tested }) 
   return row
 }
 
-/** Runs the tests against what was installed; returns how many passed. */
-async function test (installed, env) {
-  await cp(join(root, 'dist/test'), join(installed, 'dist/test'), { recursive: true })
-  await cp(join(root, 'test/fixtures'), join(installed, 'test/fixtures'), { recursive: true })
-  await cp(join(root, 'test/replication'), join(installed, 'test/replication'), { recursive: true })
-  for (const name of TEST_PACKAGES) {
-    await symlink(join(root, 'node_modules', name), join(installed, '..', name))
-  }
+/** Runs the tests with the installed addon; returns how many passed. */
+async function test (installed, home, env) {
+  // the command of `npm test` passes options to V8, which each version may refuse
+  await run('node', ['scripts/test.js', '--faults', '--dry-run'], root, env)
 
-  const args = [
-    join(root, 'node_modules/mocha/bin/mocha.js'),
-    '--no-config',
-    '--require',
-    './dist/src/base/polyfill.js',
-    '--timeout',
-    '60000',
-    '--reporter',
-    'json',
-    '--ignore',
-    'dist/test/storage/level-key-values.test.js',
-    isQuick ? SMOKE : FAST
-  ]
-  const { stdout } = await run('node', args, installed, env)
+  const tests = join(home, 'tests')
+  await prepareTests(tests, installed)
+  const args = mochaArguments('--ignore', 'dist/test/storage/level-key-values.test.js', isQuick ? SMOKE : FAST)
 
-  return JSON.parse(stdout.slice(stdout.indexOf('{\n'))).stats.passes
-}
-
-/** This process's environment, without the variables that npm has set for this checkout. */
-function environment () {
-  return Object.fromEntries(
-    Object.entries(process.env).filter(([name]) =>
-      !/^npm_(?!config_)/.test(name) &&
-      !/^npm_config_(local_prefix|global_prefix|prefix|user_agent|node_gyp|npm_version)$/.test(name) && name !== 'CC'
-    )
-  )
+  return testCountsIn((await run('node', args, tests, env)).stdout).passes
 }
 
 /** With this Node and npm first on the path; without a compiler there is next to nothing else on it. */
@@ -210,21 +164,4 @@ async function environmentWith (node, npm, hasCompiler, bin) {
     PATH: hasCompiler ? `${bin}${delimiter}${process.env.PATH}` : bin,
     npm_config_nodedir: node
   }
-}
-
-/** @throws with all that the command has printed, if it failed */
-async function run (command, args, cwd, env) {
-  const child = spawn(command, args, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
-  const printed = { stdout: '', stderr: '' }
-  for (const name of ['stdout', 'stderr']) {
-    child[name].setEncoding('utf8').on('data', text => {
-      printed[name] += text
-    })
-  }
-  const [status] = await once(child, 'close')
-  if (status !== 0) {
-    throw new Error(`${command} ${args.join(' ')} ended with ${status}\n${printed.stdout}${printed.stderr}`)
-  }
-
-  return printed
 }

@@ -9,13 +9,17 @@ async function answerTo (
 ): Promise<{ readonly isConfirmed: boolean, readonly asked: string }> {
   const stdin = Object.assign(new PassThrough(), { isTTY })
   const stderr = Object.assign(new PassThrough(), { isTTY })
+  let asked = ''
+  stderr.on('data', (chunk: Buffer) => {
+    asked += chunk.toString()
+  })
   stdin.end(answer)
   const result = await isConfirmed(
     'Delete them?',
     { stdin, stderr, interrupt: new AbortController().signal } as unknown as Terminal
   )
 
-  return { isConfirmed: result, asked: String(stderr.read() ?? '') }
+  return { isConfirmed: result, asked }
 }
 
 describe('a question at a terminal', () => {

@@ -1,11 +1,13 @@
 import { Client } from './client/index.js'
 import { clusterId } from './client/validators.js'
 import { CLIENT_TABLE, DEADLINE_MS } from './client/options.js'
+import { MemberTracker } from './client/member-tracker.js'
+import { systemClock } from './base/clock.js'
 import { InvalidArgumentError } from './base/errors.js'
 import { abortSignal, Validator, objectWith, oneOf, Options, text } from './base/options.js'
 import { openTelemetry } from './base/open-telemetry.js'
 import { findCluster, hasPeerId, parseAddresses } from './find-cluster.js'
-import { identifyPeers } from './transport/identify-peers.js'
+import { identifyPeer, identifyPeers } from './transport/identify-peers.js'
 import { verifySignature } from './transport/signatures.js'
 import { wireConnector } from './client/wire-connector.js'
 import type { PrivateKey } from '@libp2p/interface'
@@ -17,8 +19,10 @@ export interface ConnectOptions extends Omit<ClientOptions, 'peers'> {
   /**
    * Nodes to connect to first; others are discovered from them. Each is `HOST:PORT`, a multiaddr, the path of a
    * `cluster.json`, or a peer. If no address contains a peer id, `connect` waits until a node answers and trusts it: on
-   * a network that others can tamper with, also set `cluster` @default as on the command line: `CATENARY_PEERS`, the
-   * current context or `./testnet`, each with its key
+   * a network that others can tamper with, also set `cluster`. Whenever the client has lost all connections, it
+   * resolves these addresses again, and accepts any node of the same cluster there
+   *
+   * @default as on the command line: `CATENARY_PEERS`, the current context or `./testnet`, each with its key
    */
   readonly peers?: string | ClientOptions['peers'] | undefined
   /** the cluster's id: nodes of other clusters are rejected @default the cluster that the peers belong to */
@@ -125,16 +129,31 @@ export async function connect (options: ConnectOptions = {}): Promise<Client> {
         deadlineMs: clientOptions.deadlineMs ?? DEADLINE_MS,
         signal
       })
+    const catalog = clientOptions.catalog ?? found?.catalog ??
+      (cluster == null ? undefined : { cluster, number: 0, segment: cluster })
+    const tracker = new MemberTracker({
+      network,
+      host: {
+        connected: () => host.libp2p.getPeers().map(String),
+        identify: async (address, signal) => await identifyPeer(host.libp2p, address, signal)
+      },
+      addresses: named.length > 0 ? [] : peers as string[],
+      cluster: catalog?.cluster,
+      clock: clientOptions.clock ?? systemClock
+    })
+    const signer = { peerId: host.peerId, sign: (bytes: Uint8Array) => key.sign(bytes) }
+    const connector = wireConnector(signer, tracker, verifySignature, async signal => {
+      tracker.stop()
+      await host.stop(signal)
+    }, await openTelemetry())
     client = new Client(
-      wireConnector({ peerId: host.peerId, sign: bytes => key.sign(bytes) }, network, verifySignature, async signal => {
-        await host.stop(signal)
-      }, await openTelemetry()),
       {
-        ...clientOptions,
-        peers: [...named, ...identified],
-        catalog: clientOptions.catalog ?? found?.catalog ??
-          (cluster == null ? undefined : { cluster, number: 0, segment: cluster })
-      }
+        ...connector,
+        onNodes: learn => {
+          tracker.start(learn)
+        }
+      },
+      { ...clientOptions, peers: [...named, ...identified], catalog }
     )
     if (cluster != null) {
       await checkCluster(client, cluster, signal)

@@ -29,6 +29,8 @@ export interface NodeConnector extends DirectoryDialer, AdminDialer, GroupDialer
   readonly asksOnce?: boolean
   /** returns the nodes that the connector currently knows itself */
   readonly nodes?: () => readonly PeerAddresses[]
+  /** registers the function that the connector calls when it has found nodes, or their new addresses */
+  readonly onNodes?: (learn: (nodes: readonly PeerAddresses[]) => void) => void
 
   /**
    * Returns true for this process itself: its append sessions share and modify the memory that they receive, so the

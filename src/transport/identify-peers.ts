@@ -18,6 +18,15 @@ export interface IdentifyOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+/** Connects to an address that doesn't name a peer, and returns the id of the node that answers there. */
+export async function identifyPeer (
+  libp2p: Pick<Libp2p, 'dial'>,
+  address: string,
+  signal: AbortSignal
+): Promise<string> {
+  return (await libp2p.dial(multiaddr(address), { signal })).remotePeer.toString()
+}
+
 /**
  * Connects to addresses that don't name a peer, and adds the id of the node that answers there to each. Waits until one
  * node answers; an address where none does is left out.
@@ -35,8 +44,7 @@ export async function identifyPeers (
     const pauses = new Backoff(backoff)
     while (true) {
       try {
-        const { remotePeer } = await libp2p.dial(multiaddr(address), { signal })
-        found.push(`${address}/p2p/${remotePeer.toString()}`)
+        found.push(`${address}/p2p/${await identifyPeer(libp2p, address, signal)}`)
         return
       } catch (err) {
         signal.throwIfAborted()

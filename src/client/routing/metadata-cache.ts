@@ -86,6 +86,9 @@ export class MetadataCache {
     this.#walk = new SegmentWalk(connector, this, options.requestTimeoutMs)
     this.#given = new Map(options.peers.map(({ peerId, addresses }) => [peerId, addresses]))
     this.learn(options.peers)
+    connector.onNodes?.(nodes => {
+      this.learn(nodes)
+    })
   }
 
   /** all known nodes, those that answered last first */

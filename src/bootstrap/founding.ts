@@ -100,6 +100,37 @@ export function numberedFounders (count: number, name: string): string[] {
   return stem == null ? [name] : Array.from({ length: count }, (_, number) => `${stem}${number}`)
 }
 
+/** What a node knows while it waits for the founders. */
+export interface Wait {
+  readonly founders: readonly string[]
+  /** names of the nodes that have answered, and of this one */
+  readonly present: readonly string[]
+  /** addresses at which a node with this node's own key has answered */
+  readonly withOwnKey: readonly string[]
+}
+
+/** Returns the probable causes of a long wait for the founders, each with its remedy. */
+export function waitingHints ({ founders, present, withOwnKey }: Wait): string[] {
+  const [, stem] = /^(.*-)0$/.exec(founders[0] ?? '') ?? []
+  const isFirstMissing = stem != null && !present.includes(`${stem}0`) &&
+    founders.every((name, number) => name === `${stem}${number}`)
+  const twice = new Set(present.filter((name, index) => present.indexOf(name) !== index))
+
+  return [
+    ...withOwnKey.length === 0 ? [] : [
+      `The node at ${withOwnKey.join(', ')} has the same key as this one. If that is another machine, the data ` +
+      'directory was copied: delete it on all machines but one, and start them again'
+    ],
+    ...[...twice].map(name => `Several nodes are called ${name}: give each its own --name`),
+    ...isFirstMissing
+      ? [
+        'Founders are numbered from 0. If yours are numbered from 1, start all of them with --expect ' +
+        founders.map((_, number) => `${stem}${number + 1}`).join(',')
+      ]
+      : []
+  ]
+}
+
 function isLater (a: Plan, b: Plan | undefined): boolean {
   return b == null || a.madeAt > b.madeAt || (a.madeAt === b.madeAt && a.id > b.id)
 }

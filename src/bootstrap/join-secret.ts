@@ -7,7 +7,7 @@ import { fromText, sha256 } from '../chain/index.js'
 import { signerOfSeed } from '../client/seed-signer.js'
 import { BOOTSTRAP } from '../protocols/bootstrap/calls.js'
 import { verifySignature } from '../transport/signatures.js'
-import type { Signer } from '../chain/index.js'
+import type { Genesis, Signer } from '../chain/index.js'
 import type { BootstrapDialer, BootstrapService, NodeStanding } from '../protocols/bootstrap/calls.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 
@@ -51,11 +51,27 @@ export class JoinSecret {
     return this.#signer.peerId
   }
 
-  /** Creates the service that answers only nodes with the same secret. */
-  service (self: string, standing: () => NodeStanding): BootstrapService {
+  /** Describes the problem and its remedy if this secret can't admit nodes to a cluster; undefined if it can. */
+  mismatch ({ founding }: Genesis): string | undefined {
+    return founding?.joinKey === this.key
+      ? undefined
+      : `this is not the cluster's join secret, so new nodes can't join with it. ${
+        founding?.joinKey == null
+          ? 'The cluster was created without one: add'
+          : 'Restore the secret that the cluster was created with, or add'
+      } nodes with catenary cluster ticket`
+  }
+
+  /**
+   * Creates the service that answers only nodes with the same secret.
+   *
+   * @param onRejected - called with the peer id of each caller that has another one
+   */
+  service (self: string, standing: () => NodeStanding, onRejected?: (caller: string) => void): BootstrapService {
     return {
       meet: async (proof, caller) => {
         if (!await verifySignature(this.key, signed(caller, self), proof)) {
+          onRejected?.(caller)
           throw new NotAdmittedError(caller, BOOTSTRAP.protocol)
         }
         const now = standing()

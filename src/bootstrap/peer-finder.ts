@@ -16,6 +16,8 @@ const DIAL_TIMEOUT_MS = 5_000
 const ADDRESSES_MAX = 512
 /** number of consecutive failures after which the error is logged: a source may be starting at first */
 const PATIENT_LOOKS = 3
+/** matches the errors of libp2p for a peer with the dialer's own key, which have no class of their own */
+const DIALED_SELF = /dial self/i
 
 export class PeerFinder {
   readonly #libp2p: Libp2p
@@ -23,6 +25,7 @@ export class PeerFinder {
   readonly #log: Logger
   /** last error and number of consecutive failures of each source */
   readonly #troubles = new Map<PeerSource, { readonly reason: string, readonly count: number }>()
+  readonly #withOwnKey = new Set<string>()
   #announced = ''
 
   constructor (libp2p: Libp2p, sources: readonly PeerSource[], log: Logger) {
@@ -47,6 +50,11 @@ export class PeerFinder {
     return this.#troubles.size === 0
   }
 
+  /** addresses at which the last search found this node's own key, although the node doesn't announce them */
+  get withOwnKey (): ReadonlySet<string> {
+    return this.#withOwnKey
+  }
+
   /** Connects to all nodes found. Rejects only with the signal's reason. */
   async find (signal: AbortSignal): Promise<void> {
     this.announce()
@@ -59,6 +67,7 @@ export class PeerFinder {
         { remoteAddr, remotePeer }
       ) => [withoutPeer(remoteAddr), remotePeer.toString()])
     )
+    this.#withOwnKey.clear()
     await Promise.all(
       [...found].slice(0, ADDRESSES_MAX).map(async text => {
         const address = multiaddr(text)
@@ -71,6 +80,9 @@ export class PeerFinder {
             async signal => await this.#libp2p.dial(address, { signal })
           )
             .catch((err: unknown) => {
+              if (DIALED_SELF.test((err as Error).message)) {
+                this.#withOwnKey.add(withoutPeer(address))
+              }
               this.#log.trace('could not reach a node at %s: %e', text, err)
             })
         }

@@ -4,6 +4,7 @@ import { concat, fromHex, fromText, toHex } from './bytes.js'
 import { decoded, integer } from './decoding.js'
 import { decodeDescriptor, encodeDescriptor } from './descriptor.js'
 import { hashToId, idToHash, isPeerId } from './ids.js'
+import { isNodeName } from './node-name.js'
 import { Genesis as PbGenesis } from './pb/descriptor.pb.js'
 import { PEERS_MAX } from './settings.js'
 import { sha256 } from './sha256.js'
@@ -25,6 +26,8 @@ export interface Founding {
   readonly open: boolean
   /** peer id of a key whose owner may admit nodes @default none */
   readonly joinKey?: string
+  /** names of the nodes, in the order of the catalog's writers @default node-1, node-2 and so on */
+  readonly names?: readonly string[]
 }
 
 export interface Genesis {
@@ -63,7 +66,8 @@ export function encodeGenesis (genesis: Omit<Genesis, 'descriptorBytes'>): Uint8
       : {
         operators: [...genesis.founding.operators],
         open: genesis.founding.open,
-        joinKey: genesis.founding.joinKey ?? ''
+        joinKey: genesis.founding.joinKey ?? '',
+        names: [...genesis.founding.names ?? []]
       },
     ancestor: genesis.ancestor == null ? new Uint8Array(0) : idToHash(genesis.ancestor)
   })
@@ -86,8 +90,8 @@ export function decodeGenesis (bytes: Uint8Array): Genesis {
   return genesis
 }
 
-function foundingOf ({ operators, open, joinKey }: PbFounding): Founding {
-  return { operators, open, ...(joinKey === '' ? {} : { joinKey }) }
+function foundingOf ({ operators, open, joinKey, names }: PbFounding): Founding {
+  return { operators, open, ...(joinKey === '' ? {} : { joinKey }), ...(names.length === 0 ? {} : { names }) }
 }
 
 function checkGenesis ({ descriptor, creator, nonce, createdAt, founding }: Omit<Genesis, 'descriptorBytes'>): void {
@@ -105,6 +109,13 @@ function checkGenesis ({ descriptor, creator, nonce, createdAt, founding }: Omit
   }
   if (founding?.joinKey != null && !isPeerId(founding.joinKey)) {
     throw new InvalidDescriptorError(`the join key ${founding.joinKey} is not an Ed25519 peer id`)
+  }
+  const { names } = founding ?? {}
+  if (
+    names != null &&
+    (names.length !== descriptor.settings.writers.length || new Set(names.filter(isNodeName)).size !== names.length)
+  ) {
+    throw new InvalidDescriptorError('the founders must each have a valid name of their own')
   }
   const wrong = founding?.operators.find(peer => !isPeerId(peer))
   if (founding != null && (wrong != null || founding.operators.length < 1 || founding.operators.length > PEERS_MAX)) {

@@ -1,4 +1,5 @@
 import { multiaddr } from '@multiformats/multiaddr'
+import type { Output } from './terminal.js'
 
 /** Shortens a multiaddr to `127.0.0.1:4001`, `[::1]:4001` or `host:4001`, without the peer id. */
 export function shortAddress (address: string): string {
@@ -17,4 +18,11 @@ export function shortAddress (address: string): string {
 /** Returns how a table shows a peer id: on a terminal by its end, since all begin alike; elsewhere whole. */
 export function peerInTable (peerId: string, { isTerminal }: { readonly isTerminal: boolean }): string {
   return isTerminal ? `…${peerId.slice(-8)}` : peerId
+}
+
+/** Returns how a table shows a node: on a terminal by its name alone, elsewhere also by its peer id. */
+export function nodeInTable (peerId: string, output: Pick<Output, 'isTerminal' | 'nameOf'>): string {
+  const name = output.nameOf(peerId)
+
+  return name == null ? peerInTable(peerId, output) : output.isTerminal ? name : `${name} (${peerId})`
 }

@@ -22,6 +22,7 @@ export interface TestnetArguments {
 export interface NodeArguments {
   readonly cluster?: string
   readonly data: string
+  readonly name?: string
   readonly init: boolean
   readonly join?: string
   /** how many nodes create a cluster together, or their names */

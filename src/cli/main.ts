@@ -105,7 +105,7 @@ const backend: Backend = {
     const folder = resolve(data)
     if (init || join != null) {
       const { foundCluster, joinCluster } = await import('../node/join.js')
-      const place = { listen: options.listen, announce: options.announce, zone }
+      const place = { name: options.name, listen: options.listen, announce: options.announce, zone }
       await (join == null
         ? foundCluster(folder, place)
         : joinCluster(folder, join, { ...place, signal: terminal.interrupt, onLog }))
@@ -115,10 +115,11 @@ const backend: Backend = {
         import('../bootstrap/founding.js'),
         import('../node/first-start.js')
       ])
-      const { firstPeers, listen, announce, newDirectory, http } = options
-      const founders = typeof expect === 'number' ? numberedFounders(expect, firstPeers.name ?? hostname()) : expect
+      const { name, firstPeers, listen, announce, newDirectory, http } = options
+      const founders = typeof expect === 'number' ? numberedFounders(expect, name ?? hostname()) : expect
       await startTogether(folder, {
         ...firstPeers,
+        name,
         founders,
         operators: [operator!],
         listen,

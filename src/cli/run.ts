@@ -76,6 +76,7 @@ async function execute (
 
   const connecting = backend.connect(peers, keyFile, { timeoutMs, catalog, credential, isBackground })
   await withClient(connecting, async client => {
+    output.nameOf = peerId => client.cluster.nameOf(peerId)
     try {
       await command.run({ ...local, options: where, client, keyFile, withOther })
       if (where.context != null) {

@@ -1,8 +1,10 @@
 import { CatenaryError, StreamNotFoundError } from '../base/errors.js'
+import { withNodeNames } from '../base/node-names.js'
 import { onOneLine, withVisibleControls } from '../base/visible.js'
 import { UnfinishedError } from './unfinished-error.js'
 import { UsageError } from './usage-error.js'
 import type { Readable, Writable } from 'node:stream'
+import type { NameOfNode } from '../base/node-names.js'
 import type { LogLevel } from '../observe/levels.js'
 import type { LogSink } from '../observe/log-lines.js'
 
@@ -32,6 +34,8 @@ export interface Terminal {
 export class Output {
   readonly #terminal: Terminal
   readonly isJson: boolean
+  /** returns the names of the cluster's nodes, as far as the command's client knows them */
+  nameOf: NameOfNode = () => undefined
   readonly #log: LogSink | undefined
   /** pending while the reader of standard output is slower; shared by all callers that wait */
   #room: Promise<void> | undefined
@@ -46,6 +50,11 @@ export class Output {
   /** True if standard output is a terminal. Tables may then shorten ids, which programs need in full. */
   get isTerminal (): boolean {
     return this.#terminal.stdout.isTTY === true
+  }
+
+  /** Adds the names of nodes to their peer ids in a text. Messages on standard error get them automatically. */
+  named (text: string): string {
+    return withNodeNames(text, this.nameOf)
   }
 
   /** Prints a result as JSON or as text. Without `text`, nothing is printed unless JSON was requested. */
@@ -71,7 +80,8 @@ export class Output {
       return
     }
     this.#terminal.stderr.write(
-      (this.isJson ? [JSON.stringify(value)] : lines).map(line => `${onOneLine(line)}\n`).join('')
+      (this.isJson ? [JSON.stringify(value)] : lines.map(line => this.named(line))).map(line => `${onOneLine(line)}\n`)
+        .join('')
     )
   }
 

@@ -31,6 +31,7 @@ export type {
   Holdings,
   NeededSegment,
   RemoveOptions,
+  StopOptions,
   ReplaceOptions,
   SignedStatement,
   TicketOptions

@@ -4,6 +4,7 @@ import {
   FRAME_HEADER_BYTES,
   isInternalStreamName,
   isStreamName,
+  NODE_NAME_LENGTH_MAX,
   SEGMENT_BYTES_DEFAULT,
   SEGMENT_BYTES_MAX,
   SEGMENT_BYTES_MIN,
@@ -24,6 +25,7 @@ import {
   oneOf,
   Options,
   shown,
+  text,
   whole
 } from '../base/options.js'
 import { clusterId, peer, peersOrAll, place, segmentId } from './validators.js'
@@ -353,7 +355,7 @@ export const RECOVER_OPTIONS = new Options(
 )
 
 export interface ScrubOptions {
-  /** peer ids @default all nodes */
+  /** names or peer ids @default all nodes */
   readonly nodes?: readonly string[] | undefined
   /** called from time to time with how far a node is */
   readonly onProgress?: ((peerId: string, progress: ScrubProgress) => void) | undefined
@@ -373,7 +375,7 @@ export const CLUSTER_OPTIONS = {
   forget: new Options('cluster.forget', CALL_TABLE),
   needed: new Options('cluster.needed', CALL_TABLE),
   holdings: new Options('cluster.holdings', CALL_TABLE),
-  stopObstacles: new Options('cluster.stopObstacles', CALL_TABLE),
+  stopObstacles: new Options('cluster.stopObstacles', { ...CALL_TABLE, reserve: flag.or(true) }),
   ticket: new Options('cluster.ticket', {
     ...CALL_TABLE,
     uses: whole(1, TICKET_USES_MAX).or(1),
@@ -392,7 +394,7 @@ export const CLUSTER_OPTIONS = {
 export const SCRUB_OPTIONS = new Options(
   'scrub',
   {
-    nodes: listOf(peer),
+    nodes: listOf(text(NODE_NAME_LENGTH_MAX)),
     onProgress: callback(),
     signal: abortSignal
   } satisfies OptionTable<ScrubOptions>

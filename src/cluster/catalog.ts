@@ -17,6 +17,7 @@ import type { Reply } from '../actors/runtime/actor.js'
 import type { Logger } from '../base/log.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { FollowedBlock } from './catalog-store.js'
+import type { MemberRecord } from './state/members.js'
 import type { CatalogState } from './state/catalog-state.js'
 import type { Erasure } from './state/erasures.js'
 import type { NamedStream, Streams } from './state/streams.js'
@@ -121,6 +122,11 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
 
   get streams (): Iterable<NamedStream> {
     return this.allStreams.byName.values()
+  }
+
+  /** Returns the record of a member; undefined for other peers. */
+  member (peerId: string): MemberRecord | undefined {
+    return partOf(this.state, members).members.get(peerId)
   }
 
   /** all known streams, including removed ones */

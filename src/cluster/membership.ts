@@ -6,7 +6,7 @@ import { Backoff } from '../base/backoff.js'
 import { signCommand } from '../chain/index.js'
 import { Job } from '../actors/runtime/job.js'
 import { partOf } from './state/catalog-state.js'
-import { members as family } from './state/members.js'
+import { memberNamed, members as family } from './state/members.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Member } from '../base/members.js'
@@ -25,6 +25,8 @@ const RETRY = { firstMs: 2_000, maxMs: 10 * 60_000 }
 export interface MemberSyncOptions {
   readonly cluster: StreamId
   readonly signer: Signer
+  /** the name that this node was started with @default it keeps the one in the catalog */
+  readonly nodeName?: string | undefined
   readonly catalog: Pick<CatalogActor, 'state' | 'reached'>
   /** the list to update */
   readonly members: MemberList
@@ -43,6 +45,7 @@ export class MemberSync extends Job {
   readonly #options: MemberSyncOptions
   #records: readonly MemberRecord[] = []
   #retryAtMs = 0
+  #hasReportedName = false
   readonly #backoff = new Backoff(RETRY)
 
   constructor (options: MemberSyncOptions) {
@@ -75,8 +78,13 @@ export class MemberSync extends Job {
   /** Updates this node's entry in the catalog if it is missing or different. */
   protected async run (): Promise<void> {
     const { cluster, signer, catalog, catalogStream, clock, log } = this.#options
-    const own = (): MemberRecord | undefined => this.#records.find(({ peerId }) => peerId === signer.peerId)
-    const described = this.#describe()
+    const name = this.#newName()
+    // a new name is registered even in an empty catalog
+    const own = (): MemberRecord | undefined =>
+      name === ''
+        ? this.#records.find(({ peerId }) => peerId === signer.peerId)
+        : partOf(catalog.state, family).members.get(signer.peerId)
+    const described = { ...this.#describe(), name }
     if (own() == null || clock.nowMs() < this.#retryAtMs || isDescribed(own(), described)) {
       return
     }
@@ -85,7 +93,9 @@ export class MemberSync extends Job {
     this.#retryAtMs = clock.nowMs() + this.#backoff.next()
     try {
       const { incarnation, zone, addresses } = described
-      const order = { nodeDescribed: { incarnation: Buffer.from(incarnation, 'hex'), zone, addresses: [...addresses] } }
+      const order = {
+        nodeDescribed: { incarnation: Buffer.from(incarnation, 'hex'), name, zone, addresses: [...addresses] }
+      }
       const height = await catalogStream.append(
         await signCommand(order, { cluster, signer, nonce: clock.randomHex(16), issuedAt: clock.nowMicros() }),
         this.signal
@@ -99,6 +109,27 @@ export class MemberSync extends Job {
     } catch (err) {
       log('could not register the addresses of this node yet: %e', err)
     }
+  }
+
+  /** Returns the name that this node has to register; empty if it has that name already, or can't have it. */
+  #newName (): string {
+    const { nodeName, catalog, signer, log } = this.#options
+    if (nodeName == null) {
+      return ''
+    }
+    const holder = memberNamed(partOf(catalog.state, family), nodeName)
+    const own = partOf(catalog.state, family).members.get(signer.peerId)
+    if (holder != null && own != null && holder !== own && own.replacedBy == null && !this.#hasReportedName) {
+      this.#hasReportedName = true
+      log.error(
+        'could not name this node %s: %s has that name. It is called %s until it is started with another --name',
+        nodeName,
+        holder.peerId,
+        own.name
+      )
+    }
+
+    return holder == null ? nodeName : ''
   }
 
   /** Returns the location of this node: its zone from the cluster file, its addresses from libp2p. */
@@ -115,12 +146,13 @@ export class MemberSync extends Job {
   }
 }
 
-/** Returns true if the catalog has a node's current description, and doesn't list it as lost. */
+/** Returns true if the catalog has a node's current description, and doesn't list it as lost or replaced. */
 function isDescribed (
   known: MemberRecord | undefined,
-  { incarnation, zone, addresses }: Pick<Member, 'incarnation' | 'zone' | 'addresses'>
+  { name, incarnation, zone, addresses }: Pick<MemberRecord, 'name' | 'incarnation' | 'zone' | 'addresses'>
 ): boolean {
-  return known != null && known.lost == null && known.incarnation === incarnation && known.zone === zone &&
+  return known != null && known.lost == null && known.replacedBy == null && (name === '' || known.name === name) &&
+    known.incarnation === incarnation && known.zone === zone &&
     known.addresses.join() === addresses.join()
 }
 

@@ -1,5 +1,5 @@
 /** Reports the cluster's nodes, topics, and which node is the leader of each partition. */
-import { isStreamName, sha256, fromText } from '../chain/index.js'
+import { isStreamName } from '../chain/index.js'
 import { addWithin } from '../base/add-within.js'
 import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'
@@ -66,15 +66,15 @@ export class Metadata {
     string,
     { readonly node: number, readonly host: string, readonly port: number, readonly rack: string | null }
   > {
-    const { members } = this.#runtime
-    const ids = this.#nodeIds()
+    const { members, catalog } = this.#runtime
 
     return new Map(
       members.all().flatMap(({ peerId, zone }) => {
         const address = this.#options.listenersOf(peerId)[listener]
-        return address == null
+        const node = catalog.member(peerId)?.number
+        return address == null || node == null
           ? []
-          : [[peerId, { node: ids.get(peerId)!, ...splitAddress(address), rack: zone === '' ? null : zone }]]
+          : [[peerId, { node, ...splitAddress(address), rack: zone === '' ? null : zone }]]
       })
     )
   }
@@ -190,25 +190,5 @@ export class Metadata {
       addWithin(this.#problems, problem, PROBLEMS_MAX)
       this.#runtime.logger('kafka').error('%s', problem)
     }
-  }
-
-  /**
-   * Kafka's ids of nodes: 31 bits of a hash. If two are the same, the later node in the order of peer ids gets the
-   * next.
-   */
-  #nodeIds (): Map<string, number> {
-    const taken = new Set<number>()
-
-    return new Map(
-      this.#runtime.members.all().map(({ peerId }) => peerId).sort().map(peerId => {
-        const hash = sha256(fromText(peerId))
-        let id = new DataView(hash.buffer, hash.byteOffset).getUint32(0) & 0x7fffffff
-        while (taken.has(id)) {
-          id = (id + 1) & 0x7fffffff
-        }
-        taken.add(id)
-        return [peerId, id]
-      })
-    )
   }
 }

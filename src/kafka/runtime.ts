@@ -25,7 +25,7 @@ export interface GatewayRuntime {
   readonly cluster: StreamId
   readonly members: Members
   readonly access: Access
-  readonly catalog: Pick<CatalogActor, 'streams' | 'byName' | 'byStream'>
+  readonly catalog: Pick<CatalogActor, 'streams' | 'byName' | 'byStream' | 'member'>
   readonly shards: Pick<ShardManager, 'tail' | 'isLocked'>
   readonly segments: Pick<SegmentList, 'firstKept'>
   readonly directory: Pick<Directory, 'masterOf'>

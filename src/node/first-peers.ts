@@ -1,8 +1,8 @@
 /** Finds other nodes and announces this one, whatever their current addresses are. */
-import { hostname } from 'node:os'
 import { Job } from '../actors/runtime/job.js'
 import { systemClock } from '../base/clock.js'
 import { group, listOf, Options, text } from '../base/options.js'
+import { RejectionLog } from '../base/rejection-log.js'
 import { JoinSecret } from '../bootstrap/join-secret.js'
 import { PeerFinder } from '../bootstrap/peer-finder.js'
 import { openSource } from '../bootstrap/sources.js'
@@ -23,7 +23,6 @@ import type { Service } from './service-list.js'
 
 /** interval between searches for unreachable members, in ms */
 const LOOK_EVERY_MS = 5_000
-const NAME_LENGTH_MAX = 253
 const SOURCE_LENGTH_MAX = 1024
 
 export interface FirstPeersOptions {
@@ -33,21 +32,19 @@ export interface FirstPeersOptions {
   readonly joinSecret?: string | undefined
   /** TLS files for an etcd among the sources @default none */
   readonly etcd?: EtcdTlsOptions | undefined
-  /** name by which the other founders know this node @default the machine's name */
-  readonly name?: string | undefined
 }
 
 export const FIRST_PEERS_TABLE = {
   sources: listOf(text(SOURCE_LENGTH_MAX)).or([]),
   joinSecret: path,
-  etcd: group<EtcdTlsOptions>({ ca: path, cert: path, key: path }),
-  name: text(NAME_LENGTH_MAX)
+  etcd: group<EtcdTlsOptions>({ ca: path, cert: path, key: path })
 } satisfies OptionTable<FirstPeersOptions>
 const FIRST_PEERS = new Options('createNode: firstPeers', FIRST_PEERS_TABLE)
 
 export interface FirstPeersParts {
   readonly libp2p: Libp2p
   readonly cluster: ClusterFile
+  readonly name: () => string
   readonly members: Members
   readonly addresses: () => readonly string[]
   readonly incarnation: string
@@ -57,31 +54,42 @@ export interface FirstPeersParts {
 /** Creates the service that searches for unreachable members, and admits nodes with the join secret. */
 export function searchForPeers (
   options: FirstPeersOptions,
-  { libp2p, cluster, members, addresses, incarnation, log }: FirstPeersParts
+  { libp2p, cluster, name, members, addresses, incarnation, log }: FirstPeersParts
 ): Service {
-  const { sources, joinSecret, etcd, name = hostname() } = FIRST_PEERS.of(options)
+  const { sources, joinSecret, etcd } = FIRST_PEERS.of(options)
   const self = libp2p.peerId.toString()
   let finder: PeerFinder | undefined
   let search: Search | undefined
   let gate: Gate | undefined
+  const rejections = new RejectionLog({
+    report: line => {
+      log.error('%s', line)
+    }
+  })
 
   return {
     name: 'first peers',
     start: async () => {
       if (joinSecret != null) {
         const secret = await JoinSecret.read(joinSecret)
+        const mismatch = secret.mismatch(cluster.genesis)
+        if (mismatch != null) {
+          log.error('%s: %s', joinSecret, mismatch)
+        }
         gate = await serveStanding(
           libp2p,
           log,
           secret.service(self, () => ({
-            name,
+            name: name(),
             peerId: self,
             incarnation,
             zone: members.zoneOf(self) ?? '',
             addresses: addresses().slice(0, ADDRESSES_MAX),
             hasBegun: true,
             cluster: formatCluster({ ...cluster, isJoined: true })
-          }))
+          }), caller => {
+            rejections.count('with a different join secret', caller)
+          })
         )
       }
       if (sources.length === 0) {
@@ -101,6 +109,7 @@ export function searchForPeers (
       await search?.stop()
       await finder?.stop()
       await gate?.close()
+      rejections.close()
     }
   }
 }

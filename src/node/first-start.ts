@@ -10,7 +10,7 @@ import { withTimeout, pause } from '../base/deadline.js'
 import { CatenaryError, InvalidArgumentError, NotAdmittedError, WrongDirectoryError } from '../base/errors.js'
 import { abortSignal, callback, flag, listOf, Options, text } from '../base/options.js'
 import { dialable } from '../bootstrap/addresses.js'
-import { nextStep } from '../bootstrap/founding.js'
+import { nextStep, waitingHints } from '../bootstrap/founding.js'
 import { JoinSecret } from '../bootstrap/join-secret.js'
 import { peer } from '../client/validators.js'
 import { makeTicket } from '../client/admin/ticket.js'
@@ -29,6 +29,7 @@ import { CATALOG_REPLICATION, CLUSTER_FILE, clusterOf, readClusterFile } from '.
 import { FIRST_PEERS_TABLE, openFinder, serveStanding } from './first-peers.js'
 import { describeFolder, joinCluster, PLACE_TABLE } from './join.js'
 import { claimFolder } from './node-folder.js'
+import { nodeName } from './validators.js'
 import type { Plan, FounderState, Step } from '../bootstrap/founding.js'
 import type { PeerFinder } from '../bootstrap/peer-finder.js'
 import type { ClusterFile, ClusterNode } from '../cluster/members.js'
@@ -42,11 +43,13 @@ import type { PlaceOptions } from './join.js'
 /** name of the file in a data directory with the plan of the cluster that the node takes part in */
 const PLAN_FILE = 'plan.json'
 const ROUND_EVERY_MS = 1_000
-/** number of rounds without progress after which the node logs the reason */
-const PATIENT_ROUNDS = 15
+/** time without progress after which the node logs the reason as an error, in ms */
+const PATIENCE_MS = 15_000
 const ASK_TIMEOUT_MS = 5_000
 
 export interface FirstStartOptions extends PlaceOptions, FirstPeersOptions {
+  /** name by which the founders know this node, and that it has in the cluster @default the machine's host name */
+  readonly name?: string
   /** names of the nodes that create a cluster together @default none: join an existing cluster */
   readonly founders?: readonly string[]
   /** peer ids of the operators of a new cluster; required for founders, and the same for all */
@@ -69,7 +72,7 @@ const FIRST_START = new Options(
     ...PLACE_TABLE,
     ...FIRST_PEERS_TABLE,
     joinSecret: FIRST_PEERS_TABLE.joinSecret.needed,
-    founders: listOf(text(253)).or([]),
+    founders: listOf(nodeName).or([]),
     operators: listOf(peer).or([]),
     newDirectory: flag.or(false),
     http: text(HTTP_ADDRESS_LENGTH_MAX),
@@ -121,6 +124,7 @@ export async function startTogether (folder: string, options: FirstStartOptions)
   if (await exists(file)) {
     return await inZone(folder, await readClusterFile(file), zone)
   }
+  nodeName.check(name, 'startTogether: name')
   if (founders.includes(name) && operators.length === 0) {
     throw new InvalidArgumentError('startTogether: operators must contain at least one peer id')
   }
@@ -182,10 +186,16 @@ export async function startTogether (folder: string, options: FirstStartOptions)
         )
       }
 
+      const mismatch = secret.mismatch(cluster.genesis)
+      if (mismatch != null) {
+        throw new InvalidArgumentError(`${joinSecret}: ${mismatch}`)
+      }
+
       try {
         waiting.for = `cluster ${cluster.cluster} to take it in`
         const addresses = cluster.nodes.flatMap(({ addresses }) => addresses)
         return await joinCluster(folder, makeTicket(cluster.cluster, addresses, secret.seed).text, {
+          name,
           listen: listenAddresses(node),
           announce,
           zone,
@@ -277,7 +287,7 @@ async function findCluster (newcomer: Newcomer): Promise<ClusterFile> {
   const dialer = dialCalls(new Libp2pNetwork(host.libp2p), BOOTSTRAP)
   /** the last error of each node by peer id, so that each is logged once */
   const refusals = new Map<string, string>()
-  let rounds = 0
+  let complainAtMs = Infinity
   let finder: PeerFinder | undefined
 
   try {
@@ -327,12 +337,18 @@ async function findCluster (newcomer: Newcomer): Promise<ClusterFile> {
       }
       if (step.type === 'wait') {
         const words = step.for.length === 0 ? 'a cluster to join' : step.for.join(', ')
-        rounds = words === waiting.for ? rounds + 1 : 0
-        waiting.for = words
-        if (rounds === 0) {
+        if (words !== waiting.for) {
+          waiting.for = words
+          complainAtMs = systemClock.nowMs() + PATIENCE_MS
           log('waits for %s', words)
-        } else if (rounds === PATIENT_ROUNDS) {
-          log.error('has no cluster yet: still waits for %s', words)
+        } else if (systemClock.nowMs() >= complainAtMs) {
+          complainAtMs = Infinity
+          const hints = waitingHints({
+            founders: newcomer.founders,
+            present: [name, ...others.map(other => other.name)],
+            withOwnKey: [...finder.withOwnKey]
+          })
+          log.error('%s', [`has no cluster yet: still waits for ${words}`, ...hints].join('. '))
         }
         await pause(systemClock, ROUND_EVERY_MS, signal)
       } else {
@@ -368,7 +384,7 @@ function proposed (
   return clusterOf(
     nodes,
     Math.max(systemClock.nowMicros(), madeAfter + 1),
-    { operators: [...operators], open: false, joinKey: secret.key },
+    { operators: [...operators], open: false, joinKey: secret.key, names: founders },
     undefined,
     CATALOG_REPLICATION
   )

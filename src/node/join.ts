@@ -31,7 +31,7 @@ import { KEY_FILE, loadOrMakeKey, makeKey, OPERATOR_KEY_FILE, peerIdOf, signerOf
 import { CATALOG_REPLICATION, CLUSTER_FILE, clusterOf, readClusterFile } from './cluster-file.js'
 import { checkFree, freePorts } from './free-ports.js'
 import { claimFolder } from './node-folder.js'
-import { announced, path, tcpAddress } from './validators.js'
+import { announced, nodeName, path, tcpAddress } from './validators.js'
 import type { Logger } from '../base/log.js'
 import type { Height, CatalogChange, Signer } from '../chain/index.js'
 import type { ClusterFile, ClusterNode } from '../cluster/members.js'
@@ -46,6 +46,12 @@ const JOIN_TIMEOUT_MS = 60_000
 const RETRY = { firstMs: 250, maxMs: 5_000 }
 
 export interface PlaceOptions {
+  /**
+   * The node's name. A node that joins under the name of an unreachable member takes over its copies.
+   *
+   * @default the name of the node that its ticket replaces, or `node-1`, `node-2` and so on
+   */
+  readonly name?: string
   /** multiaddrs to listen on @default a free port of 127.0.0.1 */
   readonly listen?: readonly string[]
   /** addresses at which others reach the node, as for a node @default the addresses that it listens on */
@@ -55,6 +61,7 @@ export interface PlaceOptions {
 }
 
 export const PLACE_TABLE: OptionTable<PlaceOptions> = {
+  name: nodeName,
   listen: listOf(tcpAddress, ADDRESSES_MAX),
   announce: listOf(announced, ADDRESSES_MAX),
   zone: text(NODE_ZONE_BYTES_MAX)
@@ -105,7 +112,7 @@ export async function foundCluster (folder: string, options: PlaceOptions = {}):
   const cluster = clusterOf(
     [node],
     Date.now() * 1000,
-    { operators: [operator], open: false },
+    { operators: [operator], open: false, ...place.name == null ? {} : { names: [place.name] } },
     undefined,
     CATALOG_REPLICATION
   )
@@ -159,7 +166,7 @@ export async function joinCluster (
           new Libp2pNetwork(host.libp2p),
           peer,
           ticket,
-          { ...node, announce: place.announce },
+          { ...node, announce: place.announce, name: place.name },
           signerOf(privateKey)
         )
     )
@@ -208,7 +215,7 @@ async function admit (
   network: Network,
   peer: PeerAddresses,
   { cluster, signer, checkpoint }: ReturnType<typeof readTicket>,
-  { announce = [], ...node }: ClusterNode & Pick<PlaceOptions, 'announce'>,
+  { announce = [], name = '', ...node }: ClusterNode & Pick<PlaceOptions, 'announce' | 'name'>,
   self: Signer
 ): Promise<ClusterFile> {
   const admin = dialCalls(network, ADMIN)
@@ -225,7 +232,7 @@ async function admit (
   const { peerId, zone } = node
   const addresses = (announce.length > 0 ? announce.map(text => dialable(text)!) : addressesForOthers(node.addresses))
     .slice(0, ADDRESSES_MAX).map(address => `${address}/p2p/${peerId}`)
-  const described = { incarnation: Buffer.from(node.incarnation, 'hex'), zone, addresses }
+  const described = { incarnation: Buffer.from(node.incarnation, 'hex'), name, zone, addresses }
   const issuedAt = Date.now() * 1000
   const command = async (change: CatalogChange, signer: Signer): Promise<Height> =>
     await admin.command(
@@ -234,12 +241,14 @@ async function admit (
       signal
     )
   // a node that has joined before and returns with a new directory announces it itself
-  const asOf = await command({ nodeDescribed: described }, self).catch(async (err: unknown) => {
-    if (!(err instanceof NodeNotFoundError)) {
-      throw err
+  const asOf = await command({ nodeDescribed: { ...described, zone: zone || undefined } }, self).catch(
+    async (err: unknown) => {
+      if (!(err instanceof NodeNotFoundError)) {
+        throw err
+      }
+      return await command({ nodeAdmitted: { peerId, ...described } }, signer)
     }
-    return await command({ nodeAdmitted: { peerId, ...described } }, signer)
-  })
+  )
   const { nodes } = await admin.status(peer, signal)
   const others = nodes.filter(other => other.peerId !== peerId && other.addresses.length > 0).map((
     { peerId, addresses, zone = '' }
@@ -249,7 +258,7 @@ async function admit (
     cluster,
     genesisBytes,
     genesis: decodeGenesis(genesisBytes),
-    nodes: [node, ...others],
+    nodes: [{ ...node, zone: nodes.find(other => other.peerId === peerId)?.zone ?? zone }, ...others],
     isJoined: true,
     asOf,
     ...(checkpoint == null ? {} : { checkpoint })

@@ -4,6 +4,7 @@
 import { LostWatch } from '../cluster/lost-watch.js'
 import { OutageLog } from '../actors/maintenance/outage-log.js'
 import { unlessAborted } from '../base/abort.js'
+import { withNodeNames } from '../base/node-names.js'
 import { activeMembers } from '../placement/holders.js'
 import { describeObstacle } from '../protocols/admin/stop-obstacle.js'
 import { clientOf } from './local-connector.js'
@@ -123,6 +124,7 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
     }
   }),
   ({ membership }) => membership,
+  ({ takeover }) => takeover,
   runtime => new LostWatch(runtime),
   runtime => new OutageLog(runtime),
   ({ removal }) => removal,
@@ -189,6 +191,15 @@ export class NodeCore {
     return this.#parts.host.addresses()
   }
 
+  get name (): string | undefined {
+    return this.#runtime.catalog.member(this.peerId)?.name
+  }
+
+  /** Adds the members' names to their peer ids in a text for people. */
+  withNames (text: string): string {
+    return withNodeNames(text, peerId => this.#runtime.catalog.member(peerId)?.name)
+  }
+
   client (): Client {
     return clientOf(this.#runtime, false)
   }
@@ -206,7 +217,7 @@ export class NodeCore {
     if (!this.#hasStarted) {
       return ['it is starting, or stopping']
     }
-    const { catalogStream, clock, finder, generations, repairer, shards } = this.#runtime
+    const { catalogStream, clock, finder, generations, repairer, shards, takeover } = this.#runtime
     if (!catalogStream.isRead) {
       // the next readiness check tries again
       await unlessAborted(catalogStream.catchUp(), clock.timeout(READ_TIMEOUT_MS)).catch(() => {})
@@ -225,17 +236,20 @@ export class NodeCore {
         ]
         : [],
       ...unsure > 0 ? [`what should be here of ${unsure} streams is still to be found out`] : [],
-      ...soon > 0 ? [`${soon} segments are still to be copied here`] : []
-    ]
+      ...soon > 0 ? [`${soon} segments are still to be copied here`] : [],
+      ...takeover.unready
+    ].map(reason => this.withNames(reason))
   }
 
-  /** Returns the reasons why stopping the node now would leave a stream without a majority; empty if it is safe. */
-  async whyUnstoppable (): Promise<readonly string[]> {
+  /** Returns the reasons against stopping the node now; empty if it is safe. @param reserve - as for `StopCheck` */
+  async whyUnstoppable (reserve: boolean): Promise<readonly string[]> {
     if (!this.#hasStarted) {
       return ['it is starting, or stopping']
     }
 
-    return (await this.#runtime.stopCheck.ownObstacles()).map(describeObstacle)
+    return (await this.#runtime.stopCheck.ownObstacles(reserve)).map(obstacle =>
+      this.withNames(describeObstacle(obstacle))
+    )
   }
 
   /** Starts the node; resolves when it serves requests. If it rejects, `stop` must still be called. */
@@ -246,6 +260,7 @@ export class NodeCore {
   /** Stops serving and releases all resources, the storage last. Idempotent. */
   async stop (): Promise<void> {
     this.#runtime.log('stopping')
+    this.#runtime.stopCheck.stopping()
     await this.#services.stop()
   }
 }

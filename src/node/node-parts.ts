@@ -40,6 +40,8 @@ export interface HostPorts {
 /** The components that a node uses. It closes the storage and stops the host. */
 export interface NodeParts {
   readonly cluster: ClusterFile
+  /** the node's new name @default it keeps the one in the catalog */
+  readonly name?: string
   readonly members: MemberList
   readonly storage: Storage
   readonly signer: Signer

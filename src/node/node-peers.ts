@@ -13,7 +13,14 @@ import type { Members } from '../base/members.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { Network } from '../protocols/wire/network.js'
 import type { Replicator } from '../protocols/replicate/service.js'
-import type { NodeStatus, CatalogSnapshotPart, StopObstacle } from '../protocols/admin/service.js'
+import type {
+  AskHeld,
+  AskObstacles,
+  HeldSegment,
+  NodeStatus,
+  CatalogSnapshotPart,
+  StopObstacle
+} from '../protocols/admin/service.js'
 
 /** Requests that a node sends to others. */
 export interface NodePeers extends ShardPeers {
@@ -22,8 +29,10 @@ export interface NodePeers extends ShardPeers {
   status(peer: string, signal: AbortSignal): Promise<NodeStatus>
   /** Requests the catalog's state at the start of its newest segment. */
   catalogSnapshot(peer: string, from: number | undefined, signal: AbortSignal): Promise<CatalogSnapshotPart | undefined>
-  /** Asks a node about the segments that it is master of and that `leaving` has a shard of. */
-  askObstacles(peer: string, leaving: string, signal: AbortSignal): Promise<readonly StopObstacle[]>
+  /** Asks a node whether it objects to a stop: for the segments that it is master of, or because it stops itself. */
+  askObstacles(peer: string, asked: AskObstacles, signal: AbortSignal): Promise<readonly StopObstacle[]>
+  /** Requests one page of the segments that a node holds or should hold. */
+  askHeld(peer: string, asked: AskHeld, signal: AbortSignal): Promise<readonly HeldSegment[]>
 }
 
 export interface NodePeersOptions {
@@ -41,7 +50,7 @@ export function networkPeers (options: NodePeersOptions): NodePeers {
   const { open } = dialCalls(network, OPEN)
   const { reserve, room, release } = dialCalls(network, RESERVE)
   const { lookup, seals } = dialCalls(network, DIRECTORY)
-  const { attest, status, catalogSnapshot, askObstacles } = dialCalls(network, ADMIN)
+  const { attest, status, catalogSnapshot, askObstacles, askHeld } = dialCalls(network, ADMIN)
   const at = (peerId: string): PeerAddresses => ({ peerId, addresses: options.addressesOf(peerId) })
 
   return {
@@ -74,6 +83,7 @@ export function networkPeers (options: NodePeersOptions): NodePeers {
     },
     status: async (peer, signal) => await status(at(peer), signal),
     catalogSnapshot: async (peer, from, signal) => await catalogSnapshot(at(peer), { from }, signal),
-    askObstacles: async (peer, leaving, signal) => await askObstacles(at(peer), leaving, signal)
+    askObstacles: async (peer, asked, signal) => await askObstacles(at(peer), asked, signal),
+    askHeld: async (peer, asked, signal) => await askHeld(at(peer), asked, signal)
   }
 }

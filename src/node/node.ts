@@ -28,7 +28,7 @@ import { NodeCore } from './node-core.js'
 import { openNodeFolder } from './node-folder.js'
 import { thisProcess } from '../base/process-mark.js'
 import { removeLockHolder, writeLockHolder } from './lock-holder.js'
-import { address, announced, path } from './validators.js'
+import { address, announced, nodeName, path } from './validators.js'
 import type { OptionTable } from '../base/options.js'
 import type { Client } from '../client/index.js'
 import type { CertificateFiles } from '../kafka/certificate-files.js'
@@ -42,6 +42,8 @@ export interface NodeOptions {
   readonly cluster: ClusterFile
   /** the data directory, created by `initCluster` */
   readonly data: string
+  /** a new name for the node, unless another member has it @default it keeps its name */
+  readonly name?: string | undefined
   /** multiaddrs to listen on @default the node's addresses in the cluster file */
   readonly listen?: readonly string[] | undefined
   /**
@@ -129,6 +131,7 @@ const NODE_OPTIONS = new Options(
     cluster:
       objectWith<ClusterFile>('what readClusterFile gives', 'cluster', 'genesisBytes', 'genesis', 'nodes').needed,
     data: path.needed,
+    name: nodeName,
     listen: listOf(address),
     announce: listOf(announced, ADDRESSES_MAX).or([]),
     roomBytes: whole(0),
@@ -177,6 +180,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
   const {
     cluster,
     data,
+    name,
     listen,
     announce,
     roomBytes,
@@ -202,8 +206,10 @@ export async function createNode (options: NodeOptions): Promise<Node> {
   const consoleAt = console == null ? undefined : parseHttpAddress(console)
   const dashboard = consoleDashboard == null ? undefined : checkWebAddress(consoleDashboard)
   const recentLines = new RecentLines()
+  let core: NodeCore | undefined
   const logger = (part: string): Logger =>
-    partLogger(part, line => {
+    partLogger(part, unnamed => {
+      const line = { ...unnamed, node: core?.name, message: core?.withNames(unnamed.message) ?? unnamed.message }
       recentLines.add(line, Math.floor(systemClock.nowMicros() / 1000))
       onLog?.(line)
     })
@@ -218,7 +224,6 @@ export async function createNode (options: NodeOptions): Promise<Node> {
   const metricHistory = new MetricHistory(systemClock, log, meter)
   metricHistory.addProcess()
   const disk = new DiskWatch(storage, { clock: systemClock, log })
-  let core: NodeCore | undefined
   try {
     await noteLockHolder(log, data, { ...lockHolder, addresses: [] })
     const listenOn = listen ?? listenAddresses(self)
@@ -243,6 +248,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
     })
     core = new NodeCore({
       cluster,
+      name,
       members,
       storage,
       signer: signerOf(privateKey),
@@ -274,6 +280,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
             searchForPeers(firstPeers, {
               libp2p: host.libp2p,
               cluster,
+              name: () => core?.name ?? '',
               members,
               addresses: () => host.addresses(),
               incarnation: storage.incarnation,
@@ -297,7 +304,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
             ...disk.trouble == null ? [] : [`the data directory can't be written to: ${disk.trouble}`],
             ...await core?.whyUnready() ?? []
           ],
-          unstoppable: async () => await core?.whyUnstoppable() ?? []
+          unstoppable: async reserve => await core?.whyUnstoppable(reserve) ?? []
         })
     })
     await core.start()

@@ -10,6 +10,7 @@ import { CatalogActor } from '../cluster/catalog.js'
 import { MemberSync } from '../cluster/membership.js'
 import { Removal } from '../cluster/removal.js'
 import { StreamQuota } from '../cluster/stream-quota.js'
+import { Takeover } from '../cluster/takeover.js'
 import { ANNOUNCE_INTERVAL_MS, PUT_AGAIN_MS } from '../directory/directory.js'
 import { StreamExistenceCache } from '../directory/stream-existence-cache.js'
 import { CatalogStream } from './catalog-stream.js'
@@ -50,6 +51,7 @@ export class NodeRuntime extends ShardRuntime {
   readonly clusterFile: ClusterFile
   /** id of the cluster, which is that of its catalog */
   readonly cluster: StreamId
+  readonly nodeName: string | undefined
   readonly members: MemberList
   readonly host: HostPorts
   readonly network: Network
@@ -74,6 +76,7 @@ export class NodeRuntime extends ShardRuntime {
   readonly catalog: CatalogActor
   readonly catalogStream: CatalogStream
   readonly membership: MemberSync
+  readonly takeover: Takeover
   readonly removal: Removal
   readonly quota: StreamQuota
   readonly access: Access
@@ -92,6 +95,7 @@ export class NodeRuntime extends ShardRuntime {
     super({ ...parts, log: parts.logger('node') })
     this.clusterFile = parts.cluster
     this.cluster = parts.cluster.cluster
+    this.nodeName = parts.name
     this.members = parts.members
     this.host = parts.host
     this.network = parts.network
@@ -113,6 +117,7 @@ export class NodeRuntime extends ShardRuntime {
     this.catalog = new CatalogActor(this)
     this.catalogStream = new CatalogStream(this)
     this.membership = new MemberSync(this)
+    this.takeover = new Takeover(this)
     this.removal = new Removal(this)
     this.quota = new StreamQuota(this)
     this.access = new Access(this)

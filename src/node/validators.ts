@@ -2,11 +2,18 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { Validator } from '../base/options.js'
 import { dialable, isAddress } from '../bootstrap/addresses.js'
+import { isNodeName, NODE_NAME_WORDS } from '../chain/index.js'
 
 /** of a file or directory */
 export const path = new Validator<string>(
   'a path',
   value => typeof value === 'string' && value !== '' && !value.includes('\0'),
+  undefined
+)
+
+export const nodeName = new Validator<string>(
+  NODE_NAME_WORDS,
+  value => typeof value === 'string' && isNodeName(value),
   undefined
 )
 

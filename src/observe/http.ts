@@ -36,8 +36,12 @@ export interface MetricsSource {
 export interface HttpOptions extends HttpAddress {
   /** returns the reasons why the node isn't ready; empty if it is */
   readonly unready: () => readonly string[] | Promise<readonly string[]>
-  /** Returns the reasons why stopping the node now would make a stream unavailable; empty if it is safe. */
-  readonly unstoppable: () => readonly string[] | Promise<readonly string[]>
+  /**
+   * Returns the reasons why stopping the node now would make a stream unavailable; empty if it is safe.
+   *
+   * @param reserve - if it is safe, keep other nodes from stopping meanwhile
+   */
+  readonly unstoppable: (reserve: boolean) => readonly string[] | Promise<readonly string[]>
   readonly metrics: MetricsSource
 }
 
@@ -60,8 +64,8 @@ export class HttpEndpoint {
   readonly #waiting = new Set<Socket>()
   /** the timer that closes a connection at its maximum duration */
   readonly #ends = new WeakMap<Socket, NodeJS.Timeout>()
-  /** shared by concurrent requests, because each check asks other nodes */
-  #unstoppable: Promise<readonly string[]> | undefined
+  /** the running checks, by whether they reserve: shared by concurrent requests, because each asks other nodes */
+  readonly #stopChecks = new Map<boolean, Promise<readonly string[]>>()
 
   constructor (options: HttpOptions) {
     this.#options = options
@@ -152,17 +156,20 @@ export class HttpEndpoint {
     )
   }
 
-  /** Waits until the node can be stopped, for up to `waitMs`, and returns the remaining reasons against it. */
-  async #untilStoppable (socket: Socket, waitMs: number): Promise<readonly string[]> {
+  /** Waits until the node can be stopped, as long as the query allows, and returns the remaining reasons against it. */
+  async #untilStoppable (socket: Socket, query: URLSearchParams): Promise<readonly string[]> {
+    const waitMs = waitMsOf(query)
+    const reserve = query.get('reserve') !== 'false'
     if (waitMs > 0) {
       addWithin(this.#waiting, socket, WAITING_MAX)?.destroy()
       this.#closeAfter(socket, waitMs + CONNECTION_TIMEOUT_MS)
     }
     for (const endsAtMs = performance.now() + waitMs;; await delay(ASK_AGAIN_MS)) {
-      this.#unstoppable ??= Promise.resolve(this.#options.unstoppable()).finally(() => {
-        this.#unstoppable = undefined
+      const check = this.#stopChecks.get(reserve) ?? Promise.resolve(this.#options.unstoppable(reserve)).finally(() => {
+        this.#stopChecks.delete(reserve)
       })
-      const reasons = await this.#unstoppable
+      this.#stopChecks.set(reserve, check)
+      const reasons = await check
       if (reasons.length === 0 || performance.now() >= endsAtMs || socket.destroyed) {
         return reasons
       }
@@ -185,7 +192,7 @@ export class HttpEndpoint {
         sendHealth(request, response, await this.#options.unready())
         return
       case '/can-stop':
-        sendHealth(request, response, await this.#untilStoppable(request.socket, waitMsOf(query)))
+        sendHealth(request, response, await this.#untilStoppable(request.socket, new URLSearchParams(query)))
         return
       case '/metrics': {
         const { contentType, text } = await this.#options.metrics.read(request.headers.accept)
@@ -224,8 +231,8 @@ function hangUp (socket: Socket): void {
 }
 
 /** Returns the value of `wait=SECONDS` in a query, in ms. */
-function waitMsOf (query = ''): number {
-  const seconds = Number(new URLSearchParams(query).get('wait'))
+function waitMsOf (query: URLSearchParams): number {
+  const seconds = Number(query.get('wait'))
 
   return seconds > 0 ? Math.min(seconds, WAIT_S_MAX) * 1000 : 0
 }

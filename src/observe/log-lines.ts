@@ -5,6 +5,8 @@ import type { LogLevel } from './levels.js'
 
 export interface LogLine {
   readonly level: LogLevel
+  /** name of the node that logs, once it has one */
+  readonly node?: string | undefined
   /** the component that logs, such as `node`, `members` or `catalog` */
   readonly part: string
   readonly message: string
@@ -22,7 +24,7 @@ export function logLines (
 ): LogSink {
   const { level: least, json, now = () => new Date() } = options
 
-  return ({ level, part, message, stack }) => {
+  return ({ level, node, part, message, stack }) => {
     if (LOG_LEVELS.indexOf(level) > LOG_LEVELS.indexOf(least)) {
       return
     }
@@ -30,7 +32,7 @@ export function logLines (
     // many messages contain text of other nodes: a line break in it must not create a line that looks like the node's
     // own
     const text = json
-      ? JSON.stringify({ time, level, part, message, stack })
+      ? JSON.stringify({ time, level, node, part, message, stack })
       : `${time} ${level} ${part}: ${onOneLine(message)}${
         stack == null ? '' : `\n${stack.replaceAll(/\n\s*/g, '\n    ')}`
       }`

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { InvalidArgumentError } from '../../src/base/errors.js'
-import { nextStep, numberedFounders } from '../../src/bootstrap/founding.js'
+import { nextStep, numberedFounders, waitingHints } from '../../src/bootstrap/founding.js'
 import type { Plan, FounderState } from '../../src/bootstrap/founding.js'
 
 const FOUNDERS = ['a-0', 'a-1', 'a-2']
@@ -58,6 +58,20 @@ describe('nodes that create a cluster together', () => {
     expect(numberedFounders(3, 'pod-7')).to.deep.equal(['pod-0', 'pod-1', 'pod-2'])
     expect(numberedFounders(1, 'laptop')).to.deep.equal(['laptop'])
     expect(() => numberedFounders(3, 'laptop')).to.throw(InvalidArgumentError, 'laptop')
+  })
+
+  it('name the probable cause of a long wait, and its remedy', () => {
+    const hints = (present: string[], withOwnKey: string[] = []): string[] =>
+      waitingHints({ founders: FOUNDERS, present, withOwnKey })
+
+    expect(hints(['a-0', 'a-1'])).to.deep.equal([])
+    expect(hints(['a-1', 'a-2', 'a-3'])).to.deep.equal([
+      'Founders are numbered from 0. If yours are numbered from 1, start all of them with --expect a-1,a-2,a-3'
+    ])
+    expect(hints(['a-0', 'a-1', 'a-1'])).to.deep.equal(['Several nodes are called a-1: give each its own --name'])
+    expect(hints(['a-0'], ['/ip4/10.0.0.2/tcp/1']).join()).to.match(
+      /^The node at \/ip4\/10.0.0.2\/tcp\/1 has the same key/
+    )
   })
 
   it('never create two clusters, whichever nodes are away, restart or lose their data, and create one once all are connected', () => {

@@ -31,7 +31,12 @@ const TICKET = BOB
 const FOLDER = 'ab'.repeat(16)
 const OTHER_FOLDER = 'cd'.repeat(16)
 
-const told = (incarnation = FOLDER, zone = 'left'): { incarnation: Uint8Array, zone: string, addresses: string[] } => ({
+const told = (
+  incarnation = FOLDER,
+  zone = 'left',
+  name = ''
+): { incarnation: Uint8Array, name: string, zone: string, addresses: string[] } => ({
+  name,
   incarnation: Buffer.from(incarnation, 'hex'),
   zone,
   addresses: ['/dns/a/tcp/1']
@@ -60,12 +65,80 @@ describe('the members of a cluster, in its catalog', () => {
       .instanceOf(NodeNotFoundError)
     expect(partOf(state, members).members.get(NODE)).to.deep.equal({
       peerId: NODE,
+      name: 'node-1',
+      number: 1,
       incarnation: FOLDER,
       zone: 'left',
       addresses: ['/dns/a/tcp/1'],
       height: 0
     })
     expect(apply(state, signed(NODE, { nodeDescribed: told('ab') }))[0]).to.be.instanceOf(InvalidArgumentError)
+  })
+
+  describe('have names', () => {
+    const join = (peerId: string, name: string, zone = ''): CatalogCommand =>
+      signed(TICKET, { nodeAdmitted: { peerId, ...told(FOLDER, zone, name) } })
+    const listed = (): string[] =>
+      [...partOf(decodeState(encodeState(state)), members).members.values()]
+        .sort((a, b) => a.number - b.number)
+        .map(({ number, name, peerId, zone, draining, replacedBy }) =>
+          [number, name, peerId, zone, draining == null ? '' : 'draining', replacedBy].filter(Boolean).join(' ')
+        )
+    const drainOf = (peerId: string): number => partOf(state, members).members.get(peerId)!.draining!
+
+    beforeEach(() => {
+      apply(state, signed(NODE, { nodeDescribed: told(FOLDER, '') }), ticket(5), join(ALICE, 'pod-1', 'left'))
+    })
+
+    it('and numbers, which a node without a name is called by', () => {
+      apply(state, signed(NODE, { nodeDescribed: told(FOLDER, '', 'node-3') }), join(STRANGER, ''))
+      expect(listed()).to.deep.equal([`1 node-3 ${NODE}`, `2 pod-1 ${ALICE} left`, `3 node-3-2 ${STRANGER}`])
+    })
+
+    it('that must be valid, and that no member can take from another one', () => {
+      for (const name of ['two words', '-dash', NODE, 'x'.repeat(254)]) {
+        expect(apply(state, join(STRANGER, name))[0], name).to.be.instanceOf(InvalidArgumentError)
+      }
+      apply(state, signed(NODE, { nodeDescribed: told(FOLDER, '', 'pod-1') }))
+      expect(listed()).to.deep.equal([`1 node-1 ${NODE}`, `2 pod-1 ${ALICE} left`])
+    })
+
+    it("under which a new node drains a member, and only that node may then remove it in an operator's place", () => {
+      apply(state, join(STRANGER, 'pod-1'))
+      expect(listed()).to.deep.equal([
+        `1 node-1 ${NODE}`,
+        `2 pod-1 ${STRANGER} left`,
+        `3 pod-1-replaced ${ALICE} left draining ${STRANGER}`
+      ])
+      for (const refused of apply(state, remove(NODE, ALICE, drainOf(ALICE)), remove(STRANGER, NODE, 0))) {
+        expect(refused).to.be.instanceOf(NotAllowedError)
+      }
+      apply(state, remove(STRANGER, ALICE, drainOf(ALICE)))
+      expect(listed()).to.deep.equal([`1 node-1 ${NODE}`, `2 pod-1 ${STRANGER} left`])
+    })
+
+    it('that a member gets back if it returns before it was removed', () => {
+      apply(state, join(STRANGER, 'pod-1'))
+      const late = remove(STRANGER, ALICE, drainOf(ALICE))
+      expect(apply(state, signed(ALICE, { nodeDescribed: told() }), late)[1]).to.be.instanceOf(NotAllowedError)
+      expect(listed()).to.deep.equal([`1 node-1 ${NODE}`, `2 pod-1 ${ALICE} left`, `3 pod-1-2 ${STRANGER} left`])
+    })
+
+    it('whose newest owner completes all takeovers under that name', () => {
+      apply(state, join(STRANGER, 'pod-1'), join(OPERATOR, 'pod-1'))
+      expect(listed().slice(1)).to.deep.equal([
+        `2 pod-1 ${OPERATOR} left`,
+        `3 pod-1-replaced ${ALICE} left draining ${OPERATOR}`,
+        `4 pod-1-replaced-2 ${STRANGER} left draining ${OPERATOR}`
+      ])
+    })
+
+    it('that pass to the node of a replacing ticket, with number and zone', () => {
+      apply(state, ticket(1, START + 60 * SECOND, ALICE))
+      expect(apply(state, join(STRANGER, 'node-1'))[0]).to.be.instanceOf(InvalidArgumentError)
+      apply(state, join(STRANGER, ''))
+      expect(listed()).to.deep.equal([`1 node-1 ${NODE}`, `2 pod-1 ${STRANGER} left`])
+    })
   })
 
   it("are admitted by a ticket as often as it allows, and a retry doesn't count as a use", () => {

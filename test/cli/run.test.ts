@@ -637,7 +637,8 @@ describe('the command line', () => {
       announce: undefined,
       expect: undefined,
       operator: undefined,
-      firstPeers: { name: undefined, joinSecret: undefined, sources: undefined }
+      name: undefined,
+      firstPeers: { joinSecret: undefined, sources: undefined }
     }
     await shell.run('cluster init --nodes 4 dir')
     await shell.run('node --cluster c --data d --listen /a --listen /b')

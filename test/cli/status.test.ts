@@ -49,7 +49,10 @@ describe('the status of a cluster', () => {
       lastTimestamp: 1,
       reason: 'a sector that can not be read '.repeat(10)
     }
-    const text = describeStatus([report(0, [0, 1, 2], [shard]), report(1, [0, 1])], NOW, { isTerminal: true })
+    const text = describeStatus([report(0, [0, 1, 2], [shard]), report(1, [0, 1])], NOW, {
+      isTerminal: true,
+      nameOf: () => undefined
+    })
 
     expect(text.split('\n').filter(line => line.length > 100 && /\s/.test(line.trim()))).to.deep.equal([])
     expect(text).to.match(/…\S{8} +\S+… +3 d +2 of 2 /).and.contain('quarantined *').and.contain(
@@ -74,7 +77,7 @@ describe('the status of a cluster', () => {
       bytes: 1,
       lastTimestamp: 1
     }
-    const text = describeStatus([report(0, [0, 1, 2], [shard])], NOW, { isTerminal: false })
+    const text = describeStatus([report(0, [0, 1, 2], [shard])], NOW, { isTerminal: false, nameOf: () => undefined })
 
     expect(text).to.contain(name).and.contain(peers[0]).and.contain(
       'a-host-with-a-long-name.of-a-site.somewhere.example:4001'
@@ -85,7 +88,9 @@ describe('the status of a cluster', () => {
     const plain = report(0, [0, 1])
     const serving = { peerId: peers[1]!, addresses, status: { ...report(1, [0, 1]).status!, servesKafka: true } }
     const named = (reports: readonly NodeReport[]): readonly string[] =>
-      describeStatus(reports, NOW, { isTerminal: false }).match(/\S+(?= runs without --kafka)/g) ?? []
+      describeStatus(reports, NOW, { isTerminal: false, nameOf: () => undefined }).match(
+        /\S+(?= runs without --kafka)/g
+      ) ?? []
 
     expect(named([plain, serving])).to.deep.equal([peers[0]])
     expect(named([plain])).to.deep.equal([])
@@ -94,11 +99,18 @@ describe('the status of a cluster', () => {
   it('shows whether other nodes can reach a node that does not answer the client', () => {
     const away = { peerId: peers[2]!, addresses, error: new Error('connection refused') }
 
-    expect(describeStatus([report(0, [0, 1, 2]), report(1, [0, 1, 2]), away], NOW, { isTerminal: true })).to.match(
+    expect(
+      describeStatus([report(0, [0, 1, 2]), report(1, [0, 1, 2]), away], NOW, {
+        isTerminal: true,
+        nameOf: () => undefined
+      })
+    ).to.match(
       / 2 of 2 other nodes /
     )
       .and.contain(`…${peers[2]!.slice(-8)}: connection refused`)
-    expect(describeStatus([report(0, [0, 1]), report(1, [0, 1]), away], NOW, { isTerminal: true })).to.contain(
+    expect(
+      describeStatus([report(0, [0, 1]), report(1, [0, 1]), away], NOW, { isTerminal: true, nameOf: () => undefined })
+    ).to.contain(
       'no other node '
     )
   })

@@ -720,7 +720,7 @@ export class FakeConnector implements NodeConnector {
     return []
   }
 
-  async askObstacles (peer: PeerAddresses, _asked: string | undefined, signal: AbortSignal): Promise<StopObstacle[]> {
+  async askObstacles (peer: PeerAddresses, _asked: unknown, signal: AbortSignal): Promise<StopObstacle[]> {
     await this.#reach(peer, signal)
     return []
   }

@@ -53,10 +53,11 @@ describe('nodes that start with empty data directories', () => {
     const node = await createNode({
       cluster,
       data: folder(number),
+      name,
       listen,
       announce,
       repairDelayMs: 2_000,
-      ...isAlone ? {} : { firstPeers: { name, sources, joinSecret } }
+      ...isAlone ? {} : { firstPeers: { sources, joinSecret } }
     })
     nodes.set(number, node)
 
@@ -116,13 +117,43 @@ describe('nodes that start with empty data directories', () => {
     await Promise.all([start(0, { newDirectory: true }), start(3)])
 
     expect(nodes.get(0)!.peerId).to.not.equal(before)
-    const members = (await client!.cluster.nodes()).map(({ peerId }) => peerId)
-    expect(members).to.include.members([...nodes.values()].map(({ peerId }) => peerId)).and.have.length(5)
+    await eventually(
+      'the founder has replaced its former self',
+      async () => (await client!.cluster.nodes()).length === 4
+    )
+    expect((await client!.cluster.nodes()).map(({ name, peerId }) => `${name} ${peerId}`)).to.have.members(
+      [...nodes].map(([number, { peerId }]) => `pod-${number} ${peerId}`)
+    )
     await (await client!.openStream('orders')).append('second')
 
     const { peerId, addresses } = nodes.get(3)!
     expect(addresses).to.deep.equal([`/dns/localhost/tcp/${ports[3]}/p2p/${peerId}`])
     expect((await client!.cluster.nodes()).find(node => node.peerId === peerId)).to.deep.include({ addresses })
+  })
+
+  it('log that their join secret is not that of the cluster, and admit no node with it', async () => {
+    const joinSecret = join(root, 'changed secret')
+    await writeFile(joinSecret, 'another secret of more than thirty-two characters\n')
+    const problem = `${joinSecret}: this is not the cluster's join secret, so new nodes can't join with it`
+    const { listen, announce } = options(3)
+    await nodes.get(3)!.stop()
+    const cluster = await startTogether(folder(3), options(3))
+    const onLog = (line: LogLine): void => {
+      log.push(line)
+    }
+    const changed = await createNode({ cluster, data: folder(3), listen, announce, firstPeers: { joinSecret }, onLog })
+    try {
+      expect(log.filter(({ message }) => message.startsWith(problem)).map(({ level }) => level)).to.deep.equal([
+        'error'
+      ])
+      const joining = startTogether(join(root, 'late'), { name: 'late', sources: [...listen!], joinSecret })
+      expect(await failureOf(joining)).to.be.instanceOf(InvalidArgumentError).with.property('message').that.includes(
+        problem
+      )
+    } finally {
+      await changed.stop()
+      await start(3)
+    }
   })
 
   it('create nothing while the others are down, with an empty data directory or not', async () => {

@@ -394,7 +394,12 @@ describe('unary calls', () => {
         bytes: 65_536,
         lacks: true
       }],
-      askObstacles: async peer => [{ stream: 'orders', number: 3, nodes: [peer ?? 'none'] }],
+      askObstacles: async ({ peer }) => [{
+        reason: 'no-majority',
+        stream: 'orders',
+        number: 3,
+        nodes: [peer ?? 'none']
+      }],
       present: async bytes => bytes.length,
       attest: async () => Buffer.from('a statement'),
       askAccess: async () => [],

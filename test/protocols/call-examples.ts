@@ -34,7 +34,14 @@ const status: NodeStatus = {
   cluster: someId(1),
   addresses: ['/ip4/127.0.0.1/tcp/1'],
   startedAtMs: 1_700_000_000_000,
-  nodes: [{ peerId: 'p2', addresses: ['/ip4/127.0.0.1/tcp/2'], connected: true }],
+  nodes: [{
+    peerId: 'p2',
+    name: 'pod-1',
+    number: 2,
+    replacedBy: 'p3',
+    addresses: ['/ip4/127.0.0.1/tcp/2'],
+    connected: true
+  }],
   roomBytes: 2 ** 45,
   sealed: 12,
   tickets: [
@@ -167,7 +174,10 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
           lacks: false
         }]
       },
-      askObstacles: { request: somePeer(1), answer: [{ stream: 'orders', number: 3, nodes: [somePeer(2)] }] },
+      askObstacles: {
+        request: { peer: somePeer(1), reserve: true, away: [somePeer(2)] },
+        answer: [{ reason: 'no-majority', stream: 'orders', number: 3, nodes: [somePeer(2)] }]
+      },
       introduce: { request: [{ peerId: somePeer(1), addresses: ['/ip4/10.0.0.1/tcp/4001'] }], answer: 1 },
       listErasures: {
         request: { stream: someId(1), after: 7, heights: { from: 3, to: 2 ** 40 } },

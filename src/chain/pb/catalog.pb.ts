@@ -1268,6 +1268,7 @@ export interface NodeAdmitted {
   incarnation: Uint8Array
   zone: string
   addresses: string[]
+  name: string
 }
 
 export namespace NodeAdmitted {
@@ -1302,6 +1303,11 @@ export namespace NodeAdmitted {
           }
         }
 
+        if ((obj.name != null && obj.name !== '')) {
+          w.uint32(42)
+          w.string(obj.name)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -1310,7 +1316,8 @@ export namespace NodeAdmitted {
           peerId: '',
           incarnation: NO_BYTES,
           zone: '',
-          addresses: []
+          addresses: [],
+          name: ''
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -1337,6 +1344,10 @@ export namespace NodeAdmitted {
               }
 
               obj.addresses.push(reader.string())
+              break
+            }
+            case 5: {
+              obj.name = reader.string()
               break
             }
             default: {
@@ -1575,8 +1586,9 @@ export namespace ErasuresDue {
 
 export interface NodeDescribed {
   incarnation: Uint8Array
-  zone: string
+  zone?: string
   addresses: string[]
+  name: string
 }
 
 export namespace NodeDescribed {
@@ -1594,7 +1606,7 @@ export namespace NodeDescribed {
           w.bytes(obj.incarnation)
         }
 
-        if ((obj.zone != null && obj.zone !== '')) {
+        if (obj.zone != null) {
           w.uint32(18)
           w.string(obj.zone)
         }
@@ -1606,14 +1618,19 @@ export namespace NodeDescribed {
           }
         }
 
+        if ((obj.name != null && obj.name !== '')) {
+          w.uint32(34)
+          w.string(obj.name)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
       }, (reader, length, opts = {}) => {
         const obj: any = {
           incarnation: NO_BYTES,
-          zone: '',
-          addresses: []
+          addresses: [],
+          name: ''
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -1636,6 +1653,10 @@ export namespace NodeDescribed {
               }
 
               obj.addresses.push(reader.string())
+              break
+            }
+            case 4: {
+              obj.name = reader.string()
               break
             }
             default: {
@@ -4206,6 +4227,9 @@ export interface MemberRecord {
   height: bigint
   draining?: bigint
   lost?: bigint
+  name: string
+  number: number
+  replacedBy: string
 }
 
 export namespace MemberRecord {
@@ -4255,6 +4279,21 @@ export namespace MemberRecord {
           obj.lost < 0x100000000n ? w.uint64Number(Number(obj.lost)) : w.uint64(obj.lost)
         }
 
+        if ((obj.name != null && obj.name !== '')) {
+          w.uint32(66)
+          w.string(obj.name)
+        }
+
+        if ((obj.number != null && obj.number !== 0)) {
+          w.uint32(72)
+          w.uint32(obj.number)
+        }
+
+        if ((obj.replacedBy != null && obj.replacedBy !== '')) {
+          w.uint32(82)
+          w.string(obj.replacedBy)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -4264,7 +4303,10 @@ export namespace MemberRecord {
           incarnation: NO_BYTES,
           zone: '',
           addresses: [],
-          height: 0n
+          height: 0n,
+          name: '',
+          number: 0,
+          replacedBy: ''
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -4303,6 +4345,18 @@ export namespace MemberRecord {
             }
             case 7: {
               obj.lost = reader.uint64()
+              break
+            }
+            case 8: {
+              obj.name = reader.string()
+              break
+            }
+            case 9: {
+              obj.number = reader.uint32()
+              break
+            }
+            case 10: {
+              obj.replacedBy = reader.string()
               break
             }
             default: {

@@ -739,6 +739,7 @@ export interface Founding {
   operators: string[]
   open: boolean
   joinKey: string
+  names: string[]
 }
 
 export namespace Founding {
@@ -768,6 +769,13 @@ export namespace Founding {
           w.string(obj.joinKey)
         }
 
+        if (obj.names != null && obj.names.length > 0) {
+          for (const value of obj.names) {
+            w.uint32(34)
+            w.string(value)
+          }
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -775,7 +783,8 @@ export namespace Founding {
         const obj: any = {
           operators: [],
           open: false,
-          joinKey: ''
+          joinKey: '',
+          names: []
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -798,6 +807,14 @@ export namespace Founding {
             }
             case 3: {
               obj.joinKey = reader.string()
+              break
+            }
+            case 4: {
+              if (opts.limits?.names != null && obj.names.length === opts.limits.names) {
+                throw new MaxLengthError('Decode error - repeated field "names" had too many elements')
+              }
+
+              obj.names.push(reader.string())
               break
             }
             default: {

@@ -84,7 +84,7 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
         for (const { key, uses, until, replaces, by } of tickets) {
           table.push([
             key,
-            replaces == null ? uses : `1, for ${replaces}`,
+            replaces == null ? uses : `1, for ${context.output.named(replaces)}`,
             until === Number.MAX_SAFE_INTEGER ? '' : formatTime(until),
             by ?? 'the join secret'
           ])

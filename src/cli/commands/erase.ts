@@ -311,7 +311,7 @@ async function showErasures (
     ...(isDue
       ? [
         `${formatCount(report.statements.length, 'node')} stated that all due data is destroyed`,
-        ...report.missing.map(({ peerId, reason }) => `missing: ${peerId}: ${reason}`),
+        ...report.missing.map(({ peerId, reason }) => `missing: ${output.named(peerId)}: ${reason}`),
         ...report.removed.map(peerId =>
           `removed: ${peerId} may still have the data. Delete its data directory, then run: catenary node forget ${peerId}`
         )

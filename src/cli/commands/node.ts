@@ -1,4 +1,4 @@
-import { isPeerId, PEERS_MAX } from '../../chain/index.js'
+import { isNodeName, isPeerId, NODE_NAME_WORDS, PEERS_MAX } from '../../chain/index.js'
 import { checkWebAddress, parseHttpAddress } from '../../observe/http-address.js'
 import { LOG_LEVELS } from '../../observe/levels.js'
 import { describeObstacle } from '../../protocols/admin/stop-obstacle.js'
@@ -8,13 +8,14 @@ import { defineCommand } from '../command.js'
 import { followContext } from '../contexts.js'
 import { introduceNodes } from '../introduce-nodes.js'
 import { checkZone } from '../layout.js'
+import { checkNodeArgument, findNode } from '../node-arguments.js'
 import { formatCount, formatSize } from '../sizes.js'
 import { makeTable } from '../table.js'
 import { expiresOption } from '../ticket-options.js'
 import { UnfinishedError } from '../unfinished-error.js'
 import { UsageError } from '../usage-error.js'
 import type { Argv, Options } from 'yargs'
-import type { Client } from '../../client/index.js'
+import type { Client, StopOptions } from '../../client/index.js'
 import type { NodeArguments } from '../backend.js'
 import type { ClusterContext } from '../command.js'
 import type { Output } from '../terminal.js'
@@ -36,7 +37,7 @@ const withNode = (cli: Argv): Argv<{ id: string }> =>
   cli.positional('id', {
     type: 'string',
     demandOption: true,
-    describe: 'peer id of the node, or at least six characters of its start or end'
+    describe: "name or peer id of the node, or at least six characters of that id's start or end"
   })
 
 export const command = defineCommand('node', 'run a node until Ctrl-C, or manage nodes', {
@@ -59,10 +60,15 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       'can-stop <id>',
       'check whether a node can be stopped now: exits with 0, or with 1 and the reasons why not',
       {
-        options: withNode,
-        run: ({ id }) =>
+        options: cli =>
+          withNode(cli).option('dry-run', {
+            type: 'boolean',
+            default: false,
+            describe: 'only check; otherwise a success keeps all other nodes from passing the check for a minute'
+          }),
+        run: ({ id, dryRun }) =>
           atNode(id, async (peerId, { client, terminal, output }) => {
-            await canStop(client, peerId, terminal.interrupt, output)
+            await canStop(client, peerId, { reserve: !dryRun, signal: terminal.interrupt }, output)
           })
       }
     ),
@@ -72,7 +78,7 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
         await client.cluster.drain(peerId, { signal: terminal.interrupt })
         await output.result(
           { node: peerId, draining: true },
-          `draining ${peerId}. To see the progress: catenary node info ${peerId}`
+          `draining ${output.named(peerId)}. To see the progress: catenary node info ${id}`
         )
       })
     }),
@@ -80,7 +86,7 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       options: withNode,
       run: ({ id }) => atNode(id, async (peerId, { client, terminal, output }) => {
         await client.cluster.resume(peerId, { signal: terminal.interrupt })
-        await output.result({ node: peerId, draining: false }, `cancelled the drain of ${peerId}`)
+        await output.result({ node: peerId, draining: false }, `cancelled the drain of ${output.named(peerId)}`)
       })
     }),
     defineCommand('replace <id>', 'replace a node: prints a ticket for the new one', {
@@ -114,7 +120,7 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
         await client.cluster.remove(peerId, { force, acceptLoss, signal: terminal.interrupt })
         await output.result(
           { node: peerId, removed: true },
-          `removed ${peerId} from the cluster; its data directory was kept`
+          `removed ${output.named(peerId)} from the cluster; its data directory was kept`
         )
       })
     }),
@@ -142,7 +148,11 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       'create a cluster once all expected nodes run with the same options: how many, if their names end in numbers, or their names, separated by commas',
       checkExpected
     ),
-    name: textOption('name', "name of this node for the others [default: the machine's host name]"),
+    name: textOption(
+      'name',
+      "name of this node; a new node with the name of an unreachable one takes over its copies [default: the name that it has; for a new node with --expect the machine's host name, otherwise node-1, node-2 and so on]",
+      checkName
+    ),
     'join-secret': textOption(
       'join-secret',
       'file of a secret shared by the nodes of the cluster; any node that has it can join'
@@ -348,11 +358,11 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     const options: NodeArguments = {
       cluster,
       data,
+      name,
       init,
       join,
       expect,
       firstPeers: {
-        name,
         joinSecret,
         sources: bootstrap,
         ...(etcdCa ?? etcdCert) == null ? {} : { etcd: { ca: etcdCa, cert: etcdCert, key: etcdKey } }
@@ -394,7 +404,7 @@ function ownOptions<T extends Readonly<Record<string, Options>>> (options: T): T
 /**
  * Returns a function that runs `work` with the node's peer id.
  *
- * @param id - all of the peer id, or part of it
+ * @param id - the node's name, its peer id, or part of that
  * @param followsCatalog - first update the context, because the command relies on who is a member
  * @throws {UsageError} if it can't be one
  */
@@ -403,18 +413,22 @@ function atNode (
   work: (peerId: string, context: ClusterContext) => Promise<void>,
   followsCatalog = true
 ): (context: ClusterContext) => Promise<void> {
-  if (!isPeerId(id) && !/^…?[1-9A-HJ-NP-Za-km-z]{6,}$/.test(id)) {
-    throw new UsageError(
-      `<id>: invalid peer id ${id}: give all of it, or at least six characters of its start or end; catenary node list shows them`
-    )
-  }
+  checkNodeArgument(id, '<id>')
 
   return async context => {
     if (followsCatalog) {
       await followContext(context)
     }
-    await work(await peerIdOf(context.client, id, context.terminal.interrupt), context)
+    await work(await findNode(context.client, id, '<id>', context.terminal.interrupt), context)
   }
+}
+
+function checkName (text: string): string {
+  if (!isNodeName(text)) {
+    throw new UsageError(`invalid name ${text}: expected ${NODE_NAME_WORDS}`)
+  }
+
+  return text
 }
 
 /** Parses a number of nodes, or their names. */
@@ -431,49 +445,28 @@ function checkExpected (text: string): number | string[] {
     )
   }
 
-  return Number.isInteger(count) ? count : names
-}
-
-/**
- * Finds the peer id of the node that starts or ends with this text. @throws {UsageError} if there is none, or more than
- * one
- */
-async function peerIdOf (client: Client, part: string, signal: AbortSignal): Promise<string> {
-  if (isPeerId(part)) {
-    return part
-  }
-  const letters = part.replace('…', '')
-  const meant = (await client.cluster.nodes({ signal })).filter(({ peerId }) =>
-    peerId.endsWith(letters) || peerId.startsWith(letters)
-  )
-  if (meant.length !== 1) {
-    throw new UsageError(
-      `<id>: ${
-        meant.length === 0 ? 'no node has' : `${meant.length} nodes have`
-      } a peer id that starts or ends with ${part}: catenary node list shows them`
-    )
-  }
-
-  return meant[0]!.peerId
+  return Number.isInteger(count) ? count : names.map(checkName)
 }
 
 async function listNodes (client: Client, signal: AbortSignal, output: Output): Promise<void> {
   const nodes = await client.cluster.nodes({ signal })
-  const table = makeTable(['node', 'address', 'zone', 'state'])
-  for (const { peerId, addresses, zone = '', connected, draining, lost } of nodes) {
+  const table = makeTable(['name', 'node', 'address', 'zone', 'state'])
+  for (const { name = '', peerId, addresses, zone = '', connected, draining, lost, replacedBy } of nodes) {
+    const leaving = replacedBy == null ? 'draining' : `being replaced by ${output.nameOf(replacedBy) ?? replacedBy}`
     table.push([
+      name,
       peerId,
       addresses.map(shortAddress).join('\n'),
       zone,
-      [connected ? 'up' : 'down', ...draining == null ? [] : ['draining'], ...lost == null ? [] : ['lost']].join(', ')
+      [connected ? 'up' : 'down', ...draining == null ? [] : [leaving], ...lost == null ? [] : ['lost']].join(', ')
     ])
   }
   await output.result({ nodes }, table.toString())
 }
 
 /** @throws {UnfinishedError} with the reasons, if the node can't be stopped, so that scripts can check the exit code */
-async function canStop (client: Client, peerId: string, signal: AbortSignal, output: Output): Promise<void> {
-  const obstacles = await client.cluster.stopObstacles(peerId, { signal })
+async function canStop (client: Client, peerId: string, options: StopOptions, output: Output): Promise<void> {
+  const obstacles = await client.cluster.stopObstacles(peerId, options)
   if (obstacles.length > 0) {
     throw new UnfinishedError(
       new Error(`${peerId} can't be stopped now. Try again in a moment`),
@@ -481,7 +474,7 @@ async function canStop (client: Client, peerId: string, signal: AbortSignal, out
       { node: peerId, canStop: false, obstacles }
     )
   }
-  await output.result({ node: peerId, canStop: true, obstacles }, `${peerId} can be stopped now`)
+  await output.result({ node: peerId, canStop: true, obstacles }, `${output.named(peerId)} can be stopped now`)
 }
 
 async function showNode (client: Client, peerId: string, signal: AbortSignal, output: Output): Promise<void> {
@@ -499,11 +492,13 @@ async function showNode (client: Client, peerId: string, signal: AbortSignal, ou
     ])
   }
   const missing = needed.reduce((sum, { bytes }) => sum + bytes, 0)
-  const state = `${peerId} is ${node?.connected === true ? 'up' : 'down'}${
+  const state = `${output.named(peerId)} is ${node?.connected === true ? 'up' : 'down'}${
     node?.draining == null ? '' : ' and draining'
   }, with ${formatCount(segments, 'segment')} (${formatSize(bytes)})`
   const signers = [...new Set(statements.map(({ statement }) => statement.peerId))]
-  const proof = signers.length === 0 ? '' : `\n\nsigned statements about copies on other nodes: ${signers.join(', ')}`
+  const proof = signers.length === 0
+    ? ''
+    : `\n\nsigned statements about copies on other nodes: ${output.named(signers.join(', '))}`
   await output.result(
     {
       ...node,

@@ -1,3 +1,4 @@
+import { nodeInTable } from '../addresses.js'
 import { defineCommand } from '../command.js'
 import { formatSize } from '../sizes.js'
 import { makeTable } from '../table.js'
@@ -10,7 +11,7 @@ export const command = defineCommand('scrub', 'verify all sealed segments on dis
         type: 'string',
         array: true,
         nargs: 1,
-        describe: 'peer id of a node; can be repeated [default: all nodes]'
+        describe: 'name or peer id of a node; can be repeated [default: all nodes]'
       }),
   run: ({ node: nodes }) => async ({ client, terminal, output }) => {
     const reports = await client.scrub({ nodes, signal: terminal.interrupt })
@@ -23,9 +24,9 @@ export const command = defineCommand('scrub', 'verify all sealed segments on dis
     for (const { peerId, progress, error } of reports) {
       table.push(
         progress == null
-          ? [peerId, { content: error.message, colSpan: 4 }]
+          ? [nodeInTable(peerId, output), { content: error.message, colSpan: 4 }]
           : [
-            peerId,
+            nodeInTable(peerId, output),
             progress.segments < progress.of ? `${progress.segments} of ${progress.of}` : progress.segments,
             formatSize(progress.bytes),
             progress.damaged,

@@ -1,6 +1,7 @@
 import { ClusterUnavailableError } from '../../base/errors.js'
+import { withNodeNames } from '../../base/node-names.js'
 import { hashToId, receiptToJson } from '../../chain/index.js'
-import { peerInTable, shortAddress } from '../addresses.js'
+import { nodeInTable, shortAddress } from '../addresses.js'
 import { everyOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { formatDuration, formatSize, formatTime } from '../sizes.js'
@@ -46,7 +47,7 @@ const NAME_LENGTH = 20
 export function describeStatus (
   reports: readonly NodeReport[],
   nowMs: number,
-  output: Pick<Output, 'isTerminal'>
+  output: Pick<Output, 'isTerminal' | 'nameOf'>
 ): string {
   const { isTerminal } = output
   const nodes = makeTable(['node', 'address', 'uptime', 'peers', 'free', 'open', 'sealed'])
@@ -58,9 +59,9 @@ export function describeStatus (
     const others = status?.nodes.filter(node => node.peerId !== peerId) ?? []
     nodes.push(
       status == null
-        ? [peerInTable(peerId, output), at, { content: `no response; ${seenBy(peerId, reports)}`, colSpan: 5 }]
+        ? [nodeInTable(peerId, output), at, { content: `no response; ${seenBy(peerId, reports)}`, colSpan: 5 }]
         : [
-          peerInTable(peerId, output),
+          nodeInTable(peerId, output),
           at,
           formatDuration(nowMs - status.startedAtMs),
           `${others.filter(({ connected }) => connected).length} of ${others.length}`,
@@ -70,10 +71,10 @@ export function describeStatus (
         ]
     )
     if (error != null) {
-      remarks.push(`could not get the status of ${peerInTable(peerId, output)}: ${error.message}`)
+      remarks.push(`could not get the status of ${nodeInTable(peerId, output)}: ${error.message}`)
     } else if (isKafkaServed && status.servesKafka !== true) {
       remarks.push(
-        `${peerInTable(peerId, output)} runs without --kafka, so Kafka clients can't use the streams that it masters`
+        `${nodeInTable(peerId, output)} runs without --kafka, so Kafka clients can't use the streams that it masters`
       )
     }
   }
@@ -86,7 +87,7 @@ export function describeStatus (
       [
         named,
         number,
-        peerInTable(peerId, output),
+        nodeInTable(peerId, output),
         role,
         epoch,
         end,
@@ -96,7 +97,9 @@ export function describeStatus (
       ].map(String)
     )
     if (reason != null) {
-      remarks.push(`* ${named}, segment ${number} on ${peerInTable(peerId, output)}: ${reason}`)
+      remarks.push(
+        `* ${named}, segment ${number} on ${nodeInTable(peerId, output)}: ${withNodeNames(reason, output.nameOf)}`
+      )
     }
   }
 
@@ -139,14 +142,14 @@ function seenBy (peerId: string, reports: readonly NodeReport[]): string {
 }
 
 /** Lists streams with two certified histories. Empty unless something is seriously wrong. */
-function forksTable (reports: readonly NodeReport[], output: Pick<Output, 'isTerminal'>): string[] {
+function forksTable (reports: readonly NodeReport[], output: Pick<Output, 'isTerminal' | 'nameOf'>): string[] {
   const forks = makeTable(['FORKED STREAM', 'height', 'seen by', 'found', 'epoch', 'below', 'certified block'])
   for (const { peerId, status } of reports) {
     for (const { name, height, foundAt, first, second } of status?.forks ?? []) {
       forks.push([
         name === '' ? first.stream : name,
         height,
-        peerInTable(peerId, output),
+        nodeInTable(peerId, output),
         formatTime(foundAt),
         `${first.epoch}\n${second.epoch}`,
         `${first.end}\n${second.end}`,

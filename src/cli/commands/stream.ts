@@ -13,6 +13,7 @@ import {
 } from '../../chain/index.js'
 import { describeTime } from '../../base/times.js'
 import { named, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
+import { nodeInTable } from '../addresses.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
 import { logPlace } from '../place.js'
@@ -356,12 +357,13 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
     return
   }
 
+  await client.status({ signal }) // reports the names of the nodes
   const facts = makeTable()
   facts.push(
     { name: info.name },
     { stream: info.stream },
     { state: info.locked ? 'locked' : 'open' },
-    { master: info.locked ? '' : info.master?.peerId ?? 'unknown' },
+    { master: info.locked ? '' : info.master == null ? 'unknown' : nodeInTable(info.master.peerId, output) },
     { epoch: info.epoch },
     { end: tail.end },
     { 'last block': tail.token ?? 'none' },
@@ -374,7 +376,7 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
       baseHeight,
       formatTime(baseTimestamp),
       sealed ? 'sealed' : 'open',
-      shards.map(shard => shard.peerId).join('\n')
+      shards.map(shard => nodeInTable(shard.peerId, output)).join('\n')
     ])
   }
   await output.write(`${facts.toString()}\n\n${segments.toString()}\n`)

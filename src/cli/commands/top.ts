@@ -2,7 +2,7 @@ import { everyOption, numberOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { cut, makeTable } from '../table.js'
 import { formatSize } from '../sizes.js'
-import { peerInTable } from '../addresses.js'
+import { nodeInTable } from '../addresses.js'
 import { eachLook } from '../watch.js'
 import type { NodeReport } from '../../client/index.js'
 
@@ -44,7 +44,7 @@ export const command = defineCommand('top', 'show the busiest streams until Ctrl
           Math.round(blocksPerSecond),
           bytesPerSecond == null ? '' : `${formatSize(bytesPerSecond)}/s`,
           end,
-          master == null ? '' : peerInTable(master, output)
+          master == null ? '' : nodeInTable(master, output)
         ])
       }
 

@@ -17,6 +17,8 @@ const NAMED_MAX = 20
 const ATTEST_TIMEOUT_MS = 30_000
 /** limit for a node to dial others, in ms */
 const INTRODUCE_TIMEOUT_MS = 10_000
+/** limit for a node to check whether it can stop, in ms: it asks the others twice */
+const STOP_CHECK_TIMEOUT_MS = 15_000
 
 export interface TicketOptions extends CallOptions {
   /** number of nodes that it admits @default 1 */
@@ -37,6 +39,11 @@ export interface RemoveOptions extends CallOptions {
   readonly force?: boolean | undefined
   /** remove the node even if data is lost with it @default false */
   readonly acceptLoss?: boolean | undefined
+}
+
+export interface StopOptions extends CallOptions {
+  /** if the node can be stopped, no other node passes the check for a minute, or until it has stopped @default true */
+  readonly reserve?: boolean | undefined
 }
 
 /** A segment that still needs a node. */
@@ -75,6 +82,7 @@ export interface Holdings {
 
 type Found = HeldSegment & { readonly holders: Set<string> }
 
+/** The nodes of a cluster. Calls about one node accept its name or its peer id. */
 export class Cluster {
   readonly #context: ClientContext
   readonly #reports: NodeReports
@@ -92,6 +100,11 @@ export class Cluster {
    */
   async nodes (options: CallOptions = {}): Promise<readonly NodeSeen[]> {
     return (await this.#seen(CLUSTER_OPTIONS.nodes.of(options).signal)).nodes
+  }
+
+  /** Returns a node's name, as far as earlier calls such as `nodes` have reported it. Sends no request. */
+  nameOf (peerId: string): string | undefined {
+    return this.#reports.nameOf(peerId)
   }
 
   /**
@@ -169,9 +182,9 @@ export class Cluster {
    * @throws {NodeLossError} if data would be lost with it, unless `acceptLoss` is set
    * @throws {NodeNotFoundError} {@link NotAllowedError}
    */
-  async replace (peerId: string, options: ReplaceOptions = {}): Promise<string> {
+  async replace (node: string, options: ReplaceOptions = {}): Promise<string> {
     const { expiresMs, acceptLoss, signal } = CLUSTER_OPTIONS.replace.of(options)
-    const { connected, draining } = this.#find((await this.#seen(signal)).nodes, peerId)
+    const { peerId, connected, draining } = this.#find((await this.#seen(signal)).nodes, node)
     if (connected && draining == null) {
       throw new InvalidArgumentError(`${peerId} is up: drain it first`)
     }
@@ -208,28 +221,32 @@ export class Cluster {
    *
    * @throws {NodeNotFoundError} {@link NotAllowedError} {@link InvalidArgumentError} if no other node is left
    */
-  async drain (peerId: string, options: CallOptions = {}): Promise<void> {
-    await this.#catalog.command({ nodeDraining: { peerId } }, CLUSTER_OPTIONS.drain.of(options).signal)
+  async drain (node: string, options: CallOptions = {}): Promise<void> {
+    const { signal } = CLUSTER_OPTIONS.drain.of(options)
+    await this.#catalog.command({ nodeDraining: { peerId: await this.#peerIdOf(node, signal) } }, signal)
   }
 
   /** Cancels a drain at any time. @throws {NodeNotFoundError} {@link NotAllowedError} */
-  async resume (peerId: string, options: CallOptions = {}): Promise<void> {
-    await this.#catalog.command({ nodeResumed: { peerId } }, CLUSTER_OPTIONS.resume.of(options).signal)
+  async resume (node: string, options: CallOptions = {}): Promise<void> {
+    const { signal } = CLUSTER_OPTIONS.resume.of(options)
+    await this.#catalog.command({ nodeResumed: { peerId: await this.#peerIdOf(node, signal) } }, signal)
   }
 
   /**
-   * Lists the reasons why stopping a node now, as for a restart, would leave a stream without a majority; empty if it
-   * is safe. Doesn't include streams with fewer than three shards, which pause whenever one of their nodes is down.
+   * Lists the reasons why stopping a node now, as for a restart, would make a stream unavailable; empty if it is
+   * safe, which also reserves the right to stop. Doesn't include streams that pause whenever one of their nodes is
+   * down: writes with fewer than three shards, and reads with a single copy.
    *
    * @throws {NodeNotFoundError} {@link NotAllowedError} {@link UnreachableError} if the node doesn't answer
    */
-  async stopObstacles (peerId: string, options: CallOptions = {}): Promise<readonly StopObstacle[]> {
-    const { signal } = CLUSTER_OPTIONS.stopObstacles.of(options)
+  async stopObstacles (node: string, options: StopOptions = {}): Promise<readonly StopObstacle[]> {
+    const { reserve, signal } = CLUSTER_OPTIONS.stopObstacles.of(options)
 
     return await this.#ask(
-      this.#find((await this.#seen(signal)).nodes, peerId),
-      async (peer, signal) => await this.#context.connector.askObstacles(peer, undefined, signal),
-      signal
+      this.#find((await this.#seen(signal)).nodes, node),
+      async (peer, signal) => await this.#context.connector.askObstacles(peer, { reserve, away: [] }, signal),
+      signal,
+      STOP_CHECK_TIMEOUT_MS
     )
   }
 
@@ -237,8 +254,8 @@ export class Cluster {
    * Lists the segments that would have too few copies without a node, as far as the nodes that answer know; empty once
    * it has drained.
    */
-  async needed (peerId: string, options: CallOptions = {}): Promise<readonly NeededSegment[]> {
-    return (await this.holdings(peerId, options)).needed
+  async needed (node: string, options: CallOptions = {}): Promise<readonly NeededSegment[]> {
+    return (await this.holdings(node, options)).needed
   }
 
   /**
@@ -247,10 +264,10 @@ export class Cluster {
    *
    * @throws {NodeNotFoundError} {@link NotAllowedError} {@link ClusterUnavailableError}
    */
-  async holdings (peerId: string, options: CallOptions = {}): Promise<Holdings> {
+  async holdings (node: string, options: CallOptions = {}): Promise<Holdings> {
     const { signal } = CLUSTER_OPTIONS.holdings.of(options)
 
-    return await this.#holdings(peerId, { isSigned: false, signal })
+    return await this.#holdings(await this.#peerIdOf(node, signal), { isSigned: false, signal })
   }
 
   /** @param isSigned - count only signed copies of other nodes, even if the node doesn't drain */
@@ -324,9 +341,9 @@ export class Cluster {
    * @throws {NodeLossError} with `force`, if data would be lost, unless `acceptLoss` is set
    * @throws {InvalidArgumentError} if it doesn't drain; {@link NodeNotFoundError} {@link NotAllowedError}
    */
-  async remove (peerId: string, options: RemoveOptions = {}): Promise<void> {
+  async remove (node: string, options: RemoveOptions = {}): Promise<void> {
     const { force, acceptLoss, signal } = CLUSTER_OPTIONS.remove.of(options)
-    const { draining } = this.#find((await this.#seen(signal)).nodes, peerId)
+    const { peerId, draining } = this.#find((await this.#seen(signal)).nodes, node)
     if (draining == null && !force) {
       throw new InvalidArgumentError(
         `${peerId} is not draining: drain it first, or use force if it is permanently lost`
@@ -409,10 +426,15 @@ export class Cluster {
     )
   }
 
-  #find (nodes: readonly NodeSeen[], peerId: string): NodeSeen {
-    const found = nodes.find(node => node.peerId === peerId)
+  async #peerIdOf (node: string, signal?: AbortSignal): Promise<string> {
+    return isPeerId(node) ? node : this.#find((await this.#seen(signal)).nodes, node).peerId
+  }
+
+  /** @param node - a name or a peer id */
+  #find (nodes: readonly NodeSeen[], node: string): NodeSeen {
+    const found = nodes.find(({ peerId, name }) => peerId === node || name === node)
     if (found == null) {
-      throw new NodeNotFoundError(peerId)
+      throw new NodeNotFoundError(node)
     }
 
     return found

@@ -5,12 +5,16 @@ import {
   StreamNotFoundError,
   UnknownSegmentError
 } from '../../base/errors.js'
+import { BoundedMap } from '../../base/bounded-map.js'
 import { scrubNode } from './scrub.js'
 import type { SegmentId, StreamId } from '../../chain/index.js'
 import type { NodeStatus, ScrubProgress } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { ScrubOptions } from '../options.js'
+
+/** maximum number of names that are kept, including those of former members */
+const NAMES_MAX = 1024
 
 /** A node's status report, or the error that prevented one. */
 export type NodeReport =
@@ -35,9 +39,16 @@ export type ScrubReport =
 /** Collects reports of all nodes, also of those that only other nodes know. */
 export class NodeReports {
   readonly #context: ClientContext
+  /** names of the members by peer id, as last reported */
+  readonly #names = new BoundedMap<string, string>(NAMES_MAX)
 
   constructor (context: ClientContext) {
     this.#context = context
+  }
+
+  /** Returns the name that a node had in the reports so far. */
+  nameOf (peerId: string): string | undefined {
+    return this.#names.peek(peerId)
   }
 
   /** Returns the status report of every node, or its error. Doesn't wait for an unreachable cluster. */
@@ -66,8 +77,9 @@ export class NodeReports {
   /** Verifies the sealed segments on the nodes' disks, on all nodes concurrently. */
   async scrub ({ nodes, onProgress, signal }: ScrubOptions): Promise<ScrubReport[]> {
     return await this.#context.calls.run(signal, async signal => {
-      const known = (await this.once(signal)).filter(({ peerId }) => nodes == null || nodes.includes(peerId))
-      const missing = nodes?.find(peerId => !known.some(node => node.peerId === peerId))
+      const isMeant = (node: string, { peerId }: NodeReport): boolean => node === peerId || node === this.nameOf(peerId)
+      const known = (await this.once(signal)).filter(report => nodes?.some(node => isMeant(node, report)) ?? true)
+      const missing = nodes?.find(node => !known.some(report => isMeant(node, report)))
       if (missing != null) {
         throw new ClusterUnavailableError(`scrub ${missing}`, [missing], [`${missing} is not known`])
       }
@@ -132,6 +144,11 @@ export class NodeReports {
     try {
       const status = await router.ask(peer, async (peer, signal) => await connector.status(peer, signal), signal)
       metadata.learn(status.nodes)
+      for (const { peerId, name } of status.nodes) {
+        if (name != null) {
+          this.#names.set(peerId, name)
+        }
+      }
       return { peerId, addresses: status.addresses, status }
     } catch (err) {
       signal.throwIfAborted()

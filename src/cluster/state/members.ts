@@ -1,13 +1,16 @@
 /**
  * The cluster's nodes, as defined by its genesis and later commands. This is the desired state, and nothing here waits.
- * The caller of `NodeRemoved` has to check before that the node can leave without data loss (`cluster/leaving.ts`).
+ * The caller of `NodeRemoved` has to check before that the node can leave without data loss (`Cluster.remove`).
  */
 import { CatalogFullError, InvalidArgumentError, NodeNotFoundError, NotAllowedError } from '../../base/errors.js'
 import {
   fromHex,
   fromText,
   isIncarnation,
+  isNodeName,
   isPeerId,
+  NODE_NAME_LENGTH_MAX,
+  NODE_NAME_WORDS,
   NODE_ZONE_BYTES_MAX,
   PEERS_MAX,
   toHex,
@@ -37,12 +40,18 @@ const LOST_PART = 1 / 3
 
 /** A node in the catalog. Its incarnation is empty until the genesis or the node itself has stated it. */
 export interface MemberRecord extends Member {
+  /** unique among the members */
+  readonly name: string
+  /** unique among the members, and small: counts from 1. Kafka clients know the node by it */
+  readonly number: number
   /** height of its admission; 0: it is in the genesis */
   readonly height: Height
   /** height of the command that started its drain */
   readonly draining?: Height
   /** height of the command that declared it lost */
   readonly lost?: Height
+  /** peer id of the node that has joined under its name, and removes it once it has drained */
+  readonly replacedBy?: string
 }
 
 export interface Ticket {
@@ -75,10 +84,12 @@ export const members: CatalogModule<MembersState> = {
   // every peer that may write to the catalog is a node; those without a shard of it have no known address yet
   start: ({ descriptor: { shards, settings }, founding }) => ({
     members: new Map(
-      settings.writers.filter(isPeerId).map(peerId => {
+      settings.writers.filter(isPeerId).map((peerId, index) => {
         const shard = shards.find(shard => shard.peerId === peerId)
         return [peerId, {
           peerId,
+          name: founding?.names?.[index] ?? defaultName(index + 1),
+          number: index + 1,
           incarnation: shard?.incarnation ?? '',
           zone: shard?.zone ?? '',
           addresses: [],
@@ -93,7 +104,11 @@ export const members: CatalogModule<MembersState> = {
   }),
 
   commands: {
-    /** Admits a node. A retry of the same node also succeeds, and doesn't use up another admission. */
+    /**
+     * Admits a node. A retry of the same node also succeeds, and doesn't use up another admission. A node that replaces
+     * another one inherits its name, number and zone. If only the name says so, no operator has checked what is lost
+     * with the other node, so that one is drained and not removed.
+     */
     nodeAdmitted: (part, { peerId, ...told }, standing) => {
       const ticket = part.tickets.get(standing.author)
       const before = part.members.get(peerId)
@@ -110,12 +125,40 @@ export const members: CatalogModule<MembersState> = {
       if (before != null && before.incarnation === described.incarnation) {
         return () => {}
       }
-      if (part.members.size >= PEERS_MAX && before == null && !part.members.has(ticket?.replaces ?? '')) {
+      const replaced = part.members.get(ticket?.replaces ?? '')
+      const namesake = memberNamed(part, told.name)
+      const predecessor = before ?? replaced ?? namesake
+      if (namesake != null && namesake !== predecessor) {
+        return new InvalidArgumentError(`The name ${told.name} belongs to ${namesake.peerId}: choose another one`)
+      }
+      if (part.members.size >= PEERS_MAX && before == null && replaced == null) {
         return new CatalogFullError('nodes', PEERS_MAX)
       }
 
       return () => {
-        part.members.set(peerId, { ...described, height: standing.height })
+        const number = predecessor?.number ?? freeNumber(part)
+        part.members.set(peerId, {
+          ...described,
+          name: told.name || (predecessor?.name ?? freeName(part, defaultName(number))),
+          number,
+          zone: described.zone || (predecessor?.zone ?? ''),
+          height: standing.height
+        })
+        if (namesake != null && namesake !== before && namesake !== replaced) {
+          part.members.set(namesake.peerId, {
+            ...namesake,
+            name: freeName(part, namesake.name, '-replaced'),
+            number: freeNumber(part),
+            draining: namesake.draining ?? standing.height,
+            replacedBy: peerId
+          })
+        }
+        // the new node also completes the takeovers that its predecessor had begun
+        for (const member of part.members.values()) {
+          if (predecessor != null && member.replacedBy === predecessor.peerId) {
+            part.members.set(member.peerId, { ...member, replacedBy: peerId })
+          }
+        }
         part.changedAt = standing.height + 1
         part.removed.delete(peerId)
         part.forgotten.delete(peerId)
@@ -130,18 +173,24 @@ export const members: CatalogModule<MembersState> = {
 
     /**
      * Updates a node's description. A node with a new data directory has lost its former segments. It no longer counts
-     * as lost.
+     * as lost, and if another node has joined under its name meanwhile, it gets its name and number back and stays.
      */
     nodeDescribed: (part, told, { author, height }) => {
       const before = part.members.get(author)
-      const described = before == null ? new NodeNotFoundError(author) : descriptionOf(author, told)
+      const described = before == null
+        ? new NodeNotFoundError(author)
+        : descriptionOf(author, { ...told, zone: told.zone ?? before.zone })
 
       return described instanceof Error
         ? described
         : () => {
-          const { lost, ...known } = before!
-          part.members.set(author, { ...known, ...described })
-          if (lost != null || described.incarnation !== known.incarnation || described.zone !== known.zone) {
+          const { lost, ...known } = before!.replacedBy == null ? before! : reinstate(part, before!)
+          const name = told.name === '' || memberNamed(part, told.name) != null ? known.name : told.name
+          part.members.set(author, { ...known, ...described, name })
+          if (
+            lost != null || before!.replacedBy != null || described.incarnation !== known.incarnation ||
+            described.zone !== known.zone
+          ) {
             part.changedAt = height + 1
           }
         }
@@ -176,7 +225,7 @@ export const members: CatalogModule<MembersState> = {
       }
 
       return () => {
-        const { draining: _, ...resumed } = member
+        const { draining: _, replacedBy: __, ...resumed } = member
         part.members.set(peerId, resumed)
         part.changedAt = standing.height + 1
         // the node stays, so its replacement can no longer join
@@ -213,7 +262,8 @@ export const members: CatalogModule<MembersState> = {
 
     nodeRemoved: (part, { peerId, draining }, standing) => {
       const member = part.members.get(peerId)
-      const wrong = checkOperator(standing)
+      const isTakeover = member?.replacedBy === standing.author && standing.isNode(standing.author)
+      const wrong = isTakeover ? undefined : checkOperator(standing)
       if (wrong != null || member == null) {
         return wrong ?? new NodeNotFoundError(peerId)
       }
@@ -306,7 +356,8 @@ export const members: CatalogModule<MembersState> = {
       addresses: [...member.addresses],
       height: BigInt(member.height),
       draining: member.draining == null ? undefined : BigInt(member.draining),
-      lost: member.lost == null ? undefined : BigInt(member.lost)
+      lost: member.lost == null ? undefined : BigInt(member.lost),
+      replacedBy: member.replacedBy ?? ''
     }])),
     removed: [...removed.keys()].sort(),
     removedAt: [...removed].sort(([a], [b]) => a < b ? -1 : 1).map(([, height]) => BigInt(height)),
@@ -317,14 +368,18 @@ export const members: CatalogModule<MembersState> = {
 
   decode: bytes => {
     const { members, removed, removedAt, forgotten, tickets, changedAt } = PbMembersPart.decode(bytes)
+    if (members.some(({ number }) => number === 0)) {
+      throw new InvalidArgumentError('it was written by an earlier build of Catenary, whose nodes had no names')
+    }
 
     return {
-      members: new Map(members.map(({ incarnation, height, draining, lost, ...member }) => [member.peerId, {
+      members: new Map(members.map(({ incarnation, height, draining, lost, replacedBy, ...member }) => [member.peerId, {
         ...member,
         incarnation: toHex(incarnation),
         height: toSafeInteger(height, 'height'),
         ...(draining == null ? {} : { draining: toSafeInteger(draining, 'draining') }),
-        ...(lost == null ? {} : { lost: toSafeInteger(lost, 'lost') })
+        ...(lost == null ? {} : { lost: toSafeInteger(lost, 'lost') }),
+        ...(replacedBy === '' ? {} : { replacedBy })
       }])),
       removed: new Map(removed.map((peerId, index) => [peerId, toSafeInteger(removedAt[index] ?? 0n, 'removed at')])),
       forgotten: new Set(forgotten),
@@ -334,6 +389,52 @@ export const members: CatalogModule<MembersState> = {
       changedAt: toSafeInteger(changedAt, 'changed at')
     }
   }
+}
+
+/** Returns the member with this name. */
+export function memberNamed ({ members }: MembersState, name: string): MemberRecord | undefined {
+  return [...members.values()].find(member => member.name === name)
+}
+
+function defaultName (number: number): string {
+  return `node-${number}`
+}
+
+/** Returns a name that no member has: the stem with the suffix, and a count if necessary. */
+function freeName (part: MembersState, stem: string, suffix = ''): string {
+  for (let count = 1;; count++) {
+    const end = count === 1 ? suffix : `${suffix}-${count}`
+    const name = stem.slice(0, NODE_NAME_LENGTH_MAX - end.length) + end
+    if (memberNamed(part, name) == null) {
+      return name
+    }
+  }
+}
+
+/** Returns the lowest number that no member has. */
+function freeNumber ({ members }: MembersState): number {
+  const taken = new Set([...members.values()].map(({ number }) => number))
+  let number = 1
+  while (taken.has(number)) {
+    number++
+  }
+
+  return number
+}
+
+/** Cancels the takeover of a member that has returned, and returns its new record. Its successor stays a member. */
+function reinstate (part: MembersState, { replacedBy, draining: _, ...member }: MemberRecord): MemberRecord {
+  const successor = part.members.get(replacedBy!)
+  if (successor == null) {
+    return member
+  }
+  part.members.set(successor.peerId, {
+    ...successor,
+    name: freeName(part, successor.name),
+    number: member.number
+  })
+
+  return { ...member, name: successor.name, number: successor.number }
 }
 
 /** Returns true if another one of this many nodes can be declared lost. */
@@ -394,11 +495,14 @@ function checkOperator ({ author, cluster, timestamp, part }: ApplyContext): Cat
 
 function descriptionOf (
   peerId: string,
-  { incarnation, zone, addresses }: { incarnation: Uint8Array, zone: string, addresses: string[] }
+  { incarnation, name, zone, addresses }: { incarnation: Uint8Array, name: string, zone: string, addresses: string[] }
 ): Member | InvalidArgumentError {
   const hex = toHex(incarnation)
   if (!isPeerId(peerId) || !isIncarnation(hex)) {
     return new InvalidArgumentError(`invalid node ${peerId} (${hex}): expected an Ed25519 peer id and 32 hex digits`)
+  }
+  if (name !== '' && !isNodeName(name)) {
+    return new InvalidArgumentError(`invalid name of node ${peerId}: expected ${NODE_NAME_WORDS}`)
   }
   if (
     fromText(zone).length > NODE_ZONE_BYTES_MAX || addresses.length > ADDRESSES_MAX ||

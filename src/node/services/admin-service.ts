@@ -37,6 +37,7 @@ import { decodeState, rejectionReason } from '../../cluster/state/catalog-state.
 import { quotaOwnerOf } from '../../cluster/state/streams.js'
 import { checkErasable, listedErasures } from './erasures.js'
 import { heldBy } from './held-segments.js'
+import { checkNameIsFree } from './name-check.js'
 import { JUDGED_AT_ONCE, judged, NodeStatusReader } from './node-status.js'
 import { nextTurn } from '../../base/clock.js'
 import type { CatenaryError } from '../../base/errors.js'
@@ -60,6 +61,7 @@ import type {
   AccessEntry,
   AskAccess,
   AskHeld,
+  AskObstacles,
   CatalogSnapshotRequest,
   ChangeStreamRequest,
   CreateStreamRequest,
@@ -322,6 +324,9 @@ export class NodeAdminService implements AdminService {
     if (command.change.erasureRequested != null) {
       await checkErasable(command.change.erasureRequested, this.#options)
     }
+    if (command.change.nodeAdmitted != null) {
+      await checkNameIsFree(command.change.nodeAdmitted, signed.author, this.#options)
+    }
     const named = streamId?.length === HASH_BYTES ? catalog.byStream(hashToId(streamId)) : catalog.byName(pattern)
     this.#countChange(signed.author, named, pattern, bytes.length)
 
@@ -370,10 +375,10 @@ export class NodeAdminService implements AdminService {
     return await heldBy(asked, this.#options)
   }
 
-  async askObstacles (peer: string | undefined): Promise<readonly StopObstacle[]> {
+  async askObstacles ({ peer, reserve, away }: AskObstacles): Promise<readonly StopObstacle[]> {
     const { stopCheck } = this.#options
 
-    return await (peer == null ? stopCheck.ownObstacles() : stopCheck.obstaclesTo(peer))
+    return await (peer == null ? stopCheck.ownObstacles(reserve) : stopCheck.obstaclesTo({ peer, reserve, away }))
   }
 
   async introduce (nodes: readonly PeerAddresses[]): Promise<number> {

@@ -75,14 +75,17 @@ export class NodeStatusReader {
       addresses: host.addresses(),
       startedAtMs: this.#startedAtMs,
       nodes: members.all().map(({ peerId, addresses, zone }) => {
-        const { draining, lost } = records.get(peerId) ?? {}
+        const { name, number, draining, lost, replacedBy } = records.get(peerId) ?? {}
         return {
           peerId,
+          name,
+          number,
           addresses: peerId === self ? host.addresses() : addresses,
           connected: peerId === self || peers.isUp(peerId),
           zone,
           draining,
-          lost
+          lost,
+          replacedBy
         }
       }),
       roomBytes: storage.roomBytes,

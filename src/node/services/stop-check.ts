@@ -1,64 +1,139 @@
-/** Checks whether a node can be stopped now: every segment that it has a shard of must keep a majority without it. */
+/**
+ * Checks whether a node can be stopped now: without it, every open segment must keep a majority and every sealed one a
+ * copy, and no other node may be about to stop.
+ */
 import { majority } from '../../chain/index.js'
-import { shardsWanted } from '../../placement/holders.js'
+import { holdersOf, shardsWanted } from '../../placement/holders.js'
+import { HELD_PAGE } from '../../protocols/admin/calls.js'
+import { StopReservation } from './stop-reservation.js'
+import type { SealedSegments } from '../../actors/archive/sealed-segments.js'
+import type { SegmentList } from '../../actors/archive/segment-list.js'
+import type { SegmentId } from '../../chain/index.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { NodePeers } from '../node-peers.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Clock } from '../../base/clock.js'
-import type { StopObstacle } from '../../protocols/admin/service.js'
+import type { AskObstacles, StopObstacle } from '../../protocols/admin/service.js'
 
 /** How long a shard may take to store the currently committed blocks, in ms. An up-to-date shard needs a few ms. */
 const CATCH_UP_MS = 1_000
 const LOOK_EVERY_MS = 50
 const ASK_TIMEOUT_MS = 3_000
+/** maximum number of sealed segments that are reported: there may be thousands, for the same reason */
+const LAST_COPIES_MAX = 20
 
 export interface StopCheckOptions {
   /** peer id of this node */
   readonly self: string
   readonly shards: Pick<ShardManager, 'owners' | 'unopened'>
-  readonly peers: Pick<NodePeers, 'isUp' | 'members' | 'askObstacles'>
+  readonly peers: Pick<NodePeers, 'isUp' | 'members' | 'askObstacles' | 'askHeld'>
+  readonly segments: Pick<SegmentList, 'all'>
+  readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly catalog: Pick<CatalogActor, 'nameOf'>
   readonly clock: Clock
 }
 
 export class StopCheck {
   readonly #options: StopCheckOptions
+  readonly #reservation: StopReservation
 
   constructor (options: StopCheckOptions) {
     this.#options = options
+    this.#reservation = new StopReservation(options.self, options.clock)
+  }
+
+  /** Records that this node is stopping, so that it objects to the stop of any other one. */
+  stopping (): void {
+    this.#reservation.keep()
   }
 
   /**
-   * Returns the reasons against stopping this node now; empty if it is safe. Asks the masters of its segments, because
-   * only they know the progress of the other shards.
+   * Returns the reasons against stopping this node now; empty if it is safe.
+   *
+   * @param reserve - if it is safe, no other node passes this check for a minute, or until this one has stopped
    */
-  async ownObstacles (): Promise<readonly StopObstacle[]> {
-    const { self, shards, peers, clock } = this.#options
+  async ownObstacles (reserve: boolean): Promise<readonly StopObstacle[]> {
+    const { self, shards } = this.#options
     if (shards.unopened.size > 0) {
-      return [{ stream: '', number: 0, nodes: [self] }]
+      return [obstacleOf('no-answer', self)]
     }
-    const masters = new Set([...shards.owners].filter(isOpen).flatMap(({ master }) => master ?? []))
-    masters.delete(self)
-    const [own, ...others] = await Promise.all([
-      this.obstaclesTo(self),
-      ...[...masters].map(async master => {
-        try {
-          return peers.isUp(master) ? await peers.askObstacles(master, self, clock.timeout(ASK_TIMEOUT_MS)) : []
-        } catch {
-          return [{ stream: '', number: 0, nodes: [master] }]
-        }
-      })
+    // only a node that could stop competes for the reservation, so that one that can't doesn't keep the others waiting
+    const obstacles = await this.#askAll(false)
+
+    return obstacles.length > 0 || !reserve
+      ? obstacles
+      : await this.#reservation.acquire(async () => await this.#askAll(true), rival => obstacleOf('reserved', rival))
+  }
+
+  /** Returns this node's reasons against stopping another one. */
+  async obstaclesTo ({ peer, reserve, away }: Required<AskObstacles>): Promise<readonly StopObstacle[]> {
+    return this.#reservation.objectsTo(peer, reserve)
+      ? [obstacleOf('reserved', this.#options.self)]
+      : await this.#withoutMajority(peer, away)
+  }
+
+  /**
+   * Asks all connected nodes: only masters know the progress of the other shards. A node that can't be asked may be
+   * about to stop, so nothing that it holds counts.
+   */
+  async #askAll (reserve: boolean): Promise<StopObstacle[]> {
+    const { self, peers, clock } = this.#options
+    const others = peers.members().map(({ peerId }) => peerId).filter(peer => peer !== self)
+    const connected = others.filter(peer => peers.isUp(peer))
+    const away = others.filter(peer => !connected.includes(peer))
+    const obstacles = await Promise.all([
+      this.#withoutMajority(self, away),
+      ...connected.map(async peer =>
+        await peers.askObstacles(peer, { peer: self, reserve, away }, clock.timeout(ASK_TIMEOUT_MS))
+          .catch(() => [obstacleOf('no-answer', peer)])
+      ),
+      this.#lastCopies(connected)
     ])
 
-    return [...own, ...others.flat()]
+    return obstacles.flat()
+  }
+
+  /**
+   * Returns the sealed segments of which none of these nodes has a copy, although another node should have one. A
+   * stream with a single copy can't be read during any restart, whenever it happens.
+   */
+  async #lastCopies (connected: readonly string[]): Promise<StopObstacle[]> {
+    const { self, segments, sealedSegments, peers, catalog, clock } = this.#options
+    const members = peers.members()
+    const onlyHere = new Map<SegmentId, StopObstacle>()
+    for (const listed of segments.all()) {
+      const { segment, stream, number } = listed
+      const nodes = holdersOf(listed, members).map(({ peerId }) => peerId).filter(peer => peer !== self)
+      if (nodes.length > 0 && sealedSegments.serves(segment)) {
+        onlyHere.set(segment, { reason: 'last-copy', stream: catalog.nameOf(stream) ?? stream, number, nodes })
+      }
+    }
+
+    const silent = await Promise.all(connected.map(async peer => {
+      try {
+        for (let after: SegmentId | undefined; onlyHere.size > 0;) {
+          const page = await peers.askHeld(peer, { peer, after }, clock.timeout(ASK_TIMEOUT_MS))
+          page.filter(({ isOpen, isHere }) => isHere && !isOpen).forEach(({ segment }) => onlyHere.delete(segment))
+          if (page.length < HELD_PAGE) {
+            break
+          }
+          after = page.at(-1)!.segment
+        }
+        return []
+      } catch {
+        return [obstacleOf('no-answer', peer)]
+      }
+    }))
+
+    return onlyHere.size === 0 ? [] : [...silent.flat(), ...[...onlyHere.values()].slice(0, LAST_COPIES_MAX)]
   }
 
   /**
    * Returns the segments that would have no majority without a node, as far as this node knows: those that it is master
    * of, or that have no master.
    */
-  async obstaclesTo (peer: string): Promise<readonly StopObstacle[]> {
+  async #withoutMajority (peer: string, away: readonly string[]): Promise<readonly StopObstacle[]> {
     const { shards, clock, catalog } = this.#options
     const untilMs = clock.nowMs() + CATCH_UP_MS
     const asked = [...shards.owners].filter(owner => isOpen(owner) && owner.shardIndexOf(peer) !== -1).map(owner => ({
@@ -67,11 +142,10 @@ export class StopCheck {
     }))
 
     for (;;) {
-      const obstacles = asked.flatMap(({ owner, end }) => {
-        const nodes = isOpen(owner) ? this.#missing(owner, peer, end) : undefined
-        return nodes == null
-          ? []
-          : [{ stream: catalog.nameOf(owner.stream) ?? owner.stream, number: owner.descriptor.number, nodes }]
+      const obstacles = asked.flatMap(({ owner, end }): StopObstacle[] => {
+        const nodes = isOpen(owner) ? this.#missing(owner, peer, away, end) : undefined
+        const stream = catalog.nameOf(owner.stream) ?? owner.stream
+        return nodes == null ? [] : [{ reason: 'no-majority', stream, number: owner.descriptor.number, nodes }]
       })
       if (obstacles.length === 0 || clock.nowMs() >= untilMs) {
         return obstacles
@@ -81,7 +155,7 @@ export class StopCheck {
   }
 
   /** Returns the nodes whose shards are missing for a majority without `peer`; undefined if there is a majority. */
-  #missing (owner: SegmentOwner, peer: string, end: number): string[] | undefined {
+  #missing (owner: SegmentOwner, peer: string, away: readonly string[], end: number): string[] | undefined {
     const { peers } = this.#options
     const { descriptor: { shards, settings } } = owner
     // with fewer than three shards every restart causes a pause, whenever it happens
@@ -89,13 +163,14 @@ export class StopCheck {
       return undefined
     }
     if (owner.role !== 'master') {
-      return owner.isServed ? undefined : []
+      // a master that the stopping node can't ask may be about to stop, too
+      return owner.isServed && !away.includes(owner.master ?? '') ? undefined : []
     }
 
     const { lag, end: ownEnd } = owner.status
     const missing = shards.filter(({ peerId }, shard) =>
       peerId !== peer && shard !== owner.self &&
-      (owner.lost.has(shard) || !peers.isUp(peerId) || ownEnd - (lag[shard] ?? Infinity) < end)
+      (owner.lost.has(shard) || !peers.isUp(peerId) || away.includes(peerId) || ownEnd - (lag[shard] ?? Infinity) < end)
     )
 
     return shards.length - 1 - missing.length >= majority(shards.length)
@@ -107,4 +182,8 @@ export class StopCheck {
 /** Returns true for a shard of a segment that is still written to. */
 function isOpen (owner: SegmentOwner): boolean {
   return owner.certificate == null && !owner.hasNext
+}
+
+function obstacleOf (reason: 'reserved' | 'no-answer', node: string): StopObstacle {
+  return { reason, stream: '', number: 0, nodes: [node] }
 }

@@ -2830,6 +2830,9 @@ export interface NodeSeen {
   zone: string
   draining?: bigint
   lost?: bigint
+  name: string
+  number: number
+  replacedBy: string
 }
 
 export namespace NodeSeen {
@@ -2874,6 +2877,21 @@ export namespace NodeSeen {
           obj.lost < 0x100000000n ? w.uint64Number(Number(obj.lost)) : w.uint64(obj.lost)
         }
 
+        if ((obj.name != null && obj.name !== '')) {
+          w.uint32(58)
+          w.string(obj.name)
+        }
+
+        if ((obj.number != null && obj.number !== 0)) {
+          w.uint32(64)
+          w.uint32(obj.number)
+        }
+
+        if ((obj.replacedBy != null && obj.replacedBy !== '')) {
+          w.uint32(74)
+          w.string(obj.replacedBy)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -2882,7 +2900,10 @@ export namespace NodeSeen {
           peerId: '',
           addresses: [],
           connected: false,
-          zone: ''
+          zone: '',
+          name: '',
+          number: 0,
+          replacedBy: ''
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -2917,6 +2938,18 @@ export namespace NodeSeen {
             }
             case 6: {
               obj.lost = reader.uint64()
+              break
+            }
+            case 7: {
+              obj.name = reader.string()
+              break
+            }
+            case 8: {
+              obj.number = reader.uint32()
+              break
+            }
+            case 9: {
+              obj.replacedBy = reader.string()
               break
             }
             default: {
@@ -3092,6 +3125,8 @@ export namespace Attest {
 
 export interface AskObstacles {
   peerId: string
+  reserve: boolean
+  away: string[]
 }
 
 export namespace AskObstacles {
@@ -3109,12 +3144,26 @@ export namespace AskObstacles {
           w.string(obj.peerId)
         }
 
+        if ((obj.reserve != null && obj.reserve !== false)) {
+          w.uint32(16)
+          w.bool(obj.reserve)
+        }
+
+        if (obj.away != null && obj.away.length > 0) {
+          for (const value of obj.away) {
+            w.uint32(26)
+            w.string(value)
+          }
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
       }, (reader, length, opts = {}) => {
         const obj: any = {
-          peerId: ''
+          peerId: '',
+          reserve: false,
+          away: []
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -3125,6 +3174,18 @@ export namespace AskObstacles {
           switch (tag >>> 3) {
             case 1: {
               obj.peerId = reader.string()
+              break
+            }
+            case 2: {
+              obj.reserve = reader.bool()
+              break
+            }
+            case 3: {
+              if (opts.limits?.away != null && obj.away.length === opts.limits.away) {
+                throw new MaxLengthError('Decode error - repeated field "away" had too many elements')
+              }
+
+              obj.away.push(reader.string())
               break
             }
             default: {
@@ -3222,6 +3283,7 @@ export interface StopObstacle {
   stream: string
   number: bigint
   nodes: string[]
+  reason: string
 }
 
 export namespace StopObstacle {
@@ -3251,6 +3313,11 @@ export namespace StopObstacle {
           }
         }
 
+        if ((obj.reason != null && obj.reason !== '')) {
+          w.uint32(34)
+          w.string(obj.reason)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -3258,7 +3325,8 @@ export namespace StopObstacle {
         const obj: any = {
           stream: '',
           number: 0n,
-          nodes: []
+          nodes: [],
+          reason: ''
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -3281,6 +3349,10 @@ export namespace StopObstacle {
               }
 
               obj.nodes.push(reader.string())
+              break
+            }
+            case 4: {
+              obj.reason = reader.string()
               break
             }
             default: {

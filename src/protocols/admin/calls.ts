@@ -10,7 +10,7 @@ import {
 } from '../../chain/index.js'
 import { defineCall, defineCalls, messageOf } from '../wire/calls.js'
 import { ERASURES_PAGE, listErasures, stateErased } from './erasure-calls.js'
-import { hexField, idField, integerField, NOTHING } from '../wire/fields.js'
+import { choiceField, hexField, idField, integerField, NOTHING } from '../wire/fields.js'
 import { AdminAnswer as PbAnswer, AdminRequest as PbRequest } from './admin.pb.js'
 import { ADDRESSES_MAX, FORKS_MAX, LISTED_MAX, statusFromPb, statusToPb, TICKETS_MAX } from './status-codec.js'
 import type { Height, Settings, StreamId, Timestamp } from '../../chain/index.js'
@@ -25,6 +25,7 @@ import type {
   AccessEntry,
   AskAccess,
   AskHeld,
+  AskObstacles,
   CatalogSnapshotRequest,
   ChangeStreamRequest,
   CreateStreamRequest,
@@ -46,6 +47,7 @@ import type {
 export const HELD_PAGE = 4096
 /** most segments in an answer: an operator gains nothing from more */
 const OBSTACLES_MAX = 100
+const STOP_REASONS: ReadonlyArray<StopObstacle['reason']> = ['no-majority', 'last-copy', 'reserved', 'no-answer']
 
 /**
  * Creates a stream. Returns its genesis once a majority of its shards is open. @throws {StreamExistsError} {@link
@@ -310,18 +312,23 @@ const askHeld = defineCall<PbRequest, PbAnswer, AskHeld, HeldSegment[]>({
 })
 
 /**
- * Returns the reasons against stopping a node now: the called node itself if `undefined`, otherwise as far as the
- * called node knows.
+ * Returns the reasons against stopping a node now: all of them for the called node itself, and for another one as far
+ * as the called node knows.
  */
-const askObstacles = defineCall<PbRequest, PbAnswer, string | undefined, readonly StopObstacle[]>({
+const askObstacles = defineCall<PbRequest, PbAnswer, AskObstacles, readonly StopObstacle[]>({
   right: 'maintain',
   asks: ({ askObstacles }) => askObstacles != null,
-  encodeRequest: peer => ({ askObstacles: { peerId: peer ?? '' } }),
-  decodeRequest: ({ askObstacles }) => askObstacles!.peerId === '' ? undefined : askObstacles!.peerId,
+  encodeRequest: ({ peer = '', reserve, away }) => ({ askObstacles: { peerId: peer, reserve, away: [...away] } }),
+  decodeRequest: ({ askObstacles }) => {
+    const { peerId, ...asked } = askObstacles!
+
+    return peerId === '' ? asked : { peer: peerId, ...asked }
+  },
   answers: ({ obstacles }) => obstacles != null,
   encodeAnswer: obstacles => ({
     obstacles: {
-      obstacles: obstacles.slice(0, OBSTACLES_MAX).map(({ stream, number, nodes }) => ({
+      obstacles: obstacles.slice(0, OBSTACLES_MAX).map(({ reason, stream, number, nodes }) => ({
+        reason,
         stream,
         number: BigInt(number),
         nodes: [...nodes]
@@ -329,7 +336,12 @@ const askObstacles = defineCall<PbRequest, PbAnswer, string | undefined, readonl
     }
   }),
   decodeAnswer: ({ obstacles }) =>
-    obstacles!.obstacles.map(({ stream, number, nodes }) => ({ stream, number: integerField(number, 'number'), nodes }))
+    obstacles!.obstacles.map(({ reason, stream, number, nodes }) => ({
+      reason: choiceField(STOP_REASONS, reason, 'reason'),
+      stream,
+      number: integerField(number, 'number'),
+      nodes
+    }))
 })
 
 /**
@@ -445,6 +457,7 @@ export const ADMIN = defineCalls(
       {
         createStream: { writers: PEERS_MAX, readers: PEERS_MAX, admins: PEERS_MAX },
         changeStream: { writers: { peers: PEERS_MAX }, readers: { peers: PEERS_MAX }, admins: { peers: PEERS_MAX } },
+        askObstacles: { away: PEERS_MAX },
         attest: { segments: STATED_MAX },
         introduce: { nodes: PEERS_MAX, nodes$: { addresses: ADDRESSES_MAX } }
       }

@@ -134,6 +134,10 @@ export interface ForkStatus {
 /** A node of the cluster, as another one sees it. */
 export interface NodeSeen {
   readonly peerId: string
+  /** unique in the cluster; missing only in the report of a node that has just joined */
+  readonly name?: string
+  /** its id for Kafka clients, counted from 1; missing if the name is */
+  readonly number?: number
   readonly addresses: readonly string[]
   readonly connected: boolean
   /** its failure domain @default none reported */
@@ -142,6 +146,8 @@ export interface NodeSeen {
   readonly draining?: Height
   /** height in the catalog at which it was declared lost, if it was: other nodes now hold its segments */
   readonly lost?: Height
+  /** peer id of the node that has joined under its name, and is taking over its segments */
+  readonly replacedBy?: string
 }
 
 export interface AskHeld {
@@ -151,15 +157,27 @@ export interface AskHeld {
   readonly after?: SegmentId
 }
 
+export interface AskObstacles {
+  /** the node that is to stop @default the one that is called */
+  readonly peer?: string
+  /** if there is no obstacle, that node reserves the right to stop */
+  readonly reserve: boolean
+  /** peer ids of the members that it isn't connected to */
+  readonly away: readonly string[]
+}
+
 /** A reason why a node can't be stopped now. */
 export interface StopObstacle {
   /**
-   * name of a stream that couldn't be written without the node; empty if that is unknown because `nodes` don't answer
+   * `no-majority`: an open segment couldn't be written to. `last-copy`: a sealed segment couldn't be read. `reserved`:
+   * another node is about to stop. `no-answer`: a node hasn't answered
    */
+  readonly reason: 'no-majority' | 'last-copy' | 'reserved' | 'no-answer'
+  /** name of the affected stream; empty if the reason isn't about a segment */
   readonly stream: string
   /** number of the segment */
   readonly number: number
-  /** peer ids of the nodes whose shards are unreachable or behind; empty if the segment has no master */
+  /** peer ids of the nodes that cause it; empty if the segment has no master */
   readonly nodes: readonly string[]
 }
 

@@ -1,5 +1,5 @@
 /** Encodes a node's status. */
-import { decodeCertificate, encodeCertificate, idToHash } from '../../chain/index.js'
+import { decodeCertificate, encodeCertificate, idToHash, isNodeName } from '../../chain/index.js'
 import { choiceField, idField, integerField } from '../wire/fields.js'
 import type { AdminAnswer as PbAnswer, ShardStatus as PbShardStatus } from './admin.pb.js'
 import type { NodeStatus, ShardStatus } from './service.js'
@@ -23,8 +23,13 @@ export function statusToPb (status: NodeStatus): PbNodeStatus {
     cluster: idToHash(status.cluster),
     addresses: status.addresses.slice(0, ADDRESSES_MAX),
     startedAtMs: BigInt(status.startedAtMs),
-    nodes: status.nodes.slice(0, LISTED_MAX).map(({ peerId, addresses, connected, zone = '', draining, lost }) => ({
+    nodes: status.nodes.slice(0, LISTED_MAX).map((
+      { peerId, addresses, connected, zone = '', draining, lost, ...node }
+    ) => ({
       peerId,
+      name: node.name ?? '',
+      number: node.number ?? 0,
+      replacedBy: node.replacedBy ?? '',
       addresses: addresses.slice(0, ADDRESSES_MAX),
       connected,
       zone,
@@ -74,8 +79,10 @@ export function statusFromPb (pb: PbNodeStatus): NodeStatus {
     cluster: idField(pb.cluster, 'cluster'),
     addresses: pb.addresses,
     startedAtMs: integerField(pb.startedAtMs, 'startedAtMs'),
-    nodes: pb.nodes.map(({ zone, draining, lost, ...node }) => ({
+    nodes: pb.nodes.map(({ name, number, replacedBy, zone, draining, lost, ...node }) => ({
       ...node,
+      ...(isNodeName(name) ? { name, number } : {}),
+      ...(replacedBy === '' ? {} : { replacedBy }),
       ...(zone === '' ? {} : { zone }),
       ...(draining == null ? {} : { draining: integerField(draining, 'draining') }),
       ...(lost == null ? {} : { lost: integerField(lost, 'lost') })

@@ -156,7 +156,7 @@ export class SimOperator {
 
   async #admit (peerId: string, incarnation: string): Promise<Height> {
     return await this.#command(OPERATOR, {
-      nodeAdmitted: { peerId, incarnation: Buffer.from(incarnation, 'hex'), zone: '', addresses: [] }
+      nodeAdmitted: { name: '', peerId, incarnation: Buffer.from(incarnation, 'hex'), zone: '', addresses: [] }
     })
   }
 
@@ -198,7 +198,7 @@ export class SimOperator {
     const [author, order, what]: [string, CatalogChange, string] = mayOperate || random(this.#world.random) < 0.5
       ? [
         STRANGER,
-        { nodeAdmitted: { peerId: STRANGER, incarnation: Buffer.alloc(16, 1), zone: '', addresses: [] } },
+        { nodeAdmitted: { name: '', peerId: STRANGER, incarnation: Buffer.alloc(16, 1), zone: '', addresses: [] } },
         'a stranger was let in, by a ticket that no operator issued'
       ]
       : [peerId, { nodeRemoved: { peerId: other.peerId, draining: 0n } }, `${name} had ${other.name} removed`]

@@ -1,0 +1,11 @@
+/** maximum characters of a node's name: as many as a host name has */
+export const NODE_NAME_LENGTH_MAX = 253
+
+/** what `isNodeName` accepts, to complete "expected ..." */
+export const NODE_NAME_WORDS =
+  `up to ${NODE_NAME_LENGTH_MAX} letters, digits, dots, dashes and underscores that start with a letter or digit and are not a peer id`
+
+/** Returns true for a valid name of a node. Commands accept names and peer ids, so a name must not look like one. */
+export function isNodeName (text: string): boolean {
+  return text.length <= NODE_NAME_LENGTH_MAX && /^[a-z0-9][\w.-]*$/i.test(text) && !text.startsWith('12D3KooW')
+}

@@ -399,7 +399,7 @@ describe('the console', () => {
       const text = await browser!.textWith(`Block ${block % 100} ◆ verified`)
       return text.includes('sent invalid data') && text
     })
-    expect(text).to.contain(`Node …${cluster.file.nodes[1]!.peerId.slice(-8)} sent invalid data.`).and.contain(
+    expect(text).to.contain('Node node-2 sent invalid data.').and.contain(
       '✖ 1 invalid'
     )
     expect(text).to.contain('"paid":100').and.not.contain('"paid":900')

@@ -404,7 +404,7 @@ function RecentEvents ({ state: { recent, ratesCommand } }: { readonly state: St
 
 /** Shortens the peer ids in a text. */
 function shortened (text: string): string {
-  return text.replaceAll(/\b12D3\w{48}\b/g, shortPeer)
+  return text.replaceAll(/ \(12D3\w{48}\)/g, '').replaceAll(/\b12D3\w{48}\b/g, shortPeer)
 }
 
 /** number of groups below the diagram: those with the oldest blocks */

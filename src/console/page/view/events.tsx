@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import { streamHash } from './address.js'
-import { count, counted, day, shortPeer, time } from './format.js'
+import { count, counted, day, shortPeer, time, withNames } from './format.js'
 import { MarkOf } from './marks.js'
 import { Table } from './table.js'
 import type { JSX } from 'preact'
@@ -15,7 +15,7 @@ export function EventsPage ({ state: { events, isUtc } }: { readonly state: Stat
   const text = wanted.toLowerCase()
   const found = (events?.events ?? []).filter(event =>
     (kind === 'all' || event.kind === kind || (kind === 'log' && event.kind === 'error')) &&
-    [event.text, event.by, event.stream ?? ''].some(part => part.toLowerCase().includes(text))
+    [event.text, event.by, event.stream ?? ''].some(part => withNames(part).toLowerCase().includes(text))
   )
 
   return (
@@ -69,7 +69,7 @@ export function EventsPage ({ state: { events, isUtc } }: { readonly state: Stat
               title: 'Event',
               cell: ({ text, stream, kind }) => (
                 <span class={`wrap ${kind === 'error' ? 'lacking' : ''}`}>
-                  {text}
+                  {withNames(text)}
                   {stream == null ? '' : (
                     <>
                       {' '}

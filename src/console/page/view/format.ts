@@ -1,4 +1,5 @@
 /** Numbers, sizes and times as the page shows them. */
+import { withNodeNames } from '../../../base/node-names.js'
 import type { Settings } from '../../../chain/index.js'
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
@@ -63,8 +64,21 @@ export function kept (retention: Settings['retention']): string {
   ].join(' or ') || 'everything'
 }
 
-/** Returns a peer id by its end, because all begin alike. */
-export const shortPeer = (peerId: string): string => `…${peerId.slice(-8)}`
+/** names of the cluster's nodes by peer id: every part of the page shows them */
+let nodeNames: ReadonlyMap<string, string | undefined> = new Map()
+
+/** Sets the names that `shortPeer` returns. */
+export function nameNodes (
+  nodes: ReadonlyArray<{ readonly peerId: string, readonly name?: string | undefined }>
+): void {
+  nodeNames = new Map(nodes.map(({ peerId, name }) => [peerId, name]))
+}
+
+/** Returns the name of a node, and the end of any other peer id, because all begin alike. */
+export const shortPeer = (peerId: string): string => nodeNames.get(peerId) ?? `…${peerId.slice(-8)}`
+
+/** Adds the names of nodes to their peer ids in a text. */
+export const withNames = (text: string): string => withNodeNames(text, peerId => nodeNames.get(peerId))
 
 /** Returns `127.0.0.1:4001` for a multiaddr. */
 export function address (multiaddr: string): string {

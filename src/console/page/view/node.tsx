@@ -31,6 +31,7 @@ export function NodePage (
           {[
             address(node.address),
             zone,
+            peerId,
             startedAtMs == null ? undefined : `up for ${duration(Date.now() - startedAtMs)}`
           ]
             .filter(fact => fact != null).join(' · ')}
@@ -61,7 +62,7 @@ export function NodePage (
         )}
       <Dashboard session={session} />
       <p class='actions'>
-        <Command text={`catenary node ${state === 'draining' ? 'resume' : 'drain'} ${peerId}`} />
+        <Command text={`catenary node ${state === 'draining' ? 'resume' : 'drain'} ${node.name ?? peerId}`} />
       </p>
     </main>
   )

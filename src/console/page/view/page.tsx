@@ -5,7 +5,7 @@ import { hashOf, placeOf } from './address.js'
 import { ClusterPage, PHONE } from './cluster.js'
 import { Command } from './command.js'
 import { EventsPage } from './events.js'
-import { count, shortPeer } from './format.js'
+import { count, nameNodes, shortPeer } from './format.js'
 import { GroupPage, GroupsPage } from './groups.js'
 import { NodePage } from './node.js'
 import { pinCluster, pinnedCluster } from './pin.js'
@@ -92,8 +92,11 @@ function Console ({ state }: { readonly state: State }): JSX.Element {
   const open = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault()
     const { name = '' } = textsOf(event.currentTarget)
-    // the page shows the last eight characters of a peer id
-    const node = cluster?.nodes.find(({ peerId }) => name === peerId || name.replace('…', '') === peerId.slice(-8))
+    // a stream takes precedence over a node of the same name
+    const isStream = cluster?.streams.some(stream => stream.name === name) === true
+    const node = cluster?.nodes.find(node =>
+      (name === node.name && !isStream) || name === node.peerId || name.replace('…', '') === node.peerId.slice(-8)
+    )
     if (TOKEN.test(name)) {
       ask({ type: 'find', token: name })
     } else if (node != null) {
@@ -356,6 +359,8 @@ worker.addEventListener('message', ({ data }: MessageEvent<FromWorker>) => {
   }
   if (data.type === 'connected') {
     pinCluster(data.cluster)
+  } else if (data.type === 'cluster') {
+    nameNodes(data.nodes)
   } else if (data.type === 'found') {
     go({ page: 'stream', name: data.name, search: undefined, token: data.token })
   } else if (data.type === 'proof') {

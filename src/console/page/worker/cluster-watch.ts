@@ -153,7 +153,9 @@ export class ClusterWatch {
       this.#overview
     )
     const outline = JSON.stringify([
-      overview.nodes.map(({ peerId, state, connected, health }) => [peerId, state, connected, health == null]),
+      overview.nodes.map((
+        { peerId, name, state, connected, health }
+      ) => [peerId, name, state, connected, health == null]),
       overview.streams.map((
         { name, copies, isForked, blocksPerSecond }
       ) => [name, copies, isForked, blocksPerSecond == null])

@@ -8,6 +8,7 @@ export type WatchedReport = NodeReport & { readonly health?: Health | undefined 
 
 export interface NodeRow {
   readonly peerId: string
+  readonly name?: string | undefined
   readonly address: string
   readonly zone: string | undefined
   readonly state: 'up' | 'draining' | 'unreachable' | 'lost'
@@ -84,6 +85,7 @@ export function overviewOf (
 
       return {
         peerId,
+        name: seen?.name,
         address: addresses[0] ?? '',
         zone: seen?.zone,
         state: seen?.lost != null

@@ -118,11 +118,13 @@ export function waitingHints ({ founders, present, withOwnKey }: Wait): string[]
 
   return [
     ...withOwnKey.length === 0 ? [] : [
-      `The node at ${withOwnKey.join(', ')} has the same key as this one. If that is another machine, the data ` +
+      `A node with the same key as this one answers at ${
+        withOwnKey.join(', ')
+      }. If that is another machine, the data ` +
       'directory was copied: delete it on all machines but one, and start them again'
     ],
     ...[...twice].map(name => `Several nodes are called ${name}: give each its own --name`),
-    ...isFirstMissing
+    ...isFirstMissing && withOwnKey.length === 0
       ? [
         'Founders are numbered from 0. If yours are numbered from 1, start all of them with --expect ' +
         founders.map((_, number) => `${stem}${number + 1}`).join(',')

@@ -69,8 +69,8 @@ describe('nodes that create a cluster together', () => {
       'Founders are numbered from 0. If yours are numbered from 1, start all of them with --expect a-1,a-2,a-3'
     ])
     expect(hints(['a-0', 'a-1', 'a-1'])).to.deep.equal(['Several nodes are called a-1: give each its own --name'])
-    expect(hints(['a-0'], ['/ip4/10.0.0.2/tcp/1']).join()).to.match(
-      /^The node at \/ip4\/10.0.0.2\/tcp\/1 has the same key/
+    expect(hints(['a-1'], ['/ip4/10.0.0.2/tcp/1']).join()).to.match(
+      /^A node with the same key as this one answers at \/ip4\/10.0.0.2\/tcp\/1\. .* start them again$/
     )
   })
 

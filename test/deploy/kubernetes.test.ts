@@ -1,22 +1,33 @@
+import { execFileSync, spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
-import { parseAllDocuments } from 'yaml'
+import { parseAllDocuments, parse as parseYaml } from 'yaml'
 import { parse } from '../../src/cli/parse.js'
 import { dnsSource } from '../../src/bootstrap/dns.js'
 import { somePeer } from '../protocols/world.js'
-import { render, valuesOf } from './chart.js'
 
 const fileOf = (path: string): string => fileURLToPath(new URL(`../../../deploy/${path}`, import.meta.url))
 const read = (path: string): string => readFileSync(fileOf(path), 'utf8')
-const HEAD = `# A cluster of three nodes. First a secret, which no node can do without (docs/operations.md):
+const HEAD = `# WHAT
 #
-#   kubectl create secret generic catenary \\
-#     --from-literal=join-secret=$(openssl rand -hex 32) --from-literal=operator=$(catenary key new catenary-operator.key)
 #   STEPS
 #
-# Made from the chart in deploy/helm, which has values for what may differ.
+# This file is generated from the chart in deploy/helm, which has values for everything that may differ.
 `
+const CLUSTER = 'A cluster of three nodes. It needs a secret first (docs/operations.md):'
+const CREATE_SECRET = [
+  'kubectl create secret generic catenary --from-literal=join-secret=$(openssl rand -hex 32) \\',
+  '  --from-literal=operator=$(catenary key new catenary-operator.key)'
+]
+/** The values of a pod's variables. */
+const ENV: Readonly<Record<string, string>> = {
+  NAMESPACE: 'team',
+  POD_NAME: 'orders-12',
+  HOST_IP: '192.0.2.1',
+  ZONE: 'left',
+  OPERATOR: somePeer(1)
+}
 
 // oxlint-disable-next-line typescript/no-explicit-any -- fields of Kubernetes' objects and of command lines: what isn't there fails the test
 type Fields = Record<string, any>
@@ -28,75 +39,274 @@ interface Manifest {
   readonly spec: Fields
 }
 
-function rendered (change: object, name: string): string {
-  return render(read('helm/catenary/templates/catenary.yaml'), {
-    Release: { Name: name },
-    Values: { ...valuesOf(read('helm/catenary/values.yaml')), ...change }
+/** Returns what Helm renders for these values, without hooks unless the options select them. */
+function rendered (values: object, name: string, options: readonly string[] = ['--no-hooks']): string {
+  const args = ['template', name, fileOf('helm/catenary'), '--values', '-', ...options]
+
+  return execFileSync('helm', args, { input: JSON.stringify(values), encoding: 'utf8', stdio: 'pipe' })
+}
+
+function parseManifests (yaml: string): Manifest[] {
+  return parseAllDocuments(yaml).map(document => {
+    expect(document.errors).to.deep.equal([])
+    return document.toJS() as Manifest
   })
 }
 
-function manifestsOf (change: object = {}, name = 'catenary'): Map<string, Manifest> {
-  return new Map(
-    parseAllDocuments(rendered(change, name)).map(document => {
-      expect(document.errors).to.deep.equal([])
-      const manifest = document.toJS() as Manifest
-      return [manifest.kind, manifest]
-    })
-  )
+/** Returns the manifests by kind. Of several Services, it keeps the first. */
+function manifestsOf (values: object = {}, name = 'catenary'): Map<string, Manifest> {
+  return new Map(parseManifests(rendered(values, name)).reverse().map(manifest => [manifest.kind, manifest]))
 }
 
-describe('the chart', () => {
-  for (
-    const [file, change, steps] of [
-      ['catenary.yaml', {}, []],
-      [
-        'catenary-kafka.yaml',
-        { kafka: { enabled: true, secretName: 'catenary-kafka' } },
-        ['kubectl create secret tls catenary-kafka --cert=kafka.pem --key=kafka.key']
-      ]
-    ] as const
-  ) {
-    it(`makes the plain manifests of ${file}`, () => {
-      const head = HEAD.replace('STEPS', [...steps, `kubectl apply -f ${file}`].join('\n#   '))
-      const manifest = head + rendered(change, 'catenary')
-      if (process.env['REWRITE'] != null) {
-        writeFileSync(fileOf(`kubernetes/${file}`), manifest)
-      }
-
-      expect(read(`kubernetes/${file}`), 'REWRITE=1 regenerates the manifests').to.equal(manifest)
-    })
+/** Returns the options with which a container starts its node. Expands variables as Kubernetes does. */
+async function nodeOptionsOf ({ command, args, env }: Fields): Promise<Fields> {
+  const values: Record<string, string> = {}
+  const expand = (text: string): string =>
+    text.replaceAll(/\$\$|\$\((\w+)\)/g, (whole, name?: string) => name == null ? '$' : values[name] ?? whole)
+  for (const { name, value } of env) {
+    values[name] = value == null ? ENV[name]! : expand(value)
+  }
+  let line = (args as string[]).map(expand)
+  if (command != null) {
+    const [shell, ...rest] = (command as string[]).map(arg => expand(arg).replace('exec catenary', 'printf "%s\\n"'))
+    line = execFileSync(shell!, [...rest, ...line], { env: values, encoding: 'utf8' }).trim().split('\n')
   }
 
-  it('starts nodes with a command line that they take', async () => {
-    const { StatefulSet } = Object.fromEntries(manifestsOf({ replicas: 5 }, 'orders'))
-    const { args, env } = StatefulSet!.spec['template'].spec.containers[0] as {
-      args: string[],
-      env: Array<{ name: string }>
-    }
-    const values: Record<string, string> = {
-      NAMESPACE: 'team',
-      POD_NAME: 'orders-0',
-      ZONE: 'left',
-      OPERATOR: somePeer(1)
-    }
-    expect(env.map(({ name }) => name)).to.have.members(Object.keys(values))
-    const line = args.map(arg => arg.replaceAll(/\$\((\w+)\)/g, (_, name: string) => values[name]!))
-
-    const { command } = await parse(line)
-    let given: Fields = {}
-    await command.run({
-      backend: {
-        runNode: async (options: Fields) => {
-          given = options
-        }
+  let given: Fields = {}
+  await (await parse(line)).command.run({
+    backend: {
+      runNode: async (options: Fields) => {
+        given = options
       }
-    } as never)
+    }
+  } as never)
+
+  return given
+}
+
+describe('the plain manifests', () => {
+  const manifests = Object.fromEntries(parseManifests(read('kubernetes/catenary.yaml')).map(one => [one.kind, one]))
+
+  it('start nodes with a valid command line', async () => {
+    const given = await nodeOptionsOf(manifests['StatefulSet']!.spec['template'].spec.containers[0])
+
     expect(given).to.deep.include({ data: '/data/node', expect: 3, operator: somePeer(1), zone: 'left' })
     expect(given['firstPeers']).to.deep.include({
       joinSecret: '/secret/join-secret',
-      sources: ['dns:orders.team.svc.cluster.local']
+      sources: ['dns:catenary.team.svc.cluster.local']
     })
-    expect(dnsSource(given['firstPeers'].sources[0]).name).to.equal('dns:orders.team.svc.cluster.local')
+    expect(dnsSource(given['firstPeers'].sources[0]).name).to.equal('dns:catenary.team.svc.cluster.local')
+  })
+
+  it('name the same pods, ports and Service everywhere', () => {
+    const { Service, StatefulSet, PodDisruptionBudget, NetworkPolicy } = manifests
+    const { template, serviceName, selector } = StatefulSet!.spec
+    const [container] = template.spec.containers
+    const labels = template.metadata.labels
+
+    expect(serviceName).to.equal(Service!.metadata.name).and.equal('catenary')
+    for (const selected of [
+      selector.matchLabels,
+      Service!.spec['selector'],
+      PodDisruptionBudget!.spec['selector'].matchLabels,
+      NetworkPolicy!.spec['podSelector'].matchLabels
+    ]) {
+      expect(selected).to.deep.equal(labels)
+    }
+    const ports = container.ports.map(({ name, containerPort }: Record<string, unknown>) => [name, containerPort])
+    expect(Service!.spec['ports'].map(({ targetPort, port }: Record<string, unknown>) => [targetPort, port])).to.deep
+      .equal(ports)
+    expect(ports).to.deep.equal([['catenary', 4001], ['http', 9464]])
+    expect(container.lifecycle.preStop.httpGet).to.deep.equal({ path: '/can-stop?wait=120', port: 'http' })
+    expect(template.spec.terminationGracePeriodSeconds, 'the hook is cut off otherwise').to.be.at.least(150)
+    expect([container.livenessProbe, container.readinessProbe].map(({ httpGet }) => httpGet)).to.deep.equal([
+      { path: '/livez', port: 'http' },
+      { path: '/readyz', port: 'http' }
+    ])
+    const volumes = [
+      ...template.spec.volumes,
+      ...StatefulSet!.spec['volumeClaimTemplates'].map(({ metadata }: Manifest) => metadata)
+    ].map(({ name }: { name: string }) => name)
+    expect(container.volumeMounts.map(({ name }: { name: string }) => name)).to.have.members(volumes)
+  })
+})
+
+describe("the chart's schema", () => {
+  it('lists exactly the values of values.yaml', () => {
+    const pathsOf = (schema: Fields, values: Fields): Array<[string, boolean]> =>
+      [...new Set([...Object.keys(schema['properties']), ...Object.keys(values)])].flatMap(name => {
+        const property = schema['properties'][name]
+        const isInBoth = property != null && name in values
+
+        return isInBoth && property.properties != null ? pathsOf(property, values[name]) : [[name, isInBoth]]
+      })
+    const paths = pathsOf(
+      JSON.parse(read('helm/catenary/values.schema.json')),
+      parseYaml(read('helm/catenary/values.yaml'))
+    )
+
+    expect(paths.filter(([, isInBoth]) => !isInBoth).map(([name]) => name)).to.deep.equal([
+      'claims',
+      'enabled',
+      'global'
+    ])
+  })
+})
+
+describe('the chart (where Helm is installed)', () => {
+  before(function () {
+    if (spawnSync('helm', ['version']).status !== 0) {
+      this.skip()
+    }
+  })
+
+  for (const { file, what, steps, values, only = [] } of [
+    { file: 'catenary.yaml', what: CLUSTER, steps: CREATE_SECRET, values: {} },
+    {
+      file: 'catenary-kafka.yaml',
+      what: CLUSTER,
+      steps: [...CREATE_SECRET, 'kubectl create secret tls catenary-kafka --cert=kafka.pem --key=kafka.key'],
+      values: { kafka: { enabled: true, secretName: 'catenary-kafka' } }
+    },
+    {
+      file: 'client.yaml',
+      what: 'A pod with the command line: kubectl exec deploy/catenary-client -- catenary node list',
+      steps: ['kubectl create secret generic catenary-client --from-file=key=catenary-operator.key'],
+      values: { client: { enabled: true } },
+      only: ['--show-only', 'templates/client.yaml']
+    }
+  ]) {
+    it(`generates the plain manifests of ${file}`, () => {
+      const head = HEAD.replace('WHAT', what).replace('STEPS', [...steps, `kubectl apply -f ${file}`].join('\n#   '))
+      // Versions of Helm differ in the empty lines between documents.
+      const body = rendered(values, 'catenary', ['--no-hooks', ...only]).replaceAll(/^(# Source: .*)?\n/gm, '')
+      if (process.env['REWRITE'] != null) {
+        writeFileSync(fileOf(`kubernetes/${file}`), head + body)
+      }
+
+      expect(read(`kubernetes/${file}`), 'REWRITE=1 regenerates the manifests').to.equal(head + body)
+    })
+  }
+
+  for (
+    const [values, message] of [
+      [{ replica: 5 }, /'?replica'? (is )?not allowed/],
+      [{ kafka: { enable: true } }, /'?enable'? (is )?not allowed/],
+      [{ replicas: 0 }, /replicas/],
+      [{ external: { kafka: true } }, /without kafka.enabled/],
+      [{ console: { host: 'console.example' } }, /without console.enabled/],
+      [{ etcd: { secretName: 'etcd' } }, /without etcd.url/],
+      [{ external: { native: true }, announce: 'a.example:4001' }, /Use only one of them/],
+      [{ external: { native: true, type: 'LoadBalancer' } }, /needs a name of its own/]
+    ] as const
+  ) {
+    it(`rejects the values ${JSON.stringify(values)}`, () => {
+      expect(() => rendered(values, 'catenary')).to.throw(message)
+    })
+  }
+
+  it("applies the values for scheduling and security to all pods, and selects only the nodes' pods", () => {
+    const common = {
+      imagePullSecrets: [{ name: 'registry' }],
+      nodeSelector: { pool: 'storage' },
+      tolerations: [{ key: 'dedicated' }],
+      serviceAccountName: 'logs'
+    }
+    const podSecurityContext = { runAsUser: null, runAsGroup: null, fsGroup: null }
+    const pods = parseManifests(rendered({ ...common, podSecurityContext, client: { enabled: true } }, 'orders', []))
+      .flatMap(manifest => manifest.kind === 'Pod' ? manifest : manifest.spec['template'] ?? [])
+
+    expect(pods.map(({ metadata }) => metadata.labels['app.kubernetes.io/name'])).to.have.members(
+      ['catenary', 'catenary-client', 'catenary-upgrade-check', 'catenary-test', 'catenary-test']
+    )
+    for (const { spec } of pods) {
+      expect(spec).to.deep.include(common)
+      expect(spec.securityContext).to.have.keys('runAsNonRoot', 'fsGroupChangePolicy', 'seccompProfile')
+    }
+  })
+
+  it("adds labels, options, variables and volumes to the nodes' pods", async () => {
+    const placement = {
+      priorityClassName: 'high',
+      affinity: { nodeAffinity: {} },
+      topologySpreadConstraints: [{ maxSkew: 2 }]
+    }
+    const StatefulSet = manifestsOf({
+      ...placement,
+      secretName: 'keys',
+      podLabels: { team: 'payments', 'app.kubernetes.io/name': 'ignored' },
+      podAnnotations: { owner: 'ada' },
+      extraArgs: ['--lost-after', 30],
+      extraEnv: [{ name: 'TZ', value: 'UTC' }],
+      extraVolumes: [{ name: 'extra', emptyDir: {} }],
+      extraVolumeMounts: [{ name: 'extra', mountPath: '/extra' }]
+    }).get('StatefulSet')!
+    const { metadata, spec } = StatefulSet.spec['template']
+    const [container] = spec.containers
+
+    expect(metadata).to.deep.equal({
+      labels: { ...StatefulSet.spec['selector'].matchLabels, team: 'payments' },
+      annotations: { owner: 'ada' }
+    })
+    expect(spec).to.deep.include(placement)
+    expect(container.args.slice(-2)).to.deep.equal(['--lost-after', '30'])
+    expect(container.env).to.deep.include({ name: 'TZ', value: 'UTC' })
+    expect(spec.volumes).to.deep.include({ name: 'extra', emptyDir: {} })
+    expect(container.volumeMounts).to.deep.include({ name: 'extra', mountPath: '/extra' })
+    expect(JSON.stringify(StatefulSet).match(/"(secretName|name)":"keys"/g)).to.have.length(2)
+  })
+
+  for (const { type, host, kafka, native, nodePorts } of [
+    {
+      type: 'NodePort',
+      host: '$(HOST_IP)',
+      kafka: '192.0.2.1:30912',
+      native: '192.0.2.1:30412',
+      nodePorts: [30412, 30912]
+    },
+    {
+      type: 'LoadBalancer',
+      host: '$(POD_NAME).example',
+      kafka: 'orders-12.example:9094',
+      native: 'orders-12.example:4001',
+      nodePorts: [undefined, undefined]
+    }
+  ]) {
+    it(`gives each pod a Service of the type ${type}, and advertises it`, async () => {
+      const external = { kafka: true, native: true, type, host, annotations: { name: '$(POD_NAME).example' } }
+      const manifests = parseManifests(rendered({ replicas: 13, kafka: { enabled: true }, external }, 'orders'))
+      const { template } = manifests.find(({ kind }) => kind === 'StatefulSet')!.spec
+      const { metadata, spec } = manifests.find(({ metadata }) => metadata.name === 'orders-12-external')!
+      const given = await nodeOptionsOf(template.spec.containers[0])
+
+      expect(given['kafka']).to.deep.equal([
+        '0.0.0.0:9092=orders-12.orders.team.svc.cluster.local:9092',
+        `0.0.0.0:9094=${kafka}`
+      ])
+      expect(given['announce']).to.deep.equal([native])
+      expect(metadata).to.deep.include({ annotations: { name: 'orders-12.example' } })
+      expect(spec['type']).to.equal(type)
+      expect(spec['selector']).to.deep.equal({
+        ...template.metadata.labels,
+        'statefulset.kubernetes.io/pod-name': 'orders-12'
+      })
+      expect(spec['ports'].map(({ nodePort }: Fields) => nodePort)).to.deep.equal(nodePorts)
+    })
+  }
+
+  it('lets Prometheus scrape the nodes from another namespace, as the job that the alerts expect', () => {
+    const prometheus = { namespaceSelector: { matchLabels: { name: 'monitoring' } } }
+    const { PodMonitor, NetworkPolicy, StatefulSet } = Object.fromEntries(
+      manifestsOf({ podMonitor: { enabled: true }, networkPolicy: { metricsFrom: [prometheus] } }, 'orders')
+    )
+    const { labels } = StatefulSet!.spec['template'].metadata
+
+    expect(PodMonitor!.spec['selector'].matchLabels).to.deep.equal(labels)
+    expect(read('grafana/alerts.yml')).to.include(`job="${labels[PodMonitor!.spec['jobLabel']]}"`)
+    expect(NetworkPolicy!.spec['ingress'][1]).to.deep.equal({
+      from: [{ podSelector: {} }, prometheus],
+      ports: [{ port: 'http' }]
+    })
   })
 
   it('restarts no pod for more or fewer of them', () => {
@@ -148,7 +358,6 @@ describe('the chart', () => {
       '--console-dashboard=https://grafana.example/d/1'
     ])
     expect(container.ports).to.deep.include({ name: 'console', containerPort: 8080 })
-    // the last one: the pods' own is headless
     const { metadata: { name }, spec: { ports, selector } } = manifests.get('Service')! as Fields & Manifest
     expect(ports).to.deep.equal([{ name: 'http', port: 8080, targetPort: 'console' }])
     expect(selector).to.deep.equal(manifests.get('StatefulSet')!.spec['selector'].matchLabels)
@@ -158,43 +367,8 @@ describe('the chart', () => {
     expect(rule.http.paths[0].backend.service).to.deep.equal({ name, port: { name: 'http' } })
   })
 
-  it('names the same pods, ports, service and secret everywhere', () => {
-    const { Service, StatefulSet, PodDisruptionBudget, NetworkPolicy } = Object.fromEntries(
-      manifestsOf({ secretName: 'keys' }, 'orders')
-    )
-    const { template, serviceName, selector } = StatefulSet!.spec
-    const [container] = template.spec.containers
-    const labels = template.metadata.labels
-
-    expect(serviceName).to.equal(Service!.metadata.name).and.equal('orders')
-    for (const selected of [
-      selector.matchLabels,
-      Service!.spec['selector'],
-      PodDisruptionBudget!.spec['selector'].matchLabels,
-      NetworkPolicy!.spec['podSelector'].matchLabels
-    ]) {
-      expect(selected).to.deep.equal(labels)
-    }
-    const ports = container.ports.map(({ name, containerPort }: Record<string, unknown>) => [name, containerPort])
-    expect(Service!.spec['ports'].map(({ targetPort, port }: Record<string, unknown>) => [targetPort, port])).to.deep
-      .equal(ports)
-    expect(ports).to.deep.equal([['catenary', 4001], ['http', 9464]])
-    expect(container.lifecycle.preStop.httpGet).to.deep.equal({ path: '/can-stop?wait=120', port: 'http' })
-    expect(template.spec.terminationGracePeriodSeconds, 'the hook is cut off otherwise').to.be.at.least(150)
-    expect([container.livenessProbe, container.readinessProbe].map(({ httpGet }) => httpGet)).to.deep.equal([
-      { path: '/livez', port: 'http' },
-      { path: '/readyz', port: 'http' }
-    ])
-    const volumes = [
-      ...template.spec.volumes,
-      ...StatefulSet!.spec['volumeClaimTemplates'].map(({ metadata }: Manifest) => metadata)
-    ].map(({ name }: { name: string }) => name)
-    expect(container.volumeMounts.map(({ name }: { name: string }) => name)).to.have.members(volumes)
-    expect(JSON.stringify(StatefulSet).match(/"(secretName|name)":"keys"/g)).to.have.length(2)
-  })
-
   it('leaves out what its values leave out', () => {
-    expect([...manifestsOf({ networkPolicy: false }).keys()]).to.deep.equal([
+    expect([...manifestsOf({ networkPolicy: { enabled: false } }).keys()]).to.have.members([
       'Service',
       'StatefulSet',
       'PodDisruptionBudget'

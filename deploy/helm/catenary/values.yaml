@@ -1,49 +1,107 @@
-# How many nodes. The first three begin the cluster, and need one another for that; all others join it, immediately or later. A node that
-# is to go is drained and removed first: the highest number leaves, as docs/operations.md says.
+# docs/operations.md#kubernetes explains the common tasks. values.schema.json rejects values that aren't listed here.
+
+# The number of nodes. The first three create the cluster together, and all others join it. Before you lower it, drain
+# and remove the nodes with the highest numbers.
 replicas: 3
 
-# made from deploy/Dockerfile
+# An image built from deploy/Dockerfile.
 image: catenary:0.1.0
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []
 
-# A secret with two entries, made beforehand: join-secret, which the nodes share, and operator, the peer id of the key that may do
-# everything.
+# An existing secret with two entries: `join-secret`, which the nodes share, and `operator`, the peer id of the key that
+# has all permissions.
 secretName: catenary
 
-# of each node. Blocks are replicated: three nodes hold three times what is written to a stream of three shards
+# The size of each node's volume. `helm upgrade` alone can't change it or its class.
 storage: 20Gi
-# the cluster's default if it is empty
+# If it is empty, the cluster's default class is used.
 storageClass: ""
 
-# What fails together, by a field of the pod. Where pods have the label of their zone, that is better; a pod without it doesn't start:
-# metadata.labels['topology.kubernetes.io/zone']
+# The field of a pod that names its failure domain. If pods have the label of their zone, prefer
+# metadata.labels['topology.kubernetes.io/zone']. A pod without that label doesn't start.
 zoneFrom: spec.nodeName
 
-# Where clients and nodes outside the Kubernetes cluster reach a pod, if not at the pod's own address: HOST:PORT or a multiaddr.
-# $(POD_NAME) and $(HOST_IP) stand for the pod's own, as in $(POD_NAME).example.com:4001. The other pods use this address, too.
-announce: ""
-
-# An etcd by which nodes find one another besides DNS, such as https://etcd.example:2379/catenary/orders. If it asks for a client
-# certificate, name a secret with ca.crt, tls.crt and tls.key, as cert-manager makes it.
-etcd:
-  url: ""
-  secretName: ""
-
-# Also serves Kafka clients, at port 9092 of each pod. To log in, they need TLS: name a secret with tls.crt and tls.key for the names
-# of the pods, as cert-manager makes it.
+# Serves Kafka clients at port 9092 of each pod.
 kafka:
   enabled: false
+  # A secret with `tls.crt` and `tls.key`, as cert-manager creates it. Clients need TLS to log in. The certificate must
+  # cover the Service's name, the pods' names below it, and `external.host` if you use it.
   secretName: ""
 
-# Also serves the web console, at port 8080 of each pod: kubectl port-forward service/catenary-console 8080. For an ingress, name the
-# host under which browsers open it, and a secret with its certificate: browsers keep the page's key only with TLS.
+# Creates a Service for each pod, for clients outside the Kubernetes cluster.
+external:
+  # Serves Kafka clients. This requires `kafka.enabled`.
+  kafka: false
+  # Serves Catenary's own clients. Nodes then announce these Services, and also use them to reach each other.
+  native: false
+  # NodePort or LoadBalancer. A load balancer has the ports 9094 for Kafka clients, and 4001 for the others.
+  type: NodePort
+  # The host at which clients reach a pod. $(HOST_IP) and $(POD_NAME) stand for the pod's own. Load balancers need a
+  # name for each pod, such as $(POD_NAME).example.com.
+  host: $(HOST_IP)
+  # With NodePort, pod N gets these ports plus N.
+  firstKafkaPort: 30900
+  firstNativePort: 30400
+  # Annotations of the Services. $(POD_NAME) is replaced here, too, for instance for ExternalDNS.
+  annotations: {}
+
+# The address that a node announces if you route to the pods yourself, instead of using `external.native`: HOST:PORT or
+# a multiaddr, such as $(POD_NAME).example.com:4001. The other pods use this address, too.
+announce: ""
+
+# Serves the web console: kubectl port-forward service/catenary-console 8080
 console:
   enabled: false
+  # Creates an Ingress for this host. It needs a certificate, because browsers keep the page's key only with TLS.
   host: ""
   tlsSecretName: ""
   ingressClassName: ""
-  # address of a dashboard that the page links to for more than the last hour
+  # The URL of a dashboard that the page links to for more than the last hour.
   dashboard: ""
 
+# Runs a pod with the command line: kubectl exec deploy/catenary-client -- catenary node list
+client:
+  enabled: false
+  # An existing secret whose entry `key` is the private key for these commands, and for `helm test`. Anyone who may run
+  # commands in the pod has this key's permissions.
+  secretName: catenary-client
+
+# Lets `helm upgrade` fail before it changes anything, if a pod is unready or if a pod that would be dropped is still a
+# member. To upgrade anyway, for instance to repair a pod that can't start, pass --no-hooks.
+upgradeCheck:
+  enabled: true
+  # How long the check waits for the cluster to become healthy.
+  waitSeconds: 60
+
+# Lets nodes find each other through etcd as well as DNS.
+etcd:
+  # For instance https://etcd.example:2379/catenary/orders
+  url: ""
+  # A secret with `ca.crt`, `tls.crt` and `tls.key`, if etcd requires a client certificate.
+  secretName: ""
+
+# Lets the Prometheus Operator scrape the nodes, as the job "catenary" that deploy/grafana expects.
+podMonitor:
+  enabled: false
+  labels: {}
+  interval: 30s
+
+# Opens the ports for clients to everyone, because clients authenticate, and the port for health checks and metrics to
+# this namespace only.
+networkPolicy:
+  enabled: true
+  # Further peers that may reach health checks and metrics, for instance:
+  #   - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } }
+  metricsFrom: []
+
+log:
+  # json or text
+  format: json
+  # error, info or debug
+  level: info
+
+# There is no CPU limit, because a throttled node misses elections. Memory that a node doesn't use caches its files.
 resources:
   requests:
     cpu: 500m
@@ -51,5 +109,37 @@ resources:
   limits:
     memory: 2Gi
 
-networkPolicy: true
+# These values apply to the nodes only.
+podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
+# By default, the nodes prefer different machines and different zones. These two values replace the defaults.
+affinity: {}
+topologySpreadConstraints: []
+# Further options of `catenary node`, such as --lost-after=30.
+extraArgs: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# These values apply to all pods: the nodes, the client, the upgrade check and the test.
+nodeSelector: {}
+tolerations: []
+# No pod uses the Kubernetes API, so none gets the account's token.
+serviceAccountName: ""
+# On OpenShift, which assigns the ids, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
 clusterDomain: cluster.local

@@ -1,0 +1,129 @@
+{{/* The labels of the nodes, and of all objects that belong to them. */}}
+{{- define "catenary.labels" -}}
+app.kubernetes.io/name: catenary
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{/* The labels of all other pods. Their name differs, so that neither a Service nor the budget selects them. */}}
+{{- define "catenary.toolLabels" -}}
+app.kubernetes.io/name: catenary-{{ .tool }}
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{/* The headless Service's full name. The container needs the variable of "catenary.namespaceEnv". */}}
+{{- define "catenary.service" -}}
+{{ .Release.Name }}.$(NAMESPACE).svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "catenary.namespaceEnv" -}}
+- name: NAMESPACE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.namespace
+{{- end }}
+
+{{/* The fields that all pods have in common. */}}
+{{- define "catenary.pod" -}}
+automountServiceAccountToken: false
+{{- with .Values.serviceAccountName }}
+serviceAccountName: {{ . | quote }}
+{{- end }}
+{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+{{- with get $.Values $field }}
+{{ $field }}:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+securityContext:
+  {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- end }}
+
+{{/* The fields that all containers have in common. */}}
+{{- define "catenary.container" -}}
+image: {{ .Values.image }}
+imagePullPolicy: {{ .Values.imagePullPolicy }}
+securityContext:
+  {{- toYaml .Values.securityContext | nindent 2 }}
+{{- end }}
+
+{{/* The fields of a container that runs next to the nodes. A namespace with a quota requires resources. */}}
+{{- define "catenary.toolContainer" -}}
+{{ include "catenary.container" . }}
+resources:
+  requests: { cpu: 50m, memory: 128Mi }
+  limits: { memory: 1Gi }
+{{- end }}
+
+{{/* A container that runs files/check-pods.mjs. */}}
+{{- define "catenary.checkContainer" -}}
+- name: check
+  {{- include "catenary.toolContainer" . | nindent 2 }}
+  terminationMessagePolicy: FallbackToLogsOnError
+  command:
+    - node
+    - --input-type=module
+    - --eval
+    - |
+      {{- .Files.Get "files/check-pods.mjs" | trim | nindent 6 }}
+  env:
+    {{- include "catenary.namespaceEnv" . | nindent 4 }}
+    - { name: SERVICE, value: {{ include "catenary.service" . | quote }} }
+    - { name: REPLICAS, value: {{ int .Values.replicas | quote }} }
+    - { name: WAIT_SECONDS, value: {{ int .Values.upgradeCheck.waitSeconds | quote }} }
+{{- end }}
+
+{{/*
+The fields of a container in which the command line finds the cluster. Its command must begin with "catenary.copyKey",
+and its pod needs "catenary.clientVolumes".
+*/}}
+{{- define "catenary.clientContainer" -}}
+{{ include "catenary.toolContainer" . }}
+workingDir: /tmp
+env:
+  {{- include "catenary.namespaceEnv" . | nindent 2 }}
+  - { name: CATENARY_PEERS, value: "{{ include "catenary.service" . }}:4001" }
+  - { name: CATENARY_KEY, value: /private/key }
+  - { name: HOME, value: /tmp }
+volumeMounts:
+  - { name: secret, mountPath: /secret, readOnly: true }
+  - { name: private, mountPath: /private }
+  - { name: tmp, mountPath: /tmp }
+{{- end }}
+
+{{/* The file of a secret is readable by its group, which every command would warn about. */}}
+{{- define "catenary.copyKey" -}}
+install -m 600 /secret/key /private/key
+{{- end }}
+
+{{- define "catenary.clientVolumes" -}}
+- name: secret
+  secret:
+    secretName: {{ .Values.client.secretName }}
+    defaultMode: 288 # 0440
+    items:
+      - { key: key, path: key }
+- { name: private, emptyDir: { medium: Memory, sizeLimit: 1Mi } }
+- { name: tmp, emptyDir: {} }
+{{- end }}
+
+{{/* Fails for combinations of values that can't work. */}}
+{{- define "catenary.validate" -}}
+{{- $external := .Values.external }}
+{{- if and (or $external.kafka .Values.kafka.secretName) (not .Values.kafka.enabled) }}
+{{- fail "external.kafka and kafka.secretName have no effect without kafka.enabled. Set it, too" }}
+{{- end }}
+{{- if and (or .Values.console.host .Values.console.dashboard) (not .Values.console.enabled) }}
+{{- fail "console.host and console.dashboard have no effect without console.enabled. Set it, too" }}
+{{- end }}
+{{- if and .Values.etcd.secretName (not .Values.etcd.url) }}
+{{- fail "etcd.secretName has no effect without etcd.url. Set it, too" }}
+{{- end }}
+{{- if and $external.native .Values.announce }}
+{{- fail "external.native and announce both set the address that nodes announce. Use only one of them" }}
+{{- end }}
+{{- if and (or $external.kafka $external.native) (eq $external.type "LoadBalancer") }}
+{{- if not (contains "$(POD_NAME)" $external.host) }}
+{{- fail "Each load balancer needs a name of its own. Set external.host, for instance to $(POD_NAME).example.com" }}
+{{- end }}
+{{- end }}
+{{- end }}

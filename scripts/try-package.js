@@ -39,7 +39,7 @@ try {
 function checkAddon () {
   const parts = createRequire(join(project, 'package.json'))('catenary/node').nativeParts()
   console.log(`Node.js ${process.version} on ${process.platform}-${process.arch}: ${JSON.stringify(parts)}`)
-  assert.equal(parts.chain, 'addon')
+  assert.equal(parts.chain, 'native')
 }
 
 function checkDemo () {
@@ -74,7 +74,7 @@ async function checkNode () {
 
   assert.equal(ask(['consume', 'jobs', '--group', 'g', '--from', 'start', '--limit', '2', '--exec', COPY]), 'onetwo')
   ask(['stream', 'create', 'copies', '--replication', '1'])
-  ask(['stream', 'lock', 'jobs', '--yes'])
+  ask(['stream', 'lock', 'jobs'])
   ask(['pipe', 'jobs', 'copies', '--name', 'copy', '--from', 'start', '--exec', COPY])
   assert.equal(ask(['read', 'copies']), 'one\ntwo\n')
   console.log('--exec     consume and pipe ran their commands')

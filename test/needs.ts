@@ -10,6 +10,9 @@ const FEATURES = {
   'script of util-linux': () => printsVersion('script', 'util-linux'),
   'a Unix shell': () => !IS_WINDOWS,
   'Unix signals': () => !IS_WINDOWS,
+  'Unix error numbers': () => !IS_WINDOWS,
+  'removal of open files': () => !IS_WINDOWS,
+  'memory maps': () => !IS_WINDOWS,
   'file modes': () => !IS_WINDOWS,
   'symbolic links': () => !IS_WINDOWS
 }

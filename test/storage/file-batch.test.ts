@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { FileBatch } from '../../src/storage/disk/file-batch.js'
 import { rejection } from '../client/support.js'
+import { needs } from '../needs.js'
 
 describe('a batch of files', () => {
   let directory: string
@@ -25,7 +26,8 @@ describe('a batch of files', () => {
     }
   })
 
-  it('reports that the system could not write', async () => {
+  it('reports that the system could not write', async function () {
+    needs(this, 'Unix error numbers')
     const synced: number[] = []
     const batch = new FileBatch(directory, {
       sync: async descriptor => {

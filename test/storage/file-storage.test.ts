@@ -6,6 +6,7 @@ import { DirectoryLockedError, WrongDirectoryError } from '../../src/base/errors
 import { LevelKeyValues } from '../../src/storage/database/level-key-values.js'
 import { CLUSTER_VALUE, initFolder, openFileStorage } from '../../src/storage/file-storage.js'
 import { SignedStream } from '../chain/signed-stream.js'
+import { needs } from '../needs.js'
 import { ALWAYS_DIRECT, ROOM_BYTES, storageContract } from './contract.js'
 import { eachMaps } from './each-maps.js'
 import { segmentHeader } from './frames.js'
@@ -134,7 +135,8 @@ describe('FileStorage', () => {
       expect(await readdir(join(folder, 'streams'))).to.deep.equal([])
     })
 
-    it('can remove a segment whose files have disappeared along with their folder', async () => {
+    it('can remove a segment whose files have disappeared along with their folder', async function () {
+      needs(this, 'removal of open files')
       await initFolder(folder)
       const storage = await openFileStorage(folder, { roomBytes: ROOM_BYTES })
       const header = segmentHeader()

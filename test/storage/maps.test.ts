@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { FileDisk } from '../../src/storage/disk/file-disk.js'
 import { loadMaps, MAP_KINDS } from '../../src/storage/disk/maps.js'
+import { needs } from '../needs.js'
 import { eachMaps } from './each-maps.js'
 
 const MODULE = new URL('../../src/storage/disk/maps.js', import.meta.url).href
@@ -173,7 +174,8 @@ describe('selecting maps', () => {
     expect(printed(WHICH, '', '--dir', 'nowhere', '--version')).to.equal(`${best} script --dir nowhere --version`)
   })
 
-  it('copies if there are none, and logs the reason in one line', async () => {
+  it('copies if there are none, and logs the reason in one line', async function () {
+    needs(this, 'memory maps')
     const script = `
       import { addon } from '${new URL('../../src/base/addon.js', import.meta.url).href}'
       import { createRequire } from 'node:module'

@@ -275,7 +275,8 @@ eachMaps(maps => {
       expect(stdout.trim()).to.equal('DirectoryLockedError CATENARY_DIRECTORY_LOCKED')
     })
 
-    it('survive the kill of the process, with all synced data', async () => {
+    it('survive the kill of the process, with all synced data', async function () {
+      needs(this, 'Unix signals')
       await storage.close()
       const script = `
         import ${JSON.stringify(new URL('../../src/base/polyfill.js', import.meta.url).href)}

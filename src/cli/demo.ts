@@ -83,6 +83,7 @@ async function demonstrate (
 
   const { interrupt: signal } = terminal
   const client = await connect({ cluster: testnet.cluster, peers: testnet.peers })
+  output.nameOf = peerId => client.cluster.nameOf(peerId)
   try {
     const stream = await client.createStream(`demo-${Date.now()}`, { segmentBytes: SEGMENT_BYTES }, { signal })
     output.note(`appending ${lines.length} lines to ${stream.name}`)

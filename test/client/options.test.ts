@@ -147,7 +147,7 @@ const calls: ReadonlyArray<
   {
     name: 'scrub',
     call: async (_, client, options) => client.scrub(options),
-    wrong: { nodes: ['all', ['node-1'], null], onProgress: [1], signal: SIGNALS }
+    wrong: { nodes: ['all', [1], null], onProgress: [1], signal: SIGNALS }
   },
   {
     name: 'Client',

@@ -114,35 +114,33 @@ describe('a node that joins under the name of a member', () => {
   })
 
   it('stays unready if only that member had some data, which it keeps, with its name, when it returns', async () => {
-    const eve = nodes.get('eve')!.peerId
-    let single: Stream
-    for (let attempt = 0;; attempt++) {
-      single = await client.createStream(`single-${attempt}`, { replication: 1 })
-      if ((await single.info()).master?.peerId === eve) {
-        break
-      }
-    }
+    const single = await client.createStream('single', { replication: 1 })
     await single.append('the only copy')
-    await stop('eve')
-    await add('new eve', { name: 'node-3' })
+    const holder = (await single.info()).master!.peerId
+    const [folder] = [...nodes].find(([, { peerId }]) => peerId === holder)!
+    const name = client.cluster.nameOf(holder)!
+    const members = await listed()
+    ticket = await client.cluster.ticket()
+    await stop(folder)
+    await add('successor', { name, zone: 'right' })
     await eventually(
       'it names the data and the remedy',
       async () =>
-        (await probe('new eve', '/readyz')).includes(
-          `taking over from node-3-replaced (${eve}): ${single.name} segment 0 is open there. If only that node`
+        (await probe('successor', '/readyz')).includes(
+          `taking over from ${name}-replaced (${holder}): single segment 0 is open there. If only that node`
         )
     )
 
-    await start('eve')
-    await ready('new eve')
-    expect(await listed()).to.deep.equal(['1 ann -', '2 bob left', '3 node-3 -', '4 node-3-2 -'])
-    expect(client.cluster.nameOf(eve)).to.equal('node-3')
+    await start(folder)
+    await ready('successor')
+    expect(await listed()).to.deep.equal([...members, `4 ${name}-2 right`])
+    expect(client.cluster.nameOf(holder)).to.equal(name)
     expect(await count(single)).to.equal(1)
   })
 
   it('can be given another name at a later start', async () => {
-    await stop('new eve')
-    await start('new eve', 'joe')
-    await eventually('it has that name', async () => (await listed()).includes('4 joe -'))
+    await stop('successor')
+    await start('successor', 'joe')
+    await eventually('it has that name', async () => (await listed()).includes('4 joe right'))
   })
 })

@@ -172,6 +172,14 @@ describe('blocks that a producer sends again with other salts', () => {
     await rejects(answered(stored, sentAgain([Buffer.from('no'), ...data.slice(1)])), SequenceTakenError)
   })
 
+  it('are acknowledged up to the first erased one, if the unchanged salts before it would fill an answer', async () => {
+    const many = Array.from({ length: 10_000 }, (_, index) => Buffer.from(String(index)))
+    const stored = withErased(filledFrame(many, { producer, sequence: 1 }), 9000)
+    const ack = await answered(stored, unplacedFrame(many, { producer, sequence: 1 }))
+
+    expect([ack.count, ack.stored]).to.deep.equal([9000, undefined])
+  })
+
   it('are acknowledged in parts if their salts need more space than an answer has', async () => {
     const many = Array.from({ length: 10_000 }, (_, index) => Buffer.from(String(index)))
     const stored = filledFrame(many, { producer, sequence: 1 })
@@ -181,5 +189,14 @@ describe('blocks that a producer sends again with other salts', () => {
     const frame = sentAgain(many.slice(0, ack.count))
     expect(bytesEqual(new AckedFrame(frame, ack, false, 'a node').hash(ack.count! - 1), stored.hashOf(ack.count! - 1)))
       .to.equal(true)
+  })
+})
+
+describe('a large frame that a producer sends again unchanged', () => {
+  it('is acknowledged as a whole, although its salts would not fit into an answer', async () => {
+    const written = new Written([[0, 6000], [0, 6000], [0, 1]])
+
+    expect(await written.again(0, 1, 6000)).to.deep.equal(written.heights[0]!.slice(0, 6000))
+    expect(await written.again(0, 6001, 6000)).to.deep.equal(written.heights[0]!.slice(6000, 12_000))
   })
 })

@@ -328,10 +328,7 @@ function placesIn (frames: Iterable<Frame>, frame: Frame, until: Sequence): Appe
       salts = new SaltCollector()
       hasOtherSalts = false
     }
-    for (
-      const cursor = there.cursor();
-      isMore && wanted.sequence <= until && saltBytes + salts.bytes < STORED_SALTS_BYTES_MAX && cursor.next();
-    ) {
+    for (const cursor = there.cursor(); isMore && wanted.sequence <= until && cursor.next();) {
       if (cursor.sequence < wanted.sequence) {
         continue
       }
@@ -339,13 +336,19 @@ function placesIn (frames: Iterable<Frame>, frame: Frame, until: Sequence): Appe
       if (cursor.sequence > wanted.sequence || !isSame) {
         throw new SequenceTakenError(wanted.sequence, cursor.height)
       }
+      // only salts that differ are sent, but then all of their run
+      const isOtherSalt = !bytesEqual(cursor.salt, wanted.salt)
+      if ((hasOtherSalts || isOtherSalt) && saltBytes + salts.bytes >= STORED_SALTS_BYTES_MAX) {
+        note()
+        return places.slice(0, PLACES_MAX)
+      }
       if (cursor.index !== to) {
         note()
         from = cursor.index
       }
       to = cursor.index + 1
       salts.add(cursor)
-      hasOtherSalts ||= !bytesEqual(cursor.salt, wanted.salt)
+      hasOtherSalts ||= isOtherSalt
       isMore = wanted.next()
     }
     note()

@@ -1,5 +1,6 @@
 /** Keeps a node's metrics for an hour, whether or not anything scrapes them. */
 import { NO_METER } from '../base/meter.js'
+import { IS_BUN } from '../base/platform.js'
 import { METRICS_EVERY_MS, METRICS_INTERVALS } from '../protocols/observe/intervals.js'
 import { SeriesHistory } from './series-history.js'
 import type { Clock } from '../base/clock.js'
@@ -72,7 +73,9 @@ export class MetricHistory implements Meter {
       const { user, system } = process.cpuUsage()
       return (user + system) / 1e6
     })
-    this.#addTotal('nodejs_eventloop_active_seconds_total', () => performance.eventLoopUtilization().active / 1000)
+    if (!IS_BUN) {
+      this.#addTotal('nodejs_eventloop_active_seconds_total', () => performance.eventLoopUtilization().active / 1000)
+    }
     this.#sources.set('process_resident_memory_bytes', () => process.memoryUsage.rss())
   }
 

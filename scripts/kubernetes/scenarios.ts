@@ -143,6 +143,8 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     run: async () => {
       const podIds = `kubectl get pods ${NODES} -o jsonpath={.items[*].metadata.uid}`
       const before = await runProgram(podIds)
+      // The new StatefulSet lacks the annotation of `kubectl rollout restart`, so it replaces pods that have it.
+      const wasRestarted = (await runProgram('kubectl get statefulset catenary -o yaml')).includes('/restartedAt')
       await assert.rejects(upgradeChart('storage=40Gi'), /updates to statefulset spec .* are forbidden/)
       for (const pod of PODS) {
         await runProgram(`kubectl patch pvc data-${pod} --patch {"spec":{"resources":{"requests":{"storage":"40Gi"}}}}`)
@@ -150,7 +152,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       await runProgram('kubectl delete statefulset catenary --cascade=orphan')
       await upgradeChart('storage=40Gi')
       await settle()
-      assert.equal(await runProgram(podIds), before, 'No pod is replaced')
+      assert.equal(await runProgram(podIds) !== before, wasRestarted, 'Whether the pods were replaced')
     }
   },
 

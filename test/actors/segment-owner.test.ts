@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
 import { eventually } from '../cluster/eventually.js'
+import { unplacedFrame } from '../chain/examples.js'
 import { ShardWorld } from './shard-world.js'
 
 describe("a segment's owner", () => {
@@ -16,6 +17,31 @@ describe("a segment's owner", () => {
       expect(await Promise.all(world.nodes.map(async node => world.texts(node, stream)))).to.deep.equal(
         Array(3).fill(['the only one'])
       )
+    } finally {
+      await world.stop()
+    }
+  })
+
+  it('logs an error before it cuts blocks that it wrote as master, even after a restart', async () => {
+    const world = await ShardWorld.start(3)
+    try {
+      const stream = await world.createStream('news', 3)
+      await world.append(stream, 'committed')
+      const master = world.masterOf(stream)!
+      const others = world.nodes.filter(node => node !== master)
+      const owner = master.tail(stream)!
+      const frame = unplacedFrame([Buffer.from('only here'), Buffer.from('and this')])
+      await Promise.all(others.map(async node => node.stop()))
+      await owner.append({ stream, frame, ack: 'master', follows: 0, producerName: '', ackTimeoutMs: 1000 })
+      await master.stop()
+      await Promise.all(others.map(async node => node.start()))
+      await world.append(stream, 'in their place')
+      await master.start()
+      await eventually('it follows the new master', () => master.tail(stream)?.commitEnd === 2)
+
+      const cutsOf = ({ log }: typeof master): string[] =>
+        log.lines.filter(line => line.includes('cutting heights')).map(line => line.split(' ').slice(-2).join(' to '))
+      expect([master, ...others].map(cutsOf)).to.deep.equal([['1 to 2'], [], []])
     } finally {
       await world.stop()
     }

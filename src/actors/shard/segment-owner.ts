@@ -135,6 +135,8 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   readonly #commitMark: CommitMark
   #wasEndKnown = false
   #wasMaster = false
+  /** where the log ended when this shard was last master, also before a restart */
+  #endAsMaster: Height
   #cancelCommitNotice: (() => void) | undefined
 
   constructor (options: SegmentOwnerOptions) {
@@ -153,6 +155,8 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     this.self = self
     this.openProof = options.openProof
     this.#certificate = record.certificate
+    const { epoch, votedFor, logEpoch } = record.hardState
+    this.#endAsMaster = votedFor === self && logEpoch === epoch ? store.end : 0
     this.#commitMark = new CommitMark(storage, record.segment, options.markedCommitEnd)
     const onError = (err: Error): void => {
       this.fail(err)
@@ -549,7 +553,11 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     ) {
       this.#quiescence.active()
     }
+    if (ready.cut != null && ready.cut < this.#endAsMaster) {
+      this.#logCut(ready.cut)
+    }
     this.#groupCommit.stage(ready)
+    this.#endAsMaster = this.role === 'master' ? this.store.end : Math.min(this.#endAsMaster, ready.cut ?? Infinity)
     for (const outbound of ready.sendNow) {
       this.#sender.send(outbound)
     }
@@ -557,6 +565,16 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       this.#settle(settlement)
     }
     this.#note(ready)
+  }
+
+  /** A master that crashed may not know that these blocks were committed, and then this is the only trace of a loss. */
+  #logCut (height: Height): void {
+    this.log.error(
+      '%s: cutting heights %d to %d, which this node had as master, because the new master lacks them. They were not acknowledged by a majority, unless a node has lied about its vote or lost synced data',
+      this.name,
+      height,
+      this.#endAsMaster - 1
+    )
   }
 
   /** Ends a batch: sends the core's combined output, and starts the sync that the batch shares. */

@@ -82,6 +82,19 @@ tests:
         alertname: CatenaryForkedStream
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "a:9464 has seen two certified histories of 1 streams", runbook: "docs/operations.md#catenaryforkedstream" } }
+  - name: CatenaryInvalidData fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_invalid_data_total{instance="a:9464",sender="b"}'
+        values: '_x9 1x120'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryInvalidData
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", sender: b, severity: critical }, exp_annotations: { summary: "b has sent invalid data to a:9464", runbook: "docs/operations.md#catenaryinvaliddata" } }
+      - eval_time: 2h
+        alertname: CatenaryInvalidData
+        exp_alerts: []
   - name: CatenaryErasureLate fires
     interval: 1m
     input_series:

@@ -40,6 +40,11 @@ groups:
         expr: catenary_forks > 0
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} has seen two certified histories of {{ $value }} streams", runbook: "docs/operations.md#catenaryforkedstream" }
+      - alert: CatenaryInvalidData
+        # The series of a sender begins with its first invalid answer, which `increase` doesn't see.
+        expr: increase(catenary_invalid_data_total[1h]) > 0 or (catenary_invalid_data_total unless catenary_invalid_data_total offset 1h)
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.sender }} has sent invalid data to {{ $labels.instance }}", runbook: "docs/operations.md#catenaryinvaliddata" }
       - alert: CatenaryErasureLate
         expr: catenary_erasures_oldest_seconds > 3600
         for: 5m

@@ -98,10 +98,14 @@ export class Rates {
     }
   }
 
-  /** Returns why and how long the peer has to wait before it appends or reads more; undefined if it doesn't. */
-  over (peer: string, right: RatedRight, stream: StreamId): QuotaError | undefined {
+  /**
+   * Returns why and how long the peer has to wait before it appends or reads more; undefined if it doesn't.
+   *
+   * @param budget - names a separate budget of the same size
+   */
+  over (peer: string, right: RatedRight, stream: StreamId, budget = ''): QuotaError | undefined {
     for (const { measure, rule, limiter } of this.#sharesOf(peer, right, stream)) {
-      const backInMs = limiter.backInMs(ruleKey(rule))
+      const backInMs = limiter.backInMs(budget + ruleKey(rule))
       if (backInMs > 0) {
         return overQuota(rule, measure, backInMs)
       }
@@ -118,10 +122,11 @@ export class Rates {
     peer: string,
     right: RatedRight,
     stream: StreamId,
-    used: { readonly bytes: number, readonly blocks: number }
+    used: { readonly bytes: number, readonly blocks: number },
+    budget = ''
   ): void {
     for (const { measure, rule, limiter } of this.#sharesOf(peer, right, stream)) {
-      limiter.use(ruleKey(rule), measure === 'bytesPerSecond' ? used.bytes : used.blocks)
+      limiter.use(budget + ruleKey(rule), measure === 'bytesPerSecond' ? used.bytes : used.blocks)
     }
   }
 

@@ -77,9 +77,11 @@ export async function cutStream (
   }
 
   try {
-    const { receipt, seals } = before?.receipt != null && before.end === end
-      ? { receipt: decodeCertificate(fromBase64(before.receipt)), seals: undefined }
-      : await stream.prove({ height: end - 1, producer: NOBODY, signal })
+    const isUnchanged = before?.receipt != null && before.end === end
+    const receipt = isUnchanged
+      ? decodeCertificate(fromBase64(before.receipt))
+      : (await stream.prove({ height: end - 1, producer: NOBODY, signal })).receipt
+    const seals = isUnchanged ? undefined : await sealsBefore(stream, receipt, signal)
     const isLocked = before?.isLocked === true || (locked && await endsWithLock(stream, receipt, signal))
     return { ...cut, isLocked, end: receipt.end, receipt, seals }
   } catch (err) {
@@ -88,6 +90,17 @@ export async function cutStream (
     }
     throw err
   }
+}
+
+/** Returns all seals before a receipt's segment: a proof skips some, but each ends a file of the backup. */
+async function sealsBefore (stream: Stream, { segment }: Receipt, signal: AbortSignal): Promise<CertifiedSeal[]> {
+  const seals = await stream.seals(0, undefined, signal)
+  const count = 1 + seals.findIndex(({ certificate }) => hashToId(certificate.hash) === segment)
+  if (count === 0 && segment !== stream.id) {
+    throw new StreamUnavailableError(stream.name)
+  }
+
+  return seals.slice(0, count)
 }
 
 async function provenStart (stream: Stream, signal: AbortSignal): Promise<StreamStart> {
@@ -137,7 +150,7 @@ export async function copyStream (
     return described
   }
   const stored = cut.seals == null ? await storedSeals(folder, receipt) : undefined
-  const seals = cut.seals ?? stored ?? (await stream.prove({ height: end, count: 0, receipt, signal })).seals
+  const seals = cut.seals ?? stored ?? await sealsBefore(stream, receipt, signal)
   if (stored == null && seals.length > 0) {
     await folder.writeSeals(id, seals)
   }

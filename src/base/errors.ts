@@ -119,6 +119,42 @@ export class QuorumLostError extends StreamUnavailableError {
 }
 
 /**
+ * A node has sent the block at `height` of `segment`, but no majority of that segment's `shards` confirms it: those in
+ * `missing` are unavailable or behind, or they disagree. Without a segment, `stream` is a name that no majority of the
+ * catalog's shards confirms.
+ */
+export class UnconfirmedError extends StreamUnavailableError {
+  static override readonly declares: Declaration = {
+    name: 'UnconfirmedError',
+    wireCode: 85,
+    retryable: true,
+    fields: { stream: 'text', tried: 'texts', reasons: 'texts', shards: 'number', height: 'number', segment: 'text?' }
+  }
+
+  constructor (
+    stream: string,
+    missing: readonly string[],
+    reasons: readonly string[],
+    readonly shards: number,
+    readonly height: number,
+    readonly segment?: string,
+    options?: ErrorOptions
+  ) {
+    super(stream, missing, reasons, options)
+    const what = segment == null
+      ? `which stream the name ${stream} means with a majority of the catalog's`
+      : `height ${height} of stream ${stream} with a majority of its`
+    const remedy = "Start the missing nodes, or accept one node's word with trust: 'node' (--trust node)"
+    this.message = `Could not confirm ${what} ${shards} shards${because(missing, reasons)}. ${remedy}`
+  }
+
+  /** peer ids of the shards that haven't confirmed it */
+  get missing (): readonly string[] {
+    return this.tried
+  }
+}
+
+/**
  * None of the cluster's nodes that were asked could serve the call. `tried` and `reasons` are as in
  * `StreamUnavailableError`.
  */

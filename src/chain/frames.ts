@@ -1,7 +1,11 @@
 /** Iterates over consecutive frames, as files, reads and copies contain them. */
 import { InvalidFrameError } from '../base/errors.js'
 import { Frame, FRAME_HEADER_BYTES } from './frame.js'
+import { AT } from './frame-layout.js'
 import { frameLengthAt, parseFrame } from './frame-parser.js'
+import { allocate } from './native.js'
+import { readUint64, writeUint64 } from './numbers.js'
+import { HASH_BYTES } from './sha256.js'
 import type { Height } from './numbers.js'
 
 /**
@@ -47,6 +51,33 @@ export function endOfFrames (bytes: Uint8Array): Height {
   }
 
   return new Frame(bytes.subarray(last)).end
+}
+
+/** bytes of one frame's entry in a list of `frameHashesOf` */
+export const FRAME_HASH_BYTES = 8 + HASH_BYTES
+
+/**
+ * Lists the end (8 bytes, little-endian) and the last hash of each frame in `bytes`, reading only the headers.
+ *
+ * @throws {InvalidFrameError} if a frame is incomplete
+ */
+export function frameHashesOf (bytes: Uint8Array): Uint8Array {
+  const starts: number[] = []
+  for (let at = 0; at < bytes.length; at += lengthAt(bytes, at)) {
+    starts.push(at)
+  }
+  const hashes = allocate(starts.length * FRAME_HASH_BYTES)
+  const source = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  const target = new DataView(hashes.buffer, hashes.byteOffset, hashes.length)
+  starts.forEach((at, index) => {
+    const entry = index * FRAME_HASH_BYTES
+    writeUint64(target, entry, readUint64(source, at + AT.height) + source.getUint32(at + AT.count, true))
+    for (let word = 0; word < HASH_BYTES; word += 4) {
+      target.setUint32(entry + 8 + word, source.getUint32(at + AT.lastHash + word))
+    }
+  })
+
+  return hashes
 }
 
 function lengthAt (bytes: Uint8Array, at: number): number {

@@ -3,6 +3,7 @@
  * networks or time, and runs on any platform. For browsers, bundlers replace the two modules for Node by
  * `web-sha256.ts` and `web-native.ts`.
  */
+export * from './anchor.js'
 export * from './bytes.js'
 export * from './catalog-command.js'
 export * from './certificate.js'
@@ -26,6 +27,8 @@ export * from './producer.js'
 export * from './producers.js'
 export { LEAF_EVERY, leavesBelow, PREFIX_WORDS } from './pure-chain.js'
 export * from './proof.js'
+export { encodeProofBlock, hashedHeaderOf } from './proof-blocks.js'
+export type { ProvenBlock, ProvenRange } from './proof-blocks.js'
 export * from './proof-file.js'
 export * from './records.js'
 export * from './seal.js'

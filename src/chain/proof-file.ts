@@ -74,8 +74,8 @@ export function encodeProof (proof: Proof): Uint8Array {
 }
 
 /**
- * Encodes a stream's seals as a file of their own. Proofs of blocks in later segments need all of them, and are smaller
- * without: `encodeProof({ ...proof, seals: [] })`.
+ * Encodes a stream's seals as a file of their own. They serve the proofs of all blocks, which are smaller
+ * without seals: `encodeProof({ ...proof, seals: [] })`.
  */
 export function encodeSeals (stream: StreamId, seals: readonly CertifiedSeal[]): Uint8Array {
   return encodeFile({ version: VERSION, stream, seals: seals.map(sealToJson) })

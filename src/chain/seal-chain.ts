@@ -10,6 +10,7 @@ import {
 } from '../base/errors.js'
 import { bytesEqual } from './bytes.js'
 import { verifyCertificate } from './certificate.js'
+import { majority } from './descriptor.js'
 import { BlockKind } from './frame.js'
 import { verifyFrame } from './frame-chain.js'
 import { parseFrame } from './frame-parser.js'
@@ -82,6 +83,44 @@ export async function verifySeal (
   return seal.successor == null || seal.successorBytes == null
     ? undefined
     : { stream: before.stream, segment, descriptor: seal.successor, descriptorBytes: seal.successorBytes }
+}
+
+/**
+ * Returns true if a majority of a known segment's shards has signed this certificate of a later one. An honest shard is
+ * then among the signers, and it opens only segments of its stream's chain, so the seals in between need no check.
+ */
+export function allowsSkip ({ shards }: Descriptor, { signatures }: Certificate): boolean {
+  const signers = shards.filter(shard => signatures.some(({ peerId }) => peerId === shard.peerId))
+
+  return signers.length >= majority(shards.length)
+}
+
+/**
+ * Like `verifySeal`, for the seal of any later segment than `known` that {@link allowsSkip}. The light clients of
+ * Tendermint skip headers by the same rule.
+ *
+ * @param previous - the seal before `seal`. Its hash is the sealed segment's id, so its signatures aren't needed
+ * @throws as `verifySeal`
+ */
+export async function verifySkip (
+  known: Omit<DescribedSegment, 'descriptorBytes'>,
+  previous: CertifiedSeal,
+  seal: CertifiedSeal,
+  verify: VerifySignature
+): Promise<DescribedSegment | undefined> {
+  const { number } = known.descriptor
+  const sealed = namedBySeal(known.stream, previous.frameBytes)
+  checkCertifiedFrame(parseFrame(previous.frameBytes), previous.certificate)
+  if (sealed?.descriptor.streamId !== known.stream || sealed.descriptor.number <= number) {
+    throw new InvalidDescriptorError(`a skip from segment ${number} doesn't lead to a later segment of ${known.stream}`)
+  }
+  if (!allowsSkip(known.descriptor, seal.certificate)) {
+    throw new InvalidCertificateError(
+      `no majority of the shards of segment ${number} has signed the seal of segment ${sealed.descriptor.number}`
+    )
+  }
+
+  return await verifySeal(sealed, seal, verify)
 }
 
 /**

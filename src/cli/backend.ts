@@ -1,4 +1,4 @@
-import type { CatalogPlace, Client } from '../client/index.js'
+import type { CatalogPlace, Client, Trust } from '../client/index.js'
 import type { FirstPeersOptions } from '../node/first-peers.js'
 import type { CertificateFiles } from '../kafka/certificate-files.js'
 import type { LogLevel } from '../observe/levels.js'
@@ -68,6 +68,7 @@ export interface Backend {
     keyFile: string | undefined,
     options: {
       readonly timeoutMs?: number,
+      readonly trust?: Trust,
       readonly catalog?: CatalogPlace,
       readonly credential?: string,
       readonly isBackground?: boolean

@@ -1,6 +1,6 @@
 /** How the commands of the command line are defined. Each has a file in `commands/`. */
 import type { ArgumentsCamelCase, Argv } from 'yargs'
-import type { Client } from '../client/index.js'
+import type { Client, Trust } from '../client/index.js'
 import type { ClusterChoice } from '../find-cluster.js'
 import type { Backend } from './backend.js'
 import type { Output, Terminal } from './terminal.js'
@@ -13,6 +13,8 @@ export interface CommonOptions extends ClusterChoice {
   readonly context?: string
   /** how long a call may keep trying */
   readonly timeoutMs?: number
+  /** whose word reads accept */
+  readonly trust?: Trust
 }
 
 /** What a command without a client runs with. */

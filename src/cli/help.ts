@@ -56,6 +56,8 @@ Options:
                  current one]                                                               [string]
       --timeout  seconds to keep trying while the cluster is unavailable or starting [default: 30,
                  and 60 for appends]
+      --trust    node: accept one node's word for blocks and names, if too few others are left
+                 [default: majority]                                   [choices: "majority", "node"]
   -v, --version  show the versions of Catenary, Node.js and the protocols                  [boolean]
   -h, --help     show help                                                                 [boolean]
 

@@ -66,7 +66,7 @@ const backend: Backend = {
     }
     return version
   },
-  async connect (peers, keyFile, { timeoutMs, catalog, credential, isBackground = false }) {
+  async connect (peers, keyFile, { timeoutMs, trust, catalog, credential, isBackground = false }) {
     if (isBackground) {
       const { lowerPriority } = await import('./priority.js')
       lowerPriority()
@@ -78,6 +78,7 @@ const backend: Backend = {
       // Noise loads faster, and TLS costs the nodes less per byte
       encryption: isBackground ? 'tls' : 'noise',
       deadlineMs: timeoutMs,
+      trust,
       credential,
       signal: interrupt.signal,
       privateKey: keyFile == null ? undefined : await (await import('./files.js')).keyOf(keyFile, process.cwd())

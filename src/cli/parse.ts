@@ -3,6 +3,7 @@ import yargs from 'yargs'
 import { explain, numberOption, textOption } from './arguments.js'
 import { commandsNamedIn } from './commands/index.js'
 import { UsageError } from './usage-error.js'
+import type { Trust } from '../client/index.js'
 import type { Command, CommonOptions, Line, LocalContext } from './command.js'
 
 const VERSION = ['--version', '-v']
@@ -48,6 +49,7 @@ export async function parse (args: readonly string[], columns: number | null = 1
     key?: string,
     context?: string,
     timeout?: number,
+    trust?: Trust,
     version?: boolean
   } = {}
   const line: Line = {
@@ -98,6 +100,12 @@ export async function parse (args: readonly string[], columns: number | null = 1
         { min: 0.1, max: TIMEOUT_S_MAX, unit: 'seconds' },
         'seconds to keep trying while the cluster is unavailable or starting [default: 30, and 60 for appends]'
       ),
+      global: true
+    })
+    .option('trust', {
+      choices: ['majority', 'node'] as const,
+      describe: "node: accept one node's word for blocks and names, if too few others are left [default: majority]",
+      requiresArg: true,
       global: true
     })
     .option('version', {
@@ -151,11 +159,19 @@ export async function parse (args: readonly string[], columns: number | null = 1
   if (command == null) {
     throw new UsageError('which command? catenary --help lists them')
   }
-  const { json = false, peer, testnet, key, context, timeout } = options
+  const { json = false, peer, testnet, key, context, timeout, trust } = options
 
   return {
     command,
-    options: { json, peer, testnet, key, context, timeoutMs: timeout == null ? undefined : Math.round(timeout * 1000) },
+    options: {
+      json,
+      peer,
+      testnet,
+      key,
+      context,
+      ...trust == null ? {} : { trust },
+      timeoutMs: timeout == null ? undefined : Math.round(timeout * 1000)
+    },
     help: help === '' ? undefined : help
   }
 }

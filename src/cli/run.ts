@@ -74,7 +74,13 @@ async function execute (
     }
   }
 
-  const connecting = backend.connect(peers, keyFile, { timeoutMs, catalog, credential, isBackground })
+  const connecting = backend.connect(peers, keyFile, {
+    timeoutMs,
+    trust: options.trust,
+    catalog,
+    credential,
+    isBackground
+  })
   await withClient(connecting, async client => {
     output.nameOf = peerId => client.cluster.nameOf(peerId)
     try {

@@ -1,6 +1,8 @@
 import type { Calls } from './calls.js'
 import type { ResolvedClientOptions } from './options.js'
 import type { NodeConnector } from './ports.js'
+import type { ProvenSegments } from './read/proven-segments.js'
+import type { MajorityVotes } from './routing/majority-votes.js'
 import type { MetadataCache } from './routing/metadata-cache.js'
 import type { Router } from './routing/router.js'
 
@@ -9,6 +11,8 @@ export interface ClientContext {
   readonly connector: NodeConnector
   readonly metadata: MetadataCache
   readonly router: Router
+  readonly proven: ProvenSegments
+  readonly votes: MajorityVotes
   readonly calls: Calls
   readonly options: ResolvedClientOptions
 }

@@ -18,18 +18,24 @@ import { NodeReports } from './admin/node-reports.js'
 import { recoverStream } from './admin/recover.js'
 import { Calls } from './calls.js'
 import { closeLimit } from './closing.js'
+import { ConfirmedNames } from './routing/confirmed-names.js'
+import { MajorityVotes } from './routing/majority-votes.js'
 import { currentSettingsOf, MetadataCache } from './routing/metadata-cache.js'
 import { CREATE_TIMEOUT_MS, Router } from './routing/router.js'
 import { CALL_OPTIONS, RECOVER_OPTIONS, resolveOptions, resolveSettings, SCRUB_OPTIONS } from './options.js'
+import { ProvenSegments } from './read/proven-segments.js'
+import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
 import { Reader } from './read/reader.js'
 import { Sessions } from './write/sessions.js'
 import { Stream } from './stream.js'
 import type { Settings, StreamId } from '../chain/index.js'
 import type { ListPage, RemovedStream, StreamSummary } from '../protocols/admin/service.js'
-import type { LookupKey, PeerAddresses } from '../protocols/directory/service.js'
+import type { LookupKey, NamedStream, PeerAddresses } from '../protocols/directory/service.js'
 import type { NodeReport, ScrubReport } from './admin/node-reports.js'
 import type { Recovery } from './admin/recover.js'
 import type { StreamBlock } from './read/block.js'
+import type { FetchBlockOptions } from './read/read-options.js'
+import type { Trust } from './validators.js'
 import type { CloseOptions } from './closing.js'
 import type { ClientContext } from './client-context.js'
 import type {
@@ -59,6 +65,7 @@ export class Client {
   readonly #streams = new Map<StreamId, Stream>()
   readonly #reports: NodeReports
   readonly #catalog: CatalogClient
+  readonly #names: ConfirmedNames
   /** aborted when closing has used up its time */
   readonly #hurry = new AbortController()
   /** the cluster's nodes, for operators */
@@ -72,11 +79,14 @@ export class Client {
     const options = resolveOptions(clientOptions, connector.asksOnce)
     const metadata = new MetadataCache(connector, options)
     const router = new Router(metadata, options)
-    const context = { connector, metadata, router, calls: new Calls(), options }
+    const proven = new ProvenSegments({ connector, metadata, router, options })
+    const votes = new MajorityVotes(connector, metadata.nodeHealth, options)
+    const context = { connector, metadata, router, proven, votes, calls: new Calls(), options }
     this.#context = context
     this.#sessions = new Sessions(connector, router)
     this.#reports = new NodeReports(context)
     this.#catalog = new CatalogClient(context)
+    this.#names = new ConfirmedNames(context, this.#catalog)
     this.cluster = new Cluster(context, this.#reports, this.#catalog)
     this.access = new ClusterAccess(context, this.#catalog)
   }
@@ -144,7 +154,8 @@ export class Client {
     return recoverStream(nameOrId, acceptLoss, {
       peerId: this.peerId,
       clock: this.#context.options.clock,
-      open: async nameOrId => this.openStream(nameOrId, { signal }),
+      // the catalog may have lost its majority too
+      open: async nameOrId => this.#openStream(nameOrId, 'node', signal),
       create: async (settings, ancestor) => this.#create(settings, ancestor, signal),
       status: async () => this.status({ signal }),
       isAtNone: async (nodes, stream, segment) => this.#reports.isAtNone(nodes, stream, segment, signal),
@@ -161,7 +172,11 @@ export class Client {
       async limits =>
         this.#context.router.call(
           { anyNodeTo: `make stream ${name}` },
-          async (peer, signal) => this.#context.connector.createStream(peer, { settings, nonce, ancestor }, signal),
+          async (peer, signal) => {
+            const created = await this.#context.connector.createStream(peer, { settings, nonce, ancestor }, signal)
+            await this.#checkNamed({ name, stream: created.stream }, signal)
+            return created
+          },
           { ...limits, answerMs: CREATE_TIMEOUT_MS }
         )
     )
@@ -173,12 +188,34 @@ export class Client {
     return this.#open(stream, genesis.descriptor.settings, genesisBytes)
   }
 
+  /** Checks that the catalog has a stream that a node reports as created: it could have kept it to itself. */
+  async #checkNamed (created: NamedStream, signal: AbortSignal): Promise<void> {
+    const named = this.#context.options.trust === 'node'
+      ? created.stream
+      : await this.#names.confirm(created, signal).catch((err: unknown) => {
+        if (!(err instanceof StreamNotFoundError)) {
+          throw err
+        }
+        return undefined
+      })
+    if (named !== created.stream) {
+      throw new ProtocolError(`the catalog doesn't have stream ${created.stream} as ${created.name}`, {
+        retryable: true
+      })
+    }
+  }
+
   /**
-   * Opens a stream by its name or its id; returns the same handle each time. @throws {StreamNotFoundError} {@link
-   * StreamUnavailableError}
+   * Opens a stream by its name or its id; returns the same handle each time.
+   *
+   * @throws {StreamNotFoundError} {@link StreamUnavailableError}
+   * @throws {UnconfirmedError} if no majority of the catalog's shards confirms which stream the name means
    */
   async openStream (nameOrId: string, options: CallOptions = {}): Promise<Stream> {
-    const { signal } = CALL_OPTIONS.openStream.of(options)
+    return this.#openStream(nameOrId, this.#context.options.trust, CALL_OPTIONS.openStream.of(options).signal)
+  }
+
+  async #openStream (nameOrId: string, trust: Trust, signal: AbortSignal | undefined): Promise<Stream> {
     // nodes accept requests of up to 1 KiB here: a longer one would cost the client its connection
     if (typeof nameOrId !== 'string' || !isStreamName(nameOrId)) {
       throw new InvalidArgumentError(`openStream: expected the name or id of a stream, got ${shown(nameOrId)}`)
@@ -187,7 +224,7 @@ export class Client {
     return this.#ask(
       signal,
       () => this.#context.metadata.unavailable(nameOrId),
-      async signal => this.#openBy(isHashId(nameOrId) ? { stream: nameOrId } : { name: nameOrId }, signal)
+      async signal => this.#openBy(isHashId(nameOrId) ? { stream: nameOrId } : { name: nameOrId }, signal, trust)
     )
   }
 
@@ -265,14 +302,14 @@ export class Client {
    * Returns the block with this token, from any stream. @throws {BlockNotFoundError} {@link StreamUnavailableError} if
    * a node that may have it can't be reached
    */
-  async fetch (token: string, options: CallOptions = {}): Promise<StreamBlock> {
-    const { signal } = CALL_OPTIONS.fetch.of(options)
+  async fetch (token: string, options: FetchBlockOptions = {}): Promise<StreamBlock> {
+    const { trust, signal } = FETCH_BLOCK_OPTIONS.of(options)
     parseToken(token)
 
     return this.#ask(signal, () => this.#context.metadata.unavailable(token), async signal => {
       const stream = await this.#openOf(token, signal)
 
-      return stream.fetch(token, { signal })
+      return stream.fetch(token, { trust, signal })
     })
   }
 
@@ -365,9 +402,16 @@ export class Client {
     return this.#context.calls.run(signal, async signal => this.#context.router.complete(signal, makeError, work))
   }
 
-  async #openBy (key: LookupKey, signal: AbortSignal): Promise<Stream> {
+  async #openBy (key: LookupKey, signal: AbortSignal, trust = this.#context.options.trust): Promise<Stream> {
     const { metadata } = this.#context
-    const answer = await this.#opening.add(async () => await metadata.lookup({ key, limit: 1 }, signal), { signal })
+    const answer = await this.#opening.add(async () => {
+      const found = await metadata.lookup({ key, limit: 1 }, signal)
+      const stream = 'name' in key && trust === 'majority'
+        ? await this.#names.confirm({ name: key.name, stream: found.stream }, signal)
+        : found.stream
+
+      return stream === found.stream ? found : await metadata.lookup({ key: key = { stream }, limit: 1 }, signal)
+    }, { signal })
     const { stream } = answer
     if ('stream' in key && key.stream !== stream) {
       throw new ProtocolError(`requested stream ${key.stream}, but got ${stream}`)
@@ -387,7 +431,8 @@ export class Client {
   /** Reads the settings from the newest segment's descriptor, for a stream without a genesis. */
   async #settingsOf (stream: StreamId, signal: AbortSignal): Promise<Settings> {
     const reader = new Reader(
-      { ...this.#context, stream, genesisBytes: undefined },
+      // without the genesis nothing can be proven, so no block of this stream will be returned
+      { ...this.#context, stream, genesisBytes: undefined, trust: 'node' },
       { from: { type: 'end' }, limit: 0, waitMs: 0, fresh: false, signal }
     )
     for await (const batch of reader.batches()) {

@@ -50,7 +50,7 @@ export type {
   StreamSettings,
   TrimOptions
 } from './options.js'
-export type { From } from './validators.js'
+export type { From, Trust } from './validators.js'
 export type { Ack } from '../replication/types.js'
 export type { GroupOrder, GroupPause } from '../groups/types.js'
 export type {
@@ -74,6 +74,7 @@ export type { NodeConnector } from './ports.js'
 export type { MissingBlocks, Recovery } from './admin/recover.js'
 export type {
   FetchBatchOptions,
+  FetchBlockOptions,
   LongPollOptions,
   PollOptions,
   ProveOptions,

@@ -28,9 +28,9 @@ import {
   text,
   whole
 } from '../base/options.js'
-import { clusterId, peer, peersOrAll, place, segmentId } from './validators.js'
+import { clusterId, peer, peersOrAll, place, segmentId, trust } from './validators.js'
 import { DEADLINE_MS as APPEND_DEADLINE_MS } from './write/write-options.js'
-import type { From } from './validators.js'
+import type { From, Trust } from './validators.js'
 import type { BackoffOptions } from '../base/backoff.js'
 import type { Clock } from '../base/clock.js'
 import type { OptionTable } from '../base/options.js'
@@ -61,7 +61,16 @@ export interface ClientOptions {
    * this cluster only, and nodes with a different history are rejected @default as the nodes report it
    */
   readonly catalog?: CatalogPlace | undefined
-  /** called when a node has sent data that fails verification. The read continues with another node */
+  /**
+   * `majority`: reads return only blocks that a majority of their segment's shards vouches for, and a name is confirmed
+   * by a majority of the catalog's. `node`: one node's word is enough, so a lone survivor can serve its open segment,
+   * and a malicious node can make up blocks @default 'majority'
+   */
+  readonly trust?: Trust | undefined
+  /**
+   * called when a node has sent data that fails verification, or that a majority contradicts. The call continues with
+   * another node @default one process warning for each node
+   */
   readonly onInvalidData?: ((peerId: string, error: Error) => void) | undefined
   /** source of time and randomness @default the system's */
   readonly clock?: Clock | undefined
@@ -85,6 +94,7 @@ export const CLIENT_TABLE = {
   deadlineMs: milliseconds(1),
   backoff: group<BackoffOptions>({ firstMs: milliseconds(0), maxMs: milliseconds(0) }).or({}),
   catalog: group<CatalogPlace>({ cluster: clusterId.needed, number: whole(0).needed, segment: segmentId.needed }),
+  trust: trust.or('majority'),
   onInvalidData: callback<(peerId: string, error: Error) => void>(),
   clock: objectWith<Clock>('a Clock', 'nowMs', 'after', 'random').or(systemClock)
 } satisfies OptionTable<ClientOptions>
@@ -103,6 +113,7 @@ export interface ResolvedClientOptions {
   readonly asksOnce: boolean
   readonly backoff: BackoffOptions
   readonly catalog: CatalogPlace | undefined
+  readonly trust: Trust
   readonly onInvalidData: ClientOptions['onInvalidData']
   readonly clock: Clock
 }
@@ -166,7 +177,10 @@ function peerIdOfAddress (address: string, name: string): string {
 
 /** The settings of a new stream. All have defaults. */
 export interface StreamSettings {
-  /** shards of each segment, 1 to 9; a smaller cluster has fewer @default 3 */
+  /**
+   * shards of each segment, 1 to 9; a smaller cluster has fewer. Writes and reads of the open segment need a majority of
+   * them, so of two they need both @default 3
+   */
   readonly replication?: number | undefined
   /** bytes of a segment, 64 KiB to 1 GiB @default 64 MiB */
   readonly segmentBytes?: number | undefined
@@ -307,7 +321,6 @@ export const CALL_OPTIONS = {
   listRemoved: new Options('listRemoved', CALL_TABLE),
   restoreStream: new Options('restoreStream', CALL_TABLE),
   status: new Options('status', CALL_TABLE),
-  fetch: new Options('fetch', CALL_TABLE),
   drained: new Options('drained', CALL_TABLE),
   heightAt: new Options('heightAt', CALL_TABLE),
   heightOf: new Options('heightOf', CALL_TABLE),

@@ -22,12 +22,12 @@ import { PipelineHandle } from './pipelines/pipeline-handle.js'
 import { PIPE_OPTIONS, Pipeline } from './pipelines/pipeline.js'
 import { CALL_OPTIONS, REMOVE_OPTIONS, resolveChange, TRIM_OPTIONS } from './options.js'
 import { timestampOf } from './read/place.js'
-import { provenTail } from './read/proven-tail.js'
 import { Prover } from './read/prover.js'
 import {
   checkedRange,
   checkStart,
   FETCH_BATCH_OPTIONS,
+  FETCH_BLOCK_OPTIONS,
   FRAMES_OPTIONS,
   LONG_POLL_OPTIONS,
   POLL_OPTIONS,
@@ -43,7 +43,16 @@ import { verifyStream } from './read/verify.js'
 import { witnessedEnd } from './read/witnessed-end.js'
 import { ANSWER_TIMEOUT_MS } from './write/write-options.js'
 import { Writer } from './write/writer.js'
-import type { CatalogChange, Descriptor, Height, Proof, Settings, StreamId, Timestamp } from '../chain/index.js'
+import type {
+  CatalogChange,
+  CertifiedSeal,
+  Descriptor,
+  Height,
+  Proof,
+  Settings,
+  StreamId,
+  Timestamp
+} from '../chain/index.js'
 import type { Erasure } from '../protocols/admin/service.js'
 import type { PeerAddresses, SegmentInfo } from '../protocols/directory/service.js'
 import type { EraseOptions } from './admin/erasures.js'
@@ -55,12 +64,13 @@ import type { AppendContext } from './write/append-queue.js'
 import type { BlockData } from './write/block-data.js'
 import type { StreamBlock, VerifiedBatch } from './read/block.js'
 import type { GroupOptions } from './groups/group-options.js'
-import type { BlockToErase, From } from './validators.js'
+import type { BlockToErase, From, Trust } from './validators.js'
 import type { PipeOptions } from './pipelines/pipeline.js'
 import type { StreamsOfCluster } from './pipelines/streams.js'
 import type { CallOptions, ChangeableSettings, RemoveStreamOptions, TrimOptions } from './options.js'
 import type {
   FetchBatchOptions,
+  FetchBlockOptions,
   LongPollOptions,
   PollOptions,
   ProveOptions,
@@ -109,7 +119,8 @@ export class Stream {
   readonly #calls: Calls
   readonly #appender: Appender
   readonly #prover: Prover
-  readonly #reads: StreamReads
+  /** followers share a read only if they have the same trust */
+  readonly #reads: Partial<Record<Trust, StreamReads>> = {}
   /** requests to destroy the data of blocks, and what became of them */
   readonly erasures: StreamErasures
   readonly #writers = new Set<Writer>()
@@ -121,8 +132,7 @@ export class Stream {
     this.#settings = settings
     this.#context = { ...context, kept: this.#kept }
     this.#calls = context.calls
-    this.#prover = new Prover(context)
-    this.#reads = new StreamReads(this.#context)
+    this.#prover = new Prover({ ...context, trust: 'majority' })
     this.erasures = new StreamErasures(context, this, this.#prover)
     const { clock, appendDeadlineMs: deadlineMs } = context.options
     // a caller that waits for an acknowledgement for a shorter time also waits no longer for an answer
@@ -192,8 +202,9 @@ export class Stream {
   }
 
   /**
-   * Yields the stream's data blocks in order, verified.
+   * Yields the stream's data blocks in order. A majority of each segment's shards vouches for them.
    *
+   * @throws {UnconfirmedError} after the last confirmed block, if until the deadline too few shards are available
    * @throws {NotKnownYetError} after the last block that is known to be committed, if until the deadline no reachable
    * node knew whether more blocks follow, because the nodes have just started or lost contact with the others
    */
@@ -216,26 +227,26 @@ export class Stream {
    * @throws {NotKnownYetError} if no following block is known, and no node knows whether one exists
    */
   async poll (options: PollOptions = {}): Promise<StreamBlock[]> {
-    const { signal, ...plan } = POLL_OPTIONS.of(options)
+    const { trust, signal, ...plan } = POLL_OPTIONS.of(options)
 
-    return this.#calls.run(signal, async signal => this.#reads.collectAfter({ ...plan, waitMs: 0 }, signal))
+    return this.#calls.run(signal, async signal => this.#readsWith(trust).collectAfter({ ...plan, waitMs: 0 }, signal))
   }
 
   /** Like `poll`, but waits up to `waitMs` for at least one block. */
   async longPoll (options: LongPollOptions = {}): Promise<StreamBlock[]> {
-    const { signal, ...plan } = LONG_POLL_OPTIONS.of(options)
+    const { trust, signal, ...plan } = LONG_POLL_OPTIONS.of(options)
 
-    return this.#calls.run(signal, async signal => this.#reads.collectAfter(plan, signal))
+    return this.#calls.run(signal, async signal => this.#readsWith(trust).collectAfter(plan, signal))
   }
 
   /**
    * Returns the block with this token. @throws {BlockNotFoundError} {@link NotKnownYetError} if it may exist, and no
    * reachable node knows it; {@link ErasedError} if its data was erased
    */
-  async fetch (token: string, options: CallOptions = {}): Promise<StreamBlock> {
-    const { signal } = CALL_OPTIONS.fetch.of(options)
+  async fetch (token: string, options: FetchBlockOptions = {}): Promise<StreamBlock> {
+    const { trust, signal } = FETCH_BLOCK_OPTIONS.of(options)
     const { block: hash } = parseToken(token)
-    const reading = this.#ask(signal, async signal => this.#reads.blockAt(token, signal))
+    const reading = this.#ask(signal, async signal => this.#readsWith(trust).blockAt(token, signal))
     const block = await reading.catch((err: unknown) => {
       throw err instanceof BlockNotFoundError ? new BlockNotFoundError(token) : err
     })
@@ -256,8 +267,8 @@ export class Stream {
    * @throws {InvalidArgumentError} if `to` comes before `from`
    */
   async fetchBatch (options: FetchBatchOptions): Promise<StreamBlock[]> {
-    const { from, to, limit, signal } = FETCH_BATCH_OPTIONS.of(options)
-    const last = to == null ? undefined : await this.fetch(to, { signal })
+    const { from, to, limit, trust, signal } = FETCH_BATCH_OPTIONS.of(options)
+    const last = to == null ? undefined : await this.fetch(to, { trust, signal })
     const blocks: StreamBlock[] = []
     const until = last == null ? undefined : last.height + 1
     try {
@@ -271,6 +282,7 @@ export class Stream {
           limit,
           fresh: last == null ? undefined : 'decided',
           node: undefined,
+          trust,
           signal
         })
       )) {
@@ -301,9 +313,9 @@ export class Stream {
    * Returns the stream's end. With `fresh`, every block that was acknowledged before the call is below it @default true
    */
   async tail (options: TailOptions = {}): Promise<Tail> {
-    const { fresh, signal } = TAIL_OPTIONS.of(options)
+    const { fresh, trust, signal } = TAIL_OPTIONS.of(options)
 
-    return this.#ask(signal, async signal => this.#reads.tail(fresh, signal))
+    return this.#ask(signal, async signal => this.#readsWith(trust).tail(fresh, signal))
   }
 
   /**
@@ -315,7 +327,7 @@ export class Stream {
     const { signal } = CALL_OPTIONS.heightAt.of(options)
     const timestamp = timestampOf(pastTime.needed.check(time, 'heightAt: time'))
 
-    return this.#ask(signal, async signal => this.#reads.heightAt(timestamp, signal))
+    return this.#ask(signal, async signal => this.#readsWith().heightAt(timestamp, signal))
   }
 
   /**
@@ -327,7 +339,7 @@ export class Stream {
     const { signal } = CALL_OPTIONS.heightOf.of(options)
     const from = place.needed.check(position, 'heightOf: position')
 
-    return typeof from === 'number' ? from : this.#ask(signal, async signal => this.#reads.heightOf(from, signal))
+    return typeof from === 'number' ? from : this.#ask(signal, async signal => this.#readsWith().heightOf(from, signal))
   }
 
   /** Returns the stream's settings, segments and master, as the nodes currently report them. */
@@ -474,7 +486,7 @@ export class Stream {
         context: this.#context,
         heightOf: async (position, signal) => this.heightOf(position, { signal }),
         read: (from, until, signal, last) =>
-          this.#calls.iterate(signal, signal => this.#reads.decided(from, until, signal, last))
+          this.#calls.iterate(signal, signal => this.#readsWith().decided(from, until, signal, last))
       },
       name,
       options
@@ -510,10 +522,34 @@ export class Stream {
 
   /** Returns the descriptor of the newest segment, as certified seals prove it. @internal */
   async provenDescriptor (signal: AbortSignal): Promise<Descriptor> {
-    return (await this.#calls.run(signal, async signal => provenTail(this.#context, 0, signal))).descriptor
+    return (await this.#calls.run(signal, async signal => this.#context.proven.newest(this.#context, signal)))
+      .descriptor
   }
 
-  /** Returns the highest end that two nodes know to be committed; 0 if fewer answer. @internal */
+  /**
+   * Returns the verified seals of all segments with a number in `[from, to)`; without `to`, up to the newest segment.
+   * @internal
+   */
+  async seals (from: number, to: number | undefined, signal: AbortSignal | undefined): Promise<CertifiedSeal[]> {
+    const { proven } = this.#context
+
+    return this.#calls.run(
+      signal,
+      async signal =>
+        this.#context.router.repeat(
+          signal,
+          async signal =>
+            proven.listSeals(
+              this.#context,
+              from,
+              to ?? (await proven.newest(this.#context, signal)).descriptor.number,
+              signal
+            )
+        )
+    )
+  }
+
+  /** Returns the highest end that a majority of the newest segment's shards reports. @internal */
   async witnessedEnd (signal: AbortSignal): Promise<Height> {
     return this.#calls.run(signal, async signal => witnessedEnd(this.#context, signal))
   }
@@ -618,11 +654,15 @@ export class Stream {
     return new Writer(this.#context, limit, options, { backoff, clock }, bytesFor(this.settings.content))
   }
 
+  #readsWith (trust = this.#context.options.trust): StreamReads {
+    return this.#reads[trust] ??= new StreamReads({ ...this.#context, trust })
+  }
+
   /** Yields verified frames; starts with the first `next()`. */
   #frames (options: FramesPlan): AsyncGenerator<VerifiedBatch, void, undefined> {
     const checked = checkedRange(options, 'until')
     checkStart(checked)
 
-    return this.#calls.iterate(checked.signal, signal => this.#reads.frames(checked, signal))
+    return this.#calls.iterate(checked.signal, signal => this.#readsWith(checked.trust).frames(checked, signal))
   }
 }

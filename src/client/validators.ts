@@ -106,3 +106,8 @@ function isToken (value: unknown): boolean {
     return false
   }
 }
+
+/** Whose word a reader accepts: that of a majority of a segment's shards, or that of any one node. */
+export type Trust = 'majority' | 'node'
+
+export const trust = oneOf<Trust>('majority', 'node')

@@ -3,7 +3,7 @@ import { dialAppend } from '../protocols/append/dialer.js'
 import { DIRECTORY } from '../protocols/directory/calls.js'
 import { SUBSCRIBE, GROUP } from '../protocols/group/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
-import { READ } from '../protocols/read/calls.js'
+import { HASHES, READ } from '../protocols/read/calls.js'
 import { dialCalls } from '../protocols/wire/calls.js'
 import { callStreaming } from '../protocols/wire/streaming-rpc.js'
 import { IdleStreamPool } from '../protocols/wire/idle-stream-pool.js'
@@ -32,7 +32,8 @@ export function wireConnector (
     tracer,
     isLocal: () => false,
     appendSession: async (peer, signal) => await dialAppend(network, peer, signal),
-    read: (peer, request, signal) => callStreaming(network, READ, peer, request, signal),
+    read: (peer, request, signal) =>
+      callStreaming(network, request.hashesOnly === true ? HASHES : READ, peer, request, signal),
     ...dialCalls(network, DIRECTORY),
     ...dialCalls(network, ADMIN),
     ...dialCalls(network, GROUP),

@@ -13,6 +13,7 @@ import type { Signer, VerifySignature } from '../chain/index.js'
 import type { NodeConnector } from '../client/ports.js'
 import type { AdminService } from '../protocols/admin/calls.js'
 import type { AppendService, AppendSession } from '../protocols/append/service.js'
+import type { InvalidDataLog } from './invalid-data-log.js'
 import type { NodeAppendService } from './services/append-service.js'
 import type { DirectoryService } from '../protocols/directory/calls.js'
 import type { NodeGroupService } from './services/group-service.js'
@@ -38,6 +39,7 @@ export interface OwnClientOptions {
   readonly network: Network
   readonly verify: VerifySignature
   readonly tracer: Tracer | undefined
+  readonly invalidData: Pick<InvalidDataLog, 'report'>
   readonly clock: Clock
 }
 
@@ -47,7 +49,7 @@ export interface OwnClientOptions {
  * @param asksOnce - for the node's internal calls, whose callers should soon learn that a request can't be served now
  */
 export function clientOf (
-  { services, guard, members, signer, network, verify, tracer, clock }: OwnClientOptions,
+  { services, guard, members, signer, network, verify, tracer, invalidData, clock }: OwnClientOptions,
   asksOnce: boolean
 ): Client {
   const wire = wireConnector(signer, network, verify, async () => {}, tracer)
@@ -55,6 +57,9 @@ export function clientOf (
 
   return new Client(localConnector(services, guard, members, wire, asksOnce), {
     peers: [{ peerId: signer.peerId, addresses: [] }, ...others],
+    onInvalidData: (peerId, err) => {
+      invalidData.report(peerId, err)
+    },
     clock
   })
 }

@@ -7,7 +7,7 @@ import { DIRECTORY } from '../protocols/directory/calls.js'
 import { SUBSCRIBE, GROUP } from '../protocols/group/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
 import { OPEN } from '../protocols/open/calls.js'
-import { READ } from '../protocols/read/calls.js'
+import { HASHES, READ } from '../protocols/read/calls.js'
 import { ReplicateHub } from '../protocols/replicate/hub.js'
 import { RESERVE } from '../protocols/reserve/calls.js'
 import { serveCalls } from '../protocols/wire/calls.js'
@@ -89,7 +89,9 @@ export function createHub (
 export async function serveProtocols ({ gate, services, traffic, guard, hub }: ProtocolsOptions): Promise<void> {
   const { append, read, directory, admin, group, observe } = services
   await serveAppend(gate, append)
-  await serveStreaming(gate, READ, (request, peer, signal) => read.read(request, peer, signal))
+  for (const protocol of [READ, HASHES]) {
+    await serveStreaming(gate, protocol, (request, peer, signal) => read.read(request, peer, signal))
+  }
   await serveCalls(gate, DIRECTORY, directory, guard)
   await serveCalls(gate, ADMIN, admin, guard)
   await serveCalls(gate, GROUP, group, guard)

@@ -17,6 +17,7 @@ import { CatalogStream } from './catalog-stream.js'
 import { createDirectory } from './create-directory.js'
 import { DataDirGenerations } from './data-dir-generations.js'
 import { guardOf } from './guard.js'
+import { InvalidDataLog } from './invalid-data-log.js'
 import { clientOf } from './local-connector.js'
 import { networkPeers } from './node-peers.js'
 import { createGate, createHub } from './protocols.js'
@@ -87,6 +88,7 @@ export class NodeRuntime extends ShardRuntime {
 
   readonly guard: Guard
   readonly services: NodeServices
+  readonly invalidData: InvalidDataLog
   readonly stopCheck: StopCheck
   /** the node's own client */
   readonly client: Client
@@ -139,6 +141,7 @@ export class NodeRuntime extends ShardRuntime {
       observe: new NodeObserveService(this)
     }
     this.stopCheck = new StopCheck(this)
+    this.invalidData = new InvalidDataLog(this)
     this.client = clientOf(this, true)
   }
 

@@ -7,8 +7,6 @@ import type { TileBuilder } from './tiles.js'
 export interface EntriesOptions {
   /** height to stop before */
   readonly until: Height
-  /** seals of earlier segments, which remain when their blocks are trimmed */
-  readonly seals?: readonly CertifiedSeal[]
   /** wait for blocks that a node doesn't know yet */
   readonly follow: boolean
   readonly signal: AbortSignal | undefined
@@ -20,14 +18,16 @@ export interface EntriesOptions {
 export async function addEntries (
   stream: Stream,
   builder: TileBuilder,
-  { until, seals = [], follow, signal, onFull }: EntriesOptions
+  { until, follow, signal, onFull }: EntriesOptions
 ): Promise<void> {
   if (builder.size >= until) {
     return
   }
-  for await (const { frames } of stream.frames({ from: builder.size, until, follow, signal })) {
+  for await (const { frames, number } of stream.frames({ from: builder.size, until, follow, signal })) {
+    if (builder.size < frames[0]!.height) {
+      addTrimmed(builder, frames[0]!.height, await stream.seals(number - 1, number, signal))
+    }
     for (const frame of frames) {
-      addTrimmed(builder, frame.height, seals)
       const first = builder.size - frame.height
       if (
         first < 0 ||
@@ -50,9 +50,6 @@ export async function addEntries (
  * before them continues after them. The seal is known, and contains the hash of the block before it.
  */
 function addTrimmed (builder: TileBuilder, until: Height, seals: readonly CertifiedSeal[]): void {
-  if (builder.size >= until) {
-    return
-  }
   const hashes = new Map(
     seals.map(({ frameBytes }) => parseFrame(frameBytes)).flatMap(seal =>
       [[seal.height - 1, seal.prevHash], [seal.height, seal.lastHash]] as const

@@ -225,12 +225,11 @@ async function extend (
   if (proof == null) {
     return previous!
   }
-  const { receipt, seals } = proof
+  const { receipt } = proof
   /** folders with new full tiles */
   const grown = new Set<string>()
   await addEntries(stream, builder, {
     until: receipt.end,
-    seals,
     follow: true,
     signal,
     onFull: async files => {

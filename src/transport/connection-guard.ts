@@ -21,7 +21,7 @@ import type { Member, Members } from '../base/members.js'
 /** concurrent handshakes: each takes milliseconds of CPU, and is complete before a hundred others arrive */
 export const UNFINISHED_MAX = 100
 /** connections of peers that aren't members: beyond this memory runs short */
-export const CONNECTIONS_MAX = 1_000
+export const CONNECTIONS_MAX = 2_000
 /** connections of one peer: a client has one, and some programs share a key */
 export const PEER_CONNECTIONS_MAX = 64
 /** connections per second from one address without members: it may be shared by many clients */

@@ -1,7 +1,7 @@
 /** Nodes without sockets and disks: their shards over storages in memory, messages by call. */
 import { MissingSegmentFinder } from '../../src/actors/maintenance/missing-segment-finder.js'
 import { attestSegments } from '../../src/actors/archive/attest.js'
-import { BlockKind, encodeGenesis, framesOf, streamIdOf } from '../../src/chain/index.js'
+import { BlockKind, encodeGenesis, framesOf, hashToId, streamIdOf } from '../../src/chain/index.js'
 import { CatenaryError, StreamNotFoundError, UnknownSegmentError } from '../../src/base/errors.js'
 import { NodeDirectoryService } from '../../src/node/services/directory-service.js'
 import { MemoryStorage } from '../../src/storage/index.js'
@@ -388,6 +388,7 @@ export class ShardWorld {
     const lie = this.listLies.get(peer) ?? (answer => answer)
     const { runtime: { shards, segments, sealHistory } } = this.nodes.find(node => node.peerId === peer && node.isUp)!
     const service = new NodeDirectoryService({
+      cluster: hashToId(new Uint8Array(32)),
       shards,
       segments,
       sealHistory,

@@ -148,15 +148,17 @@ describe('a client', () => {
       expect(await all.client.openStream('orders')).to.equal(all.stream)
     })
 
-    it('opens a stream whose genesis no node returns', async () => {
+    it('opens a stream whose genesis no node returns, but can only read it on the word of a node', async () => {
       for (const node of all.cluster.nodes) {
         node.lookupAs = answer => ({ ...answer, genesisBytes: new Uint8Array(0) })
       }
-      const other = new Client(new FakeConnector(all.cluster), { peers: all.cluster.peers })
+      await all.stream.append('x')
+      const other = new Client(new FakeConnector(all.cluster), { peers: all.cluster.peers, deadlineMs: 100 })
       const stream = await other.openStream('orders')
 
       expect(stream.settings).to.deep.equal(all.stream.settings)
-      expect((await stream.verify()).genesis).to.equal(false)
+      expect(await rejection(stream.poll())).to.be.instanceOf(StreamUnavailableError)
+      expect((await stream.poll({ trust: 'node' })).map(block => block.text())).to.deep.equal(['x'])
       await other.close()
     })
 
@@ -230,7 +232,7 @@ describe('a client', () => {
       all.cluster.node(0).isDown = true
       all.cluster.node(1).isDown = true
       all.cluster.node(2).isStalled = true
-      const opened = client.openStream('orders')
+      const opened = client.openStream(all.stream.id)
       await new Promise(resolve => setTimeout(resolve, 50))
       all.cluster.node(2).isStalled = false
 
@@ -327,13 +329,11 @@ describe('a client', () => {
         }])
     })
 
-    it("even if nodes have just started and don't know yet that the previous seal is committed", async () => {
+    it("even if a node has just started and doesn't know yet that the previous seal is committed", async () => {
       await appendNumbers(all.stream, 0, 3)
       all.log.seal(all.cluster.shards)
       const appended = await all.stream.append(Buffer.from('proven'), { proof: true })
-      all.cluster.nodes.slice(0, 2).forEach(node => {
-        node.behindFrom = 1
-      })
+      all.cluster.node(2).behindFrom = 1
 
       expect(await textsOf(await all.stream.prove(appended))).to.deep.equal(['proven'])
       expect(await textsOf(await all.stream.prove({ height: 1 }))).to.deep.equal(['block 1'])
@@ -343,9 +343,7 @@ describe('a client', () => {
       await appendNumbers(all.stream, 0, 3)
       all.log.seal(all.cluster.shards)
       const appended = await all.stream.append(Buffer.from('first of its segment'), { proof: true })
-      all.cluster.nodes.slice(0, 2).forEach(node => {
-        node.lacks.add(all.log.tail.id)
-      })
+      all.cluster.node(0).lacks.add(all.log.tail.id)
 
       expect(await textsOf(await all.stream.prove(appended))).to.deep.equal(['first of its segment'])
     })
@@ -443,9 +441,23 @@ describe('a client', () => {
         )
       ).to.be.instanceOf(InvalidCertificateError)
       for (const node of all.cluster.nodes) {
-        node.readAs = event => event.type === 'end' ? { ...event, certificate: undefined } : event
+        node.certifiesWith = [first!]
       }
       expect(await rejection(all.stream.prove(appended))).to.be.instanceOf(InvalidCertificateError)
+
+      all.cluster.node(2).certifiesWith = undefined
+      const sealed = all.log.segments[0]!
+      sealed.certificate = { ...sealed.certificate!, signatures: sealed.certificate!.signatures.slice(1) }
+      const reasons = new Set<string>()
+      await using other = new Client(new FakeConnector(all.cluster), {
+        peers: all.cluster.peers,
+        deadlineMs: 100,
+        onInvalidData: (_, { message }) => reasons.add(message)
+      })
+      expect(await rejection((await other.openStream('orders')).prove(appended))).to.be.instanceOf(
+        StreamUnavailableError
+      )
+      expect([...reasons]).to.deep.equal(['Invalid certificate: 1 of 3 shards are no majority'])
     })
 
     it('and the hash that a receipt covers, without any block', async () => {

@@ -68,14 +68,14 @@ describe('a request to erase blocks', () => {
 
   it('is confirmed by shards that a walk over the seals finds, which continues after an interruption', async () => {
     const { cluster, connector, log, stream } = all
-    for (let count = 0; count < 3; count++) {
+    for (let count = 0; count < 2; count++) {
       log.seal(cluster.shards)
     }
     const seals = connector.seals.bind(connector)
     const stop = new AbortController()
     const asked: number[] = []
     connector.seals = async (peer, request, signal) => {
-      if (asked.push(request.from) === 3) {
+      if (asked.push(request.from) === 2) {
         stop.abort(new Error('interrupted'))
       }
       return seals(peer, { ...request, limit: 1 }, signal)
@@ -83,8 +83,8 @@ describe('a request to erase blocks', () => {
 
     expect((await rejection(stream.erasures.confirmedDue(stop.signal))).message).to.equal('interrupted')
     asked.fill(-1)
-    expect(await stream.provenDescriptor(new AbortController().signal)).to.have.property('number', 3)
-    expect(asked.find(from => from >= 0)).to.equal(2)
+    expect(await stream.provenDescriptor(new AbortController().signal)).to.have.property('number', 2)
+    expect(asked.find(from => from >= 0)).to.equal(1)
   })
 
   it('is not listed without end', async () => {

@@ -2,7 +2,7 @@
  * Nodes for a client's tests: they serve honest logs in memory through the client's port, and have switches for what
  * goes wrong.
  */
-import { hashToId, parseFrame, readCommand, sha256 } from '../../src/chain/index.js'
+import { anchorBlocksOf, anchorEndOf, frameHashesOf, hashToId, parseFrame, readCommand } from '../../src/chain/index.js'
 import {
   AckTimeoutError,
   BlockNotFoundError,
@@ -14,8 +14,10 @@ import {
   StreamExistsError,
   StreamLockedError,
   StreamNotFoundError,
+  StreamUnavailableError,
   UnknownSegmentError
 } from '../../src/base/errors.js'
+import { resolveSettings } from '../../src/client/options.js'
 import { verifySignature } from '../chain/examples.js'
 import { runOf } from '../chain/signed-stream.js'
 import { patientClock } from '../patient-clock.js'
@@ -23,7 +25,16 @@ import { fakePeerId, fakeSigner } from './fake-keys.js'
 import { FakeLog } from './fake-log.js'
 import { LISTED_MAX } from '../../src/protocols/admin/status-codec.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
-import type { CatalogCommand, CertifiedSeal, Frame, Height, Receipt, Shard, StreamId } from '../../src/chain/index.js'
+import type {
+  Anchor,
+  CatalogCommand,
+  CertifiedSeal,
+  Frame,
+  Height,
+  Receipt,
+  Shard,
+  StreamId
+} from '../../src/chain/index.js'
 import type { NodeConnector } from '../../src/client/ports.js'
 import type {
   AccessEntry,
@@ -49,6 +60,7 @@ import type {
   CertifyRequest,
   LookupAnswer,
   LookupRequest,
+  NamedStream,
   PeerAddresses,
   SealsRequest,
   SegmentInfo
@@ -96,6 +108,7 @@ export class FakeNode {
   readonly forks: ForkStatus[] = []
   readonly requests: AppendRequest[] = []
   readonly reads: ReadRequest[] = []
+  readonly hashReads: ReadRequest[] = []
   lookups = 0
   readonly sessions = new Set<FakeSession>()
   readonly cluster: FakeCluster
@@ -149,7 +162,8 @@ export class FakeNode {
 
   lookup ({ key, fromNumber, limit }: LookupRequest): LookupAnswer {
     this.lookups++
-    const log = [...this.cluster.logs.values()].find(log =>
+    const isCatalog = 'stream' in key && key.stream === this.cluster.catalog.stream
+    const log = isCatalog ? this.cluster.catalog : [...this.cluster.logs.values()].find(log =>
       'name' in key
         ? log.settings.name === key.name
         : 'stream' in key
@@ -172,6 +186,7 @@ export class FakeNode {
       ? [tail]
       : known.slice(fromNumber, fromNumber + limit)
     const answer: LookupAnswer = {
+      cluster: this.cluster.id,
       stream: log.stream,
       name: log.settings.name,
       genesisBytes: log.genesisBytes,
@@ -184,7 +199,7 @@ export class FakeNode {
       peers: nodes.map(({ peerId, addresses }) => ({ peerId, addresses }))
     }
 
-    return this.lookupAs?.(answer) ?? answer
+    return isCatalog ? answer : this.lookupAs?.(answer) ?? answer
   }
 
   async append (request: AppendRequest): Promise<AppendAck> {
@@ -208,6 +223,15 @@ export class FakeNode {
   }
 
   async *read (request: ReadRequest, signal: AbortSignal): AsyncGenerator<ReadEvent, void, undefined> {
+    if (request.hashesOnly === true) {
+      this.hashReads.push(request)
+      await this.answer(signal)
+      for await (const event of this.#honestRead(request, signal)) {
+        yield event.type === 'frames' ? { type: 'hashes', bytes: frameHashesOf(event.bytes) } : event
+        await this.answer(signal)
+      }
+      return
+    }
     this.reads.push(request)
     await this.answer(signal)
     let sent = 0
@@ -230,15 +254,20 @@ export class FakeNode {
 
     const first = this.#viewOf(segment, request.fresh)
     const height = placeIn(segment, first, request)
+    const certificate = request.anchors === true && first.sealed ? segment.certificate : undefined
     yield {
       type: 'segment',
       segment: id,
       number: descriptor.number,
       descriptorBytes,
       height,
-      commitEnd: first.commitEnd
+      commitEnd: first.commitEnd,
+      certificate
     }
-    const until = Math.min(request.until ?? Infinity, request.limit === 0 ? Infinity : height + request.limit)
+    const until = Math.max(
+      request.from.type === 'block' || request.from.type === 'time' ? height + 1 : 0,
+      Math.min(request.until ?? Infinity, request.limit === 0 ? Infinity : height + request.limit)
+    )
     const waitUntil = patientClock.nowMs() + Math.min(request.waitMs, this.patienceMs)
     let next = height
     let unknownUntil = Infinity
@@ -246,7 +275,7 @@ export class FakeNode {
     while (true) {
       const { frames, commitEnd, endKnown, sealed } = this.#viewOf(segment, request.fresh)
       if (next >= commitEnd && sealed) {
-        yield { type: 'end', reason: 'sealed', certificate: segment.certificate }
+        yield { type: 'end', reason: 'sealed' }
         return
       }
       if (next >= until) {
@@ -256,7 +285,12 @@ export class FakeNode {
       const frame = frames.find(({ end }) => end > next)
       if (frame != null) {
         next = frame.end
-        yield { type: 'frames', bytes: Buffer.from(frame.bytes), commitEnd }
+        yield {
+          type: 'frames',
+          bytes: Buffer.from(frame.bytes),
+          commitEnd,
+          anchor: certificate && anchorIn(segment, next)
+        }
         continue
       }
       unknownUntil = endKnown ? Infinity : Math.min(unknownUntil, patientClock.nowMs() + UNKNOWN_WAIT_MS)
@@ -272,7 +306,9 @@ export class FakeNode {
         yield { type: 'end', reason: 'timeout' }
         return
       }
-      const changed = log.changed(AbortSignal.any([signal, AbortSignal.timeout(Math.min(TAIL_EVERY_MS, leftMs))]))
+      const changed = log.changed(
+        AbortSignal.any([signal, AbortSignal.timeout(Math.ceil(Math.min(TAIL_EVERY_MS, leftMs)))])
+      )
       if (endKnown) {
         yield { type: 'tail', commitEnd }
       }
@@ -333,6 +369,13 @@ interface View {
   readonly isMaster: boolean
 }
 
+function anchorIn ({ frames, descriptor, certificate }: FakeSegment, end: Height): Anchor {
+  return {
+    blocksBytes: anchorBlocksOf(frames.filter(({ height }) => height >= end), anchorEndOf(end, certificate!)),
+    path: runOf(frames, descriptor.baseHeight, certificate!.end, end - 1, end).path
+  }
+}
+
 function placeIn (
   { id, descriptor }: FakeSegment,
   { frames, commitEnd, sealed, endKnown, isMaster }: View,
@@ -351,7 +394,10 @@ function placeIn (
     case 'end':
       return endOrThrow()
     case 'time':
-      return frames.find(frame => frame.timestamp >= from.time)?.height ?? endOrThrow()
+      return Math.max(
+        descriptor.baseHeight,
+        (frames.find(frame => frame.timestamp >= from.time)?.height ?? endOrThrow()) - 1
+      )
     case 'height': {
       if (from.height < descriptor.baseHeight || (sealed && from.height > commitEnd)) {
         throw new BlockNotFoundError(`height ${from.height}`)
@@ -433,8 +479,10 @@ export class FakeCluster {
   readonly logs = new Map<StreamId, FakeLog>()
   /** streams that are only in lists */
   alsoListed: readonly StreamSummary[] = []
-  /** that of its catalog, where a test has one */
-  id: StreamId = hashToId(sha256(Buffer.from('a fake cluster')))
+  /** names the nodes that confirm names */
+  readonly catalog: FakeLog
+  /** that of its catalog; a test may have one of its own */
+  id: StreamId
   master: FakeNode | undefined
   /** erasures, and the nodes that know them: all if there is no list */
   erasures: ReadonlyArray<Erasure & { readonly nodes?: readonly string[] }> = []
@@ -445,6 +493,14 @@ export class FakeCluster {
   constructor (count = 3) {
     this.nodes = Array.from({ length: count }, (_, index) => new FakeNode(this, `node-${index + 1}`))
     this.master = this.nodes[0]
+    const { peerId } = this.node(0)
+    this.catalog = new FakeLog(
+      resolveSettings('catalog', { erasable: false }, peerId),
+      this.shards.slice(0, 3),
+      '0'.repeat(32),
+      peerId
+    )
+    this.id = this.catalog.stream
   }
 
   get peers (): PeerAddresses[] {
@@ -469,7 +525,7 @@ export class FakeCluster {
   }
 
   log (stream: StreamId): FakeLog {
-    const log = this.logs.get(stream)
+    const log = stream === this.catalog.stream ? this.catalog : this.logs.get(stream)
     if (log == null) {
       throw new StreamNotFoundError(stream)
     }
@@ -540,6 +596,15 @@ export class FakeConnector implements NodeConnector {
 
   async lookup (peer: PeerAddresses, request: LookupRequest, signal: AbortSignal): Promise<LookupAnswer> {
     return (await this.#reach(peer, signal)).lookup(request)
+  }
+
+  async confirmName (peer: PeerAddresses, { name }: NamedStream, signal: AbortSignal): Promise<StreamId> {
+    await this.#reach(peer, signal)
+    const log = [...this.cluster.logs.values()].find(({ settings }) => settings.name === name)
+    if (log == null) {
+      throw new StreamNotFoundError(name)
+    }
+    return log.stream
   }
 
   async createStream (
@@ -647,7 +712,7 @@ export class FakeConnector implements NodeConnector {
       ...certifiesWith == null ? {} : { signatures: certifiesWith }
     }
     if (height >= receipt.end) {
-      throw new BlockNotFoundError(`height ${height}`)
+      throw segment === log.tail ? new BlockNotFoundError(`height ${height}`) : new StreamUnavailableError(stream)
     }
 
     return { receipt, path: runOf(segment.frames, segment.descriptor.baseHeight, receipt.end, height, height + 1).path }

@@ -201,7 +201,9 @@ describe('followers of one stream in one process', () => {
     expect(seen.slice(2)).to.deep.equal(Array.from({ length: 30 }, (_, from) => numbers(from, 30)))
   })
 
-  it('continue when one of them has read an invalid block, which alone gets the error', async () => {
+  it('continue when one of them has trusted a made-up block, which alone gets the error', async () => {
+    await all.client.close()
+    all = await setup({ deadlineMs: 5_000, trust: 'node' })
     await appendNumbers(all.stream, 0, 1)
     readsAs(async function* (events, { from }) {
       for await (const event of events) {

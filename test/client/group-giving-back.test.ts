@@ -64,6 +64,7 @@ function batchOf (frame: Frame, commitEnd = frame.end): VerifiedBatch {
     segment: STREAM,
     number: 0,
     shards: [],
+    confirmedBy: 0,
     frames: [frame],
     from: frame.height,
     to: frame.end,

@@ -11,12 +11,14 @@ import { withErased } from '../chain/examples.js'
 import {
   BlockNotFoundError,
   BrokenChainError,
+  BusyError,
   InvalidArgumentError,
   InvalidCertificateError,
   InvalidTokenError,
   NotAllowedError,
   NotKnownYetError,
-  StreamUnavailableError
+  StreamUnavailableError,
+  UnconfirmedError
 } from '../../src/base/errors.js'
 import { Client } from '../../src/client/index.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
@@ -60,6 +62,9 @@ describe('reading a stream', () => {
 
   const read = async (from: From, limit?: number): Promise<string[]> =>
     (await collect(all.stream.stream({ from, limit }))).map(block => text(block.data))
+
+  const readTrusting = async (): Promise<string[]> =>
+    (await collect(all.stream.stream({ trust: 'node' }))).map(block => text(block.data))
 
   const onlyNode = (index: number): FakeNode => {
     all.cluster.nodes.forEach((node, other) => {
@@ -197,12 +202,9 @@ describe('reading a stream', () => {
 
   it('continues from another node when one stops answering', async () => {
     const seen: string[] = []
-    for await (const block of all.stream.stream()) {
+    for await (const block of all.stream.stream({ node: all.cluster.node(0).peerId })) {
       seen.push(text(block.data))
-      if (seen.length === 3) {
-        const last = all.cluster.nodes.find(node => node.reads.length > 0) as FakeNode
-        last.isStalled = true
-      }
+      all.cluster.node(0).isStalled = seen.length >= 3
     }
 
     expect(seen).to.deep.equal(numbers(0, 30))
@@ -216,9 +218,10 @@ describe('reading a stream', () => {
       deadlineMs: 30_000
     })
     await appendNumbers(stream, 0, 3)
-    others.forEach(node => {
-      node.behindFrom = 3
-    })
+    others[0]!.behindFrom = 3
+    others[1]!.readAs = () => {
+      throw new BusyError('it only confirms')
+    }
     await appendNumbers(stream, 3, 9)
     // what the node lacks that it begins with comes from the master
     const blocks = stream.stream({ node: others[0]!.peerId })
@@ -266,7 +269,8 @@ describe('reading a stream', () => {
     all.cluster.node(1).lacks.add(first).add(third)
     all.cluster.node(2).lacks.add(first).add(second)
 
-    expect(await read('start')).to.deep.equal(numbers(0, 30))
+    expect(await read('start', 20)).to.deep.equal(numbers(0, 20))
+    expect(await readTrusting()).to.deep.equal(numbers(0, 30))
   })
 
   for (
@@ -354,7 +358,7 @@ describe('reading a stream', () => {
     // another node confirms in the place of a shard that has left
     cluster.erasures = [{ ...erasure, due: 9, nodes: [outside, first] }]
     cluster.node(2).isDown = true
-    expect(await read('start')).to.have.length(29)
+    expect(await readTrusting()).to.have.length(29)
   })
 
   it('gives shards that are behind a second chance to confirm an erasure', async () => {
@@ -394,7 +398,9 @@ describe('reading a stream', () => {
     const erasure = { height: 9, blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
     cluster.erasures = [{ ...erasure, ranges: [{ from: 14, to: 15 }], nodes: [liar!.peerId] }]
 
-    expect(await rejection(read(12, 5))).to.be.instanceOf(BrokenChainError).with.property('height', 14)
+    expect(await rejection(read(12, 5))).to.be.instanceOf(BrokenChainError).with.property('height', 12)
+    expect(await rejection(collect(all.stream.stream({ from: 12, limit: 5, trust: 'node' }))))
+      .to.be.instanceOf(BrokenChainError).with.property('height', 14)
   })
 
   it('does not believe an erasure that one node lists together with a real one', async () => {
@@ -417,7 +423,7 @@ describe('reading a stream', () => {
     }
   })
 
-  it('yields the valid frames before an invalid one in the same piece', async () => {
+  it('yields the valid frames before an invalid one in the same piece, if it trusts the node', async () => {
     const node = onlyNode(0)
     const frames = all.log.segments[0]?.frames ?? []
     const bytes = Buffer.concat(frames.slice(0, 4).map(frame => frame.bytes))
@@ -427,12 +433,13 @@ describe('reading a stream', () => {
 
     const seen: string[] = []
     const error = await rejection((async () => {
-      for await (const block of all.stream.stream()) {
+      for await (const block of all.stream.stream({ trust: 'node' })) {
         seen.push(text(block.data))
       }
     })())
     expect(seen).to.deep.equal(numbers(0, 4))
     expect(error).to.be.instanceOf(BrokenChainError)
+    expect(await rejection(all.stream.stream().next())).to.be.instanceOf(BrokenChainError).with.property('height', 4)
   })
 
   it('rejects a segment other than the one that the seal names', async () => {
@@ -442,7 +449,8 @@ describe('reading a stream', () => {
         ? { ...event, descriptorBytes: other?.descriptorBytes ?? event.descriptorBytes }
         : event
 
-    expect((await rejection(read('start'))).message).to.contain('does not match the chain')
+    expect((await rejection(read('start'))).message).to.contain("is not the one that the stream's seals name")
+    expect((await rejection(readTrusting())).message).to.contain('does not match the chain')
   })
 
   it('rejects a segment that ends without a seal', async () => {
@@ -536,7 +544,6 @@ describe('reading a stream', () => {
     const { log, cluster, stream, connector } = all
     cluster.elect(cluster.node(2))
     cluster.node(0).behindFrom = 27
-    cluster.node(1).behindFrom = 27
     await appendNumbers(stream, 30, 31)
     log.clock = Math.ceil(log.clock / 1000) * 1000 + 5000
     const from = new Date(log.clock / 1000)
@@ -550,19 +557,21 @@ describe('reading a stream', () => {
     expect(connector.scrubs).to.deep.equal([])
   })
 
-  it('rejects a block that is older than the requested time, whatever position a node reports', async () => {
+  it('returns the blocks from a time on, whatever position a node reports, and blames it for a later one', async () => {
     const { log, cluster, stream, connector } = all
     log.clock = Math.ceil(log.clock / 1000) * 1000 + 5000
     const from = new Date(log.clock / 1000)
     await appendNumbers(stream, 30, 35)
     const liar = cluster.node(0)
-    liar.readFrom = request =>
-      request.from.type === 'time' ? { ...request, from: { type: 'height', height: 30 } } : request
+    for (const [height, blamed] of [[30, []], [34, [liar.peerId]]] as const) {
+      liar.readFrom = request =>
+        request.from.type === 'time' ? { ...request, from: { type: 'height', height } } : request
 
-    expect((await collect(stream.stream({ from, node: liar.peerId }))).map(block => text(block.data))).to.deep.equal(
-      numbers(30, 35)
-    )
-    expect(connector.scrubs.map(({ peerId }) => peerId)).to.deep.equal([liar.peerId])
+      expect((await collect(stream.stream({ from, node: liar.peerId }))).map(block => text(block.data))).to.deep.equal(
+        numbers(30, 35)
+      )
+      expect(connector.scrubs.map(({ peerId }) => peerId)).to.deep.equal(blamed)
+    }
   })
 
   it('waits for a future height, across any number of segments', async () => {
@@ -588,7 +597,9 @@ describe('reading a stream', () => {
     cluster.nodes.forEach(node => {
       node.patienceMs = 1
     })
-    const following = collect(stream.stream({ from: 36, follow: true, limit: 2, node: cluster.node(0).peerId }))
+    const following = collect(
+      stream.stream({ from: 36, follow: true, limit: 2, node: cluster.node(0).peerId, trust: 'node' })
+    )
     await appendNumbers(stream, 30, 32)
     log.seal(cluster.shards)
     await appendNumbers(stream, 32, 34)
@@ -632,7 +643,7 @@ describe('reading a stream', () => {
 
     for (const from of ['start', 5, tokens[5] as string] as const) {
       expect(await rejection(read(from))).to.be.instanceOf(BrokenChainError).with.property('message').that.contains(
-        'a sealed segment has no seal'
+        from === tokens[5] ? 'no block shows where the read begins' : 'a sealed segment has no seal'
       )
     }
   })
@@ -789,12 +800,23 @@ describe('reading a stream', () => {
     all.cluster.elect(all.cluster.node(2))
     for (const behind of [5, 15, 27]) {
       all.cluster.node(0).behindFrom = behind
-      all.cluster.node(1).behindFrom = behind
       expect((await collect(all.stream.stream({ node: all.cluster.node(0).peerId }))).map(block => text(block.data))).to
         .deep.equal(numbers(0, 30))
       expect((await all.stream.verify()).blocks.data).to.equal(30)
     }
     expect(await collect(all.stream.stream({ node: all.cluster.node(0).peerId, fresh: false }))).to.have.length(24)
+  })
+
+  it("doesn't end before blocks that the master has sent and too few shards confirm", async () => {
+    all.cluster.elect(all.cluster.node(2))
+    all.cluster.node(1).behindFrom = 27
+
+    expect(await rejection(collect(all.stream.stream({ from: 23, node: all.cluster.node(1).peerId }))))
+      .to.be.instanceOf(UnconfirmedError).that.deep.includes({
+        height: 27,
+        missing: [all.cluster.node(1).peerId],
+        shards: 2
+      })
   })
 
   it('reads the available data while there is no master, unless it must be fresh', async () => {
@@ -852,7 +874,7 @@ describe('reading a stream', () => {
       expect(await all.stream.poll({ after: tokens[20]! })).to.have.length(3)
     })
 
-    it('waits until one of the nodes knows', async () => {
+    it('waits until a majority of the shards knows', async () => {
       const following = known(all.stream.stream({ follow: true, limit: 30 }))
       const polled = all.stream.poll()
       const fetched = all.stream.fetch(tokens.at(-1)!)
@@ -860,6 +882,7 @@ describe('reading a stream', () => {
         setImmediate(resolve)
       })
       all.cluster.node(1).unknownFrom = Infinity
+      all.cluster.node(2).unknownFrom = Infinity
 
       expect(await following).to.deep.equal({ blocks: numbers(0, 30), err: undefined })
       expect(await polled).to.have.length(30)
@@ -878,7 +901,9 @@ describe('reading a stream', () => {
     )
     expect(await rejection(all.stream.verify({ to: tokens.at(-1)! }))).to.be.instanceOf(NotKnownYetError)
     all.cluster.elect(all.cluster.node(0))
-    all.cluster.node(0).behindFrom = Infinity
+    all.cluster.nodes.forEach(node => {
+      node.behindFrom = Infinity
+    })
     expect(await rejection(all.stream.verify({ to: 34 }))).to.be.instanceOf(BlockNotFoundError)
   })
 
@@ -952,8 +977,7 @@ describe('reading a stream', () => {
   it('rejects a seal without a valid certificate, and names the segment', async () => {
     const segment = all.log.segments[1]!
     const [first, second] = segment.certificate!.signatures
-    const lies: Array<[Certificate | undefined, RegExp]> = [
-      [undefined, /there is none/],
+    const lies: Array<[Certificate, RegExp]> = [
       [{ ...segment.certificate!, signatures: [first!] }, /1 of 3 shards are no majority/],
       [{ ...segment.certificate!, signatures: [first!, first!] }, /signed twice/],
       [{ ...segment.certificate!, signatures: [first!, { ...second!, incarnation: 'f'.repeat(32) }] }, /not a shard/],
@@ -965,24 +989,31 @@ describe('reading a stream', () => {
         { ...segment.certificate!, signatures: [first!, all.log.receipt(segment, { epoch: 7 }).signatures[1]!] },
         /signature of .* is wrong/
       ],
-      [{ ...segment.certificate!, end: segment.certificate!.end - 1 }, /speaks of height/],
-      [all.log.segments[0]!.certificate, /it is of segment/]
+      [{ ...segment.certificate!, end: segment.certificate!.end - 1 }, /signature of .* is wrong/],
+      [all.log.segments[0]!.certificate!, /it is of segment/]
     ]
 
     for (const [certificate, reason] of lies) {
       for (const node of all.cluster.nodes) {
         node.readAs = event =>
-          event.type === 'end' && event.certificate?.segment === segment.id ? { ...event, certificate } : event
+          event.type === 'segment' && event.certificate?.segment === segment.id ? { ...event, certificate } : event
       }
-      const err = await rejection(all.stream.verify())
+      // a client verifies the signatures of a segment once
+      await using client = new Client(new FakeConnector(all.cluster), {
+        peers: all.cluster.peers,
+        onInvalidData: () => {}
+      })
+      const stream = await client.openStream('orders')
+      const err = await rejection(stream.verify())
       expect(err).to.be.instanceOf(InvalidCertificateError)
       expect(err.message).to.match(reason).and.contain(`of segment 1 (${segment.id})`)
-      // a client that only reads isn't held up
-      expect(await read('start')).to.deep.equal(numbers(0, 30))
+      expect(await readTrusting()).to.deep.equal(
+        numbers(0, 30)
+      )
 
       // one node that has it is enough
       all.cluster.node(1).readAs = undefined
-      expect((await all.stream.verify()).certificates).to.equal(2)
+      expect((await stream.verify()).certificates).to.equal(2)
     }
   })
 

@@ -56,7 +56,8 @@ describe('a recovery that was interrupted', () => {
       ancestor: 'old',
       blocks: 0,
       end: 0,
-      missing: []
+      missing: [],
+      unconfirmed: { from: 0, to: 0 }
     })
     expect(changes).to.deep.equal([{ writers: [] }])
   })
@@ -136,6 +137,6 @@ describe('a recovery that was interrupted', () => {
       create: async () => made as unknown as Stream,
       isAtNone: async (_nodes, _stream, segment) => segment === 'gone' as string
     })
-    expect(recovery).to.deep.include({ blocks: 1, end: 1, missing: [] })
+    expect(recovery).to.deep.include({ blocks: 1, end: 1, missing: [], unconfirmed: { from: 0, to: 1 } })
   })
 })

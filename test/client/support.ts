@@ -26,6 +26,7 @@ export async function setup (
     requestTimeoutMs: 200,
     deadlineMs: 1000,
     backoff: { firstMs: 1, maxMs: 5 },
+    onInvalidData: () => {},
     ...options
   })
   const stream = await client.createStream('orders', settings)

@@ -5,7 +5,8 @@ import {
   NoRoomError,
   QuorumLostError,
   StreamNotFoundError,
-  StreamUnavailableError
+  StreamUnavailableError,
+  UnconfirmedError
 } from '../../src/base/errors.js'
 import { systemClock } from '../../src/base/clock.js'
 import { ManualClock } from '../manual-clock.js'
@@ -153,6 +154,7 @@ describe('an unavailable cluster', () => {
     expect(clock.nowMs() - beganMs).to.be.closeTo(2_000, 100)
 
     patient.cluster.node(0).resume()
+    patient.cluster.node(1).resume()
     const stream = patient.client.createStream('invoices')
     expect((await clock.until(stream)).name).to.equal('invoices')
     await patient.client.close()
@@ -229,7 +231,10 @@ describe('an unavailable cluster', () => {
       })
       all.cluster.master = undefined
       isLost(await rejection(all.stream.tail()))
-      expect(await all.stream.poll()).to.have.length(1)
+      expect(await all.stream.poll({ trust: 'node' })).to.have.length(1)
+      const error = await rejection(all.stream.poll())
+      expect(error).to.be.instanceOf(UnconfirmedError).that.includes({ height: 0, shards: 3 })
+      expect((error as UnconfirmedError).missing).to.have.members(lost.map(({ peerId }) => peerId))
     })
   })
 

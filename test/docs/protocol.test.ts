@@ -10,7 +10,7 @@ import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { SUBSCRIBE, GROUP } from '../../src/protocols/group/calls.js'
 import { OBSERVE } from '../../src/protocols/observe/calls.js'
 import { OPEN } from '../../src/protocols/open/calls.js'
-import { READ } from '../../src/protocols/read/calls.js'
+import { HASHES, READ } from '../../src/protocols/read/calls.js'
 import { RESERVE } from '../../src/protocols/reserve/calls.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
@@ -58,6 +58,7 @@ describe('docs/protocol.md', () => {
       BOOTSTRAP,
       OBSERVE,
       READ,
+      HASHES,
       COPY,
       SUBSCRIBE
     ]) {
@@ -78,6 +79,7 @@ describe('docs/protocol.md', () => {
     expect(rows).to.deep.equal([
       ...calls,
       `read ${READ.protocol} ${READ.right}`,
+      `hashes ${HASHES.protocol} ${HASHES.right}`,
       `copy ${COPY.protocol} ${COPY.right}`,
       `subscribe ${SUBSCRIBE.protocol} ${SUBSCRIBE.right}`
     ])

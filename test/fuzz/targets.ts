@@ -345,7 +345,23 @@ export const TARGETS: readonly Target[] = [
     name: 'answers of read/1',
     samples: [
       Buffer.concat(READ.encodeEvent({ type: 'frames', bytes: frames[0]!, commitEnd: 3 })),
-      Buffer.concat(READ.encodeEvent({ type: 'end', reason: 'sealed', certificate: appended.receipt }))
+      Buffer.concat(READ.encodeEvent({
+        type: 'frames',
+        bytes: frames[0]!,
+        commitEnd: 3,
+        anchor: { blocksBytes: Buffer.alloc(67), path: [Buffer.alloc(32)] }
+      })),
+      Buffer.concat(READ.encodeEvent({
+        type: 'segment',
+        segment: someId(2),
+        number: 1,
+        descriptorBytes: Buffer.alloc(8),
+        height: 2,
+        commitEnd: 3,
+        certificate: appended.receipt
+      })),
+      Buffer.concat(READ.encodeEvent({ type: 'hashes', bytes: Buffer.alloc(40) })),
+      Buffer.concat(READ.encodeEvent({ type: 'end', reason: 'sealed' }))
     ],
     read: READ.decodeAnswer
   },

@@ -161,6 +161,7 @@ describe('members of a group', () => {
           segment: STREAM,
           number: 0,
           shards: [],
+          confirmedBy: 0,
           frames: [frame],
           from,
           to: blocks,

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { hashToId } from '../../src/chain/index.js'
 import { systemClock } from '../../src/base/clock.js'
 import { StreamExistenceCache } from '../../src/directory/stream-existence-cache.js'
 import { StreamNotFoundError, StreamUnavailableError } from '../../src/base/errors.js'
@@ -30,6 +31,7 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
       named = committed
     }
     service = new NodeDirectoryService({
+      cluster: hashToId(new Uint8Array(32)),
       access: { check: async () => {} },
       shards: {} as unknown as ShardManager,
       segments: { has: () => false, get: () => undefined } as unknown as SegmentList,

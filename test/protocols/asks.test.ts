@@ -91,6 +91,7 @@ describe('unary calls', () => {
       await serveCalls(node.gate, DIRECTORY, {
         seals: async () => [],
         certify: notAsked,
+        confirmName: notAsked,
         async lookup (request, from) {
           expect(from).to.equal(peer.peerId)
           asked.push(request)
@@ -119,6 +120,7 @@ describe('unary calls', () => {
       await serveCalls(node.gate, DIRECTORY, {
         seals: async () => [],
         certify: notAsked,
+        confirmName: notAsked,
         lookup: async () => {
           maxConcurrent = Math.max(maxConcurrent, ++atOnce)
           await nextTurn()
@@ -143,7 +145,7 @@ describe('unary calls', () => {
       await serveCalls(
         node.gate,
         DIRECTORY,
-        { seals: async () => [], certify: notAsked, lookup: async () => answer },
+        { seals: async () => [], certify: notAsked, confirmName: notAsked, lookup: async () => answer },
         allowAll
       )
       await lookup('first')
@@ -185,6 +187,7 @@ describe('unary calls', () => {
       await serveCalls(node.gate, DIRECTORY, {
         seals: async () => [],
         certify: notAsked,
+        confirmName: notAsked,
         lookup: async ({ key }) => {
           const name = Object.values(key)[0] as string
           asked.push(name)
@@ -213,6 +216,7 @@ describe('unary calls', () => {
       await serveCalls(node.gate, DIRECTORY, {
         seals: async () => [],
         certify: notAsked,
+        confirmName: notAsked,
         lookup: async () => {
           throw new StreamNotFoundError('orders')
         }
@@ -229,7 +233,7 @@ describe('unary calls', () => {
       await serveCalls(
         node.gate,
         DIRECTORY,
-        { seals: async () => [], certify: notAsked, lookup: async () => answer },
+        { seals: async () => [], certify: notAsked, confirmName: notAsked, lookup: async () => answer },
         allowAll
       )
 
@@ -246,7 +250,7 @@ describe('unary calls', () => {
       await serveCalls(
         node.gate,
         DIRECTORY,
-        { seals: async () => [], certify: notAsked, lookup: async () => answer },
+        { seals: async () => [], certify: notAsked, confirmName: notAsked, lookup: async () => answer },
         allowAll
       )
 
@@ -265,6 +269,7 @@ describe('unary calls', () => {
       await serveCalls(node.gate, DIRECTORY, {
         seals: async () => [],
         certify: notAsked,
+        confirmName: notAsked,
         lookup: async () => await new Promise<LookupAnswer>(() => undefined)
       }, allowAll)
       const err = await rejection(

@@ -29,6 +29,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.WrongDirectoryError('/data', 'another cluster'),
   new errors.StreamNotFoundError('orders'),
   new errors.StreamUnavailableError(stream, [peer, 'another'], ['refused', 'silent']),
+  new errors.UnconfirmedError(stream, [peer, 'another'], ['refused', 'silent'], 3, 7, stream),
   new errors.QuorumLostError(stream, [peer, 'another'], ['refused', 'silent'], [peer], 2),
   new errors.ClusterUnavailableError('list the streams', [peer], ['refused']),
   new errors.UnreachableError(peer, 'connect ECONNREFUSED 127.0.0.1:1'),

@@ -108,6 +108,11 @@ describe('the gate', () => {
     }).to.throw(BusyError, 'concurrent calls')
     expect(begun).to.equal(PEER_CALLS_MAX)
 
+    await echo(node, { protocol: `${PROTOCOL}/apart`, hasOwnBudget: true })
+    const apart = await client.network.open(node.where, `${PROTOCOL}/apart`, MiB, giveUpSignal())
+    apart.send(Uint8Array.of(7))
+    expect([...(await apart.read())!], 'a protocol with its own budget').to.deep.equal([7])
+
     work.resolve()
     await settle()
     await ask()

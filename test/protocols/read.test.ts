@@ -405,7 +405,19 @@ describe('read/1', () => {
       root: Buffer.alloc(32),
       signatures: []
     }
-    const { event } = READ.decodeAnswer(Buffer.concat(READ.encodeEvent({ type: 'end', reason: 'sealed', certificate })))
+    const { event } = READ.decodeAnswer(
+      Buffer.concat(
+        READ.encodeEvent({
+          type: 'segment',
+          segment: someId(2),
+          number: 0,
+          descriptorBytes: Buffer.alloc(1),
+          height: 0,
+          commitEnd: 4,
+          certificate
+        })
+      )
+    )
     expect(event).to.have.property('certificate').that.deep.includes({ segment: someId(2), epoch: 3, end: 4 })
   })
 })

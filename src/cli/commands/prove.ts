@@ -59,7 +59,7 @@ export const command = defineCommand(
         const proof = await stream.prove(typeof wanted === 'string' ? wanted : { ...wanted, signal })
         if (seals != null) {
           await written('--seals', async () => {
-            await writeFile(resolve(cwd, seals), encodeSeals(stream.id, proof.seals))
+            await writeFile(resolve(cwd, seals), encodeSeals(stream.id, await stream.seals(0, undefined, signal)))
           })
         }
         await output.write(encodeProof(seals == null ? proof : { ...proof, seals: [] }))

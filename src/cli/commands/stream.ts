@@ -310,8 +310,13 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           await output.summary({ name: stream.name, stream: stream.id, ...recovery }, [
             `recovered ${stream.name}, with ${
               formatCount(recovery.blocks, 'block')
-            } of ${recovery.ancestor}, which can still be read by that id`,
+            } of ${recovery.ancestor}, which can still be read by that id with --trust node`,
             ...recovery.missing.map(({ from, to }) => `lost: heights ${from} to ${to - 1}`),
+            ...recovery.unconfirmed.from < recovery.unconfirmed.to
+              ? [
+                `copied on the word of one node: heights ${recovery.unconfirmed.from} to ${recovery.unconfirmed.to - 1}`
+              ]
+              : [],
             `blocks from height ${recovery.end} onward may be lost`
           ])
         }

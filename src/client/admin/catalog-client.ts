@@ -5,7 +5,6 @@ import {
   NotAllowedError,
   StreamNotFoundError
 } from '../../base/errors.js'
-import { sealWalkOf } from '../read/proven-tail.js'
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
 import type { DescribedSegment, Height, CatalogChange, StreamId } from '../../chain/index.js'
 import type { ClientContext } from '../client-context.js'
@@ -17,8 +16,6 @@ const CLOCK_SLACK_MICROS = 60_000_000
 /** A client's view of its cluster's catalog: finds its newest segment, and submits signed commands. */
 export class CatalogClient {
   readonly #context: ClientContext
-  /** the cluster's id, once it is known */
-  #cluster: StreamId | undefined
   /** the newest segment that certified seals have led to */
   #newest: DescribedSegment | undefined
   /** how far this clock is behind the nodes' time, in µs, as the last rejected command has shown */
@@ -26,12 +23,11 @@ export class CatalogClient {
 
   constructor (context: ClientContext) {
     this.#context = context
-    this.#cluster = context.options.catalog?.cluster
   }
 
   async clusterId (signal?: AbortSignal): Promise<StreamId> {
-    const { calls, connector, router } = this.#context
-    this.#cluster ??= await calls.run(
+    const { calls, connector, metadata, router } = this.#context
+    metadata.cluster ??= await calls.run(
       signal,
       async signal =>
         await router.call(
@@ -41,7 +37,7 @@ export class CatalogClient {
         )
     )
 
-    return this.#cluster
+    return metadata.cluster
   }
 
   /**
@@ -49,7 +45,7 @@ export class CatalogClient {
    * committed.
    */
   async command (change: CatalogChange, signal?: AbortSignal): Promise<Height> {
-    const { calls, connector, router, options: { clock } } = this.#context
+    const { calls, connector, metadata, router, options: { clock } } = this.#context
     const { signer } = connector
     const nonce = clock.randomHex(16)
 
@@ -69,14 +65,16 @@ export class CatalogClient {
               signal
             )
           try {
-            return await give(this.#cluster ??= (await connector.status(peer, signal)).cluster)
+            return await give(metadata.cluster ??= (await connector.status(peer, signal)).cluster)
           } catch (err) {
             // nodes compare a command's time with their own, not with this machine's clock
             const { cluster, nowMicros } = err instanceof InvalidArgumentError || err instanceof InvalidDescriptorError
               ? await connector.status(peer, signal)
               : {}
-            if (cluster != null && cluster !== this.#cluster) {
-              throw new InvalidArgumentError(`Peer ${peer.peerId} belongs to cluster ${cluster}, not ${this.#cluster}`)
+            if (cluster != null && cluster !== metadata.cluster) {
+              throw new InvalidArgumentError(
+                `Peer ${peer.peerId} belongs to cluster ${cluster}, not ${metadata.cluster}`
+              )
             }
             const behindMicros = (nowMicros ?? 0) - clock.nowMicros()
             if (
@@ -100,7 +98,7 @@ export class CatalogClient {
       signal,
       async signal =>
         await router.complete(signal, () => metadata.unavailable(cluster), async signal => {
-          const walk = sealWalkOf(this.#context)
+          const { walk } = this.#context.proven
           const known = this.#newest ?? (catalog == null || catalog.number === 0
             ? await this.#first(cluster, signal)
             : await walk.at(cluster, catalog, signal))

@@ -2,11 +2,9 @@
  * Checks whether the data of blocks can be erased. The node that receives a request does so before anything is
  * recorded.
  */
-import { bytesEqual, firstSegment, namedBySeal, rangesWithin } from '../../chain/index.js'
+import { bytesEqual, firstKeptBy } from '../../chain/index.js'
 import { BlockNotFoundError, NotErasableError, TrimmedError } from '../../base/errors.js'
-import { listSeals } from '../routing/segment-listing.js'
-import type { Height, HeightRange, Settings } from '../../chain/index.js'
-import type { SegmentInfo } from '../../protocols/directory/service.js'
+import type { Height, HeightRange } from '../../chain/index.js'
 import type { Prover } from '../read/prover.js'
 import type { ReaderContext } from '../read/read-plan.js'
 
@@ -37,7 +35,7 @@ export async function checkErasable (
   signal: AbortSignal
 ): Promise<void> {
   const last = ranges.at(-1)!.to - 1
-  const segments = await prover.certify(last, signal).catch((err: unknown) => {
+  const lastSegment = await prover.certify(last, signal).catch((err: unknown) => {
     throw err instanceof BlockNotFoundError || err instanceof TrimmedError
       ? new NotErasableError(last, err instanceof TrimmedError ? 'it was trimmed' : 'there is no such block')
       : err
@@ -47,36 +45,16 @@ export async function checkErasable (
     throw new NotErasableError(last, 'another block has taken its height after a power failure')
   }
 
-  const touched = segments.flatMap((segment, index) => {
-    const { baseHeight } = segment
-    const [first] = rangesWithin(ranges, baseHeight, segments[index + 1]?.baseHeight ?? Infinity)
-    return first == null ? [] : [{ segment, first: Math.max(first.from, baseHeight) }]
-  })
-  const settings = await settingsOf(touched.map(({ segment }) => segment), context, signal)
-  const kept = touched.find((_, index) => settings[index]!.erasable !== true)
-  if (kept != null) {
-    throw new NotErasableError(kept.first, "the stream's settings didn't allow it when the block was written")
+  const known = context.proven.lastKnown(context.stream) ?? lastSegment
+  // trimmed blocks have no data left to erase
+  let checked = firstKeptBy(known.descriptor, known.segment)?.height ?? 0
+  for (const { from, to } of ranges) {
+    for (let height = Math.max(from, checked); height < to; height = checked) {
+      const { segment, end } = await context.proven.containing(context, height, lastSegment, signal)
+      if (segment.descriptor.settings.erasable !== true) {
+        throw new NotErasableError(height, "the stream's settings didn't allow it when the block was written")
+      }
+      checked = end
+    }
   }
-}
-
-/** Returns the settings of segments in ascending order, which the seals before them contain. */
-async function settingsOf (
-  segments: readonly SegmentInfo[],
-  context: ReaderContext,
-  signal: AbortSignal
-): Promise<Settings[]> {
-  const { metadata, stream } = context
-  const from = Math.max(0, segments[0]!.number - 1)
-  const seals = await listSeals(context, stream, segments.at(-1)!.number, signal, from)
-
-  return await Promise.all(segments.map(async ({ number }) => {
-    if (number > 0) {
-      return namedBySeal(stream, seals[number - 1 - from]!.frameBytes)!.descriptor.settings
-    }
-    const genesis = context.genesisBytes ?? await metadata.genesis(stream, signal)
-    if (genesis == null) {
-      throw metadata.unavailable(stream)
-    }
-    return firstSegment(genesis).descriptor.settings
-  }))
 }

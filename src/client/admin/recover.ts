@@ -15,7 +15,7 @@ import {
   UnknownSegmentError
 } from '../../base/errors.js'
 import type { Clock } from '../../base/clock.js'
-import type { Height, SegmentId, Settings, StreamId } from '../../chain/index.js'
+import type { Height, HeightRange, SegmentId, Settings, StreamId } from '../../chain/index.js'
 import type { NodeStatus, ShardStatus } from '../../protocols/admin/service.js'
 import type { Stream } from '../stream.js'
 
@@ -40,6 +40,8 @@ export interface Recovery {
   readonly end: Height
   /** blocks that are lost before `end` */
   readonly missing: readonly MissingBlocks[]
+  /** heights in the last segment, which were copied on the word of one node: no majority is left to confirm them */
+  readonly unconfirmed: HeightRange
 }
 
 export interface RecoverContext {
@@ -67,7 +69,7 @@ export async function recoverStream (name: string, acceptLoss: boolean, context:
   if (old == null) {
     // the replaced stream's writers aren't known any longer: its admins have to grant access again
     await found.alter({ writers: [] }, { signal })
-    return { stream: found, ancestor: found.ancestor!, blocks: 0, end: 0, missing: [] }
+    return { stream: found, ancestor: found.ancestor!, blocks: 0, end: 0, missing: [], unconfirmed: { from: 0, to: 0 } }
   }
   if (!isBegun) {
     await checkLost(old, acceptLoss, context)
@@ -171,7 +173,7 @@ async function copy (
   stream: Stream,
   node: string | undefined,
   { status, isAtNone, signal }: RecoverContext
-): Promise<Pick<Recovery, 'blocks' | 'end' | 'missing'>> {
+): Promise<Pick<Recovery, 'blocks' | 'end' | 'missing' | 'unconfirmed'>> {
   const { segments } = await old.info({ signal })
   const { members } = whoIsThere(await status())
   const writer = stream.writer({ name: WRITER })
@@ -208,10 +210,11 @@ async function copy (
   }
   await writer.close()
 
-  return { blocks, end, missing }
+  return { blocks, end, missing, unconfirmed: { from: Math.min(end, segments.at(-1)?.baseHeight ?? 0), to: end } }
 
   async function read (until: Height | undefined): Promise<void> {
-    for await (const block of old.stream({ from: end, until, fresh: false, node, signal })) {
+    const trust = until == null ? 'node' : 'majority'
+    for await (const block of old.stream({ from: end, until, fresh: false, node, trust, signal })) {
       if (!writer.write(old.settings.content === 'records' ? block.record() : block.data)) {
         await writer.drained({ signal })
       }

@@ -105,6 +105,8 @@ export class VerifiedBatch {
   readonly commitEnd: Height
   /** peer id of the node that sent it */
   readonly node: string
+  /** number of shards that vouch for the frames, at least a majority; 0 if they were taken on the node's word */
+  readonly confirmedBy: number
   /** whether blocks whose data was erased count @default false */
   readonly withErased?: boolean
 
@@ -120,6 +122,7 @@ export class VerifiedBatch {
       | 'to'
       | 'commitEnd'
       | 'node'
+      | 'confirmedBy'
       | 'withErased'
     >
   ) {
@@ -132,6 +135,7 @@ export class VerifiedBatch {
     this.to = fields.to
     this.commitEnd = fields.commitEnd
     this.node = fields.node
+    this.confirmedBy = fields.confirmedBy
     this.withErased = fields.withErased
   }
 

@@ -1,7 +1,7 @@
 /**
  * Verifies the data that nodes send, link by link: every frame's chain, its link to the previous frame, and at a seal
- * that the next segment is the one that the seal names. A read starts anchored, at a segment's first block or at a
- * block identified by its hash, or in the middle; then it trusts the node for the first block only.
+ * that the next segment is the one that the seal names. This detects damage. That the node hasn't recomputed the hashes
+ * is for `Confirmation` to show.
  */
 import {
   BlockKind,
@@ -17,14 +17,14 @@ import {
   verifyFrame
 } from '../../chain/index.js'
 import { BrokenChainError } from '../../base/errors.js'
-import type { Certificate, Descriptor, Frame, Height, Seal, SegmentId, StreamId, Timestamp } from '../../chain/index.js'
+import type { Descriptor, Frame, Height, Seal, SegmentId, StreamId, Timestamp } from '../../chain/index.js'
 import type { ReadEvent } from '../../protocols/read/service.js'
 import type { VerifiedBatch } from './block.js'
 
 export type SegmentEvent = Extract<ReadEvent, { type: 'segment' }>
 
 /** The end of the verified chain. */
-interface End {
+export interface ChainEnd {
   readonly height: Height
   readonly hash: Uint8Array
   readonly timestamp: Timestamp
@@ -34,7 +34,7 @@ interface End {
 export interface FirstBlock {
   readonly height: Height
   readonly hash?: Uint8Array
-  /** the block isn't older */
+  /** the block is older, so the node hasn't left out any block of this time */
   readonly time?: Timestamp
 }
 
@@ -46,14 +46,6 @@ export interface SealedBy {
   readonly frame: Frame
 }
 
-/** A segment whose seal was verified, and the certificate that the node sent for it, which isn't verified. */
-export interface SealedSegment {
-  readonly segment: SegmentId
-  readonly descriptor: Descriptor
-  readonly sealedBy: SealedBy
-  readonly certificate?: Certificate
-}
-
 export class ChainVerifier {
   readonly #stream: StreamId
   readonly #genesisDescriptor: Uint8Array | undefined
@@ -61,7 +53,7 @@ export class ChainVerifier {
   #number = 0
   #descriptor: Descriptor | undefined
   #descriptorBytes: Uint8Array | undefined
-  #end: End | undefined
+  #end: ChainEnd | undefined
   #sealedBy: SealedBy | undefined
   #hasProducers = false
 
@@ -101,6 +93,11 @@ export class ChainVerifier {
   /** height after the last verified block; undefined before the first one */
   get end (): Height | undefined {
     return this.#end?.height
+  }
+
+  /** what the next frame must follow on; undefined before the first block */
+  get last (): ChainEnd | undefined {
+    return this.#end
   }
 
   /** set once the segment's seal has been verified */
@@ -161,7 +158,8 @@ export class ChainVerifier {
 
     try {
       for (let at = 0; at < bytes.length;) {
-        const frame = parsed[frames.length] ?? this.#parse(at === 0 ? bytes : bytes.subarray(at))
+        const frame = parsed[frames.length] ??
+          parsedAt(at === 0 ? bytes : bytes.subarray(at), this.#end?.height ?? this.#descriptor?.baseHeight ?? 0)
         this.#check(frame, first)
         this.#accept(frame)
         frames.push(frame)
@@ -212,14 +210,6 @@ export class ChainVerifier {
     return true
   }
 
-  #parse (bytes: Uint8Array): Frame {
-    try {
-      return parseFrame(bytes)
-    } catch (err) {
-      throw new BrokenChainError((err as Error).message, this.#end?.height ?? this.#descriptor?.baseHeight ?? 0)
-    }
-  }
-
   #check (frame: Frame, first: FirstBlock): void {
     const { height } = frame
     const broken = (reason: string): BrokenChainError => new BrokenChainError(reason, height)
@@ -255,8 +245,8 @@ export class ChainVerifier {
       if (first.hash != null && !bytesEqual(frame.hashOf(first.height - height), first.hash)) {
         throw broken('the block has another hash than its token')
       }
-      if (first.time != null && frame.timestamp < first.time) {
-        throw broken(`time ${frame.timestamp} is before the ${first.time} asked for`)
+      if (first.time != null && frame.timestamp >= first.time) {
+        throw broken(`the read begins at time ${frame.timestamp}, not before the ${first.time} asked for`)
       }
     }
   }
@@ -267,7 +257,7 @@ export class ChainVerifier {
     }
 
     this.#hasProducers ||= frame.kind === BlockKind.producers
-    this.#end = { height: frame.end, hash: frame.lastHash, timestamp: frame.timestamp }
+    this.#end = endOf(frame)
   }
 
   #acceptSeal (frame: Frame): void {
@@ -287,5 +277,18 @@ export class ChainVerifier {
       throw new BrokenChainError("the seal's successor doesn't follow on its segment", frame.height)
     }
     this.#sealedBy = { seal, next: hashToId(frame.lastHash), frame }
+  }
+}
+
+export function endOf ({ end, lastHash, timestamp }: Frame): ChainEnd {
+  return { height: end, hash: lastHash, timestamp }
+}
+
+/** Parses the first frame in `bytes`. @throws {BrokenChainError} naming the height at which it was expected */
+export function parsedAt (bytes: Uint8Array, height: Height): Frame {
+  try {
+    return parseFrame(bytes)
+  } catch (err) {
+    throw new BrokenChainError((err as Error).message, height)
   }
 }

@@ -6,6 +6,7 @@ import {
   StreamNotFoundError,
   StreamUnavailableError,
   TrimmedError,
+  UnconfirmedError,
   UnknownSegmentError
 } from '../../base/errors.js'
 import { isRetryable } from '../routing/attempts.js'
@@ -30,7 +31,7 @@ export class CopySelector {
   #next = 0
   #failed = new Map<string, unknown>()
   /** a node's answer in the previous round, which is used if the deadline interrupts the next one */
-  #unknown: NotKnownYetError | undefined
+  #unknown: Error | undefined
   #rounds = 0
 
   /** @param unavailable - creates the error for nodes that are temporarily unable to serve */
@@ -63,7 +64,7 @@ export class CopySelector {
   begin (holders: readonly PeerAddresses[], first?: string): void {
     this.#holders = [...holders.filter(peer => peer.peerId === first), ...holders.filter(peer => peer.peerId !== first)]
     this.#next = 0
-    this.#unknown = this.#notKnownYet()
+    this.#unknown = this.#undecided()
     this.#failed.clear()
   }
 
@@ -127,7 +128,7 @@ export class CopySelector {
       return undefined
     }
 
-    const unknown = this.#notKnownYet() ?? this.#unknown
+    const unknown = this.#undecided() ?? this.#unknown
     if (unknown != null) {
       return unknown
     }
@@ -138,7 +139,10 @@ export class CopySelector {
       : this.#unavailable(this.#failed, cause)
   }
 
-  #notKnownYet (): NotKnownYetError | undefined {
-    return [...this.#failed.values()].find(err => err instanceof NotKnownYetError)
+  /** Returns the error of a node that has blocks, or may have, but can't show that they are committed. */
+  #undecided (): Error | undefined {
+    const errors = [...this.#failed.values()]
+
+    return errors.find(err => err instanceof UnconfirmedError) ?? errors.find(err => err instanceof NotKnownYetError)
   }
 }

@@ -4,7 +4,6 @@ import { ClosedError, ProtocolError } from '../../base/errors.js'
 import { majority } from '../../chain/index.js'
 import { joined } from '../../groups/heights.js'
 import { ERASURES_MAX } from '../../protocols/admin/status-codec.js'
-import { provenTail } from './proven-tail.js'
 import type { Height, HeightRange } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { ReaderContext } from './read-plan.js'
@@ -97,7 +96,7 @@ export async function erasureVotes (
   { heights, confirms }: Pick<ListOptions, 'heights'> & { readonly confirms?: (list: readonly Erasure[]) => boolean } =
     {}
 ): Promise<ErasureVotes> {
-  const { descriptor } = await provenTail(context, SHARDS_KEPT_MS, signal)
+  const { descriptor } = await context.proven.newest(context, signal, SHARDS_KEPT_MS)
   const shards = new Set(descriptor.shards.map(({ peerId }) => peerId))
   const needed = majority(shards.size)
   const lists = await erasuresAt(context, shards, signal, {

@@ -3,11 +3,12 @@ import {
   NotKnownYetError,
   NotMasterError,
   StreamLockedError,
+  UnconfirmedError,
   UnknownSegmentError
 } from '../../base/errors.js'
 import { Attempts } from '../routing/attempts.js'
 import { CopySelector } from './copy-selector.js'
-import { reportBadCopy, named } from './report-bad-copy.js'
+import { named, reportBadCopy } from './report-bad-copy.js'
 import type { SegmentId, Shard } from '../../chain/index.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { Master } from '../routing/metadata-cache.js'
@@ -77,6 +78,11 @@ export class Failover {
     this.#copies.rotate()
   }
 
+  /** Moves to this node, though the current one hasn't failed. */
+  switchTo (node: string): void {
+    this.#copies.prefer(this.#context.metadata.peer(node))
+  }
+
   /** Looks up the holders before the next request: the read continues in another segment, or at the master. */
   restart (): void {
     this.#copies.begin([])
@@ -122,7 +128,8 @@ export class Failover {
       if (current != null) {
         return current
       }
-      if (this.#consistency.isOverdue) {
+      // a master that has sent blocks has shown that the read isn't at the end
+      if (this.#consistency.isOverdue && ![...this.#copies.troubles].some(err => err instanceof UnconfirmedError)) {
         return undefined
       }
       if (this.#copies.hasFailed) {

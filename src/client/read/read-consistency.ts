@@ -28,6 +28,7 @@ export class ReadConsistency {
   /** nodes that haven't been asked yet, if there is no master */
   #nodesLeft = 0
   #isLocked = false
+  #invalidAfter: number | undefined
 
   constructor (options: ReadConsistencyOptions) {
     this.#options = options
@@ -67,6 +68,15 @@ export class ReadConsistency {
       : this.#options.clock.nowMs() + this.#options.tryMs
 
     return 'confirm'
+  }
+
+  /**
+   * Records that a node has sent invalid data after a height. It may be the master, so other nodes are asked for their
+   * blocks first, unless they had none the last time.
+   */
+  onInvalidData (end: number): void {
+    this.isAsked &&= end === this.#invalidAfter
+    this.#invalidAfter = end
   }
 
   /** Records that the stream is locked and has no master: any node with its last seal has all blocks. */

@@ -11,7 +11,8 @@ export interface NodeReadOptions {
 }
 
 /**
- * Reads from one node. If it falls silent at the tail, this ends as if the node had reported no new blocks.
+ * Reads from one node. If it falls silent at the tail, or keeps waiting there for longer than it was asked to, this ends
+ * as if the node had reported no new blocks.
  *
  * @throws {DeadlineError} if the node is silent earlier
  */
@@ -31,12 +32,18 @@ export async function* readNode (
     })
   }
   let disarm = arm()
+  /** when the node should have ended its wait */
+  let overdueMs: number | undefined
   const answered = metadata.nodeHealth.expect(peer.peerId)
   try {
     for await (const event of connector.read(peer, request, abort.signal)) {
       disarm()
       answered()
       wasAtTail ||= event.type === 'tail'
+      if (event.type === 'tail' && clock.nowMs() >= (overdueMs ??= clock.nowMs() + request.waitMs)) {
+        yield { type: 'end', reason: 'timeout' }
+        return
+      }
       yield event
       disarm = arm()
     }

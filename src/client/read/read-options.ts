@@ -1,16 +1,21 @@
 /** The options of calls that read. */
 import { InvalidArgumentError } from '../../base/errors.js'
 import { abortSignal, callback, flag, milliseconds, objectWith, Options, whole } from '../../base/options.js'
-import { height, heightOrToken, peer, place, token } from '../validators.js'
+import { height, heightOrToken, peer, place, token, trust } from '../validators.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height, Receipt } from '../../chain/index.js'
 import type { AppendResult } from '../write/acked-frame.js'
-import type { From } from '../validators.js'
+import type { From, Trust } from '../validators.js'
 
 /** default limit of blocks in one poll or batch */
 const BATCH_LIMIT = 1000
 
-export interface ReadOptions {
+interface TrustOption {
+  /** `node`: accept the word of one node, as the option of `connect` does @default the client's */
+  readonly trust?: Trust | undefined
+}
+
+export interface ReadOptions extends TrustOption {
   /** position of the first block @default 'start' */
   readonly from?: From | undefined
   /**
@@ -47,6 +52,7 @@ const READ_TABLE = {
   limit: whole(0).or(0),
   fresh: flag,
   node: peer,
+  trust,
   signal: abortSignal
 } satisfies OptionTable<ReadOptions>
 
@@ -83,7 +89,7 @@ export function checkOrder (from: Height | undefined, to: Height | undefined, na
   }
 }
 
-export interface PollOptions {
+export interface PollOptions extends TrustOption {
   /** token of the last block that was read @default the stream's start */
   readonly after?: string | undefined
   /** maximum number of blocks @default 1000 */
@@ -97,6 +103,7 @@ const POLL_TABLE = {
   after: token,
   limit: whole(1).or(BATCH_LIMIT),
   fresh: flag.or(false),
+  trust,
   signal: abortSignal
 } satisfies OptionTable<PollOptions>
 
@@ -115,7 +122,16 @@ export const LONG_POLL_OPTIONS = new Options(
   } satisfies OptionTable<LongPollOptions>
 )
 
-export interface FetchBatchOptions {
+export interface FetchBlockOptions extends TrustOption {
+  readonly signal?: AbortSignal | undefined
+}
+
+export const FETCH_BLOCK_OPTIONS = new Options(
+  'fetch',
+  { trust, signal: abortSignal } satisfies OptionTable<FetchBlockOptions>
+)
+
+export interface FetchBatchOptions extends TrustOption {
   /** token of the first block */
   readonly from: string
   /** token of the last block @default the current last block */
@@ -131,11 +147,12 @@ export const FETCH_BATCH_OPTIONS = new Options(
     from: token.needed,
     to: token,
     limit: whole(1).or(BATCH_LIMIT),
+    trust,
     signal: abortSignal
   } satisfies OptionTable<FetchBatchOptions>
 )
 
-export interface TailOptions {
+export interface TailOptions extends TrustOption {
   /** include everything acknowledged before the call @default true */
   readonly fresh?: boolean | undefined
   readonly signal?: AbortSignal | undefined
@@ -145,6 +162,7 @@ export const TAIL_OPTIONS = new Options(
   'tail',
   {
     fresh: flag.or(true),
+    trust,
     signal: abortSignal
   } satisfies OptionTable<TailOptions>
 )

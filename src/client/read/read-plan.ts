@@ -1,14 +1,25 @@
 import type { Height, SegmentId, Shard, StreamId } from '../../chain/index.js'
 import type { ReadFrom } from '../../protocols/read/service.js'
 import type { ClientContext } from '../client-context.js'
+import type { Trust } from '../validators.js'
 import type { VerifiedBatch } from './block.js'
-import type { SealedSegment } from './chain-verifier.js'
 
 export interface ReaderContext extends Omit<ClientContext, 'calls'> {
   readonly stream: StreamId
   readonly genesisBytes: Uint8Array | undefined
   /** first height that is kept, if this client has trimmed the stream itself: nodes may learn of it later */
   readonly kept?: { height: Height }
+  /** whose word its reads accept @default the client's */
+  readonly trust?: Trust | undefined
+}
+
+/** A read's position in one node's copy. */
+export interface NodePlace {
+  readonly height: Height
+  readonly commitEnd: Height
+  readonly segment: SegmentId
+  readonly number: number
+  readonly node: string
 }
 
 export interface ReadPlan {
@@ -39,16 +50,6 @@ export interface ReadPlan {
   /** shards of the segment where the read begins, if known */
   readonly shards?: readonly Shard[]
   readonly signal?: AbortSignal
-  /** called with the first event of each node: the read's position in that node's copy */
-  readonly onPlace?: (
-    place: {
-      readonly height: Height,
-      readonly commitEnd: Height,
-      readonly segment: SegmentId,
-      readonly number: number,
-      readonly node: string
-    }
-  ) => void
-  /** called for each seal; its errors count as the node's failure, so that another one is asked */
-  readonly onSealed?: (sealed: SealedSegment) => Promise<void>
+  /** called for each node that is read from, once its position is confirmed */
+  readonly onPlace?: (place: NodePlace) => void
 }

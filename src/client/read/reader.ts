@@ -1,6 +1,7 @@
 /**
- * Reads a stream across its segments from any node that can serve it, and verifies every link. When a node fails or
- * sends invalid data, the read continues at the next height from another node, on the same chain.
+ * Reads a stream across its segments from any node that can serve it, verifies every link, and has a
+ * majority confirm the frames. When a node fails or sends invalid data, the read continues at the next height from
+ * another node, on the same chain.
  */
 import {
   BlockNotFoundError,
@@ -13,17 +14,21 @@ import {
 import { StartPosition } from './start-position.js'
 import { dataBlocksIn, endOfCount, VerifiedBatch } from './block.js'
 import { ChainVerifier } from './chain-verifier.js'
+import { Confirmation } from './confirmation.js'
 import { ErasureCheck } from './erasure-check.js'
 import { Failover } from './failover.js'
+import { provenTrim } from './proven-trim.js'
 import { ReadConsistency } from './read-consistency.js'
 import { readNode } from './read-node.js'
+import { isInvalidData } from './report-bad-copy.js'
 import { TAIL_EVERY_MS } from '../../protocols/read/service.js'
 import type { Clock } from '../../base/clock.js'
 import type { Frame, Height, SegmentId, Timestamp } from '../../chain/index.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
-import type { ReadEvent, ReadRequest } from '../../protocols/read/service.js'
+import type { ReadRequest } from '../../protocols/read/service.js'
 import type { SegmentEvent } from './chain-verifier.js'
-import type { ReaderContext, ReadPlan } from './read-plan.js'
+import type { Part } from './confirmation.js'
+import type { NodePlace, ReaderContext, ReadPlan } from './read-plan.js'
 
 /** how long a node waits for new blocks, in ms, before another one is asked in case this node is behind */
 const FOLLOW_WAIT_MS = 20_000
@@ -56,8 +61,8 @@ export class Reader {
   /** number of data blocks still to yield */
   #left: number
   #done = false
-  /** a seal was read, and the plan requires its certificate */
-  #awaitsCertificate = false
+  /** the position that the current node has named, until it is confirmed */
+  #unreported: NodePlace | undefined
 
   constructor (context: ReaderContext, plan: ReadPlan) {
     this.#context = context
@@ -93,7 +98,7 @@ export class Reader {
 
   /** the next height to yield, if known */
   get height (): Height | undefined {
-    return this.#from
+    return this.#isPlaced ? this.#from : undefined
   }
 
   /**
@@ -101,93 +106,147 @@ export class Reader {
    *
    * @throws {BrokenChainError} naming height and node, if no node has a valid chain
    * @throws {StreamUnavailableError} if no node could serve the read before the deadline
+   * @throws {UnconfirmedError} after all confirmed blocks, if until the deadline no majority confirmed the next ones
    * @throws {NotKnownYetError} after all known blocks, if until the deadline no node knew whether there are more
    */
   async *batches (): AsyncGenerator<VerifiedBatch, void, undefined> {
     this.#failover.restartTimeLimit()
 
-    while (!this.#isDone) {
+    while (!this.#done) {
       this.#signal.throwIfAborted()
       const peer = await this.#nextNode()
       if (peer == null) {
         return
       }
-      const node = peer.peerId
-      const request = this.#request()
-      const endBefore = this.#verifier.end
-      const silentMs = Math.min(request.waitMs, TAIL_EVERY_MS) + this.#context.options.requestTimeoutMs
-      let place: SegmentEvent | undefined
-      let hasEnded = false
-
+      const { connector, options, trust = options.trust } = this.#context
+      const isTrusted = trust === 'node' || connector.isLocal(peer.peerId)
+      const request = { ...this.#request(), anchors: !isTrusted }
+      const confirmation = isTrusted ? undefined : new Confirmation(this.#context, peer.peerId, request, this.#signal)
       try {
-        for await (const event of readNode(this.#context, peer, request, {
-          signal: this.#signal,
-          limitMs: () => this.#isDone ? END_WAIT_MS : silentMs
-        })) {
-          if (this.#isDone) {
-            return
-          }
-          if (event.type === 'segment') {
-            place = event
-            this.#begin(event, node)
-          } else if (place == null) {
-            throw new ProtocolError(`${node} sent ${event.type} before the segment`)
-          } else if (event.type === 'frames') {
-            await event.ahead?.verified
-            const accepted = await this.#erasures.accept(event.bytes, this.#signal)
-            const { batch, error = accepted.error } = this.#take(
-              { ...event, bytes: event.bytes.subarray(0, accepted.bytes) },
-              node
-            )
-            if (batch != null) {
-              this.#failover.progressed(node)
-            }
-            if (batch != null && batch.from < batch.to) {
-              yield batch
-              this.#failover.restartTimeLimit() // the consumer's own pace doesn't count
-            }
-            if (error != null) {
-              throw error
-            }
-          } else if (event.type === 'tail') {
-            this.#failover.progressed(node)
-          } else {
-            await this.#checkSealed(event)
-            if (this.#end(event.reason, place, endBefore)) {
-              this.#failover.progressed(node)
-            }
-            hasEnded = true
-            break
-          }
-          // a node that knows where to end confirms it now, and its network stream stays usable for the next read
-          if (this.#isDone && request.limit === 0 && request.until == null) {
-            return
-          }
-        }
-        if (!hasEnded) {
-          throw new ProtocolError(`${node} ended a read without saying why`)
-        }
+        yield* this.#readFrom(peer, request, confirmation)
       } catch (err) {
-        const isOnlyTheEnd = this.#isDone && (err instanceof DeadlineError || this.#signal.aborted)
+        const isOnlyTheEnd = this.#done && (err instanceof DeadlineError || this.#signal.aborted)
         if (!isOnlyTheEnd) {
           this.#signal.throwIfAborted()
-          this.#onFailure(node, err)
+          this.#onFailure(peer.peerId, isTrusted ? err : await this.#checked(err, request))
         }
+      } finally {
+        confirmation?.close()
       }
     }
   }
 
-  /**
-   * true if the read has everything it needs. A plan with certificates gets the certificate of a seal with the end of
-   * its segment
-   */
-  get #isDone (): boolean {
-    return this.#done && !this.#awaitsCertificate
+  /** Yields the batches of one node's answer. @throws the node's failure */
+  async *#readFrom (
+    peer: PeerAddresses,
+    request: ReadRequest,
+    confirmation: Confirmation | undefined
+  ): AsyncGenerator<VerifiedBatch, void, undefined> {
+    const { requestTimeoutMs } = this.#context.options
+    const node = peer.peerId
+    const endBefore = this.#verifier.end
+    const silentMs = Math.min(request.waitMs, TAIL_EVERY_MS) + requestTimeoutMs
+    const limitMs = (): number => this.#done ? END_WAIT_MS : silentMs
+    let place: SegmentEvent | undefined
+
+    for await (const event of readNode(this.#context, peer, request, { signal: this.#signal, limitMs })) {
+      if (this.#done) {
+        return
+      }
+      if (event.type === 'segment' && place == null) {
+        await confirmation?.begin(event)
+        this.#begin(place = event, node)
+      } else if (place == null || event.type === 'segment' || event.type === 'hashes') {
+        throw new ProtocolError(`${node} sent ${event.type} where it doesn't belong`)
+      } else if (event.type === 'frames') {
+        const { bytes, ahead, commitEnd } = event
+        await ahead?.verified
+        for (
+          const part of await confirmation?.confirm(event, this.#verifier.last) ??
+            [{ bytes, frames: ahead?.frames, commitEnd }]
+        ) {
+          const { batch, error } = await this.#accept(part, node, confirmation?.confirmedBy ?? 0)
+          if (batch != null && batch.from < batch.to) {
+            yield batch
+            this.#failover.restartTimeLimit() // the consumer's own pace doesn't count
+          }
+          if (error != null) {
+            throw error
+          }
+        }
+      } else {
+        confirmation?.checkComplete()
+        this.#checkPlaced()
+        if (event.type === 'end') {
+          if (this.#end(event.reason, place, endBefore)) {
+            this.#failover.progressed(node)
+          }
+          return
+        }
+        this.#failover.progressed(node)
+        const ahead = confirmation?.shardAheadFor(requestTimeoutMs)
+        if (ahead != null) {
+          this.#startOver()
+          this.#failover.switchTo(ahead)
+          return
+        }
+      }
+      // a node that knows where to end confirms it now, and its network stream stays usable for the next read
+      if (this.#done && request.limit === 0 && request.until == null) {
+        return
+      }
+    }
+
+    throw new ProtocolError(`${node} ended a read without saying why`)
+  }
+
+  /** Verifies the frames of a part up to the first whose erasures aren't confirmed. */
+  async #accept (part: Part, node: string, confirmedBy: number): Promise<{ batch?: VerifiedBatch, error?: Error }> {
+    if (this.#done) {
+      return {}
+    }
+    const accepted = await this.#erasures.accept(part.bytes, this.#signal)
+    const { batch, error = accepted.error } = this.#take(
+      { ...part, bytes: part.bytes.subarray(0, accepted.bytes) },
+      node,
+      confirmedBy
+    )
+    if (batch != null) {
+      this.#reportPlace()
+      this.#failover.progressed(node)
+    }
+    const { sealedBy } = this.#verifier
+    if (confirmedBy > 0 && sealedBy?.seal.successor != null) {
+      const { next: segment, seal: { successor: descriptor, successorBytes } } = sealedBy
+      this.#context.proven.add({ stream: this.#context.stream, segment, descriptor, descriptorBytes: successorBytes! })
+    }
+
+    return { batch, error }
+  }
+
+  /** @throws {BrokenChainError} if a node that has no more frames hasn't shown where the read begins */
+  #checkPlaced (): void {
+    if (!this.#isPlaced) {
+      throw new BrokenChainError('no block shows where the read begins', this.#from ?? 0)
+    }
+  }
+
+  /** false while the read's position is only the word of a node */
+  get #isPlaced (): boolean {
+    return this.#verifier.end != null || !this.#startPosition.needsFrame
+  }
+
+  /** Replaces a node's error if it claims a trim, which only a seal proves. */
+  async #checked (err: unknown, request: ReadRequest): Promise<unknown> {
+    return err instanceof TrimmedError
+      ? await provenTrim(this.#context, err, request, this.#signal).catch((failure: unknown) => failure)
+      : err
   }
 
   #request (): ReadRequest {
-    const { until } = this.#plan
+    const { from, isAfter, until } = this.#plan
     const { end } = this.#verifier
+    const startsEarlier = isAfter === true || from.type === 'time'
 
     return {
       stream: this.#context.stream,
@@ -195,7 +254,7 @@ export class Reader {
       from: end == null ? this.#startPosition.asked : { type: 'height', height: end },
       until,
       // the block before the read's start counts, too
-      limit: Number.isFinite(this.#left) ? this.#left + (end == null && this.#plan.isAfter === true ? 1 : 0) : 0,
+      limit: Number.isFinite(this.#left) ? this.#left + (end == null && startsEarlier ? 1 : 0) : 0,
       waitMs: Math.min(FOLLOW_WAIT_MS, Math.max(0, this.#waitUntil - this.#clock.nowMs())),
       fresh: this.#consistency.isAsked
     }
@@ -220,16 +279,25 @@ export class Reader {
       }
     }
 
-    this.#done ||= (this.#from ?? 0) >= (this.#plan.until ?? Number.POSITIVE_INFINITY)
-    this.#plan.onPlace?.({ segment, number, height: this.#from ?? height, commitEnd, node })
+    this.#done ||= this.#isPlaced && (this.#from ?? 0) >= (this.#plan.until ?? Number.POSITIVE_INFINITY)
+    this.#unreported = { segment, number, height: this.#from ?? height, commitEnd, node }
+    this.#reportPlace()
+  }
+
+  #reportPlace (): void {
+    if (this.#unreported != null && this.#isPlaced) {
+      this.#plan.onPlace?.(this.#unreported)
+      this.#unreported = undefined
+    }
   }
 
   /** Verifies frames; returns no batch if none is valid. */
   #take (
-    { bytes, commitEnd, ahead }: Extract<ReadEvent, { type: 'frames' }>,
-    node: string
+    { bytes, frames: parsed, commitEnd }: Part,
+    node: string,
+    confirmedBy: number
   ): { batch?: VerifiedBatch, error?: Error } {
-    const { frames, error } = this.#verifier.take(bytes, this.#startPosition.first, ahead?.frames)
+    const { frames, error } = this.#verifier.take(bytes, this.#startPosition.first, parsed)
     const last = frames.at(-1)
     if (last == null) {
       return { error }
@@ -248,7 +316,6 @@ export class Reader {
       this.#left -= wanted
     }
     this.#done ||= this.#left === 0 || last.end >= until
-    this.#awaitsCertificate ||= this.#plan.onSealed != null && this.#verifier.sealedBy != null
     this.#from = to
 
     const { segment = '', number, descriptor, descriptorBytes } = this.#verifier
@@ -263,6 +330,7 @@ export class Reader {
         to,
         commitEnd,
         node,
+        confirmedBy,
         withErased
       }),
       error
@@ -281,19 +349,6 @@ export class Reader {
     }
 
     return first?.height ?? last.end
-  }
-
-  async #checkSealed ({ reason, certificate }: Extract<ReadEvent, { type: 'end' }>): Promise<void> {
-    const { segment, descriptor, sealedBy } = this.#verifier
-    if (!this.#awaitsCertificate || segment == null || descriptor == null || sealedBy == null) {
-      return
-    }
-    if (reason !== 'sealed') {
-      throw new BusyError(`The seal of segment ${segment} has no certificate yet`)
-    }
-
-    await this.#plan.onSealed?.({ segment, descriptor, sealedBy, certificate })
-    this.#awaitsCertificate = false
   }
 
   /** Handles the end of a node's answer. Returns false if the node has sent nothing. */
@@ -360,6 +415,9 @@ export class Reader {
   #onFailure (node: string, err: unknown): void {
     const isSoughtOn = err instanceof BlockNotFoundError && this.#verifier.end == null &&
       this.#startPosition.isSoughtOn()
+    if (isInvalidData(err)) {
+      this.#consistency.onInvalidData(this.#verifier.end ?? 0)
+    }
     this.#failover.failed(node, err, this.#verifier.segment ?? this.#segment, isSoughtOn)
     if (isSoughtOn) {
       this.#verifier.forget()

@@ -41,6 +41,11 @@ export class StartPosition {
     return this.#first
   }
 
+  /** true if only the first frame can show that the position which the node has reported is the requested one */
+  get needsFrame (): boolean {
+    return this.#first.hash != null || this.#first.time != null
+  }
+
   /** Starts again for the next node. */
   reset (): void {
     this.#asked = this.#wanted
@@ -76,8 +81,7 @@ export class StartPosition {
     this.#first = {
       height,
       hash: asked.type === 'block' ? asked.hash : undefined,
-      // at its end a node doesn't know the next block's time
-      time: asked.type === 'time' && height < commitEnd ? asked.time : undefined
+      time: asked.type === 'time' && height > baseHeight ? asked.time : undefined
     }
 
     return Math.max(this.#least, this.#isAfter ? height + 1 : height)

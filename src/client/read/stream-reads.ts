@@ -1,8 +1,7 @@
 /** Reads of one stream: frames from any position, the end, and single blocks. */
-import { BlockKind, bytesEqual, decodeSeal, idToHash, parseFrame, verifyFrame } from '../../chain/index.js'
+import { BlockKind, bytesEqual, decodeSeal, parseFrame } from '../../chain/index.js'
 import { pause } from '../../base/deadline.js'
 import { NotKnownYetError, TrimmedError } from '../../base/errors.js'
-import { listSeals, listSegments } from '../routing/segment-listing.js'
 import { Followers } from './followers.js'
 import { resolvePlace, resolveTime } from './place.js'
 import { checkOrder } from './read-options.js'
@@ -128,7 +127,7 @@ export class StreamReads {
 
   /** Returns the blocks after a position. Waits up to `waitMs` for at least one. */
   async collectAfter (
-    { after, limit, fresh, waitMs }: Omit<ReturnType<typeof LONG_POLL_OPTIONS.of>, 'signal'>,
+    { after, limit, fresh, waitMs }: Omit<ReturnType<typeof LONG_POLL_OPTIONS.of>, 'signal' | 'trust'>,
     signal: AbortSignal
   ): Promise<StreamBlock[]> {
     const { metadata, stream, options: { clock, giveUpMs } } = this.#context
@@ -182,16 +181,22 @@ export class StreamReads {
    * Returns true if the trimmed blocks from this height on only ended a segment, so that a reader at this position has
    * lost no data.
    */
-  async #hadAll (height: Height, { segment }: TrimmedError, signal: AbortSignal): Promise<boolean> {
-    const { metadata, stream } = this.#context
-    const segments = await listSegments(metadata, { stream }, await metadata.newest(stream, signal), signal)
-    const number = segments.find(kept => kept.segment === segment)?.number ?? 0
-    const [seal] = number === 0 ? [] : await listSeals(this.#context, this.#context.stream, number, signal, number - 1)
-    const frame = seal == null ? undefined : parseFrame(seal.frameBytes)
-    // the next segment is named by its hash
-    if (frame == null || !verifyFrame(frame) || !bytesEqual(frame.lastHash, idToHash(segment))) {
-      return false
-    }
+  async #hadAll (height: Height, kept: TrimmedError, signal: AbortSignal): Promise<boolean> {
+    const { proven, router } = this.#context
+    const seal = await router.repeat(signal, async signal => {
+      const newest = await proven.newest(this.#context, signal)
+      const { segment: { descriptor: { number } }, end } = await proven.containing(
+        this.#context,
+        kept.height - 1,
+        newest,
+        signal
+      )
+      if (end !== kept.height) {
+        throw this.#context.metadata.unavailable(this.#context.stream)
+      }
+      return (await proven.listSeals(this.#context, number, number + 1, signal))[0]!
+    })
+    const frame = parseFrame(seal.frameBytes)
     const { producersHash } = decodeSeal(frame.data().next().value!)
 
     return height >= frame.height - (producersHash != null && bytesEqual(producersHash, frame.prevHash) ? 1 : 0)

@@ -1,19 +1,10 @@
-import {
-  BlockKind,
-  bytesEqual,
-  firstSegment,
-  parseToken,
-  verifySeal,
-  verifySealCertificate
-} from '../../chain/index.js'
-import { BlockNotFoundError, BrokenChainError, InvalidCertificateError, NotKnownYetError } from '../../base/errors.js'
-import { listSeals } from '../routing/segment-listing.js'
+import { BlockKind, bytesEqual, parseToken } from '../../chain/index.js'
+import { BlockNotFoundError, NotKnownYetError } from '../../base/errors.js'
 import { dataBlocksIn } from './block.js'
 import { resolvePlace } from './place.js'
 import { checkOrder } from './read-options.js'
 import { Reader } from './reader.js'
-import type { DescribedSegment, Frame, Height, StreamId } from '../../chain/index.js'
-import type { SealedSegment } from './chain-verifier.js'
+import type { Descriptor, Frame, Height, StreamId } from '../../chain/index.js'
 import type { VERIFY_OPTIONS } from './read-options.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
 
@@ -43,24 +34,23 @@ export interface VerifyResult {
   }
   /** number of data blocks whose data was erased */
   readonly erased: number
-  /** number of verified seals, each signed by a majority of its segment's shards */
+  /** number of verified seals, each vouched for by a majority of its segment's shards; 0 with `trust: 'node'` */
   readonly certificates: number
 }
 
 /**
- * Reads a part of a stream and verifies everything that can be verified: the genesis against the stream's id, every
- * block's link, every seal against the next segment, and every seal's certificate against the shards in its segment's
- * descriptor. If the check doesn't begin at the start, it trusts the node for the descriptor of the first segment.
+ * Reads a part of a stream, which verifies it like any read, and counts what it contains. From the start of a trimmed
+ * stream, it also verifies every seal of the trimmed part.
  *
  * @throws {BrokenChainError} if no node has a valid chain
- * @throws {InvalidCertificateError} naming the segment, if no node has a valid certificate for its seal
+ * @throws {InvalidCertificateError} naming the segment, if every node has an invalid certificate for its seal
  * @throws {BlockNotFoundError} if `to` isn't reached
  * @throws {InvalidArgumentError} if `to` comes before `from`
  * @throws {NotKnownYetError} if no node knows whether more blocks exist
  */
 export async function verifyStream (
   context: ReaderContext,
-  options: ReturnType<typeof VERIFY_OPTIONS.of>
+  options: ReturnType<typeof VERIFY_OPTIONS.of> & { readonly signal: AbortSignal }
 ): Promise<VerifyResult> {
   const { from, to, signal, onProgress } = options
   const { metadata, stream } = context
@@ -68,48 +58,30 @@ export async function verifyStream (
   const last = typeof to === 'string' ? await heightOf(context, to, signal) : undefined
   const until = typeof to === 'string' ? (last as Height) + 1 : to
   let start: Height | undefined
-  let first: DescribedSegment | undefined
-  const onPlace: ReadPlan['onPlace'] = ({ height, segment }) => {
-    const { descriptor, descriptorBytes } = reader.verifier
+  let first: Descriptor | undefined
+  const onPlace: ReadPlan['onPlace'] = ({ height }) => {
     start ??= height
-    first ??= { stream, segment, descriptor: descriptor!, descriptorBytes: descriptorBytes! }
-  }
-
-  let certificates = 0
-  const onSealed = async ({ segment, descriptor, sealedBy, certificate }: SealedSegment): Promise<void> => {
-    try {
-      if (certificate == null) {
-        throw new InvalidCertificateError('there is none')
-      }
-      await verifySealCertificate(
-        { stream, segment, descriptor },
-        sealedBy.frame,
-        certificate,
-        context.connector.verify
-      )
-    } catch (err) {
-      throw err instanceof InvalidCertificateError
-        ? new InvalidCertificateError(`of segment ${descriptor.number} (${segment}): ${err.reason}`)
-        : err
-    }
-    certificates++
+    first ??= reader.verifier.descriptor
   }
 
   const genesisBytes = context.genesisBytes ?? await metadata.genesis(stream, signal)
   const reader = new Reader(
     { ...context, genesisBytes },
-    { ...place, until, limit: 0, waitMs: 0, fresh: last == null ? undefined : 'decided', signal, onPlace, onSealed }
+    { ...place, until, limit: 0, waitMs: 0, fresh: last == null ? undefined : 'decided', signal, onPlace }
   )
   const blocks = { data: 0, seal: 0, snapshot: 0, producers: 0 }
   const segments = new Set<number>()
-  let [end, bytes, frames, erased] = [0, 0, 0, 0]
+  const isConfirmed = context.options.trust === 'majority'
+  let [end, bytes, frames, erased, certificates] = [0, 0, 0, 0, 0]
   let isReached = last == null
 
   for await (const batch of reader.batches()) {
+    start = segments.size === 0 ? batch.from : start // a read by time is placed before its first block
     segments.add(batch.number)
     for (const frame of batch.frames) {
       const wanted = countWithin(frame, batch.from, batch.to)
       blocks[BlockKind[frame.kind] as keyof typeof blocks] += wanted
+      certificates += frame.kind === BlockKind.seal && isConfirmed ? wanted : 0
       bytes += frame.length
       frames++
       erased += dataBlocksIn(frame, batch.from, batch.to, true) - dataBlocksIn(frame, batch.from, batch.to)
@@ -118,13 +90,17 @@ export async function verifyStream (
     end = batch.to
     onProgress?.({ height: end, end: batch.commitEnd, bytes })
   }
+  start = segments.size === 0 && from instanceof Date ? reader.height : start
   checkOrder(start, last ?? until, 'to')
   end = Math.max(end, start ?? 0)
-  const trimmed = from === 'start' && first != null && first.descriptor.number > 0
-    ? { segments: first.descriptor.number, to: first.descriptor.baseHeight }
+  const trimmed = from === 'start' && first != null && first.number > 0
+    ? { segments: first.number, to: first.baseHeight }
     : undefined
-  if (trimmed != null && genesisBytes != null) {
-    await verifyTrimmed(context, genesisBytes, first!, signal)
+  if (trimmed != null && isConfirmed) {
+    await context.router.repeat(
+      signal,
+      async signal => await context.proven.listSeals(context, 0, trimmed.segments, signal)
+    )
     certificates += trimmed.segments
   }
   if (!isReached || (until != null && end < until)) {
@@ -144,33 +120,6 @@ export async function verifyStream (
     blocks,
     erased,
     certificates
-  }
-}
-
-/**
- * Verifies that the seals of the trimmed segments lead from the genesis to the first segment that is kept.
- *
- * @throws {InvalidCertificateError} {@link BrokenChainError} naming the invalid part
- */
-async function verifyTrimmed (
-  context: ReaderContext,
-  genesisBytes: Uint8Array,
-  first: DescribedSegment,
-  signal: AbortSignal | undefined
-): Promise<void> {
-  let at = firstSegment(genesisBytes)
-  for (const seal of await listSeals(context, context.stream, first.descriptor.number, signal)) {
-    const next = await verifySeal(at, seal, context.connector.verify)
-    if (next == null) {
-      throw new BrokenChainError(`the seal of segment ${at.descriptor.number} ends the stream`, seal.certificate.end)
-    }
-    at = next
-  }
-  if (at.segment !== first.segment || !bytesEqual(at.descriptorBytes, first.descriptorBytes)) {
-    throw new BrokenChainError(
-      `the seals of what was trimmed lead to segment ${at.segment}, not to ${first.segment}`,
-      first.descriptor.baseHeight
-    )
   }
 }
 

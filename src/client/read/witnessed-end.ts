@@ -1,21 +1,25 @@
-/** Finds a lower bound for a stream's end that a single node can neither raise nor, with three copies, lower. */
+/** Finds a lower bound for a stream's end that a minority of its shards can neither raise nor lower. */
+import { majority } from '../../chain/index.js'
 import type { Height } from '../../chain/index.js'
 import type { ReadRequest } from '../../protocols/read/service.js'
 import type { ReaderContext } from './read-plan.js'
 
-/** Asks all nodes that aren't known to fail, and returns the second highest end; 0 if fewer than two answer. */
-export async function witnessedEnd (
-  { connector, metadata: { peers, nodeHealth }, options, stream }: ReaderContext,
-  signal: AbortSignal
-): Promise<Height> {
-  const request: ReadRequest = { stream, from: { type: 'end' }, limit: 1, waitMs: 0, fresh: false }
+/**
+ * Returns the highest end that a majority of the newest segment's shards reports; that segment's start if too few
+ * answer. A read accepts an end by the same rule, but doesn't look for a higher one.
+ */
+export async function witnessedEnd (context: ReaderContext, signal: AbortSignal): Promise<Height> {
+  const { connector, metadata, options, proven, stream } = context
+  const { segment, descriptor: { shards, baseHeight } } = await proven.newest(context, signal)
+  const request: ReadRequest = { stream, segment, from: { type: 'end' }, limit: 1, waitMs: 0, fresh: false }
   const ends = new Map<string, Height>()
   await Promise.allSettled(
-    peers.filter(({ peerId }) => !nodeHealth.troubles.has(peerId)).map(async peer => {
-      await nodeHealth.ask(peer, options.requestTimeoutMs, signal, async signal => {
+    shards.filter(({ peerId }) => !metadata.nodeHealth.troubles.has(peerId)).map(async ({ peerId }) => {
+      const peer = metadata.peer(peerId)
+      await metadata.nodeHealth.ask(peer, options.requestTimeoutMs, signal, async signal => {
         for await (const event of connector.read(peer, request, signal)) {
           if (event.type === 'segment') {
-            ends.set(peer.peerId, event.commitEnd)
+            ends.set(peerId, event.commitEnd)
           }
         }
       })
@@ -23,5 +27,5 @@ export async function witnessedEnd (
   )
   signal.throwIfAborted()
 
-  return [...ends.values()].sort((a, b) => b - a)[1] ?? 0
+  return Math.max(baseHeight, [...ends.values()].sort((a, b) => b - a)[majority(shards.length) - 1] ?? 0)
 }

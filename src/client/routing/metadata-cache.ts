@@ -78,10 +78,13 @@ export class MetadataCache {
   readonly #tails = new BoundedMap<StreamId, { readonly tail: SegmentInfo, readonly toldMs: number }>(STREAMS_MAX)
   /** the nodes' health */
   readonly nodeHealth: NodeHealth
+  /** the cluster's id: as given, or else as the first node has reported it */
+  cluster: StreamId | undefined
 
   constructor (connector: NodeConnector, options: ResolvedClientOptions) {
     this.#connector = connector
     this.#options = options
+    this.cluster = options.catalog?.cluster
     this.nodeHealth = new NodeHealth(options.clock)
     this.#walk = new SegmentWalk(connector, this, options.requestTimeoutMs)
     this.#given = new Map(options.peers.map(({ peerId, addresses }) => [peerId, addresses]))
@@ -158,6 +161,7 @@ export class MetadataCache {
       signal,
       async signal => this.#connector.lookup(peer, request, signal)
     )
+    this.cluster ??= answer.cluster
     this.#tails.set(answer.stream, { tail: answer.tail, toldMs: this.#options.clock.nowMs() })
 
     this.learn(answer.peers)

@@ -161,7 +161,8 @@ export class NodeHealth {
   }
 }
 
-function inWords (who: string, err: unknown): string {
+/** Returns the message of an error, with the peer that it is about. */
+export function inWords (who: string, err: unknown): string {
   const message = err instanceof Error ? err.message : String(err)
 
   return message.includes(who) ? message : `${who}: ${message}`

@@ -1,12 +1,9 @@
 import { firstKeptOf } from './metadata-cache.js'
-import type { CertifiedSeal, StreamId } from '../../chain/index.js'
 import type { LookupAnswer, LookupKey, PeerAddresses, SegmentInfo } from '../../protocols/directory/service.js'
-import type { ReaderContext } from '../read/read-plan.js'
 import type { MetadataCache } from './metadata-cache.js'
 
-/** maximum number of segments in a request, also for seals */
+/** maximum number of segments in a request */
 const SEGMENTS_PER_LOOKUP = 512
-const SEALS_AT_ONCE = 256
 
 /**
  * Lists a stream's segments in order, from the first one that is kept to the newest one in `answer`. Combines the
@@ -54,49 +51,3 @@ async function listedBy (
     return []
   }
 }
-
-/**
- * Lists the seals of all segments in a range of numbers with their certificates, unverified. Nodes get a segment's
- * certificate a moment after its successor, so this retries.
- *
- * @throws {StreamUnavailableError} if the reachable nodes don't have all of them before the deadline
- */
-export async function listSeals (
-  { connector, metadata, router }: SealSource,
-  stream: StreamId,
-  before: number,
-  signal: AbortSignal = new AbortController().signal,
-  from = 0
-): Promise<CertifiedSeal[]> {
-  const seals: CertifiedSeal[] = []
-
-  return await router.repeat(signal, async signal => {
-    const failures = new Map<string, unknown>()
-    for (const peer of metadata.peers) {
-      let more: CertifiedSeal[]
-      do {
-        const request = {
-          stream,
-          from: from + seals.length,
-          limit: Math.min(SEALS_AT_ONCE, before - from - seals.length)
-        }
-        more = request.limit === 0
-          ? []
-          : await router.ask(peer, async (peer, signal) => await connector.seals(peer, request, signal), signal).catch(
-            (err: unknown) => {
-              signal.throwIfAborted()
-              failures.set(peer.peerId, err)
-              return []
-            }
-          )
-        seals.push(...more)
-      } while (more.length > 0)
-    }
-    if (from + seals.length < before) {
-      throw metadata.unavailable(stream, failures)
-    }
-    return seals
-  })
-}
-
-type SealSource = Pick<ReaderContext, 'connector' | 'metadata' | 'router'>

@@ -7,7 +7,7 @@ import {
   UnknownSegmentError
 } from '../../base/errors.js'
 import type { StreamExistenceCache } from '../../directory/stream-existence-cache.js'
-import { leafEndAfter, leavesBelow, SHARDS_MAX } from '../../chain/index.js'
+import { anchorPathOf, SHARDS_MAX } from '../../chain/index.js'
 import { successorOf } from '../../actors/lifecycle/open-proof.js'
 import { holdersOf } from '../../placement/holders.js'
 import type { Access } from '../../access/access.js'
@@ -23,6 +23,7 @@ import type {
   LookupAnswer,
   LookupKey,
   LookupRequest,
+  NamedStream,
   PeerAddresses,
   SealsRequest,
   SegmentInfo
@@ -40,6 +41,7 @@ const SEALS_BYTES_MAX = 1024 * 1024
 const LOOKUP_TIMEOUT_MS = 5_000
 
 export interface NodeDirectoryServiceOptions {
+  readonly cluster: StreamId
   readonly access: Pick<Access, 'check'>
   readonly shards: Pick<ShardManager, 'isLocked' | 'owner' | 'readable'>
   readonly segments: SegmentList
@@ -80,10 +82,24 @@ export class NodeDirectoryService implements DirectoryService {
       await this.#checkFound(answer.stream, request, peer)
     }
 
-    return answer
+    return { ...answer, cluster: this.#options.cluster }
   }
 
-  async #checkFound (stream: StreamId, { key }: LookupRequest, peer: string): Promise<void> {
+  async confirmName ({ name, stream: expected }: NamedStream, peer: string): Promise<StreamId> {
+    const { catalog, catalogStream } = this.#options
+    if (catalog.byName(name)?.stream !== expected) {
+      await catalogStream.catchUp()
+    }
+    const stream = catalog.byName(name)?.stream
+    if (stream == null) {
+      throw new StreamNotFoundError(name)
+    }
+    await this.#checkFound(stream, { key: { name } }, peer)
+
+    return stream
+  }
+
+  async #checkFound (stream: StreamId, { key }: Pick<LookupRequest, 'key'>, peer: string): Promise<void> {
     try {
       await this.#options.access.check(peer, 'find', { stream })
     } catch (err) {
@@ -162,15 +178,8 @@ export class NodeDirectoryService implements DirectoryService {
     if (receipt == null) {
       throw new StreamUnavailableError(stream, [])
     }
-    const tree = await store.hashTree()
-    const leafEnd = leafEndAfter(height)
 
-    return {
-      receipt,
-      path: leafEnd < receipt.end
-        ? tree.path(leavesBelow(leafEnd, baseHeight) - 1, leavesBelow(receipt.end, baseHeight))
-        : []
-    }
+    return { receipt, path: anchorPathOf(height + 1, receipt, await store.hashTree(), baseHeight) }
   }
 
   async #isNamed (stream: StreamId): Promise<boolean> {

@@ -1,6 +1,14 @@
 import { onAbort } from '../../base/abort.js'
 import { withDeadline } from '../../base/deadline.js'
-import { endOfFrames } from '../../chain/index.js'
+import {
+  anchorBlocksOf,
+  anchorEndOf,
+  anchorPathOf,
+  concat,
+  endOfFrames,
+  frameHashesOf,
+  headersOf
+} from '../../chain/index.js'
 import { endOfPieces } from '../../actors/archive/readable.js'
 import {
   BlockNotFoundError,
@@ -13,11 +21,11 @@ import {
   UnknownSegmentError
 } from '../../base/errors.js'
 import { NO_METER } from '../../base/meter.js'
-import { TAIL_EVERY_MS } from '../../protocols/read/service.js'
+import { TAIL_EVERY_MS, UNANCHORED_BYTES_MAX } from '../../protocols/read/service.js'
 import type { QuotaError } from '../../base/errors.js'
 import type { Clock } from '../../base/clock.js'
 import type { Counter, Meter } from '../../base/meter.js'
-import type { Height, SegmentId, StreamId } from '../../chain/index.js'
+import type { Anchor, Certificate, Height, SegmentId, StreamId } from '../../chain/index.js'
 import type { Access } from '../../access/access.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { Readable } from '../../actors/archive/readable.js'
@@ -29,6 +37,13 @@ import type { CatalogStream } from '../catalog-stream.js'
 
 /** bytes of whole frames to send at a time */
 const PIECE_BYTES = 512 * 1024
+/** An anchor hashes the data of up to 15 blocks. It is sent once this many times as much data waits for one. */
+const BYTES_PER_HASHED_BYTE = 8
+/**
+ * Hashes count against a quota separately. A reader that has used up its share of data on every node could otherwise
+ * never confirm what it has received.
+ */
+const HASHES_BUDGET = 'hashes '
 const CONFIRM_TIMEOUT_MS = 5_000
 /**
  * how long a reader waits for new blocks at a shard that doesn't know the end, in ms, because another one may know it
@@ -98,18 +113,22 @@ export class NodeReadService implements ReadService {
     const { descriptor, descriptorBytes } = readable.store.header
     const height = this.#startOf(request, readable) ?? await this.#confirmedStart(segment, request, readable)
     readable = await this.#options.shards.readable(segment)
+    const certificate = request.anchors === true ? readable.certificate : undefined
     yield {
       type: 'segment',
       segment,
       number: descriptor.number,
       descriptorBytes,
       height,
-      commitEnd: readable.commitEnd
+      commitEnd: readable.commitEnd,
+      ...certificate == null ? {} : { certificate }
     }
 
-    const until = Math.min(end, request.until ?? Infinity, request.limit === 0 ? Infinity : height + request.limit)
+    const until = Math.min(end, untilOf(request, height))
     const deadlineMs = this.#options.clock.nowMs() + request.waitMs
     let next = height
+    /** bytes sent since the last anchor */
+    let unanchored = 0
     /** when the reader must be notified again that there are no more blocks; undefined before the first time */
     let sendTailAtMs: number | undefined
     let unknownUntilMs: number | undefined
@@ -125,7 +144,7 @@ export class NodeReadService implements ReadService {
       const { commitEnd } = readable
 
       if (next >= commitEnd && readable.sealed) {
-        yield { type: 'end', reason: 'sealed', certificate: readable.certificate }
+        yield { type: 'end', reason: 'sealed' }
         return
       }
       if (next >= until) {
@@ -133,7 +152,8 @@ export class NodeReadService implements ReadService {
         return
       }
       if (next < commitEnd) {
-        const over = this.#options.access.rates.over(peer, 'read', request.stream)
+        const { rates } = this.#options.access
+        const over = rates.over(peer, 'read', request.stream, request.hashesOnly === true ? HASHES_BUDGET : undefined)
         if (over != null) {
           pausedMs ??= this.#options.clock.nowMs()
           await this.#pause(over, pausedMs, signal)
@@ -146,12 +166,25 @@ export class NodeReadService implements ReadService {
         }
         pausedMs = undefined
         for (const bytes of pieces) {
-          const end = endOfFrames(bytes)
-          this.#blocks.add(end - next)
-          this.#bytes.add(bytes.length)
-          this.#options.access.rates.count(peer, 'read', request.stream, { bytes: bytes.length, blocks: end - next })
-          next = end
-          yield { type: 'frames', bytes, commitEnd }
+          const from = next
+          next = endOfFrames(bytes)
+          if (request.hashesOnly === true) {
+            yield this.#hashes(bytes, readable, peer)
+          } else {
+            this.#blocks.add(next - from)
+            this.#bytes.add(bytes.length)
+            rates.count(peer, 'read', request.stream, { bytes: bytes.length, blocks: next - from })
+            unanchored += bytes.length
+            // a read that its quota ends must not leave the reader with frames that it can't use
+            const isAnchored = certificate != null && (
+              next >= Math.min(until, commitEnd) || rates.over(peer, 'read', request.stream) != null ||
+              isWorthAnchor(unanchored, (anchorEndOf(next, certificate) - next) * bytes.length / (next - from))
+            )
+            unanchored = isAnchored ? 0 : unanchored
+            yield isAnchored
+              ? { type: 'frames', bytes, commitEnd, anchor: await this.#anchor(certificate, next) }
+              : { type: 'frames', bytes, commitEnd }
+          }
           if (next >= until) {
             break
           }
@@ -184,6 +217,38 @@ export class NodeReadService implements ReadService {
         signal,
         unchanged
       ])
+    }
+  }
+
+  /** Lists the hashes of frames, and counts them for the quota: in a sealed segment, as the frames that were loaded. */
+  #hashes (frames: Uint8Array, { store, sealed }: Readable, peer: string): ReadEvent {
+    const bytes = frameHashesOf(frames)
+    const used = { bytes: sealed ? frames.length : bytes.length, blocks: 0 }
+    this.#options.access.rates.count(peer, 'read', store.header.stream, used, HASHES_BUDGET)
+
+    return { type: 'hashes', bytes }
+  }
+
+  /** Returns the anchor of the frame that ends at a height. @throws {CorruptSegmentError} */
+  async #anchor (certificate: Certificate, end: Height): Promise<Anchor> {
+    const { segment } = certificate
+    const until = anchorEndOf(end, certificate)
+    const blocks: Uint8Array[] = []
+    for (let next = end; next < until;) {
+      const pieces = this.#pieces(segment, await this.#options.shards.readable(segment), next, until)
+      if (pieces instanceof Promise) {
+        await pieces
+      } else {
+        blocks.push(anchorBlocksOf(pieces.flatMap(piece => [...headersOf(piece)]), until))
+        next = endOfPieces(pieces, next, segment)
+      }
+    }
+    const { store } = await this.#options.shards.readable(segment)
+    const tree = await this.#reported(segment, store.hashTree())
+
+    return {
+      blocksBytes: concat(blocks),
+      path: anchorPathOf(end, certificate, tree, store.header.descriptor.baseHeight)
     }
   }
 
@@ -264,7 +329,7 @@ export class NodeReadService implements ReadService {
           throw segments.trimmed(stream)
         }
         const height = store.heightAt(from.time)
-        return height != null && height < commitEnd ? height : endOrThrow()
+        return Math.max(descriptor.baseHeight, (height != null && height < commitEnd ? height : endOrThrow()) - 1)
       }
       case 'block': {
         const height = this.#looked(segment, () => store.heightOf(from.hash))
@@ -305,7 +370,12 @@ export class NodeReadService implements ReadService {
 
   /** Waits for the index. Errors are left to the component that quarantines the segment. */
   #load (segment: SegmentId, loading: Promise<void> | undefined): Promise<void> | undefined {
-    return loading?.catch((err: unknown) => {
+    return loading == null ? undefined : this.#reported(segment, loading)
+  }
+
+  /** Starts a check of the segment if reading it fails because it is damaged. */
+  async #reported<T> (segment: SegmentId, reading: Promise<T>): Promise<T> {
+    return await reading.catch((err: unknown) => {
       if (err instanceof CorruptSegmentError) {
         this.#options.scrubber.reportDamage(segment)
       }
@@ -446,6 +516,18 @@ export class NodeReadService implements ReadService {
 
     return await shards.readable(segment)
   }
+}
+
+/** Returns the height at which a read stops. Only its first frame proves where a token or a time is, so that is sent. */
+function untilOf ({ from, until = Infinity, limit }: ReadRequest, height: Height): Height {
+  const least = from.type === 'block' || from.type === 'time' ? height + 1 : 0
+
+  return Math.max(least, Math.min(until, limit === 0 ? Infinity : height + limit))
+}
+
+/** @param hashedBytes - estimated size of the blocks that the anchor would have to hash */
+function isWorthAnchor (unanchoredBytes: number, hashedBytes: number): boolean {
+  return unanchoredBytes >= Math.min(UNANCHORED_BYTES_MAX, hashedBytes * BYTES_PER_HASHED_BYTE)
 }
 
 /**

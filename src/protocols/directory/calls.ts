@@ -1,25 +1,18 @@
 /** The calls of `directory/1`: return what a node knows about a stream. */
-import {
-  concat,
-  decodeCertificate,
-  encodeCertificate,
-  fromHex,
-  HASH_BYTES,
-  idToHash,
-  SHARDS_MAX
-} from '../../chain/index.js'
+import { concat, decodeCertificate, encodeCertificate, fromHex, idToHash, SHARDS_MAX } from '../../chain/index.js'
 import { ProtocolError } from '../../base/errors.js'
 import { defineCall, defineCalls, messageOf } from '../wire/calls.js'
-import { hashField, hexField, idField, integerField, NOTHING } from '../wire/fields.js'
+import { hashesField, hexField, idField, integerField, NOTHING } from '../wire/fields.js'
 import { LookupAnswer as PbAnswer, LookupRequest as PbRequest } from './directory.pb.js'
 import type { DialerOf, ServiceOf } from '../wire/calls.js'
-import type { CertifiedSeal } from '../../chain/index.js'
+import type { CertifiedSeal, StreamId } from '../../chain/index.js'
 import type {
   CertifiedHeight,
   CertifyRequest,
   LookupAnswer,
   LookupKey,
   LookupRequest,
+  NamedStream,
   SealsRequest,
   SegmentInfo
 } from './service.js'
@@ -42,7 +35,7 @@ const lookup = defineCall<PbRequest, PbAnswer, LookupRequest, LookupAnswer>({
     what: `stream ${Object.values(key)[0] as string}`,
     ...('stream' in key ? { stream: key.stream } : {})
   }),
-  asks: ({ sealsFrom, certify }) => sealsFrom == null && certify == null,
+  asks: ({ sealsFrom, certify, confirmName }) => sealsFrom == null && certify == null && !confirmName,
   encodeRequest: ({ key, fromNumber, limit }) => ({
     name: 'name' in key ? key.name : '',
     streamId: 'stream' in key ? idToHash(key.stream) : NOTHING,
@@ -58,6 +51,7 @@ const lookup = defineCall<PbRequest, PbAnswer, LookupRequest, LookupAnswer>({
   answers: ({ tail }) => tail != null,
   encodeAnswer: answer => ({
     streamId: idToHash(answer.stream),
+    clusterId: answer.cluster == null ? NOTHING : idToHash(answer.cluster),
     name: answer.name,
     genesis: answer.genesisBytes,
     segments: answer.segments.slice(0, LOOKUP_SEGMENTS_MAX).map(segmentToPb),
@@ -82,6 +76,7 @@ const lookup = defineCall<PbRequest, PbAnswer, LookupRequest, LookupAnswer>({
 
     return {
       stream: idField(message.streamId, 'stream id'),
+      ...(message.clusterId.length === 0 ? {} : { cluster: idField(message.clusterId, 'cluster id') }),
       name: message.name,
       genesisBytes: message.genesis,
       segments: message.segments.map(segmentFromPb),
@@ -101,11 +96,11 @@ const lookup = defineCall<PbRequest, PbAnswer, LookupRequest, LookupAnswer>({
 
 /**
  * Returns the seals of a stream's segments with their certificates, in order and including trimmed segments, as far as
- * the node has them.
+ * the node has them. They contain no data. Every client needs those of the catalog, to know which nodes confirm names.
  */
 const seals = defineCall<PbRequest, PbAnswer, SealsRequest, CertifiedSeal[]>({
-  right: 'read',
-  need: ({ stream }) => ({ right: 'read', stream }),
+  right: 'find',
+  need: ({ stream }) => ({ right: 'find', stream }),
   asks: ({ sealsFrom }) => sealsFrom != null,
   encodeRequest: ({ stream, from, limit }) => ({ streamId: idToHash(stream), sealsFrom: BigInt(from), limit }),
   decodeRequest: ({ streamId, sealsFrom, limit }) => ({
@@ -113,7 +108,7 @@ const seals = defineCall<PbRequest, PbAnswer, SealsRequest, CertifiedSeal[]>({
     from: integerField(sealsFrom!, 'sealsFrom'),
     limit: Math.min(limit, SEALS_MAX)
   }),
-  answers: ({ tail, receipt }) => tail == null && receipt.length === 0,
+  answers: ({ tail, receipt, namedId }) => tail == null && receipt.length === 0 && namedId.length === 0,
   encodeAnswer: seals => ({
     seals: seals.slice(0, SEALS_MAX).map(({ frameBytes, certificate }) => ({
       frame: frameBytes,
@@ -147,13 +142,20 @@ const certify = defineCall<PbRequest, PbAnswer, CertifyRequest, CertifiedHeight>
   }),
   answers: ({ receipt }) => receipt.length > 0,
   encodeAnswer: ({ receipt, path }) => ({ receipt: encodeCertificate(receipt), path: concat(path) }),
-  decodeAnswer: ({ receipt, path }) => ({
-    receipt: decodeCertificate(receipt),
-    path: Array.from(
-      { length: Math.ceil(path.length / HASH_BYTES) },
-      (_, at) => hashField(path.subarray(at * HASH_BYTES, (at + 1) * HASH_BYTES), 'path')
-    )
-  })
+  decodeAnswer: ({ receipt, path }) => ({ receipt: decodeCertificate(receipt), path: hashesField(path, 'path') })
+})
+
+/** Returns the id that a name has in the node's catalog. @throws {StreamNotFoundError} */
+const confirmName = defineCall<PbRequest, PbAnswer, NamedStream, StreamId>({
+  right: 'find',
+  // permission is checked once the stream is identified
+  need: ({ name }) => ({ right: 'find', what: `stream ${name}` }),
+  asks: ({ confirmName }) => confirmName,
+  encodeRequest: ({ name, stream }) => ({ name, streamId: idToHash(stream), confirmName: true }),
+  decodeRequest: ({ name, streamId }) => ({ name, stream: idField(streamId, 'stream id') }),
+  answers: ({ namedId }) => namedId.length > 0,
+  encodeAnswer: stream => ({ namedId: idToHash(stream) }),
+  decodeAnswer: ({ namedId }) => idField(namedId, 'stream id')
 })
 
 export const DIRECTORY = defineCalls(
@@ -163,7 +165,13 @@ export const DIRECTORY = defineCalls(
     requestBytesMax: 1024,
     answerBytesMax: 2 * 1024 * 1024,
     maxConcurrent: 64,
-    request: messageOf('A lookup', PbRequest, { name: '', streamId: NOTHING, segmentId: NOTHING, limit: 0 }),
+    request: messageOf('A lookup', PbRequest, {
+      name: '',
+      streamId: NOTHING,
+      segmentId: NOTHING,
+      limit: 0,
+      confirmName: false
+    }),
     answer: messageOf('A lookup answer', PbAnswer, {
       streamId: NOTHING,
       name: '',
@@ -178,6 +186,8 @@ export const DIRECTORY = defineCalls(
       membersAsOf: 0n,
       receipt: NOTHING,
       path: NOTHING,
+      clusterId: NOTHING,
+      namedId: NOTHING,
       failure: NOTHING
     }, {
       lists: { writers: PEERS_MAX, readers: PEERS_MAX, admins: PEERS_MAX },
@@ -189,7 +199,7 @@ export const DIRECTORY = defineCalls(
       seals: SEALS_MAX
     })
   },
-  { lookup, seals, certify }
+  { lookup, seals, certify, confirmName }
 )
 
 export type DirectoryService = ServiceOf<typeof DIRECTORY>

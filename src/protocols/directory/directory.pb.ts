@@ -12,6 +12,7 @@ export interface LookupRequest {
   limit: number
   sealsFrom?: bigint
   certify?: bigint
+  confirmName: boolean
 }
 
 export namespace LookupRequest {
@@ -59,6 +60,11 @@ export namespace LookupRequest {
           obj.certify < 0x100000000n ? w.uint64Number(Number(obj.certify)) : w.uint64(obj.certify)
         }
 
+        if ((obj.confirmName != null && obj.confirmName !== false)) {
+          w.uint32(64)
+          w.bool(obj.confirmName)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -67,7 +73,8 @@ export namespace LookupRequest {
           name: '',
           streamId: NO_BYTES,
           segmentId: NO_BYTES,
-          limit: 0
+          limit: 0,
+          confirmName: false
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -102,6 +109,10 @@ export namespace LookupRequest {
             }
             case 7: {
               obj.certify = reader.uint64()
+              break
+            }
+            case 8: {
+              obj.confirmName = reader.bool()
               break
             }
             default: {
@@ -143,6 +154,8 @@ export interface LookupAnswer {
   membersAsOf: bigint
   receipt: Uint8Array
   path: Uint8Array
+  clusterId: Uint8Array
+  namedId: Uint8Array
   failure: Uint8Array
 }
 
@@ -237,6 +250,16 @@ export namespace LookupAnswer {
           w.bytes(obj.path)
         }
 
+        if ((obj.clusterId != null && obj.clusterId.byteLength > 0)) {
+          w.uint32(138)
+          w.bytes(obj.clusterId)
+        }
+
+        if ((obj.namedId != null && obj.namedId.byteLength > 0)) {
+          w.uint32(146)
+          w.bytes(obj.namedId)
+        }
+
         if ((obj.failure != null && obj.failure.byteLength > 0)) {
           w.uint32(122)
           w.bytes(obj.failure)
@@ -260,6 +283,8 @@ export namespace LookupAnswer {
           membersAsOf: 0n,
           receipt: NO_BYTES,
           path: NO_BYTES,
+          clusterId: NO_BYTES,
+          namedId: NO_BYTES,
           failure: NO_BYTES
         }
 
@@ -349,6 +374,14 @@ export namespace LookupAnswer {
             }
             case 16: {
               obj.path = reader.bytes()
+              break
+            }
+            case 17: {
+              obj.clusterId = reader.bytes()
+              break
+            }
+            case 18: {
+              obj.namedId = reader.bytes()
               break
             }
             case 15: {

@@ -2,7 +2,7 @@
  * Follows a stream from seal to seal across nodes, none of which needs to have all seals, and some of which may present
  * a different history.
  */
-import { namedBySeal, verifySeal } from '../../chain/index.js'
+import { allowsSkip, namedBySeal, verifySeal, verifySkip } from '../../chain/index.js'
 import { HistoryMismatchError, StreamUnavailableError } from '../../base/errors.js'
 import { firstAnswer } from '../../base/first-answer.js'
 import { nextTurn } from '../../base/clock.js'
@@ -14,6 +14,8 @@ import type { SealsRequest } from './service.js'
 const PAGE_SEALS = 256
 /** number of seals that are processed before other work gets a turn; a whole page would delay it by 100 ms or more */
 export const SEALS_PER_TURN = 16
+/** if segments can't be skipped, this many seals are fetched instead of looking for a shorter skip */
+const WALKED_SEALS_MAX = 16
 /** how long a peer may be silent before the next one is asked as well, in ms: a healthy one answers sooner */
 const NEXT_AFTER_MS = 100
 
@@ -26,11 +28,19 @@ export interface CheckedSeal {
   readonly next: DescribedSegment | undefined
 }
 
+/** The verified seals that lead from one segment to a later one: its own seal, or the two of a skip. */
+export interface SealStep {
+  readonly seals: readonly CertifiedSeal[]
+  readonly next: DescribedSegment
+}
+
 export interface SealWalkOptions {
   /** peer ids of the nodes that can be asked */
   readonly peers: () => readonly string[]
   readonly ask: (peerId: string, request: SealsRequest, signal: AbortSignal) => Promise<CertifiedSeal[]>
   readonly verify: VerifySignature
+  /** called when a peer has sent a seal that fails verification */
+  readonly onInvalid?: (peerId: string, err: Error) => void
   readonly clock: Pick<Clock, 'delay' | 'defer'>
 }
 
@@ -74,10 +84,74 @@ export class SealWalk {
    * Returns seals starting with this segment's, from any peer that has valid ones. @throws {StreamUnavailableError} if
    * none has
    */
-  async next (from: KnownSegment, signal: AbortSignal): Promise<CheckedSeal[]> {
+  async next (from: KnownSegment, signal: AbortSignal, limit = PAGE_SEALS): Promise<CheckedSeal[]> {
     return await this.#anyOf(from.stream, signal, async (peerId, signal) => {
-      const page = await this.#page(peerId, from, signal)
-      return page.length === 0 ? undefined : page
+      const request = { stream: from.stream, from: from.descriptor.number, limit: Math.min(limit, PAGE_SEALS) }
+      const seals = (await this.#options.ask(peerId, request, signal)).slice(0, limit)
+      return seals.length === 0 ? undefined : await this.#blaming(peerId, this.#verified(from, seals))
+    })
+  }
+
+  /**
+   * Yields the steps from a segment to the later one with a number. It skips seals as far as the shards have stayed the
+   * same (`verifySkip`), and finds where they have changed by bisection.
+   *
+   * @throws {StreamUnavailableError} if no peer has the seals, or the stream ends before
+   */
+  async *toward (known: KnownSegment, number: number, signal: AbortSignal): AsyncGenerator<SealStep, void, undefined> {
+    let at = known
+    let distance = number - at.descriptor.number
+    while (distance > 0) {
+      const skip = distance > 2 ? await this.#skip(at, distance, signal) : undefined
+      if (skip == null && distance > WALKED_SEALS_MAX) {
+        distance = Math.ceil(distance / 2)
+        continue
+      }
+      const steps = skip == null
+        ? (await this.next(at, signal, distance)).map(({ seal, next }) => ({ seals: [seal], next }))
+        : [skip]
+      for (const { seals, next } of steps) {
+        if (next == null) {
+          throw new StreamUnavailableError(at.stream, [], [`it ends before segment ${number}`])
+        }
+        yield { seals, next }
+        at = next
+      }
+      distance = number - at.descriptor.number
+    }
+  }
+
+  /** Returns undefined if too few of the known shards have signed the seal before the later segment. */
+  async #skip (
+    known: KnownSegment,
+    distance: number,
+    signal: AbortSignal
+  ): Promise<{ readonly seals: CertifiedSeal[], readonly next: DescribedSegment | undefined } | undefined> {
+    const { stream, descriptor } = known
+    const number = descriptor.number + distance
+    const { step } = await this.#anyOf(stream, signal, async (peerId, signal) => {
+      const [before, seal] = await this.#options.ask(peerId, { stream, from: number - 2, limit: 2 }, signal)
+      if (before == null || seal == null) {
+        return undefined
+      }
+      if (!allowsSkip(descriptor, seal.certificate)) {
+        return { step: undefined }
+      }
+      const previous = { ...before, certificate: { ...before.certificate, signatures: [] } }
+      const next = await this.#blaming(peerId, verifySkip(known, previous, seal, this.#options.verify))
+      // a peer may have sent true seals of other segments
+      const isAsked = namedBySeal(stream, before.frameBytes)?.descriptor.number === number - 1
+
+      return isAsked ? { step: { seals: [previous, seal], next } } : undefined
+    })
+
+    return step
+  }
+
+  async #blaming<T> (peerId: string, verifying: Promise<T>): Promise<T> {
+    return await verifying.catch((err: unknown) => {
+      this.#options.onInvalid?.(peerId, err as Error)
+      throw err
     })
   }
 
@@ -112,10 +186,9 @@ export class SealWalk {
     }
   }
 
-  /** Returns a peer's seals, up to the end of the stream. @throws the errors of `verifySeal` */
-  async #page (peerId: string, from: KnownSegment, signal: AbortSignal): Promise<CheckedSeal[]> {
-    const { ask, verify, clock } = this.#options
-    const seals = await ask(peerId, { stream: from.stream, from: from.descriptor.number, limit: PAGE_SEALS }, signal)
+  /** Verifies consecutive seals, up to the end of the stream. @throws the errors of `verifySeal` */
+  async #verified (from: KnownSegment, seals: readonly CertifiedSeal[]): Promise<CheckedSeal[]> {
+    const { verify, clock } = this.#options
     const page: CheckedSeal[] = []
     for (let [at, index]: [KnownSegment | undefined, number] = [from, 0]; at != null && index < seals.length; index++) {
       const seal = seals[index]!

@@ -42,6 +42,8 @@ export interface SealsRequest {
 
 /** What a node believes about a stream: a hint that has to be verified. */
 export interface LookupAnswer {
+  /** id of the node's cluster; only in answers to the call, not within a node's directory */
+  readonly cluster?: StreamId
   readonly stream: StreamId
   readonly name: string
   /** the bytes whose hash is the stream's id; empty if the node doesn't have them */
@@ -78,4 +80,10 @@ export interface CertifiedHeight {
   readonly receipt: Receipt
   /** from the next leaf of the segment's tree to the receipt's root; empty if the receipt ends before that leaf */
   readonly path: readonly Uint8Array[]
+}
+
+/** A name, and the stream that a node has reported for it. */
+export interface NamedStream {
+  readonly name: string
+  readonly stream: StreamId
 }

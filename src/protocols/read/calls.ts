@@ -1,5 +1,6 @@
-/** `read/1`: reads runs of a segment's frames. */
+/** `read/1` reads runs of a segment's frames, and `hashes/1` their hashes. */
 import {
+  concat,
   decodeCertificate,
   encodeCertificate,
   FRAME_BYTES_MAX,
@@ -10,7 +11,15 @@ import {
 } from '../../chain/index.js'
 import { ProtocolError } from '../../base/errors.js'
 import { bytesField } from '../wire/channel.js'
-import { decodeWith, hashField, idField, integerField, millisecondsField, NOTHING } from '../wire/fields.js'
+import {
+  decodeWith,
+  hashesField,
+  hashField,
+  idField,
+  integerField,
+  millisecondsField,
+  NOTHING
+} from '../wire/fields.js'
 import { ReadAnswer as PbAnswer, ReadCredit as PbCredit, ReadRequest as PbRequest } from './read.pb.js'
 import type { ServerStream, StreamAnswer } from '../wire/streaming-rpc.js'
 import type { Frame } from '../../chain/index.js'
@@ -24,7 +33,7 @@ const FRAMES_FIELD = 14
 const FROM = ['start', 'end', 'height', 'time', 'block'] as const
 const REASONS = ['sealed', 'limit', 'timeout'] as const
 
-function encodeReadRequest ({ stream, segment, from, until, limit, waitMs, fresh }: ReadRequest): Uint8Array {
+function encodeReadRequest ({ stream, segment, from, until, limit, waitMs, fresh, anchors }: ReadRequest): Uint8Array {
   const forever = waitMs === Infinity
 
   return PbRequest.encode({
@@ -37,7 +46,8 @@ function encodeReadRequest ({ stream, segment, from, until, limit, waitMs, fresh
     limit: BigInt(limit),
     waitMs: BigInt(forever ? 0 : Math.ceil(waitMs)),
     forever,
-    fresh
+    fresh,
+    anchors
   })
 }
 
@@ -52,7 +62,8 @@ function decodeReadRequest (bytes: Uint8Array): ReadRequest {
     until: pb.until == null ? undefined : integerField(pb.until, 'until'),
     limit: integerField(pb.limit, 'limit'),
     waitMs: pb.forever ? Infinity : millisecondsField(pb.waitMs, 'waitMs'),
-    fresh: pb.fresh
+    fresh: pb.fresh,
+    ...pb.anchors ? { anchors: true } : {}
   }
 }
 
@@ -93,36 +104,38 @@ function encodeReadEvent (event: ReadEvent): Uint8Array[] {
           number: BigInt(event.number),
           descriptor: event.descriptorBytes,
           height: BigInt(event.height),
-          commitEnd: BigInt(event.commitEnd)
+          commitEnd: BigInt(event.commitEnd),
+          certificate: event.certificate == null ? NOTHING : encodeCertificate(event.certificate)
         }
       })]
+    case 'hashes':
+      return [encodeAnswer({ hashes: event.bytes })]
     case 'frames':
       return [
-        encodeAnswer({ commitEnd: BigInt(event.commitEnd) }),
+        encodeAnswer({
+          commitEnd: BigInt(event.commitEnd),
+          anchor: event.anchor && { blocks: event.anchor.blocksBytes, path: concat(event.anchor.path) }
+        }),
         bytesField(FRAMES_FIELD, event.bytes.length),
         event.bytes
       ]
     case 'tail':
       return [encodeAnswer({ tail: { commitEnd: BigInt(event.commitEnd) } })]
     case 'end':
-      return [
-        encodeAnswer({
-          end: {
-            reason: REASONS.indexOf(event.reason) + 1,
-            certificate: event.certificate == null ? NOTHING : encodeCertificate(event.certificate)
-          }
-        })
-      ]
+      return [encodeAnswer({ end: { reason: REASONS.indexOf(event.reason) + 1 } })]
   }
 }
 
 function encodeAnswer (answer: Partial<PbAnswer>): Uint8Array {
-  return PbAnswer.encode({ commitEnd: 0n, frames: NOTHING, failure: NOTHING, ...answer })
+  return PbAnswer.encode({ commitEnd: 0n, hashes: NOTHING, frames: NOTHING, failure: NOTHING, ...answer })
 }
 
 /** `failure` remains encoded; frames alias `bytes`. @throws {ProtocolError} */
 function decodeReadAnswer (bytes: Uint8Array): StreamAnswer<ReadEvent> {
-  const { segment, tail, end, frames, commitEnd, failure } = decodeWith('A read answer', () => PbAnswer.decode(bytes))
+  const { segment, tail, end, hashes, frames, anchor, commitEnd, failure } = decodeWith(
+    'A read answer',
+    () => PbAnswer.decode(bytes)
+  )
   if (failure.length > 0) {
     return { last: true, failure }
   }
@@ -139,8 +152,12 @@ function decodeReadAnswer (bytes: Uint8Array): StreamAnswer<ReadEvent> {
         number: integerField(segment.number, 'number'),
         descriptorBytes: segment.descriptor,
         height: integerField(segment.height, 'height'),
-        commitEnd: integerField(segment.commitEnd, 'commitEnd')
+        commitEnd: integerField(segment.commitEnd, 'commitEnd'),
+        ...segment.certificate.length === 0 ? {} : { certificate: decodeCertificate(segment.certificate) }
       }
+    }
+    if (hashes.length > 0) {
+      return { type: 'hashes', bytes: hashes }
     }
     if (tail != null) {
       return { type: 'tail', commitEnd: integerField(tail.commitEnd, 'commitEnd') }
@@ -150,17 +167,14 @@ function decodeReadAnswer (bytes: Uint8Array): StreamAnswer<ReadEvent> {
       if (reason == null) {
         throw new ProtocolError(`Unknown reason ${end.reason} of a read's end`)
       }
-      return {
-        type: 'end',
-        reason,
-        ...(end.certificate.length === 0 ? {} : { certificate: decodeCertificate(end.certificate) })
-      }
+      return { type: 'end', reason }
     }
 
     return {
       type: 'frames',
       bytes: frames,
       commitEnd: integerField(commitEnd, 'commitEnd'),
+      ...anchor == null ? {} : { anchor: { blocksBytes: anchor.blocks, path: hashesField(anchor.path, 'path') } },
       ahead: frames.length < VERIFY_AHEAD_BYTES_MIN ? undefined : framesAhead(frames)
     }
   }
@@ -193,6 +207,14 @@ export const READ: ServerStream<ReadRequest, ReadEvent> = {
   encodeCredit: encodeReadCredit,
   decodeCredit: decodeReadCredit,
   encodeEvent: encodeReadEvent,
-  bytesOf: event => event.type === 'frames' ? event.bytes.length : 0,
+  bytesOf: event => event.type === 'frames' || event.type === 'hashes' ? event.bytes.length : 0,
   decodeAnswer: decodeReadAnswer
+}
+
+/** Every read of an open segment needs one of these as well, so they have their own limits: reads can't starve them. */
+export const HASHES: ServerStream<ReadRequest, ReadEvent> = {
+  ...READ,
+  protocol: '/catenary/hashes/1',
+  hasOwnBudget: true,
+  decodeRequest: bytes => ({ ...decodeReadRequest(bytes), hashesOnly: true })
 }

@@ -15,6 +15,7 @@ export interface ReadRequest {
   waitMs: bigint
   forever: boolean
   fresh: boolean
+  anchors: boolean
 }
 
 export namespace ReadRequest {
@@ -77,6 +78,11 @@ export namespace ReadRequest {
           w.bool(obj.fresh)
         }
 
+        if ((obj.anchors != null && obj.anchors !== false)) {
+          w.uint32(88)
+          w.bool(obj.anchors)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -90,7 +96,8 @@ export namespace ReadRequest {
           limit: 0n,
           waitMs: 0n,
           forever: false,
-          fresh: false
+          fresh: false,
+          anchors: false
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -137,6 +144,10 @@ export namespace ReadRequest {
             }
             case 10: {
               obj.fresh = reader.bool()
+              break
+            }
+            case 11: {
+              obj.anchors = reader.bool()
               break
             }
             default: {
@@ -227,6 +238,8 @@ export interface ReadAnswer {
   tail?: ReadTail
   end?: ReadEnd
   commitEnd: bigint
+  hashes: Uint8Array
+  anchor?: ReadAnchor
   frames: Uint8Array
   failure: Uint8Array
 }
@@ -261,6 +274,16 @@ export namespace ReadAnswer {
           obj.commitEnd < 0x100000000n ? w.uint64Number(Number(obj.commitEnd)) : w.uint64(obj.commitEnd)
         }
 
+        if ((obj.hashes != null && obj.hashes.byteLength > 0)) {
+          w.uint32(42)
+          w.bytes(obj.hashes)
+        }
+
+        if (obj.anchor != null) {
+          w.uint32(50)
+          ReadAnchor.codec().encode(obj.anchor, w)
+        }
+
         if ((obj.frames != null && obj.frames.byteLength > 0)) {
           w.uint32(114)
           w.bytes(obj.frames)
@@ -277,6 +300,7 @@ export namespace ReadAnswer {
       }, (reader, length, opts = {}) => {
         const obj: any = {
           commitEnd: 0n,
+          hashes: NO_BYTES,
           frames: NO_BYTES,
           failure: NO_BYTES
         }
@@ -307,6 +331,16 @@ export namespace ReadAnswer {
             }
             case 4: {
               obj.commitEnd = reader.uint64()
+              break
+            }
+            case 5: {
+              obj.hashes = reader.bytes()
+              break
+            }
+            case 6: {
+              obj.anchor = ReadAnchor.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.anchor
+              })
               break
             }
             case 14: {
@@ -346,6 +380,7 @@ export interface ReadSegment {
   descriptor: Uint8Array
   height: bigint
   commitEnd: bigint
+  certificate: Uint8Array
 }
 
 export namespace ReadSegment {
@@ -383,6 +418,11 @@ export namespace ReadSegment {
           obj.commitEnd < 0x100000000n ? w.uint64Number(Number(obj.commitEnd)) : w.uint64(obj.commitEnd)
         }
 
+        if ((obj.certificate != null && obj.certificate.byteLength > 0)) {
+          w.uint32(50)
+          w.bytes(obj.certificate)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -392,7 +432,8 @@ export namespace ReadSegment {
           number: 0n,
           descriptor: NO_BYTES,
           height: 0n,
-          commitEnd: 0n
+          commitEnd: 0n,
+          certificate: NO_BYTES
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -421,6 +462,10 @@ export namespace ReadSegment {
               obj.commitEnd = reader.uint64()
               break
             }
+            case 6: {
+              obj.certificate = reader.bytes()
+              break
+            }
             default: {
               reader.skipType(tag & 7)
               break
@@ -441,6 +486,77 @@ export namespace ReadSegment {
 
   export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<ReadSegment>): ReadSegment {
     return decodeMessage(buf, ReadSegment.codec(), opts)
+  }
+}
+
+export interface ReadAnchor {
+  blocks: Uint8Array
+  path: Uint8Array
+}
+
+export namespace ReadAnchor {
+  let _codec: Codec<ReadAnchor>
+
+  export const codec = (): Codec<ReadAnchor> => {
+    if (_codec == null) {
+      _codec = message<ReadAnchor>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if ((obj.blocks != null && obj.blocks.byteLength > 0)) {
+          w.uint32(10)
+          w.bytes(obj.blocks)
+        }
+
+        if ((obj.path != null && obj.path.byteLength > 0)) {
+          w.uint32(18)
+          w.bytes(obj.path)
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          blocks: NO_BYTES,
+          path: NO_BYTES
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              obj.blocks = reader.bytes()
+              break
+            }
+            case 2: {
+              obj.path = reader.bytes()
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, () => { throw new Error('No streaming decoder') })
+    }
+
+    return _codec
+  }
+
+  export function encode (obj: Partial<ReadAnchor>): Uint8Array {
+    return encodeMessage(obj, ReadAnchor.codec())
+  }
+
+  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<ReadAnchor>): ReadAnchor {
+    return decodeMessage(buf, ReadAnchor.codec(), opts)
   }
 }
 
@@ -506,7 +622,6 @@ export namespace ReadTail {
 
 export interface ReadEnd {
   reason: number
-  certificate: Uint8Array
 }
 
 export namespace ReadEnd {
@@ -524,18 +639,12 @@ export namespace ReadEnd {
           w.uint32(obj.reason)
         }
 
-        if ((obj.certificate != null && obj.certificate.byteLength > 0)) {
-          w.uint32(18)
-          w.bytes(obj.certificate)
-        }
-
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
       }, (reader, length, opts = {}) => {
         const obj: any = {
-          reason: 0,
-          certificate: NO_BYTES
+          reason: 0
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -546,10 +655,6 @@ export namespace ReadEnd {
           switch (tag >>> 3) {
             case 1: {
               obj.reason = reader.uint32()
-              break
-            }
-            case 2: {
-              obj.certificate = reader.bytes()
               break
             }
             default: {

@@ -1,7 +1,10 @@
-import type { Certificate, Frame, Height, SegmentId, StreamId, Timestamp } from '../../chain/index.js'
+import type { Anchor, Certificate, Frame, Height, SegmentId, StreamId, Timestamp } from '../../chain/index.js'
 
 /** how often a waiting read reports that there is no more data, in ms: if a node is silent for longer, it hangs */
 export const TAIL_EVERY_MS = 5_000
+
+/** The part that reaches this many bytes without an anchor has one: the reader holds them all until then. */
+export const UNANCHORED_BYTES_MAX = 24 * 1024 * 1024
 
 /** Where a read starts. `end` is the present commit position: only later blocks are read. */
 export type ReadFrom =
@@ -29,6 +32,10 @@ export interface ReadRequest {
   readonly waitMs: number
   /** include every block that was acknowledged before the call: only the master can guarantee that */
   readonly fresh: boolean
+  /** in a sealed segment, send the certificate first, and anchors with the frames @default false */
+  readonly anchors?: boolean
+  /** send `hashes` instead of `frames`. On the wire, this selects the protocol `hashes/1` @default false */
+  readonly hashesOnly?: boolean
 }
 
 /** Received frames that another thread verifies while earlier ones are used. */
@@ -40,20 +47,29 @@ export interface FramesAhead {
 }
 
 export type ReadEvent =
-  /** sent first: the segment, and the first requested block. The frame that contains it may start before it */
+  /**
+   * sent first: the segment, and the first requested block. The frame that contains it may start before it. A read by
+   * time starts one block earlier if the segment has one, which shows the reader that no block was left out
+   */
   | {
     readonly type: 'segment',
     readonly segment: SegmentId,
     readonly number: number,
     readonly descriptorBytes: Uint8Array,
     readonly height: Height,
-    readonly commitEnd: Height
+    readonly commitEnd: Height,
+    /** of the seal, if the segment is sealed and anchors were requested */
+    readonly certificate?: Certificate
   }
+  /** the ends and last hashes of consecutive frames, as `frameHashesOf` lists them */
+  | { readonly type: 'hashes', readonly bytes: Uint8Array }
   /** whole frames, side by side; may alias a mapped file: valid as long as it is referenced */
   | {
     readonly type: 'frames',
     readonly bytes: Uint8Array,
     readonly commitEnd: Height,
+    /** leads from the last frame to the certificate. The last part has one, earlier ones may not */
+    readonly anchor?: Anchor,
     /** set by the receiving side for large parts */
     readonly ahead?: FramesAhead
   }
@@ -63,12 +79,12 @@ export type ReadEvent =
    */
   | { readonly type: 'tail', readonly commitEnd: Height }
   /**
-   * sent last. `sealed`: the segment has ended, its seal was sent, and this is its certificate; `limit`: the requested
+   * sent last. `sealed`: the segment has ended, and its seal was sent; `limit`: the requested
    * number of blocks was sent; `timeout`: no more data arrived in time, or another node may have more
    */
-  | { readonly type: 'end', readonly reason: 'sealed' | 'limit' | 'timeout', readonly certificate?: Certificate }
+  | { readonly type: 'end', readonly reason: 'sealed' | 'limit' | 'timeout' }
 
-/** Implements `read/1`; a client's side of it has the same interface. */
+/** Implements `read/1` and `hashes/1`; a client's side of it has the same interface. */
 export interface ReadService {
   /** @throws {StreamNotFoundError} {@link UnknownSegmentError} {@link BlockNotFoundError} {@link NotAllowedError} */
   read(request: ReadRequest, peer: string, signal: AbortSignal): AsyncIterable<ReadEvent>

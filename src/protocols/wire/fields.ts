@@ -68,3 +68,11 @@ export function choiceField<T extends string> (choices: readonly T[], value: str
 }
 
 export const NOTHING: Uint8Array = new Uint8Array(0)
+
+/** Splits hashes that are side by side. @throws {ProtocolError} if the last one is incomplete */
+export function hashesField (bytes: Uint8Array, name: string): Uint8Array[] {
+  return Array.from(
+    { length: Math.ceil(bytes.length / HASH_BYTES) },
+    (_, at) => hashField(bytes.subarray(at * HASH_BYTES, (at + 1) * HASH_BYTES), name)
+  )
+}

@@ -57,6 +57,8 @@ export interface Served {
   readonly unreadBytesMax?: number
   /** most concurrent streams per connection */
   readonly streamsMax: number
+  /** a peer may have {@link PEER_CALLS_MAX} of these streams besides its others @default false */
+  readonly hasOwnBudget?: boolean | undefined
   /** Owns the stream until it resolves; then the stream is closed. If it throws, the stream is aborted. */
   readonly handle: (channel: Channel, peer: string) => Promise<void>
 }
@@ -69,7 +71,7 @@ export class Gate {
   readonly #closing = new AbortController()
   readonly #violations: RateLimiter
   readonly #refusals: RejectionLog
-  /** number of streams by peer that are open, or whose call still runs */
+  /** number of streams by budget that are open, or whose call still runs */
   readonly #served = new Map<string, number>()
   /** number of rejected peers */
   refused = 0
@@ -160,7 +162,7 @@ export class Gate {
     })
     // after a stream is aborted, its call may still be running
     void Promise.allSettled([handling, channel.closed]).then(() => {
-      this.#leave(peer)
+      this.#leave(budgetOf(peer, served))
     })
     channel.closed
       .then(err => {
@@ -177,9 +179,11 @@ export class Gate {
   }
 
   /** Counts the stream. Returns why it is rejected, or undefined if it is accepted. */
-  #refusalOf (peer: string, { nodesOnly, protocol }: Served): CatenaryError | undefined {
-    const streams = (this.#served.get(peer) ?? 0) + 1
-    this.#served.set(peer, streams)
+  #refusalOf (peer: string, served: Served): CatenaryError | undefined {
+    const { nodesOnly, protocol } = served
+    const budget = budgetOf(peer, served)
+    const streams = (this.#served.get(budget) ?? 0) + 1
+    this.#served.set(budget, streams)
     if (this.#options.isNode(peer)) {
       return undefined
     }
@@ -200,12 +204,12 @@ export class Gate {
     return new NotAdmittedError(peer, protocol)
   }
 
-  #leave (peer: string): void {
-    const streams = this.#served.get(peer)! - 1
+  #leave (budget: string): void {
+    const streams = this.#served.get(budget)! - 1
     if (streams === 0) {
-      this.#served.delete(peer)
+      this.#served.delete(budget)
     } else {
-      this.#served.set(peer, streams)
+      this.#served.set(budget, streams)
     }
   }
 
@@ -232,6 +236,11 @@ export class Gate {
       connection.abort(new ProtocolError(`Peer ${peer} broke the protocol ${VIOLATIONS_MAX} times`))
     }
   }
+}
+
+/** Returns the key under which a peer's stream is counted. */
+function budgetOf (peer: string, { hasOwnBudget, protocol }: Served): string {
+  return hasOwnBudget === true ? `${peer} ${protocol}` : peer
 }
 
 /** Returns true for errors that only a peer that violates the protocol can cause. */

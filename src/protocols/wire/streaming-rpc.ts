@@ -38,6 +38,8 @@ interface Answers<Request, Event> {
   readonly answerBytesMax: number
   /** most concurrent runs per connection */
   readonly maxConcurrent: number
+  /** as for the gate @default false */
+  readonly hasOwnBudget?: boolean
   readonly encodeRequest: (request: Request) => Uint8Array
   /** @throws {ProtocolError}, which aborts the stream */
   readonly decodeRequest: (bytes: Uint8Array) => Request
@@ -87,6 +89,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
     nodesOnly: definition.between === 'nodes',
     messageBytesMax: definition.requestBytesMax,
     streamsMax: definition.maxConcurrent,
+    hasOwnBudget: definition.hasOwnBudget,
     handle: async (channel, peer) => {
       let end = (): void => {}
       void channel.remoteEnd().then(() => {

@@ -1,0 +1,245 @@
+/**
+ * Confirms that a majority of a segment's shards vouches for the frames that one node sends: by the segment's
+ * certificate if the node has one, and otherwise by the hashes of other shards. Hashes have no key, so a chain that is
+ * valid in itself proves nothing.
+ */
+import { BrokenChainError, InvalidProofError, ProtocolError, UnconfirmedError } from '../../base/errors.js'
+import { bytesEqual, follows, FRAME_BYTES_MAX, verifyAnchor, verifyFrame } from '../../chain/index.js'
+import { UNANCHORED_BYTES_MAX } from '../../protocols/read/service.js'
+import { dissentersOf } from '../routing/majority-votes.js'
+import { endOf, parsedAt } from './chain-verifier.js'
+import { HashReader } from './hash-reader.js'
+import { reportBadCopy } from './report-bad-copy.js'
+import type { Anchor, Certificate, DescribedSegment, Frame, Height } from '../../chain/index.js'
+import type { ReadEvent, ReadRequest } from '../../protocols/read/service.js'
+import type { ChainEnd, SegmentEvent } from './chain-verifier.js'
+import type { HashRange } from './hash-reader.js'
+import type { ReaderContext } from './read-plan.js'
+
+type FramesEvent = Extract<ReadEvent, { type: 'frames' }>
+
+/** The frames of one message. */
+export interface Part {
+  readonly bytes: Uint8Array
+  /** the first of its frames, or all, if they are parsed already */
+  readonly frames: readonly Frame[] | undefined
+  readonly commitEnd: Height
+}
+
+/** Confirms the answer to one request. Close it after use. */
+export class Confirmation {
+  /** number of shards that vouch for the parts returned last */
+  confirmedBy = 0
+  readonly #context: ReaderContext
+  readonly #node: string
+  readonly #request: ReadRequest
+  readonly #signal: AbortSignal
+  /** the segment that the node is expected to send, and after `begin` the one that it sends */
+  #segment: DescribedSegment | undefined
+  #certificate: Certificate | undefined
+  /** the shards whose hashes are being read, by peer id */
+  readonly #readers = new Map<string, HashReader>()
+  /** the height at which the request ends */
+  #until = Infinity
+  /** parts that wait for an anchor, their size, and their end */
+  #held: Part[] = []
+  #heldBytes = 0
+  #heldEnd: ChainEnd | undefined
+
+  /** @param node - peer id of the node that gets the request */
+  constructor (context: ReaderContext, node: string, request: ReadRequest, signal: AbortSignal) {
+    this.#context = context
+    this.#node = node
+    this.#request = request
+    this.#signal = signal
+
+    // a short read would otherwise take two round trips
+    const { from, until, limit, waitMs } = request
+    const open = context.proven.probablyOpen(context.stream)
+    const isInOpen = request.segment == null
+      ? from.type === 'height' && from.height >= (open?.descriptor.baseHeight ?? Infinity)
+      : request.segment === open?.segment && from.type !== 'end'
+    if (isInOpen && (limit > 0 || until != null)) {
+      this.#segment = open
+      this.#openReaders({ from, until, limit, waitMs })
+    }
+  }
+
+  /** Returns a shard that has had later frames for this long, in ms: the node hides them, or lacks them. */
+  shardAheadFor (ms: number): string | undefined {
+    const beforeMs = this.#context.options.clock.nowMs() - ms
+
+    return [...this.#readers].find(([, { aheadSinceMs = Infinity }]) => aheadSinceMs <= beforeMs)?.[0]
+  }
+
+  /**
+   * Confirms the segment that the node announces, and its end if the read starts there.
+   *
+   * @throws {BrokenChainError} if the stream's seals lead to another segment
+   * @throws {InvalidCertificateError} {@link UnconfirmedError} {@link StreamUnavailableError}
+   */
+  async begin ({ segment, number, descriptorBytes, height, commitEnd, certificate }: SegmentEvent): Promise<void> {
+    const { proven } = this.#context
+    const described = await proven.at(this.#context, number, this.#signal)
+    if (described.segment !== segment || !bytesEqual(described.descriptorBytes, descriptorBytes)) {
+      throw new BrokenChainError(`segment ${number} is not the one that the stream's seals name`, height)
+    }
+    if (certificate != null || this.#segment?.segment !== segment) {
+      this.close()
+    }
+    this.#segment = described
+
+    const { from, until = Infinity, limit, waitMs } = this.#request
+    this.#until = Math.min(until, limit === 0 ? Infinity : height + limit)
+    const hasEnd = from.type === 'end' && height > described.descriptor.baseHeight
+    if (certificate != null) {
+      await proven.verifyCertificate(described, certificate)
+      this.#certificate = certificate
+      this.confirmedBy = certificate.signatures.length
+      if (hasEnd && height > certificate.end) {
+        throw new BrokenChainError(`the segment ends at ${certificate.end}, not at ${height}`, height)
+      }
+    } else if (hasEnd) {
+      await this.#compare(height, undefined, commitEnd)
+    } else if (waitMs > 0 && this.#readers.size === 0) {
+      this.#openReaders({ from: { type: 'height', height }, until: this.#until, limit: 0, waitMs: Infinity })
+    }
+  }
+
+  /**
+   * Returns the parts that are confirmed now: none, or this one and those that waited for it.
+   *
+   * @param verified - the end of the chain that the reader has accepted so far
+   * @throws {BrokenChainError} if its links are invalid, or a majority contradicts it
+   * @throws {UnconfirmedError} if no majority agrees with it in time
+   */
+  async confirm ({ bytes, ahead, anchor, commitEnd }: FramesEvent, verified: ChainEnd | undefined): Promise<Part[]> {
+    const frames = this.#linked(bytes, ahead?.frames ?? [], this.#heldEnd ?? verified)
+    const last = frames.at(-1)!
+    this.#held.push({ bytes, frames, commitEnd })
+    this.#heldBytes += bytes.length
+    if (this.#certificate == null) {
+      await this.#compare(last.end, last.lastHash, commitEnd)
+    } else if (anchor != null) {
+      this.#verifyAnchor(last, anchor, this.#certificate)
+    } else if (this.#heldBytes > UNANCHORED_BYTES_MAX + FRAME_BYTES_MAX) {
+      throw new ProtocolError(`${this.#node} sent ${this.#heldBytes} bytes without an anchor`)
+    } else {
+      this.#heldEnd = endOf(last)
+      return []
+    }
+    this.#heldBytes = 0
+    this.#heldEnd = undefined
+
+    return this.#held.splice(0)
+  }
+
+  /** Call this when the node has no more frames. @throws {ProtocolError} if the last ones still wait for an anchor */
+  checkComplete (): void {
+    if (this.#held.length > 0) {
+      throw new ProtocolError(`${this.#node} sent no anchor for its last frames`)
+    }
+  }
+
+  close (): void {
+    this.#closeReaders(() => true)
+  }
+
+  /** Parses a part. A hash confirms the frames before it only if every link between them holds. */
+  #linked (bytes: Uint8Array, parsed: readonly Frame[], start: ChainEnd | undefined): Frame[] {
+    const frames: Frame[] = []
+    let before = start
+    let at = 0
+    do {
+      const frame = parsed[frames.length] ??
+        parsedAt(bytes.subarray(at), before?.height ?? this.#segment!.descriptor.baseHeight)
+      const reason = before == null ? undefined : follows(frame, before.height, before.hash, before.timestamp)
+      if (reason != null || !verifyFrame(frame)) {
+        throw new BrokenChainError(reason ?? 'the hashes of the blocks do not match the frame', frame.height)
+      }
+      frames.push(frame)
+      before = endOf(frame)
+      at += frame.length
+    } while (at < bytes.length)
+
+    return frames
+  }
+
+  #verifyAnchor ({ end, lastHash }: Frame, anchor: Anchor, certificate: Certificate): void {
+    try {
+      verifyAnchor(
+        { from: end, to: end, prevHash: lastHash },
+        anchor,
+        certificate,
+        this.#segment!.descriptor.baseHeight
+      )
+    } catch (err) {
+      throw err instanceof InvalidProofError
+        ? new BrokenChainError('the shards have signed other blocks', end - 1)
+        : err
+    }
+  }
+
+  /**
+   * Asks other shards whether they have committed the block below `end`.
+   *
+   * @param hash - of that block, which must be the last of its frame; undefined if any block will do
+   */
+  async #compare (end: Height, hash: Uint8Array | undefined, commitEnd: Height): Promise<void> {
+    const { segment, descriptor: { shards } } = this.#segment!
+    const until = Math.max(end, this.#request.waitMs > 0 ? this.#until : Math.min(this.#until, commitEnd))
+    const result = await this.#context.votes.take({
+      shards,
+      given: { peerId: this.#node, answer: true },
+      preferred: [...this.#readers.keys()],
+      ask: async peerId => {
+        const theirs = await this.#readerOf(peerId).frameBelow(end, until)
+        return hash == null || (theirs.end === end && bytesEqual(theirs.hash, hash))
+      },
+      signal: this.#signal
+    })
+    const { answer, answers } = result
+    this.#closeReaders(peerId => answers.get(peerId) !== true)
+    if (answer == null) {
+      throw new UnconfirmedError(
+        this.#context.stream,
+        ...dissentersOf(shards, result, true),
+        shards.length,
+        end - 1,
+        segment
+      )
+    }
+    const contradicted = (): Error => new BrokenChainError('most shards have other blocks', end - 1)
+    if (!answer) {
+      throw contradicted()
+    }
+
+    this.confirmedBy = 0
+    for (const [peerId, agrees] of answers) {
+      agrees ? this.confirmedBy++ : reportBadCopy(this.#context, peerId, contradicted(), segment)
+    }
+  }
+
+  #openReaders (range: HashRange): void {
+    for (const peerId of this.#context.votes.firstVoters(this.#segment!.descriptor.shards, this.#node)) {
+      this.#readerOf(peerId).open(range)
+    }
+  }
+
+  #readerOf (peerId: string): HashReader {
+    const reader = this.#readers.get(peerId) ??
+      new HashReader(this.#context, peerId, this.#segment!.segment, this.#signal)
+    this.#readers.set(peerId, reader)
+
+    return reader
+  }
+
+  #closeReaders (isDone: (peerId: string) => boolean): void {
+    for (const [peerId, reader] of this.#readers) {
+      if (isDone(peerId)) {
+        reader.close()
+        this.#readers.delete(peerId)
+      }
+    }
+  }
+}

@@ -1,0 +1,247 @@
+/**
+ * Finds the true descriptors of segments, and so their shards, without believing any node: certified seals must lead to
+ * them from the stream's id. A client remembers them, so that it verifies few seals however long a stream is.
+ */
+import { AnySignal, unlessAborted } from '../../base/abort.js'
+import { BoundedMap } from '../../base/bounded-map.js'
+import { ClosedError, InvalidCertificateError, StreamUnavailableError } from '../../base/errors.js'
+import { claimBytes, firstSegment, majority, toBase64, verifyCertificate } from '../../chain/index.js'
+import { SealWalk } from '../../protocols/directory/seal-walk.js'
+import { reportInvalidData } from './report-bad-copy.js'
+import type { Certificate, CertifiedSeal, DescribedSegment, Height, StreamId } from '../../chain/index.js'
+import type { PeerAddresses } from '../../protocols/directory/service.js'
+import type { ClientContext } from '../client-context.js'
+import type { ReaderContext } from './read-plan.js'
+
+/** number of streams of which a client remembers segments, and of segments of each */
+const STREAMS_MAX = 1_024
+const SEGMENTS_MAX = 32
+
+/** A stream, with its genesis if the caller has it. */
+export type StreamOf = Pick<ReaderContext, 'stream' | 'genesisBytes'>
+
+/** A proven segment, and the height at which it ends; Infinity for the newest one. */
+export interface BoundedSegment {
+  readonly segment: DescribedSegment
+  readonly end: Height
+}
+
+interface ProvenStream {
+  readonly first: DescribedSegment
+  /** by number */
+  readonly later: BoundedMap<number, DescribedSegment>
+  last: DescribedSegment
+  /** when nodes were last asked for a later segment */
+  askedMs: number
+}
+
+export class ProvenSegments {
+  /** asks all nodes that the client knows */
+  readonly walk: SealWalk
+  readonly #context: Pick<ClientContext, 'connector' | 'metadata' | 'options'>
+  readonly #streams = new BoundedMap<StreamId, ProvenStream>(STREAMS_MAX)
+  /** the last claim whose signatures were verified for a segment */
+  readonly #claims = new WeakMap<DescribedSegment, string>()
+
+  constructor (context: Pick<ClientContext, 'connector' | 'metadata' | 'router' | 'options'>) {
+    const { connector, metadata, router, options } = this.#context = context
+    this.walk = new SealWalk({
+      peers: () => metadata.peers.map(({ peerId }) => peerId),
+      ask: async (peerId, request, signal) =>
+        await router.ask(
+          metadata.peer(peerId),
+          async (peer, signal) => await connector.seals(peer, request, signal),
+          signal
+        ),
+      onInvalid: (peerId, err) => {
+        reportInvalidData(options, peerId, err)
+      },
+      clock: options.clock,
+      verify: connector.verify
+    })
+  }
+
+  /** Returns the latest segment of a stream that is proven so far. */
+  lastKnown (stream: StreamId): DescribedSegment | undefined {
+    return this.#streams.get(stream)?.last
+  }
+
+  /** Like `lastKnown`, unless a node has presented a certificate for that segment. */
+  probablyOpen (stream: StreamId): DescribedSegment | undefined {
+    const last = this.lastKnown(stream)
+
+    return last == null || this.#claims.has(last) ? undefined : last
+  }
+
+  /** Returns segment 0. @throws {StreamUnavailableError} if no node has the stream's genesis */
+  async first (of: StreamOf, signal: AbortSignal): Promise<DescribedSegment> {
+    return (await this.#streamOf(of, signal)).first
+  }
+
+  /** Remembers a segment that the caller has proven, unless nothing of its stream is remembered. */
+  add (segment: DescribedSegment): void {
+    const proven = this.#streams.get(segment.stream)
+    if (proven != null) {
+      keep(proven, segment)
+    }
+  }
+
+  /** Returns the segment with a number. @throws {StreamUnavailableError} if no reachable node proves it */
+  async at (of: StreamOf, number: number, signal: AbortSignal): Promise<DescribedSegment> {
+    const proven = await this.#streamOf(of, signal)
+    let known = proven.later.get(number) ?? [proven.last, ...proven.later.values()].reduce(
+      (best, each) => numberOf(each) <= number && numberOf(each) > numberOf(best) ? each : best,
+      proven.first
+    )
+    if (numberOf(known) < number) {
+      for await (const { next } of this.walk.toward(known, number, signal)) {
+        known = keep(proven, next)
+      }
+    }
+
+    return known
+  }
+
+  /**
+   * Returns the newest segment that nodes prove, once a majority of its shards reports it as open or locked, or else
+   * once all nodes have answered or failed.
+   *
+   * @param maxAgeMs - how old an earlier result may be
+   * @throws {StreamUnavailableError} if no node has the stream's genesis
+   */
+  async newest (of: StreamOf, signal: AbortSignal, maxAgeMs = 0): Promise<DescribedSegment> {
+    const { metadata, options: { clock } } = this.#context
+    const proven = await this.#streamOf(of, signal)
+    if (clock.nowMs() - proven.askedMs < maxAgeMs) {
+      return proven.last
+    }
+
+    const asking = new AnySignal(signal)
+    const enough = Promise.withResolvers<unknown>()
+    /** the number of the segment that each node reports as open or locked */
+    const current = new Map<string, number>()
+    // nodes mostly name the same segment, which is proven once
+    const proofs = new Map<number, Promise<DescribedSegment>>()
+    let proving = 0
+    const ask = async (peer: PeerAddresses): Promise<void> => {
+      const request = { key: { stream: of.stream }, limit: 1 }
+      const { tail: { number }, master, locked } = await metadata.ask(peer, request, asking.signal)
+      if (master != null || locked) {
+        current.set(peer.peerId, number)
+      }
+      if (number > numberOf(proven.last)) {
+        proving++
+        proofs.set(number, proofs.get(number) ?? this.at(of, number, asking.signal))
+        await proofs.get(number)!.catch(() => {/* the node has made it up, or no node has its seal yet */})
+        proving--
+      }
+      const { shards, number: newest } = proven.last.descriptor
+      if (
+        proving === 0 && shards.filter(({ peerId }) => current.get(peerId) === newest).length >= majority(shards.length)
+      ) {
+        enough.resolve(undefined)
+      }
+    }
+    void Promise.allSettled(metadata.peers.map(ask)).then(enough.resolve)
+    try {
+      await unlessAborted(enough.promise, signal)
+    } finally {
+      asking.abort(new ClosedError('enough nodes have answered'))
+    }
+    signal.throwIfAborted()
+    proven.askedMs = clock.nowMs()
+
+    return proven.last
+  }
+
+  /**
+   * Returns the last segment up to `newest` that begins at a height or below.
+   *
+   * @throws {StreamUnavailableError}
+   */
+  async containing (
+    of: StreamOf,
+    height: Height,
+    newest: DescribedSegment,
+    signal: AbortSignal
+  ): Promise<BoundedSegment> {
+    if (newest.descriptor.baseHeight <= height) {
+      return { segment: newest, end: Infinity }
+    }
+    let [low, high] = [await this.first(of, signal), newest]
+    while (numberOf(high) - numberOf(low) > 1) {
+      const middle = await this.at(of, (numberOf(low) + numberOf(high)) >>> 1, signal)
+      ;[low, high] = middle.descriptor.baseHeight <= height ? [middle, high] : [low, middle]
+    }
+
+    return { segment: low, end: high.descriptor.baseHeight }
+  }
+
+  /**
+   * Returns the verified seals of all segments with a number in `[from, to)`. @throws {StreamUnavailableError} if the
+   * reachable nodes don't have them all
+   */
+  async listSeals (of: StreamOf, from: number, to: number, signal: AbortSignal): Promise<CertifiedSeal[]> {
+    const seals: CertifiedSeal[] = []
+    let at: DescribedSegment | undefined = from < to ? await this.at(of, from, signal) : undefined
+    while (from + seals.length < to) {
+      if (at == null) {
+        throw new StreamUnavailableError(of.stream)
+      }
+      const page = await this.walk.next(at, signal, to - numberOf(at))
+      seals.push(...page.map(({ seal }) => seal))
+      at = page.at(-1)!.next
+    }
+
+    return seals
+  }
+
+  /** Verifies that a majority of a proven segment's shards has signed this. @throws {InvalidCertificateError} */
+  async verifyCertificate (described: DescribedSegment, certificate: Certificate): Promise<void> {
+    const { stream, segment, descriptor: { number, shards } } = described
+    // a node may present an earlier receipt, so there can be several valid claims
+    const claim = toBase64(claimBytes(certificate, shards[0]!.incarnation))
+    if (this.#claims.get(described) === claim) {
+      return
+    }
+    try {
+      if (certificate.stream !== stream || certificate.segment !== segment) {
+        throw new InvalidCertificateError(`it is of segment ${certificate.segment}`)
+      }
+      await verifyCertificate(certificate, shards, this.#context.connector.verify)
+    } catch (err) {
+      throw err instanceof InvalidCertificateError
+        ? new InvalidCertificateError(`of segment ${number} (${segment}): ${err.reason}`)
+        : err
+    }
+    this.#claims.set(described, claim)
+  }
+
+  async #streamOf ({ stream, genesisBytes }: StreamOf, signal: AbortSignal): Promise<ProvenStream> {
+    const { metadata } = this.#context
+    const bytes = this.#streams.has(stream) ? undefined : genesisBytes ?? await metadata.genesis(stream, signal)
+    if (!this.#streams.has(stream)) {
+      if (bytes == null) {
+        throw metadata.unavailable(stream)
+      }
+      const first = firstSegment(Uint8Array.from(bytes))
+      this.#streams.set(stream, { first, last: first, later: new BoundedMap(SEGMENTS_MAX), askedMs: -Infinity })
+    }
+
+    return this.#streams.get(stream)!
+  }
+}
+
+/** Remembers a segment, without the message that it arrived in. */
+function keep (proven: ProvenStream, segment: DescribedSegment): DescribedSegment {
+  const kept = proven.later.get(numberOf(segment)) ??
+    { ...segment, descriptorBytes: Uint8Array.from(segment.descriptorBytes) }
+  proven.later.set(numberOf(kept), kept)
+  proven.last = numberOf(kept) > numberOf(proven.last) ? kept : proven.last
+
+  return kept
+}
+
+function numberOf ({ descriptor }: DescribedSegment): number {
+  return descriptor.number
+}

@@ -1,0 +1,146 @@
+/** Asks a segment's shards a question until a majority gives the same answer, which then includes an honest shard. */
+import { onAbort } from '../../base/abort.js'
+import { BoundedMap } from '../../base/bounded-map.js'
+import { majority } from '../../chain/index.js'
+import { inWords } from './node-health.js'
+import type { Shard } from '../../chain/index.js'
+import type { ResolvedClientOptions } from '../options.js'
+import type { NodeConnector } from '../ports.js'
+import type { NodeHealth } from './node-health.js'
+
+/** how long the shards that are asked first may be silent before all others are asked as well, in ms */
+const OTHERS_AFTER_MS = 50
+/** maximum number of nodes whose rank is remembered */
+const NODES_MAX = 1024
+
+export interface Question<T> {
+  readonly shards: readonly Shard[]
+  /** the answer that a node has given already, which counts if it is one of the shards */
+  readonly given?: { readonly peerId: string, readonly answer: T }
+  /** Returns one shard's answer. The vote doesn't end this call: its caller does. */
+  readonly ask: (peerId: string) => Promise<T>
+  /** peer ids of the shards to ask first */
+  readonly preferred?: readonly string[]
+  readonly signal: AbortSignal
+}
+
+export interface VoteResult<T> {
+  /** the majority's answer; undefined if there is none within the limit for a request */
+  readonly answer: T | undefined
+  /** the answer of each shard that has given one, by peer id */
+  readonly answers: ReadonlyMap<string, T>
+  /** the error of each shard that has failed, by peer id */
+  readonly failures: ReadonlyMap<string, unknown>
+}
+
+export class MajorityVotes {
+  readonly #connector: Pick<NodeConnector, 'isLocal'>
+  readonly #health: NodeHealth
+  readonly #options: ResolvedClientOptions
+  /**
+   * Nodes with a lower rank are asked first. A rank is negative and random at first, so that clients spread over the
+   * shards, and each reuses its connections. It is the time of the last vote in which the node was slow or outvoted.
+   */
+  readonly #ranks = new BoundedMap<string, number>(NODES_MAX)
+
+  constructor (connector: Pick<NodeConnector, 'isLocal'>, health: NodeHealth, options: ResolvedClientOptions) {
+    this.#connector = connector
+    this.#health = health
+    this.#options = options
+  }
+
+  /** Returns the peer ids of the shards that a vote would ask first, besides a node that has answered already. */
+  firstVoters (shards: readonly Shard[], answered: string): string[] {
+    const others = this.#ranked(shards, [], answered)
+
+    return others.slice(0, majority(shards.length) - (shards.length - others.length))
+  }
+
+  /**
+   * Asks as few shards as a majority takes, and all others if one of these fails, disagrees or is silent.
+   *
+   * @throws the signal's reason
+   */
+  async take<T> ({ shards, given, ask, preferred = [], signal }: Question<T>): Promise<VoteResult<T>> {
+    const { clock, requestTimeoutMs } = this.#options
+    const needed = majority(shards.length)
+    const waiting = this.#ranked(shards, preferred, given?.peerId)
+    const answers = new Map(given != null && waiting.length < shards.length ? [[given.peerId, given.answer]] : [])
+    const failures = new Map<string, unknown>()
+    const winner = (): T | undefined =>
+      [...answers.values()].find((one, _, all) => all.filter(other => other === one).length >= needed)
+    const asked: string[] = []
+    const over = Promise.withResolvers<void>()
+    let isOver = false
+
+    const askNext = (count: number): void => {
+      for (const peerId of waiting.splice(0, count)) {
+        asked.push(peerId)
+        void ask(peerId).then(
+          answer => isOver || answers.set(peerId, answer),
+          (err: unknown) => isOver || failures.set(peerId, err)
+        ).then(evaluate)
+      }
+    }
+    const evaluate = (): void => {
+      if (isOver || winner() !== undefined || answers.size + failures.size === shards.length) {
+        isOver = true
+        over.resolve()
+      } else if (failures.size > 0 || new Set(answers.values()).size > 1) {
+        askNext(waiting.length)
+      }
+    }
+    askNext(needed - answers.size)
+    evaluate()
+    let disarm = clock.after(OTHERS_AFTER_MS, () => {
+      askNext(isOver ? 0 : waiting.length)
+      disarm = clock.after(requestTimeoutMs, over.resolve)
+    })
+    const forget = onAbort(signal, over.resolve)
+    await over.promise
+    isOver = true
+    disarm()
+    forget()
+    signal.throwIfAborted()
+
+    const answer = winner()
+    for (const peerId of asked.filter(peerId => !answers.has(peerId) || answers.get(peerId) !== answer)) {
+      this.#ranks.set(peerId, clock.nowMs())
+    }
+
+    return { answer, answers, failures }
+  }
+
+  #ranked (shards: readonly Shard[], preferred: readonly string[], except: string | undefined): string[] {
+    return shards.map(({ peerId }) => peerId).filter(peerId => peerId !== except)
+      .map(peerId => ({ peerId, rank: preferred.includes(peerId) ? -Number.MAX_VALUE : this.#rankOf(peerId) }))
+      .sort((a, b) => a.rank - b.rank).map(({ peerId }) => peerId)
+  }
+
+  #rankOf (peerId: string): number {
+    if (!this.#ranks.has(peerId)) {
+      const isConnected = this.#connector.isLocal(peerId) || this.#health.isAnswering(peerId)
+      this.#ranks.set(peerId, this.#options.clock.random() - (isConnected ? 2 : 1))
+    }
+
+    return this.#ranks.peek(peerId)!
+  }
+}
+
+/** Returns the shards that haven't given an answer, and the reason of each, as `UnconfirmedError` takes them. */
+export function dissentersOf<T> (
+  shards: readonly Shard[],
+  { answers, failures }: VoteResult<T>,
+  answer: T
+): [missing: string[], reasons: string[]] {
+  const missing = shards.map(({ peerId }) => peerId).filter(peerId => answers.get(peerId) !== answer)
+
+  return [
+    missing,
+    missing.map(peerId =>
+      failures.has(peerId)
+        ? inWords(peerId, failures.get(peerId))
+        : `${peerId} ${answers.has(peerId) ? 'disagrees' : 'did not confirm it in time'}`
+    )
+  ]
+}

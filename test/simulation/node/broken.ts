@@ -28,7 +28,8 @@ export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'undecided-erasure': 0,
   'stated-early': 0,
   'copied-back': 0,
-  'served-after-return': 2
+  'served-after-return': 2,
+  'trusted-node': 2
 }
 
 export const BROKEN_NODES = Object.keys(SOONEST) as BrokenNode[]

@@ -28,6 +28,7 @@ export class CalmCluster implements World {
   readonly profile: Profile
   readonly network: SimNetwork
   readonly machines: Machine[] = []
+  readonly rotted = new Set<string>()
   readonly purging = new Set<StreamId>()
   readonly madeUp = new Map<SegmentId, DescribedSegment>()
   readonly losses = { values: new Set<string>(), lastMs: -Infinity }

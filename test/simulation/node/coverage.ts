@@ -27,7 +27,8 @@ export const FAULTS = [
   'harm to another machine',
   'machines lost permanently',
   'folders restored',
-  'liars'
+  'liars',
+  'answers forged'
 ] as const
 export const EVENTS = [
   'elections',
@@ -60,6 +61,7 @@ export const EVENTS = [
   'copies dropped',
   'nodes taken for lost',
   'streams without the liar',
+  'forgers blamed',
   'trespassers refused',
   'forged segments refused',
   'streams removed and restored',

@@ -84,6 +84,7 @@ export class Harm {
     const flip = segment == null || path == null ? undefined : disk.flip(path + end)
     if (segment != null && flip != null) {
       this.#world.trace?.(`FAULT a bit flips in ${name}'s ${path}${end}`)
+      this.#world.rotted.add(machine.peerId)
       if (end === '.data') {
         damage.set(segment.segment, [...damage.get(segment.segment) ?? [], flip])
         this.#again(this.#rotten, machine)

@@ -114,7 +114,7 @@ const CHANGES: Readonly<Record<string, (message: Uint8Array, lie: Lie) => Uint8A
   }
 }
 
-function prefixOf (length: number): Buffer {
+export function prefixOf (length: number): Buffer {
   const bytes: number[] = []
   let left = length
   for (; left >= 0x80; left >>>= 7) {

@@ -20,6 +20,8 @@ export interface Profile {
   readonly rollbacks: boolean
   /** a member lies about epochs, rounds, leases and times, until it is removed */
   readonly lies: boolean
+  /** a member forges the blocks that it serves, and recomputes their hashes */
+  readonly forgeries: boolean
   /** processes that die run a pipeline and a group over a stream */
   readonly flows: boolean
   /** data of a stream is erased */
@@ -168,6 +170,8 @@ export const ERASURES = {
 export function profileOf (seed: number, generator: Random): Profile {
   const profile = {
     ...drawn(generator),
+    // half of the seeds of each kind. A member that lies about epochs is one malicious member already
+    forgeries: seed % 4 >= 2 && seed % LIES_EVERY !== 14,
     journal: seed % JOURNALS_EVERY === 0,
     bypassesCache: seed % BYPASSES_EVERY === 0
   }
@@ -213,6 +217,7 @@ function drawn (generator: Random): Profile {
     trims: false,
     moves: false,
     lies: false,
+    forgeries: false,
     flows: false,
     erasures: false,
     rollbacks: false,

@@ -6,6 +6,7 @@ import { Client } from '../../../src/client/index.js'
 import { BrokenChainError, CatenaryError, StreamExistsError, TailMismatchError } from '../../../src/base/errors.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
+import { judgeOptions } from './forged-reads.js'
 import { signerOf, verify } from './keys.js'
 import { valueOf } from './losses.js'
 import { oneOf } from './machine.js'
@@ -78,6 +79,7 @@ export class SimClient {
     const host = new SimHost(world.network, peerId, this.process)
     world.network.attach(host)
     this.client = new Client(wireConnector(signerOf(peerId), host, verify, async () => {}), {
+      ...judgeOptions(world),
       peers: world.machines.map(machine => ({ peerId: machine.peerId, addresses: [] })),
       requestTimeoutMs: 500,
       deadlineMs: this.#isImpatient ? IMPATIENT_MS : 20_000,

@@ -180,6 +180,7 @@ export class Connection implements Carrier {
         return
       }
       const there = new SimStream(this, to, protocol)
+      there.accept()
       there.peer = here
       here.peer = there
       this.#streams.add(there)

@@ -8,6 +8,7 @@ import { CatenaryError, ErasureDueError, StreamNotFoundError } from '../../../sr
 import { wireConnector } from '../../../src/client/wire-connector.js'
 import { isIn } from '../../../src/groups/heights.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
+import { judgeOptions } from './forged-reads.js'
 import { peerIdOf, signerOf, verify } from './keys.js'
 import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
@@ -42,6 +43,7 @@ export class SimErasures {
     const host = new SimHost(world.network, peerId, this.#process)
     world.network.attach(host)
     this.#client = new Client(wireConnector(signerOf(peerId), host, verify, async () => {}), {
+      ...judgeOptions(world),
       peers: world.machines.map(({ peerId }) => ({ peerId, addresses: [] })),
       requestTimeoutMs: 500,
       deadlineMs: 5_000,

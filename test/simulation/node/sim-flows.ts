@@ -8,6 +8,7 @@ import { wireConnector } from '../../../src/client/wire-connector.js'
 import { decodeGroupBlock } from '../../../src/groups/codec.js'
 import { heightsOf } from '../../../src/groups/heights.js'
 import { random } from '../../../src/replication/random.js'
+import { judgeOptions } from './forged-reads.js'
 import { peerIdOf, signerOf, verify } from './keys.js'
 import { oneOf } from './machine.js'
 import { valueOf } from './losses.js'
@@ -206,6 +207,7 @@ export class SimFlows {
     network.attach(host)
     this.#running.add(process)
     const client = new Client(wireConnector(signerOf(peerId), host, verify, async () => {}), {
+      ...judgeOptions(this.#world),
       peers: machines.map(({ peerId }) => ({ peerId, addresses: [] })),
       requestTimeoutMs: oneOf(this.#world, PATIENCE_MS)!,
       deadlineMs: 5_000,

@@ -27,6 +27,7 @@ export class SimNetwork implements Fabric {
   readonly trouble: NetworkTrouble = { loss: 0, duplication: 0, reordering: 0 }
   readonly latencyMs: number
   liar: string | undefined
+  forger: string | undefined
   readonly #hosts = new Map<string, SimHost>()
   /** directions that are cut: what is sent there waits */
   readonly #cut = new Set<string>()

@@ -2,6 +2,8 @@
 import { ClosedError } from '../../../src/base/errors.js'
 import { MessageDecoder } from '../../../src/protocols/wire/message-decoder.js'
 import { decodeReplicate, REPLICATE_BYTES_MAX, REPLICATE_PROTOCOL } from '../../../src/protocols/replicate/codec.js'
+import { HASHES, READ } from '../../../src/protocols/read/calls.js'
+import { ForgedAnswers } from './forged-reads.js'
 import { falsified } from './lies.js'
 import { random } from '../../../src/replication/random.js'
 import type { Random } from '../../../src/replication/random.js'
@@ -27,6 +29,8 @@ export interface Medium {
   readonly coverage: Coverage
   /** peer id of a member that lies */
   readonly liar: string | undefined
+  /** peer id of a member that forges the blocks that it serves */
+  readonly forger: string | undefined
   lag(from: string, to: string): number
 }
 
@@ -57,8 +61,17 @@ export class SimStream {
   #onWay = 0
   #wantsDrain = false
   #writeEnded = false
+  #forged: ForgedAnswers | undefined
 
   constructor (readonly connection: Carrier, readonly host: Endpoint, readonly protocol: string) {}
+
+  /** Call this on the end that answers. */
+  accept (): void {
+    const { network } = this.connection
+    if (network.forger === this.host.peerId && [READ.protocol, HASHES.protocol].includes(this.protocol)) {
+      this.#forged = new ForgedAnswers(network, this.host.peerId)
+    }
+  }
 
   addEventListener (type: string, listener: Listener): void {
     this.#listeners.set(type, [...this.#listeners.get(type) ?? [], listener])
@@ -71,7 +84,7 @@ export class SimStream {
     const { liar, random: generator } = this.connection.network
     const given = Buffer.from(data instanceof Uint8Array ? data : data.subarray())
     for (const { bytes, lateMs } of this.#fate(
-      liar === this.host.peerId ? falsified(this.protocol, given, generator) : given
+      liar === this.host.peerId ? falsified(this.protocol, given, generator) : this.#forged?.rewrite(given) ?? given
     )) {
       this.#onWay += bytes.length
       this.connection.carry(this.host, () => {

@@ -86,6 +86,7 @@ const NOTICED_WITH: Partial<Record<BrokenNode, Partial<Profile>>> = {
     blockBytesMax: 14_000,
     pauseMs: 20
   },
+  'trusted-node': { forgeries: true },
   'same-boot': BLACKOUTS,
   'unread-journal': { ...BLACKOUTS, journal: true, machines: 3, streams: ['sync', 'sync'], faultEveryMs: 200 },
   'guessed-end': RESTARTS,
@@ -132,6 +133,7 @@ export class NodeSimulation implements World {
   readonly machines: Machine[] = []
   readonly trace: ((line: string) => void) | undefined
   readonly broken: ReadonlySet<BrokenNode>
+  readonly rotted = new Set<string>()
   readonly purging = new Set<StreamId>()
   readonly madeUp = new Map<SegmentId, DescribedSegment>()
   readonly #seed: number
@@ -273,6 +275,7 @@ export class NodeSimulation implements World {
     if (liar != null) {
       liar.isLiar = true
     }
+    this.network.forger = profile.forgeries ? this.machines[this.#seed % this.machines.length]!.peerId : undefined
     this.machines.forEach(machine => {
       machine.start(this.#cluster)
     })

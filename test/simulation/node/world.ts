@@ -66,7 +66,8 @@ export interface SimMachine {
  * decided for all there is; a node that follows a trim before its seal is decided; one that drops a copy because others
  * should hold it, without asking whether they do; one that trims by its clock, whatever the others' say; a pipeline
  * that each process runs under another name; nodes that believe a folder which was restored from a snapshot; nodes that
- * want one that drains, or count on one that was removed, or begin with the members of their first day; and what
+ * want one that drains, or count on one that was removed, or begin with the members of their first day; clients that take
+ * one node's word; and what
  * `misjudge.ts` has.
  */
 export type BrokenNode =
@@ -91,7 +92,8 @@ export type BrokenNode =
   'undecided-erasure' |
   'stated-early' |
   'copied-back' |
-  'served-after-return'
+  'served-after-return' |
+  'trusted-node'
 
 /** Blocks that no node still has, although they were decided. */
 export interface Lost {
@@ -116,6 +118,8 @@ export interface World {
   add(machine: SimMachine, cluster: ClusterFile): void
   /** streams that were removed permanently: their files go */
   readonly purging: Set<StreamId>
+  /** peer ids of the machines on whose disks a bit has flipped */
+  readonly rotted: Set<string>
   /** segments that a member has lied about */
   readonly madeUp: Map<SegmentId, DescribedSegment>
   /** what power cuts took that may be taken */

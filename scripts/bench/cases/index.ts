@@ -6,6 +6,7 @@ import { append } from './append.js'
 import { chain } from './chain.js'
 import { churn } from './churn.js'
 import { cold } from './cold.js'
+import { confirmed } from './confirmed.js'
 import { console, consoleQuiet, consoleTail } from './console.js'
 import { directory } from './directory.js'
 import { endToEnd } from './end-to-end.js'
@@ -37,6 +38,7 @@ export const CASES: readonly BenchCase[] = [
   latency,
   endToEnd,
   read,
+  confirmed,
   groups,
   pipelines,
   publisher,

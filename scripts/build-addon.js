@@ -131,7 +131,8 @@ function importLibrary (folder) {
 function run ([command, ...args]) {
   const { error, status, signal, stderr } = spawnSync(command, args, { encoding: 'utf8' })
   if (error != null) {
-    throw new BuildError(error.code === 'ENOENT' ? `there is no ${command}` : error.message)
+    // a missing program is reported as EACCES if the user may not search some folder of PATH
+    throw new BuildError(['ENOENT', 'EACCES'].includes(error.code) ? `there is no ${command}` : error.message)
   }
   if (status !== 0) {
     throw new BuildError(`${command} ended with ${status ?? signal}: ${stderr.trim().split('\n', 1)[0]}`)

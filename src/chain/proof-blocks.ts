@@ -80,7 +80,10 @@ function flaggedLengthOf (fields: Uint8Array): number {
   return new DataView(fields.buffer, fields.byteOffset).getUint32(PROVEN.length, true)
 }
 
-/** Computes the chain through consecutive encoded blocks. Returns those that have their data. @throws {InvalidProofError} */
+/**
+ * Computes the chain through consecutive encoded blocks. Returns those that have their data. @throws
+ * {InvalidProofError}
+ */
 export function chainOf (
   { from, to, prevHash }: ProvenRange,
   blocksBytes: Uint8Array,

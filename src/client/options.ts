@@ -178,8 +178,8 @@ function peerIdOfAddress (address: string, name: string): string {
 /** The settings of a new stream. All have defaults. */
 export interface StreamSettings {
   /**
-   * shards of each segment, 1 to 9; a smaller cluster has fewer. Writes and reads of the open segment need a majority of
-   * them, so of two they need both @default 3
+   * shards of each segment, 1 to 9; a smaller cluster has fewer. Writes and reads of the open segment need a majority
+   * of them, so of two they need both @default 3
    */
   readonly replication?: number | undefined
   /** bytes of a segment, 64 KiB to 1 GiB @default 64 MiB */

@@ -95,7 +95,7 @@ describe('trimming', () => {
     const proof = await stream.prove({ height: kept.height })
     await verifyProof(proof, verifySignature)
 
-    expect(proof.seals).to.have.length(segments[0]!.number)
+    expect(proof.seals).to.have.length(Math.min(2, segments[0]!.number))
     expect(await failureOf(stream.prove({ height: 0 }))).to.be.instanceOf(TrimmedError)
     expect(await failureOf(stream.fetch(blocks[0]!.token))).to.be.instanceOf(TrimmedError)
   })

@@ -205,11 +205,16 @@ describe('a read that must be fresh', () => {
 describe('a read from a shard that does not know whether more blocks are committed', () => {
   const descriptor = { number: 0, baseHeight: 0, settings: { readers: [] } }
   const hash = Buffer.alloc(32, 7)
+  const builder = new FrameBuilder()
+  builder.add(Uint8Array.of(1))
+  const fifth = builder.finish()
+  fillFrame(fifth, { height: 4, timestamp: 4, prevHash: hash })
   /** of the ten blocks of its log it knows five to be decided; that with the hash is the eighth */
   const store = {
     header: { stream: 'stream', segment: 'segment', descriptor, descriptorBytes: new Uint8Array(0) },
     load: () => undefined,
     loadBlock: () => undefined,
+    frameAt: () => undefined,
     heightAt: (time: number) => time > 9 ? undefined : time,
     heightOf: (sought: Uint8Array) => sought === hash ? 7 : undefined
   }
@@ -238,6 +243,7 @@ describe('a read from a shard that does not know whether more blocks are committ
       readable: async () => ({
         ...state,
         store: of,
+        read: () => [fifth.bytes],
         onChange: (call: () => void) => {
           state = { ...state, endKnown: true }
           call()
@@ -282,7 +288,7 @@ describe('a read from a shard that does not know whether more blocks are committ
     }
     state = { ...state, endKnown: true }
     expect(await read({ type: 'end' })).to.equal('from 5,timeout')
-    expect(await read({ type: 'time', time: 6 })).to.equal('from 5,timeout')
+    expect(await read({ type: 'time', time: 6 })).to.equal('from 4,frames,timeout')
     expect(await failure({ type: 'block', hash })).to.be.instanceOf(NotKnownYetError)
   })
 
@@ -300,7 +306,7 @@ describe('a read from a shard that does not know whether more blocks are committ
         lookedWhen.push(isLoaded)
       }
     }
-    expect(await read({ type: 'time', time: 20 }, 0, 'segment', loading)).to.equal('from 5,timeout')
+    expect(await read({ type: 'time', time: 20 }, 0, 'segment', loading)).to.equal('from 4,frames,timeout')
     expect(lookedWhen).to.deep.equal([true])
   })
 

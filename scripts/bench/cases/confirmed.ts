@@ -87,7 +87,8 @@ class Comparison {
   /**
    * Reports the CPU time of the client and of all nodes.
    *
-   * @param prepare - returns the work, which is repeated for the length of a run and resolves with its number of records
+   * @param prepare - returns the work, which is repeated for the length of a run and resolves with its number of
+   *   records
    */
   async cpu (setting: string, atMost: number, prepare: (side: Side) => Promise<Work>): Promise<void> {
     const results = await inRounds(this.#sides, this.#context, async (side, seconds) => {

@@ -7,18 +7,30 @@ import { BoundedMap } from '../../base/bounded-map.js'
 import { ClosedError, InvalidCertificateError, StreamUnavailableError } from '../../base/errors.js'
 import { claimBytes, firstSegment, majority, toBase64, verifyCertificate } from '../../chain/index.js'
 import { SealWalk } from '../../protocols/directory/seal-walk.js'
-import { reportInvalidData } from './report-bad-copy.js'
+import { reportInvalidData } from './invalid-data.js'
 import type { Certificate, CertifiedSeal, DescribedSegment, Height, StreamId } from '../../chain/index.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
-import type { ClientContext } from '../client-context.js'
-import type { ReaderContext } from './read-plan.js'
+import type { ResolvedClientOptions } from '../options.js'
+import type { NodeConnector } from '../ports.js'
+import type { MetadataCache } from '../routing/metadata-cache.js'
+import type { Router } from '../routing/router.js'
 
 /** number of streams of which a client remembers segments, and of segments of each */
 const STREAMS_MAX = 1_024
 const SEGMENTS_MAX = 32
 
 /** A stream, with its genesis if the caller has it. */
-export type StreamOf = Pick<ReaderContext, 'stream' | 'genesisBytes'>
+export interface StreamOf {
+  readonly stream: StreamId
+  readonly genesisBytes: Uint8Array | undefined
+}
+
+export interface ProvenSegmentsOptions {
+  readonly connector: NodeConnector
+  readonly metadata: MetadataCache
+  readonly router: Router
+  readonly options: ResolvedClientOptions
+}
 
 /** A proven segment, and the height at which it ends; Infinity for the newest one. */
 export interface BoundedSegment {
@@ -38,12 +50,12 @@ interface ProvenStream {
 export class ProvenSegments {
   /** asks all nodes that the client knows */
   readonly walk: SealWalk
-  readonly #context: Pick<ClientContext, 'connector' | 'metadata' | 'options'>
+  readonly #context: ProvenSegmentsOptions
   readonly #streams = new BoundedMap<StreamId, ProvenStream>(STREAMS_MAX)
   /** the last claim whose signatures were verified for a segment */
   readonly #claims = new WeakMap<DescribedSegment, string>()
 
-  constructor (context: Pick<ClientContext, 'connector' | 'metadata' | 'router' | 'options'>) {
+  constructor (context: ProvenSegmentsOptions) {
     const { connector, metadata, router, options } = this.#context = context
     this.walk = new SealWalk({
       peers: () => metadata.peers.map(({ peerId }) => peerId),

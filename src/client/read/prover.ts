@@ -18,7 +18,8 @@ import {
   TrimmedError
 } from '../../base/errors.js'
 import { Reader } from './reader.js'
-import { isInvalidData, reportBadCopy } from './report-bad-copy.js'
+import { isInvalidData } from './invalid-data.js'
+import { reportBadCopy } from './report-bad-copy.js'
 import type { CertifiedSeal, DescribedSegment, Height, Proof } from '../../chain/index.js'
 import type { SealStep } from '../../protocols/directory/seal-walk.js'
 import type { CertifiedHeight, PeerAddresses } from '../../protocols/directory/service.js'
@@ -164,8 +165,9 @@ export class Prover {
 
     const errors = [...failures.values()]
     // a later segment proves that the block exists
-    throw errors.find(err => err instanceof BlockNotFoundError && end === Infinity) ??
-      (errors.every(isInvalidData) ? errors[0] : undefined) ?? metadata.unavailable(stream, failures, errors[0])
+    const notFound = end === Infinity ? errors.find(err => err instanceof BlockNotFoundError) : undefined
+    throw notFound ?? (errors.every(isInvalidData) ? errors[0] : undefined) ??
+      metadata.unavailable(stream, failures, errors[0])
   }
 
   /** Returns the master of the stream's last segment; undefined if the stream is locked, which needs none. */

@@ -11,8 +11,8 @@ export interface NodeReadOptions {
 }
 
 /**
- * Reads from one node. If it falls silent at the tail, or keeps waiting there for longer than it was asked to, this ends
- * as if the node had reported no new blocks.
+ * Reads from one node. If it falls silent at the tail, or keeps waiting there for longer than it was asked to, this
+ * ends as if the node had reported no new blocks.
  *
  * @throws {DeadlineError} if the node is silent earlier
  */

@@ -1,30 +1,7 @@
-import { BrokenChainError, InvalidCertificateError, InvalidDescriptorError } from '../../base/errors.js'
-import { warn } from '../../base/warn.js'
+import { BrokenChainError, InvalidDescriptorError } from '../../base/errors.js'
+import { isInvalidData, reportInvalidData } from './invalid-data.js'
 import type { SegmentId } from '../../chain/index.js'
-import type { ResolvedClientOptions } from '../options.js'
 import type { ReaderContext } from './read-plan.js'
-
-/** the nodes that each client has warned of */
-const warned = new WeakMap<ResolvedClientOptions, Set<string>>()
-
-/** Returns true for the errors that prove that a node has sent invalid data. */
-export function isInvalidData (err: unknown): err is BrokenChainError | InvalidCertificateError {
-  return err instanceof BrokenChainError || err instanceof InvalidCertificateError
-}
-
-/** Reports invalid data to the client's user: by `onInvalidData`, or else by one warning for each node. */
-export function reportInvalidData (options: ResolvedClientOptions, node: string, err: Error): void {
-  const nodes = warned.get(options) ?? new Set()
-  if (options.onInvalidData != null) {
-    options.onInvalidData(node, err)
-  } else if (!nodes.has(node)) {
-    warned.set(options, nodes.add(node))
-    warn(
-      `Node ${node} sent invalid data, so other nodes are asked: ${err.message}. Check its disk and who has access to it`,
-      'CATENARY_INVALID_DATA'
-    )
-  }
-}
 
 /**
  * Reports invalid data to the client's user, and to the node that sent it, so that the node checks its file. The reader

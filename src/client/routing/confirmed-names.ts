@@ -1,4 +1,6 @@
-/** Confirms which stream a name means. Otherwise one node could answer with any stream, even one that it has made up. */
+/**
+ * Confirms which stream a name means. Otherwise one node could answer with any stream, even one that it has made up.
+ */
 import { AnySignal } from '../../base/abort.js'
 import { ClosedError, StreamNotFoundError, UnconfirmedError } from '../../base/errors.js'
 import { streamIdOf } from '../../chain/index.js'

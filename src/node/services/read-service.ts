@@ -518,7 +518,9 @@ export class NodeReadService implements ReadService {
   }
 }
 
-/** Returns the height at which a read stops. Only its first frame proves where a token or a time is, so that is sent. */
+/**
+ * Returns the height at which a read stops. Only its first frame proves where a token or a time is, so that is sent.
+ */
 function untilOf ({ from, until = Infinity, limit }: ReadRequest, height: Height): Height {
   const least = from.type === 'block' || from.type === 'time' ? height + 1 : 0
 

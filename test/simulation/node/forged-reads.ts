@@ -4,22 +4,25 @@ import { MessageDecoder } from '../../../src/protocols/wire/message-decoder.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { Forger, FORGERIES } from '../../forger.js'
 import { prefixOf } from './lies.js'
-import { Violation } from './violation.js'
-import type { ClientOptions } from '../../../src/client/index.js'
-import type { Medium } from './sim-stream.js'
-import type { World } from './world.js'
+import type { Random } from '../../../src/replication/random.js'
+import type { Coverage } from './coverage.js'
 
 /** part of its answers that are forged */
 const SHARE = 0.5
 
+interface Chances {
+  readonly random: Random
+  readonly coverage: Coverage
+}
+
 /** Rewrites the answers on one stream of `read/1` or `hashes/1`. */
 export class ForgedAnswers {
-  readonly #network: Medium
+  readonly #network: Chances
   readonly #peerId: string
   readonly #decoder = new MessageDecoder(READ.answerBytesMax)
   #forger: Forger | undefined
 
-  constructor (network: Medium, peerId: string) {
+  constructor (network: Chances, peerId: string) {
     this.#network = network
     this.#peerId = peerId
   }
@@ -52,21 +55,6 @@ export class ForgedAnswers {
       return message // a flipped bit has damaged the frames
     } finally {
       coverage.count('answers forged', Number(forger.hasLied && !hadLied))
-    }
-  }
-}
-
-/** Returns the options by which a client fails the run if it blames an honest node. */
-export function judgeOptions (world: World): Pick<ClientOptions, 'trust' | 'onInvalidData'> {
-  return {
-    trust: world.broken.has('trusted-node') ? 'node' : 'majority',
-    onInvalidData: (peerId, err) => {
-      const machine = world.machines.find(machine => machine.peerId === peerId)!
-      if (peerId === world.network.forger) {
-        world.coverage.count('forgers blamed')
-      } else if (!world.rotted.has(peerId) && world.losses.values.size === 0 && !machine.isStale) {
-        world.fail(new Violation(`${machine.name} is honest, and was blamed: ${err.message}`))
-      }
     }
   }
 }

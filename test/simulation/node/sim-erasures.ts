@@ -8,7 +8,7 @@ import { CatenaryError, ErasureDueError, StreamNotFoundError } from '../../../sr
 import { wireConnector } from '../../../src/client/wire-connector.js'
 import { isIn } from '../../../src/groups/heights.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
-import { judgeOptions } from './forged-reads.js'
+import { judgeOptions } from './blame.js'
 import { peerIdOf, signerOf, verify } from './keys.js'
 import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'

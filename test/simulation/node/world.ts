@@ -66,9 +66,8 @@ export interface SimMachine {
  * decided for all there is; a node that follows a trim before its seal is decided; one that drops a copy because others
  * should hold it, without asking whether they do; one that trims by its clock, whatever the others' say; a pipeline
  * that each process runs under another name; nodes that believe a folder which was restored from a snapshot; nodes that
- * want one that drains, or count on one that was removed, or begin with the members of their first day; clients that take
- * one node's word; and what
- * `misjudge.ts` has.
+ * want one that drains, or count on one that was removed, or begin with the members of their first day; clients that
+ * take one node's word; and what `misjudge.ts` has.
  */
 export type BrokenNode =
   'same-boot' |

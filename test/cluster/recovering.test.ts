@@ -63,6 +63,7 @@ describe('a stream that has permanently lost its majority', () => {
 
     const recovery = await operator.recoverStream(name, { acceptLoss: true })
     expect(recovery).to.deep.include({ ancestor: orders.id, blocks: texts.length, missing: [] })
+    expect(recovery.unconfirmed).to.deep.equal({ from: segments.at(-1)!.baseHeight, to: recovery.end })
     expect(recovery.stream.ancestor).to.equal(orders.id)
     const client = await cluster.connect(
       cluster.file.nodes.flatMap(({ peerId }, index) => gone.includes(peerId) ? [] : [index])
@@ -75,7 +76,7 @@ describe('a stream that has permanently lost its majority', () => {
     expect(read(await collect(again.stream({ fresh: true })))).to.deep.equal([...texts, 'one more'])
 
     const old = await client.openStream(orders.id)
-    expect(read(await collect(old.stream({ fresh: false })))).to.deep.equal(texts)
+    expect(read(await collect(old.stream({ fresh: false, trust: 'node' })))).to.deep.equal(texts)
     const refused = await failureOf(old.writer({ deadlineMs: 2_000 }).append('to nobody'))
     expect(
       refused instanceof StreamLockedError || refused instanceof StreamUnavailableError ||

@@ -86,7 +86,9 @@ async function run (program: string, args: readonly string[], input = ''): Promi
     text.notes += part
   })
   child.stdin.on('error', () => {}).end(input)
-  const isInstalled = await once(child, 'close').then(() => true, orIfMissing(false))
+  const isInstalled = await once(child, 'close').then(() => true, (err: NodeJS.ErrnoException) =>
+    // a missing program is reported as EACCES if the user may not search some folder of PATH
+    err.code === 'EACCES' ? false : orIfMissing(false)(err))
 
   return isInstalled ? { ...text, code: child.exitCode ?? -1 } : undefined
 }

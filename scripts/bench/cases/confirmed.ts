@@ -148,8 +148,8 @@ async function bulkReads (comparison: Comparison): Promise<void> {
     return {
       async repeat () {
         let records = 0
-        for await (const _ of stream.stream()) {
-          records++
+        for await (const { data } of stream.stream()) {
+          records += Math.sign(data.length)
         }
         return records
       }

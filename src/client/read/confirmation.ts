@@ -16,6 +16,9 @@ import type { ChainEnd, SegmentEvent } from './chain-verifier.js'
 import type { HashRange } from './hash-reader.js'
 import type { ReaderContext } from './read-plan.js'
 
+/** For a part with this many frames, a request for its last hash costs less than a list of all of them. */
+const MANY_FRAMES = 256
+
 type FramesEvent = Extract<ReadEvent, { type: 'frames' }>
 
 /** The frames of one message. */
@@ -119,7 +122,7 @@ export class Confirmation {
     this.#held.push({ bytes, frames, commitEnd })
     this.#heldBytes += bytes.length
     if (this.#certificate == null) {
-      await this.#compare(last.end, last.lastHash, commitEnd)
+      await this.#compare(last.end, last.lastHash, frames.length >= MANY_FRAMES ? last.end : commitEnd)
     } else if (anchor != null) {
       this.#verifyAnchor(last, anchor, this.#certificate)
     } else if (this.#heldBytes > UNANCHORED_BYTES_MAX + FRAME_BYTES_MAX) {
@@ -184,10 +187,11 @@ export class Confirmation {
    * Asks other shards whether they have committed the block below `end`.
    *
    * @param hash - of that block, which must be the last of its frame; undefined if any block will do
+   * @param ahead - the height up to which hashes are requested in advance, unless the read waits for new blocks
    */
-  async #compare (end: Height, hash: Uint8Array | undefined, commitEnd: Height): Promise<void> {
+  async #compare (end: Height, hash: Uint8Array | undefined, ahead: Height): Promise<void> {
     const { segment, descriptor: { shards } } = this.#segment!
-    const until = Math.max(end, this.#request.waitMs > 0 ? this.#until : Math.min(this.#until, commitEnd))
+    const until = Math.max(end, this.#request.waitMs > 0 ? this.#until : Math.min(this.#until, ahead))
     const result = await this.#context.votes.take({
       shards,
       given: { peerId: this.#node, answer: true },

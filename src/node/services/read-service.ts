@@ -37,8 +37,12 @@ import type { CatalogStream } from '../catalog-stream.js'
 
 /** bytes of whole frames to send at a time */
 const PIECE_BYTES = 512 * 1024
-/** An anchor hashes the data of up to 15 blocks. It is sent once this many times as much data waits for one. */
-const BYTES_PER_HASHED_BYTE = 8
+/** bytes of frames whose hashes are sent at a time in a read of many blocks */
+const LONG_READ_BLOCKS = 1_000
+const HASHED_PIECE_BYTES = 4 * PIECE_BYTES
+/** bytes that share an anchor in a long read. It hashes up to 15 blocks, so for large ones it is a multiple of that */
+const ANCHORED_BYTES_MIN = 4 * PIECE_BYTES
+const BYTES_PER_HASHED_BYTE = 32
 /**
  * Hashes count against a quota separately. A reader that has used up its share of data on every node could otherwise
  * never confirm what it has received.
@@ -85,6 +89,7 @@ export class NodeReadService implements ReadService {
     readonly from: Height,
     readonly commitEnd: Height,
     readonly end: Height,
+    readonly bytesMax: number,
     readonly pieces: readonly Uint8Array[]
   } | undefined
 
@@ -126,6 +131,9 @@ export class NodeReadService implements ReadService {
 
     const until = Math.min(end, untilOf(request, height))
     const deadlineMs = this.#options.clock.nowMs() + request.waitMs
+    const pieceBytes = request.hashesOnly === true && until - height > LONG_READ_BLOCKS
+      ? HASHED_PIECE_BYTES
+      : PIECE_BYTES
     let next = height
     /** bytes sent since the last anchor */
     let unanchored = 0
@@ -159,7 +167,7 @@ export class NodeReadService implements ReadService {
           await this.#pause(over, pausedMs, signal)
           continue
         }
-        const pieces = this.#pieces(segment, readable, next, Math.min(end, until))
+        const pieces = this.#pieces(segment, readable, next, Math.min(end, until), pieceBytes)
         if (pieces instanceof Promise) {
           await pieces
           continue
@@ -463,24 +471,28 @@ export class NodeReadService implements ReadService {
     segment: SegmentId,
     { store, read, commitEnd }: Readable,
     from: Height,
-    end: Height
+    end: Height,
+    bytesMax = PIECE_BYTES
   ): readonly Uint8Array[] | Promise<void> {
     const last = this.#lastRead
-    if (last?.store === store && last.from === from && last.commitEnd === commitEnd && last.end === end) {
+    if (
+      last?.store === store && last.from === from && last.commitEnd === commitEnd && last.end === end &&
+      last.bytesMax === bytesMax
+    ) {
       return last.pieces
     }
-    const loading = this.#load(segment, store.load(from, commitEnd, PIECE_BYTES))
+    const loading = this.#load(segment, store.load(from, commitEnd, bytesMax))
     if (loading != null) {
       return loading
     }
 
     const pieces = this.#looked(segment, () => {
       const to = end < commitEnd ? store.frameAt(end - 1)?.end ?? commitEnd : commitEnd
-      const pieces = read(from, to, PIECE_BYTES)
+      const pieces = read(from, to, bytesMax)
       endOfPieces(pieces, from, segment)
       return pieces
     })
-    this.#lastRead = { store, from, commitEnd, end, pieces }
+    this.#lastRead = { store, from, commitEnd, end, bytesMax, pieces }
     queueMicrotask(() => {
       this.#lastRead = undefined
     })
@@ -529,7 +541,8 @@ function untilOf ({ from, until = Infinity, limit }: ReadRequest, height: Height
 
 /** @param hashedBytes - estimated size of the blocks that the anchor would have to hash */
 function isWorthAnchor (unanchoredBytes: number, hashedBytes: number): boolean {
-  return unanchoredBytes >= Math.min(UNANCHORED_BYTES_MAX, hashedBytes * BYTES_PER_HASHED_BYTE)
+  return unanchoredBytes >=
+    Math.min(UNANCHORED_BYTES_MAX, Math.max(ANCHORED_BYTES_MIN, hashedBytes * BYTES_PER_HASHED_BYTE))
 }
 
 /**

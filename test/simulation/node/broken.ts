@@ -10,7 +10,7 @@ export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'same-boot': 1,
   'same-incarnation': 3,
   'blind-scrubber': 0,
-  'lying-disk': 4,
+  'lying-disk': 9,
   'unread-journal': 0,
   'guessed-end': 54,
   'undecided-trim': 3,

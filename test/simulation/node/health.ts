@@ -210,7 +210,9 @@ function* framesIn (
   const file = machine.disk.files.get(path)
   const onDisk = file?.memory.subarray(0, file.size) ?? Buffer.alloc(0)
   const writes = journal.get(path) ?? []
-  const memory = writes.length === 0 ? onDisk : Buffer.from(onDisk)
+  // a disk that lies about syncs may have lost the end of the file
+  const bytes = writes.reduce((most, { at, pieces }) => Math.max(most, at + pieces[0]!.length), onDisk.length)
+  const memory = writes.length === 0 ? onDisk : Buffer.concat([onDisk], bytes)
   writes.forEach(({ at, pieces }) => {
     memory.set(pieces[0]!, at)
   })

@@ -10,6 +10,7 @@ export type {
   ConsumeBatchOptions,
   ConsumeOptions,
   CreateStreamOptions,
+  OpenStreamOptions,
   FetchOptions,
   GroupOptions,
   PipeOptions,

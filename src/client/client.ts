@@ -42,6 +42,8 @@ import type {
   CallOptions,
   ClientOptions,
   CreateStreamOptions,
+  InternalOptions,
+  OpenStreamOptions,
   RecoverOptions,
   ScrubOptions,
   StreamSettings
@@ -75,8 +77,11 @@ export class Client {
   #closing: Promise<void> | undefined
 
   /** Takes over the connector and closes it in `close`. */
-  constructor (connector: NodeConnector, clientOptions: ClientOptions) {
-    const options = resolveOptions(clientOptions, connector.asksOnce)
+  constructor (connector: NodeConnector, options: ClientOptions)
+  /** @internal */
+  constructor (connector: NodeConnector, options: ClientOptions, internal: InternalOptions)
+  constructor (connector: NodeConnector, clientOptions: ClientOptions, internal?: InternalOptions) {
+    const options = resolveOptions(clientOptions, connector.asksOnce, internal)
     const metadata = new MetadataCache(connector, options)
     const router = new Router(metadata, options)
     const proven = new ProvenSegments({ connector, metadata, router, options })
@@ -211,8 +216,10 @@ export class Client {
    * @throws {StreamNotFoundError} {@link StreamUnavailableError}
    * @throws {UnconfirmedError} if no majority of the catalog's shards confirms which stream the name means
    */
-  async openStream (nameOrId: string, options: CallOptions = {}): Promise<Stream> {
-    return this.#openStream(nameOrId, this.#context.options.trust, CALL_OPTIONS.openStream.of(options).signal)
+  async openStream (nameOrId: string, options: OpenStreamOptions = {}): Promise<Stream> {
+    const { trust = this.#context.options.trust, signal } = CALL_OPTIONS.openStream.of(options)
+
+    return this.#openStream(nameOrId, trust, signal)
   }
 
   async #openStream (nameOrId: string, trust: Trust, signal: AbortSignal | undefined): Promise<Stream> {

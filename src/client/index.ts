@@ -43,6 +43,7 @@ export type {
   ChangeableSettings,
   ClientOptions,
   CreateStreamOptions,
+  OpenStreamOptions,
   RecoverOptions,
   RemoveStreamOptions,
   RetentionOptions,

@@ -76,6 +76,20 @@ export interface ClientOptions {
   readonly clock?: Clock | undefined
 }
 
+/** Keeps the newest proven segment of each stream for later clients. Neither method fails. @internal */
+export interface Checkpoints {
+  read(stream: StreamId): Promise<Checkpoint | undefined>
+  write(stream: StreamId, checkpoint: Checkpoint): void
+}
+
+/** What the console sets besides the public options. @internal */
+export interface InternalOptions {
+  /** proofs continue from these segments, and fail with `HistoryMismatchError` for a history without them */
+  readonly checkpoints?: Checkpoints | undefined
+  /** throw `UnconfirmedError` and `HistoryMismatchError` after one attempt, not at the deadline @default false */
+  readonly failsFast?: boolean | undefined
+}
+
 export const DEADLINE_MS = 30_000
 /**
  * the final part of a call's time, in which no request is repeated: a retry that is cut off would report less than the
@@ -101,7 +115,7 @@ export const CLIENT_TABLE = {
 
 const CLIENT_OPTIONS = new Options('Client', CLIENT_TABLE)
 
-export interface ResolvedClientOptions {
+export interface ResolvedClientOptions extends InternalOptions {
   readonly peers: readonly PeerAddresses[]
   readonly requestTimeoutMs: number
   readonly deadlineMs: number
@@ -119,7 +133,11 @@ export interface ResolvedClientOptions {
 }
 
 /** Validates the options and sets defaults. @throws {InvalidArgumentError} naming the invalid option */
-export function resolveOptions (options: ClientOptions, asksOnce = false): ResolvedClientOptions {
+export function resolveOptions (
+  options: ClientOptions,
+  asksOnce = false,
+  internal: InternalOptions = {}
+): ResolvedClientOptions {
   const checked = CLIENT_OPTIONS.of(options)
 
   const { deadlineMs = DEADLINE_MS } = checked
@@ -129,6 +147,7 @@ export function resolveOptions (options: ClientOptions, asksOnce = false): Resol
 
   return Object.freeze({
     ...checked,
+    ...internal,
     peers: parsePeers(checked.peers),
     deadlineMs,
     appendDeadlineMs,
@@ -309,6 +328,11 @@ export interface CreateStreamOptions extends CallOptions {
   readonly ifExists?: 'fail' | 'open' | undefined
 }
 
+export interface OpenStreamOptions extends CallOptions {
+  /** `node`: accept one node's word for the name. Reads have their own option @default the client's */
+  readonly trust?: Trust | undefined
+}
+
 const CALL_TABLE = { signal: abortSignal } satisfies OptionTable<CallOptions>
 /** of calls that have no options of their own, by name */
 export const CALL_OPTIONS = {
@@ -316,7 +340,7 @@ export const CALL_OPTIONS = {
     'createStream',
     { ...CALL_TABLE, ifExists: oneOf('fail', 'open').or('fail') } satisfies OptionTable<CreateStreamOptions>
   ),
-  openStream: new Options('openStream', CALL_TABLE),
+  openStream: new Options('openStream', { ...CALL_TABLE, trust } satisfies OptionTable<OpenStreamOptions>),
   listStreams: new Options('listStreams', CALL_TABLE),
   listRemoved: new Options('listRemoved', CALL_TABLE),
   restoreStream: new Options('restoreStream', CALL_TABLE),

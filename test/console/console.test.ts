@@ -1,10 +1,9 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { readFile, stat } from 'node:fs/promises'
 import { createServer as createHttpServer, get } from 'node:http'
 import { createConnection, createServer } from 'node:net'
-import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { generateKeyPair } from '@libp2p/crypto/keys'
@@ -16,7 +15,7 @@ import { expect } from 'chai'
 import { createLibp2p } from 'libp2p'
 import { WebSocket } from 'ws'
 import { systemClock } from '../../src/base/clock.js'
-import { InvalidArgumentError, NotAllowedError } from '../../src/base/errors.js'
+import { HistoryMismatchError, InvalidArgumentError, NotAllowedError } from '../../src/base/errors.js'
 import { encodeProof } from '../../src/chain/index.js'
 import { parse } from '../../src/cli/parse.js'
 import { CODE_MS } from '../../src/console/login.js'
@@ -27,10 +26,11 @@ import { Pipes } from '../../src/console/pipes.js'
 import { startConsole } from '../../src/console/server.js'
 import { consoleHashes } from '../../src/console/site.js'
 import { Client, overLibp2p } from '../../src/client-over-libp2p.js'
-import { ForeignSegmentError, StreamVerifier } from '../../src/console/page/worker/stream-verifier.js'
 import { CATALOG_SEGMENT_BYTES } from '../../src/node/cluster-file.js'
+import { NodeReadService } from '../../src/node/services/read-service.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { Forger } from '../forger.js'
 import { ManualClock } from '../manual-clock.js'
 import { needs } from '../needs.js'
 import { Chromium, findChromium } from './chromium.js'
@@ -38,7 +38,7 @@ import type { IncomingMessage } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import type { Checkpoint } from '../../src/chain/index.js'
 import type { NodeConnector, Stream } from '../../src/client/index.js'
-import type { Checkpoints } from '../../src/console/page/worker/stream-verifier.js'
+import type { Checkpoints } from '../../src/client/options.js'
 import type { ConsoleServer } from '../../src/console/server.js'
 import type { ConsoleSession } from '../../src/console/site.js'
 
@@ -279,9 +279,9 @@ describe('the console', () => {
       await early.remove()
       await withConnector(single, async (connector, client) => {
         const pool = new NodePool(systemClock, { isOpen: () => true, close: async () => {} })
-        const sources = { client, connector, pool, cluster: single.file.cluster, checkpoints: checkpointsOf([]) }
+        const sources = { client, connector, pool, cluster: single.file.cluster }
         const read = async (bytesMax: number): Promise<readonly [number, string[]]> => {
-          const catalog = new CatalogEvents(sources, () => {}, bytesMax)
+          const catalog = new CatalogEvents(sources, bytesMax)
           const events = await catalog.read(Infinity, systemClock.timeout(60_000))
           return [catalog.from, events.map(({ mark, text }) => `${mark} ${text}`)]
         }
@@ -309,32 +309,34 @@ describe('the console', () => {
     while ((await stream.info()).segments.length < 4) {
       await Promise.all(Array.from({ length: 4 }, async () => await stream.append(new Uint8Array(7_000))))
     }
-    await withConnector(cluster, async (connector, client) => {
-      /** Returns the number of the first seal that was requested. */
-      const visit = async (kept: Checkpoint[]): Promise<number> => {
-        const asked: number[] = []
+    let kept: Checkpoint | undefined
+    const checkpoints: Checkpoints = {
+      read: async () => kept,
+      write: (_, checkpoint) => {
+        kept = checkpoint
+      }
+    }
+    /** Returns the number of the first seal that was requested. */
+    const visit = async (): Promise<number> => {
+      const asked: number[] = []
+      await withConnector(cluster, async connector => {
         const seals: NodeConnector['seals'] = async (peer, request, signal) => {
           asked.push(request.from)
           return await connector.seals(peer, request, signal)
         }
-        await new StreamVerifier({
-          stream,
-          checkpoints: checkpointsOf(kept),
-          connector: { ...connector, seals },
-          peers: () => client.peers,
-          onInvalidData: () => {}
-        }).nodesOf(3, systemClock.timeout(60_000))
-        return Math.min(...asked)
-      }
-      const kept: Checkpoint[] = []
+        await using page = new Client({ ...connector, seals }, { peers: cluster.file.nodes }, { checkpoints })
+        await (await page.openStream(stream.id)).provenDescriptor(systemClock.timeout(60_000))
+      })
+      return Math.min(...asked)
+    }
+    const { number, segment } = (await stream.info()).segments.at(-1)!
 
-      expect(await visit(kept)).to.equal(0)
-      expect(kept.map(({ number }) => number)).to.deep.equal([1, 2, 3])
-      expect(await visit(kept.slice(1))).to.equal(1)
-      for (const other of [[{ number: 2, segment: orders.id }], [kept[0]!, { number: 3, segment: orders.id }]]) {
-        expect(await failureOf(visit(other))).to.be.instanceOf(ForeignSegmentError)
-      }
-    })
+    expect(await visit()).to.be.below(number - 1)
+    expect(kept).to.deep.equal({ number, segment })
+    expect(await visit()).to.equal(number - 1)
+    for (kept of [{ number: 2, segment: orders.id }, { number: number + 5, segment }]) {
+      expect(await failureOf(visit())).to.be.instanceOf(HistoryMismatchError)
+    }
     await stream.remove()
   })
 
@@ -360,7 +362,7 @@ describe('the console', () => {
     await browser.run("document.querySelector('tbody a').click()")
     await browser.textWith(/billing [\d.]+ \w+ lag/)
     await browser.textWith(
-      /Verified up to height [\d,]+, from the stream’s id through \d+ signed seals?\. [23] of 3 nodes confirmed/
+      /Verified up to height [\d,]+, from the stream’s id through its signed seals\. [23] of 3 nodes confirmed/
     )
     await browser.run(
       "[...document.querySelectorAll('button')].find(one => one.innerText === 'Verify all blocks').click()"
@@ -389,20 +391,11 @@ describe('the console', () => {
     await drop('forged.json', proof.replace(/"end": ?\d/, '$&1'))
     await browser.textWith('forged.json is invalid:')
 
+    const stopForging = forge(orders.id)
     await browser.open(`${server.url}#/stream/orders?from=0`)
-    await browser.textWith('100 blocks found')
-    let block = -1
-    const text = await eventually('the page names the node', async () => {
-      // the node may still write its file, or answer too late for the page
-      await forge(cluster.data(1), orders.id)
-      await browser!.run(`document.querySelectorAll('.blocks a')[${++block % 100}].click()`)
-      const text = await browser!.textWith(`Block ${block % 100} ◆ verified`)
-      return text.includes('sent invalid data') && text
-    })
-    expect(text).to.contain('Node node-2 sent invalid data.').and.contain(
-      '✖ 1 invalid'
-    )
-    expect(text).to.contain('"paid":100').and.not.contain('"paid":900')
+    const text = await browser.textWith(/sent invalid data[^]*100 blocks found/).finally(stopForging)
+    expect(text).to.match(/✖ 1 invalid[^]*Node node-\d sent invalid data/).and.contain('"order":0,')
+    expect(await browser.run("document.querySelectorAll('.blocks .mark.verified').length")).to.equal(100)
     expect(browser.messages).to.deep.equal([])
   })
 
@@ -466,6 +459,45 @@ describe('the console', () => {
     }
   })
 
+  it('marks names and blocks as linked while they have no majority (requires Chromium)', async function () {
+    if (browser == null) {
+      return this.skip()
+    }
+    const failing = await LocalCluster.start(3)
+    const operator = await failing.operator()
+    const ledger = await operator.createStream('ledger')
+    const { token } = await ledger.append('pay 10 to ada')
+    for (const { peerId: node } of failing.file.nodes) {
+      await ledger.stream({ follow: true, limit: 1, node }).next() // each node knows that it is committed
+    }
+    const own = await startConsole(operator)
+    const marks = async (): Promise<string[]> =>
+      await browser!.run("[...document.querySelectorAll('tbody th .mark')].map(({ ariaLabel }) => ariaLabel)")
+
+    try {
+      await browser.open(own.link)
+      await browser.textWith('3 nodes, 1 stream')
+      await Promise.all([failing.stopNode(1), failing.stopNode(2)])
+      await browser.open(`${own.url}#/stream/ledger?block=${token}`)
+      await browser.textWith(/The name is not confirmed[^]*No majority has confirmed 1 block[^]*Block 0 ◇ linked/)
+      expect(await marks()).to.deep.equal(['linked'])
+      await browser.open(`${own.url}#/stream/ledger?text=ada`)
+      await browser.textWith('1 block found')
+      expect(await marks()).to.deep.equal(['linked'])
+
+      await browser.open(`${own.url}#/stream/ledger`)
+      await browser.textWith(/Live: [^]*pay 10/)
+      await failing.startNode(1)
+      await browser.textWith(/^(?![^]*(not confirmed|No majority))[^]*Verified up to height/)
+      expect(await marks()).to.deep.equal(['verified'])
+    } finally {
+      await browser.open('about:blank')
+      browser.messages.length = 0 // the lost connections
+      await own.stop()
+      await failing.stop()
+    }
+  })
+
   it('warns without TLS, stores no key, and still verifies (requires Chromium)', async function () {
     if (browser == null) {
       return this.skip()
@@ -482,7 +514,7 @@ describe('the console', () => {
           }
         })`)
       expect(await stored('keys')).to.deep.equal([])
-      expect(await stored('checkpoints')).to.deep.equal([orders.id])
+      expect(await stored('segments')).to.deep.equal([orders.id])
     } finally {
       await browser.open('about:blank')
       browser.messages.length = 0 // browsers ignore one of the headers without TLS
@@ -551,15 +583,6 @@ async function withConnector (
   }
 }
 
-function checkpointsOf (kept: Checkpoint[]): Checkpoints {
-  return {
-    read: async () => [...kept],
-    write: async (_, checkpoints) => {
-      kept.splice(0, Infinity, ...checkpoints)
-    }
-  }
-}
-
 /** Serves the console as a node does. */
 async function serve (client: Client, { file }: LocalCluster, port: number): Promise<NodeConsole> {
   const site = new NodeConsole(
@@ -592,18 +615,24 @@ async function sessionOf (server: ConsoleServer, holder: string): Promise<Consol
   return await answer.json() as ConsoleSession
 }
 
-/** Changes every amount in the first segment of a node's copy. */
-async function forge (data: string, stream: string): Promise<void> {
-  const folder = join(data, 'streams', stream)
-  // once a segment has an index, nothing else writes to its file
-  const index = await eventually(
-    'the first segment is sealed',
-    async () => (await readdir(folder)).find(name => /^0+-.*\.index$/.test(name))
-  )
-  const path = join(folder, index.replace(/index$/, 'data'))
-  await writeFile(
-    path,
-    Buffer.from((await readFile(path, 'latin1')).replaceAll('"paid":100', '"paid":900'), 'latin1'),
-    { flag: 'r+' }
-  )
+/**
+ * Makes the next node that is asked for a stream's first blocks omit some, and compute all hashes again. Returns a
+ * function that undoes this.
+ */
+function forge (stream: string): () => void {
+  const { prototype } = NodeReadService
+  const read = Reflect.get(prototype, 'read')
+  const asked: NodeReadService[] = []
+  prototype.read = async function* (request, peer, signal) {
+    const isLiar = request.stream === stream && request.from.type === 'height' && request.from.height === 0 &&
+      asked.push(this) === 1
+    const forger = new Forger('', { edit: 'omit', disguise: 'kept' })
+    for await (const event of read.call(this, request, peer, signal)) {
+      yield isLiar ? forger.forge(event) : event
+    }
+  }
+
+  return () => {
+    prototype.read = read
+  }
 }

@@ -128,12 +128,14 @@ export class Failover {
       if (current != null) {
         return current
       }
+      const { clock, failsFast = false } = this.#context.options
+      const isUnconfirmed = [...this.#copies.troubles].some(err => err instanceof UnconfirmedError)
       // a master that has sent blocks has shown that the read isn't at the end
-      if (this.#consistency.isOverdue && ![...this.#copies.troubles].some(err => err instanceof UnconfirmedError)) {
+      if (this.#consistency.isOverdue && !isUnconfirmed) {
         return undefined
       }
       if (this.#copies.hasFailed) {
-        const verdict = this.#copies.verdict(this.#context.options.clock.nowMs() >= this.#giveUpAt)
+        const verdict = this.#copies.verdict(clock.nowMs() >= this.#giveUpAt || (failsFast && isUnconfirmed))
         if (verdict != null) {
           throw verdict
         }

@@ -94,7 +94,7 @@ export class ProvenSegments {
   add (segment: DescribedSegment): void {
     const proven = this.#streams.get(segment.stream)
     if (proven != null) {
-      keep(proven, segment)
+      this.#keep(proven, segment)
     }
   }
 
@@ -107,7 +107,7 @@ export class ProvenSegments {
     )
     if (numberOf(known) < number) {
       for await (const { next } of this.walk.toward(known, number, signal)) {
-        known = keep(proven, next)
+        known = this.#keep(proven, next)
       }
     }
 
@@ -229,9 +229,17 @@ export class ProvenSegments {
     this.#claims.set(described, claim)
   }
 
+  /** @throws {HistoryMismatchError} if the nodes don't have the stream's checkpoint */
   async #streamOf ({ stream, genesisBytes }: StreamOf, signal: AbortSignal): Promise<ProvenStream> {
-    const { metadata } = this.#context
-    const bytes = this.#streams.has(stream) ? undefined : genesisBytes ?? await metadata.genesis(stream, signal)
+    const known = this.#streams.get(stream)
+    if (known != null) {
+      return known
+    }
+
+    const { metadata, options: { checkpoints } } = this.#context
+    const bytes = genesisBytes ?? await metadata.genesis(stream, signal)
+    const checkpoint = checkpoints == null || bytes == null ? undefined : await checkpoints.read(stream)
+    const remembered = checkpoint == null ? undefined : await this.walk.at(stream, checkpoint, signal)
     if (!this.#streams.has(stream)) {
       if (bytes == null) {
         throw metadata.unavailable(stream)
@@ -239,19 +247,25 @@ export class ProvenSegments {
       const first = firstSegment(Uint8Array.from(bytes))
       this.#streams.set(stream, { first, last: first, later: new BoundedMap(SEGMENTS_MAX), askedMs: -Infinity })
     }
+    if (remembered != null) {
+      this.add(remembered)
+    }
 
     return this.#streams.get(stream)!
   }
-}
 
-/** Remembers a segment, without the message that it arrived in. */
-function keep (proven: ProvenStream, segment: DescribedSegment): DescribedSegment {
-  const kept = proven.later.get(numberOf(segment)) ??
-    { ...segment, descriptorBytes: Uint8Array.from(segment.descriptorBytes) }
-  proven.later.set(numberOf(kept), kept)
-  proven.last = numberOf(kept) > numberOf(proven.last) ? kept : proven.last
+  /** Remembers a segment, without the message that it arrived in. */
+  #keep (proven: ProvenStream, segment: DescribedSegment): DescribedSegment {
+    const number = numberOf(segment)
+    const kept = proven.later.get(number) ?? { ...segment, descriptorBytes: Uint8Array.from(segment.descriptorBytes) }
+    proven.later.set(number, kept)
+    if (number > numberOf(proven.last)) {
+      proven.last = kept
+      this.#context.options.checkpoints?.write(kept.stream, { number, segment: kept.segment })
+    }
 
-  return kept
+    return kept
+  }
 }
 
 function numberOf ({ descriptor }: DescribedSegment): number {

@@ -3,7 +3,14 @@
  * at its deadline reports the error of each node that was tried.
  */
 import { withDeadline } from '../../base/deadline.js'
-import { CatenaryError, DeadlineError, NotMasterError, StreamUnavailableError } from '../../base/errors.js'
+import {
+  CatenaryError,
+  DeadlineError,
+  HistoryMismatchError,
+  NotMasterError,
+  StreamUnavailableError,
+  UnconfirmedError
+} from '../../base/errors.js'
 import { Attempts, isRetryable, isRetryableForKnownStream, retryAfterOf } from './attempts.js'
 import type { StreamId } from '../../chain/index.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
@@ -180,7 +187,7 @@ export class Router {
     makeError: () => Error,
     work: (signal: AbortSignal) => Promise<T>
   ): Promise<T> {
-    const { clock, deadlineMs, asksOnce } = this.#options
+    const { clock, deadlineMs, asksOnce, failsFast = false } = this.#options
     let failure: Error | undefined
 
     return await withDeadline(
@@ -189,7 +196,8 @@ export class Router {
       { signal, late: () => failure ?? makeError() },
       async signal =>
         await this.repeat(signal, work, err => {
-          if (asksOnce && !isKnownElsewhere(err)) {
+          const isFinal = failsFast && (err instanceof UnconfirmedError || err instanceof HistoryMismatchError)
+          if (isFinal || (asksOnce && !isKnownElsewhere(err))) {
             throw err
           }
           failure = err

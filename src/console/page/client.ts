@@ -11,5 +11,5 @@ export * from '../../client/index.js'
  * @param onInvalidData - called when a node has sent data that fails verification; reads continue with another node
  */
 export async function connect (onInvalidData: (peerId: string, error: Error) => void = () => {}): Promise<Client> {
-  return (await connectFrom(new URL('.', location.href), onInvalidData)).client
+  return (await connectFrom(new URL('.', location.href), { onInvalidData })).client
 }

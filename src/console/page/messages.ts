@@ -14,7 +14,7 @@ export const RECENT_EVENTS = 5
 export type Mark =
   /** follows from the stream's id through hashes, and a majority of the responsible nodes has confirmed it */
   | 'verified'
-  /** the hash chain is valid, and no majority has confirmed its end yet */
+  /** the hash chain is valid, but only one node vouches for it */
   | 'linked'
   /** reported by a node about itself */
   | 'reported'
@@ -65,6 +65,8 @@ export interface SegmentBox {
 export interface StreamView {
   readonly name: string
   readonly id: string
+  /** false if only one node has said that the name means this stream */
+  readonly isNameConfirmed: boolean
   readonly settings: Settings
   readonly locked: boolean
   readonly master: string | undefined
@@ -75,7 +77,8 @@ export interface StreamView {
   /** undefined until a majority has confirmed a block */
   readonly verified: {
     readonly to: number,
-    readonly seals: number,
+    /** number of the segment of the last block */
+    readonly segment: number,
     readonly nodes: number,
     readonly of: number,
     readonly atMs: number

@@ -9,7 +9,7 @@ const MARKS: Readonly<Record<Mark, { readonly sign: string, readonly means: stri
   },
   linked: {
     sign: '◇',
-    means: 'The hash chain is valid. Most of the responsible nodes have not confirmed its end yet.'
+    means: 'The hash chain is valid, but no majority has confirmed it. A single node could have made it up.'
   },
   reported: { sign: '●', means: 'Reported by each node about itself, over a connection that authenticates the node.' },
   peer: { sign: '○', means: 'Reported by one node about another.' },

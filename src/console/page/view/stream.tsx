@@ -196,25 +196,44 @@ function Summary ({ text }: { readonly text: string }): JSX.Element {
 
 /** One sentence that says how far the stream is verified, and one for each node that has sent invalid data. */
 function Verdict (
-  { stream: { verified, end }, invalid, children }: {
+  { stream: { name, isNameConfirmed, verified, end, rows }, invalid, children }: {
     readonly stream: StreamView,
     readonly invalid: State['invalid'],
     readonly children: ComponentChildren
   }
 ): JSX.Element {
+  const linked = rows.filter(({ mark }) => mark === 'linked').length
+
   return (
     <div class='verdict'>
       {invalid.map(({ peerId, reason }) => (
         <div class='banner bad' key={`${peerId} ${reason}`} role='alert'>
           <span>
             <MarkOf mark='invalid' /> <strong>Node {shortPeer(peerId)} sent invalid data.</strong>{' '}
-            {reason}. The blocks below come from other nodes.
+            {reason}. None of it is shown as verified.
           </span>
           <Command text='catenary scrub' />
         </div>
       ))}
+      {isNameConfirmed ? '' : (
+        <div class='banner warn' role='alert'>
+          <span>
+            <MarkOf mark='linked' bare /> <strong>The name is not confirmed.</strong>{' '}
+            Most nodes of the catalog don’t answer, so only one node says that {name} means this stream.
+          </span>
+        </div>
+      )}
+      {linked === 0 ? '' : (
+        <div class='banner warn' role='alert'>
+          <span>
+            <MarkOf mark='linked' bare /> <strong>No majority has confirmed {counted(linked, 'block')} below.</strong>
+            {' '}
+            The hash chain is valid, but a single node could have made it up.
+          </span>
+        </div>
+      )}
       {verified == null
-        ? (
+        ? linked > 0 ? '' : (
           <div class='banner'>
             <span>
               <MarkOf mark='linked' /> {end === 0
@@ -228,8 +247,7 @@ function Verdict (
             <span>
               <span aria-hidden='true'>◆</span>{' '}
               <strong>Verified up to height {count(verified.to - 1)}</strong>, from the stream’s id
-              {verified.seals === 0 ? '' : ` through ${counted(verified.seals, 'signed seal')}`}. {verified.nodes} of
-              {' '}
+              {verified.segment === 0 ? '' : ' through its signed seals'}. {verified.nodes} of{' '}
               {counted(verified.of, 'node')} confirmed the last block at{' '}
               {time(verified.atMs * 1000, false).slice(0, 8)}.
             </span>

@@ -11,11 +11,16 @@ import { storedKey } from './stored-key.js'
 import { throughPage } from './through-page.js'
 import { viewOnly } from './view-only.js'
 import type { NodeConnector } from '../../../client/index.js'
+import type { ClientOptions, InternalOptions } from '../../../client/options.js'
 import type { AccessEntry } from '../../../protocols/admin/service.js'
 import type { ConsoleSession } from '../../site.js'
-import type { Checkpoints } from './stream-verifier.js'
 
 const PING_MS = 60_000
+
+interface ConnectOptions extends Pick<ClientOptions, 'onInvalidData'>, Pick<InternalOptions, 'failsFast'> {
+  /** id of the only cluster to connect to @default any */
+  readonly pinned?: string | undefined
+}
 
 export interface Connected {
   readonly client: Client
@@ -26,7 +31,6 @@ export interface Connected {
   readonly user: string
   /** the user's permissions when the page was opened, if the page has another key */
   readonly userAccess: readonly AccessEntry[]
-  readonly checkpoints: Checkpoints
   readonly dashboard: string | undefined
 }
 
@@ -43,16 +47,10 @@ export class OtherClusterError extends Error {
 /**
  * Connects to the cluster with a key that never leaves this browser. The client can't change anything.
  *
- * @param onInvalidData - as for `Client`
- * @param pinned - id of the only cluster to connect to @default any
  * @throws {OtherClusterError}
  * @throws {Error} if the server of the page has no session for it
  */
-export async function connect (
-  base: URL,
-  onInvalidData: (peerId: string, error: Error) => void,
-  pinned?: string
-): Promise<Connected> {
+export async function connect (base: URL, { onInvalidData, failsFast, pinned }: ConnectOptions): Promise<Connected> {
   const newKey = await generateKeyPair('Ed25519')
   const answer = await fetch(new URL(`session?for=${peerIdFromPrivateKey(newKey).toString()}`, base))
   if (!answer.ok) {
@@ -75,7 +73,7 @@ export async function connect (
     connectionMonitor: { pingInterval: PING_MS }
   })
   const connector = viewOnly(overLibp2p(libp2p, privateKey, credential == null ? {} : { credential: credential.text }))
-  const client = new Client(connector, { peers, catalog, onInvalidData })
+  const client = new Client(connector, { peers, catalog, onInvalidData }, { checkpoints: storedCheckpoints, failsFast })
   const pool = new NodePool(systemClock, {
     isOpen: peerId => libp2p.getConnections(peerIdFromString(peerId)).length > 0,
     close: async peerId => {
@@ -90,7 +88,6 @@ export async function connect (
     cluster: catalog.cluster,
     user: credential?.user ?? client.peerId,
     userAccess: credential?.access ?? [],
-    checkpoints: storedCheckpoints,
     dashboard
   }
 }

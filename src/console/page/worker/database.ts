@@ -1,7 +1,7 @@
 /** What the browser keeps for the console's address, in IndexedDB. */
 const DATABASE = 'catenary'
-const VERSION = 2
-const STORES = ['keys', 'checkpoints'] as const
+const VERSION = 3
+const STORES = ['keys', 'segments'] as const
 
 /**
  * Makes one request to a store, and returns its result.

@@ -4,14 +4,13 @@ import { inheritedState } from '../../../cluster/catalog-snapshot.js'
 import { applyBlock, decodeState, foundCatalog, partOf } from '../../../cluster/state/catalog-state.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { decodeGenesis, hashToId, isInternalStreamName, readCommand, streamIdOf } from '../../../chain/index.js'
-import { StreamVerifier } from './stream-verifier.js'
+import { batchesOf, confirmedOrLinked, markOf } from './confirmed-or-linked.js'
 import type { CatalogCommand, AnyCatalogChange, Genesis } from '../../../chain/index.js'
 import type { Client, NodeConnector, Stream, VerifiedBatch } from '../../../client/index.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { PeerAddresses } from '../../../protocols/directory/service.js'
 import type { EventRow } from '../messages.js'
 import type { NodePool } from './node-pool.js'
-import type { Checkpoints } from './stream-verifier.js'
 
 /** number of events that are shown, of each kind */
 const EVENTS_MAX = 300
@@ -25,29 +24,33 @@ interface Sources {
   readonly connector: NodeConnector
   readonly pool: NodePool
   readonly cluster: string
-  readonly checkpoints: Checkpoints
+}
+
+/** The catalog as far as it was read. */
+interface ReadCatalog {
+  readonly stream: Stream
+  readonly state: CatalogState
+  /** the oldest first */
+  events: EventRow[]
+  /** the end that nodes had reported before the last read */
+  asOf: number
+  /** false if the state contains blocks on the word of one node */
+  isConfirmed: boolean
 }
 
 /** The commands of the catalog that took effect. Keeps what it has read while the user opens other pages. */
 export class CatalogEvents {
   readonly #sources: Sources
-  readonly #onInvalidData: (peerId: string, error: Error) => void
   /** of streams, by id */
   readonly #names = new Map<string, string>()
-  #catalog: { readonly stream: Stream, readonly verifier: StreamVerifier, readonly state: CatalogState } | undefined
-  /** the oldest first */
-  #events: EventRow[] = []
-  /** the last batch of each read that no majority has confirmed yet, by the height at which the read began */
-  readonly #unconfirmed = new Map<number, VerifiedBatch>()
+  #catalog: ReadCatalog | undefined
   readonly #bytesMax: number
-  #readAsOf = 0
   /** the height from which the catalog was read */
   from = 0
 
-  constructor (sources: Sources, onInvalidData: (peerId: string, error: Error) => void, bytesMax = CATALOG_BYTES_MAX) {
+  constructor (sources: Sources, bytesMax = CATALOG_BYTES_MAX) {
     this.#bytesMax = bytesMax
     this.#sources = sources
-    this.#onInvalidData = onInvalidData
   }
 
   /**
@@ -57,56 +60,40 @@ export class CatalogEvents {
    * @throws {NotAllowedError} without the right to observe the cluster
    */
   async read (end: number, signal: AbortSignal): Promise<readonly EventRow[]> {
-    const { stream, verifier, state } = this.#catalog ??= await this.#open(signal)
-    if (end > this.#readAsOf) {
-      const from = state.end
-      for await (const batch of stream.frames({ from, signal })) {
-        await this.#apply(batch, state)
-        this.#unconfirmed.set(from, batch)
-      }
-      this.#readAsOf = end
+    if (this.#catalog?.isConfirmed === false && await hasMajority(this.#catalog.stream, signal)) {
+      this.#catalog = undefined // the node may have lied, so its blocks are read again
     }
-    for (const [from, last] of this.#unconfirmed) {
-      // without a majority, the commands stay linked until the next call
-      if (await verifier.confirm(last, signal).then(({ isMajority }) => isMajority, () => false)) {
-        this.#unconfirmed.delete(from)
-        this.#events = this.#events.map(event =>
-          Number(event.key) >= from && Number(event.key) < last.to ? { ...event, mark: 'verified' } : event
-        )
+    const catalog = this.#catalog ??= await this.#open(signal)
+    if (end > catalog.asOf) {
+      for await (const batch of batchesOf(catalog.stream, { from: catalog.state.end, signal })) {
+        await this.#apply(batch, catalog)
       }
+      catalog.asOf = end
     }
 
-    return this.#events.toReversed()
+    return catalog.events.toReversed()
   }
 
-  async #open (signal: AbortSignal): Promise<{ stream: Stream, verifier: StreamVerifier, state: CatalogState }> {
-    const { checkpoints, client, connector, cluster } = this.#sources
+  async #open (signal: AbortSignal): Promise<ReadCatalog> {
+    const { client, cluster } = this.#sources
     const stream = await client.openStream(cluster, { signal })
-    const verifier = new StreamVerifier({
-      stream,
-      checkpoints,
-      connector,
-      onInvalidData: this.#onInvalidData,
-      peers: () => client.peers
-    })
-
-    const state = await this.#snapshot(stream, verifier, signal) ?? foundCatalog(stream.genesis!)
+    const state = await this.#snapshot(stream, signal) ?? foundCatalog(stream.genesis!)
     this.from = state.end
     partOf(state, streams).byId.forEach(({ name }, id) => this.#names.set(id, name))
 
-    return { stream, verifier, state }
+    return { stream, state, events: [], asOf: 0, isConfirmed: true }
   }
 
   /**
    * Returns the state of a large catalog at the start of its newest segment, if most nodes of that segment agree on it.
    */
-  async #snapshot (stream: Stream, verifier: StreamVerifier, signal: AbortSignal): Promise<CatalogState | undefined> {
+  async #snapshot (stream: Stream, signal: AbortSignal): Promise<CatalogState | undefined> {
     const { client, connector, pool } = this.#sources
-    const { number } = (await stream.info({ signal })).segments.at(-1)!
+    const { number, shards } = await stream.provenDescriptor(signal)
     if (number * stream.settings.segmentBytes < this.#bytesMax) {
       return undefined
     }
-    const bytes = await inheritedState(await verifier.nodesOf(number, signal), async (peerId, from) => {
+    const bytes = await inheritedState(shards.map(({ peerId }) => peerId), async (peerId, from) => {
       const peer = client.peers.find(peer => peer.peerId === peerId) ?? { peerId, addresses: [] }
       return await pool.ask(peerId, signal, async signal => await connector.catalogSnapshot(peer, { from }, signal))
     }, () => {/* the page shows which nodes don't answer */})
@@ -115,8 +102,11 @@ export class CatalogEvents {
     return bytes == null ? undefined : decodeState(bytes)
   }
 
-  async #apply (batch: VerifiedBatch, state: CatalogState): Promise<void> {
+  async #apply (batch: VerifiedBatch, catalog: ReadCatalog): Promise<void> {
     const { cluster, connector } = this.#sources
+    const { state } = catalog
+    catalog.isConfirmed &&= markOf(batch) === 'verified'
+    const mark = catalog.isConfirmed ? 'verified' : 'linked'
     for (const { height, timestamp, data } of batch.blocks()) {
       // what isn't a valid command has no effect
       const command = await readCommand(data, cluster, connector.verify).catch(() => undefined)
@@ -124,12 +114,20 @@ export class CatalogEvents {
       if (height >= state.end && applyBlock(state, { height, timestamp, command }) == null && command != null) {
         const event = eventOf(command, this.#names)
         if (event != null) {
-          this.#events.push({ ...event, key: `${height}`, timestamp, kind: 'command', mark: 'linked' })
+          catalog.events.push({ ...event, key: `${height}`, timestamp, kind: 'command', mark })
         }
       }
     }
-    this.#events = this.#events.slice(-EVENTS_MAX)
+    catalog.events = catalog.events.slice(-EVENTS_MAX)
   }
+}
+
+/** Returns true if a majority confirms the end of a stream. */
+async function hasMajority (stream: Stream, signal: AbortSignal): Promise<boolean> {
+  return await confirmedOrLinked(async trust => {
+    await stream.tail({ fresh: false, trust, signal })
+    return trust === 'majority'
+  })
 }
 
 /** The newest lines of the nodes' logs. */

@@ -34,10 +34,10 @@ export class Pages {
   #lags: Series | undefined
   readonly #lagsEndMs = new Map<string, number>()
 
-  constructor (connected: Connected, cluster: ClusterWatch, onInvalidData: (peerId: string, error: Error) => void) {
+  constructor (connected: Connected, cluster: ClusterWatch) {
     this.#connected = connected
     this.#cluster = cluster
-    this.#catalog = new CatalogEvents(connected, onInvalidData)
+    this.#catalog = new CatalogEvents(connected)
   }
 
   /** Reads for a page until the signal aborts, and sends it what has changed. */

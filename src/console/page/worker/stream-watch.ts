@@ -1,15 +1,16 @@
 /** Reads a stream for the page: its newest blocks as they arrive, or those that the user searches for. */
 import { systemClock } from '../../../base/clock.js'
-import { TrimmedError } from '../../../base/errors.js'
-import { bytesEqual } from '../../../chain/index.js'
+import { withTimeout } from '../../../base/deadline.js'
+import { StreamUnavailableError, TrimmedError } from '../../../base/errors.js'
+import { decodeSeal, parseFrame, SealReason } from '../../../chain/index.js'
+import { batchesOf, confirmedOrLinked, markOf, openStream, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import { matcher, rowOf } from './rows.js'
-import { ForeignSegmentError, StreamVerifier } from './stream-verifier.js'
 import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
-import type { Stream, StreamBlock, StreamInfo, VerifiedBatch } from '../../../client/index.js'
-import type { StreamView } from '../messages.js'
+import type { Seal } from '../../../chain/index.js'
+import type { Client, Stream, StreamBlock, StreamInfo, Trust, VerifiedBatch } from '../../../client/index.js'
+import type { Mark, StreamView } from '../messages.js'
 import type { Search } from '../view/address.js'
-import type { Connected } from './connect.js'
-import type { Confirmation } from './stream-verifier.js'
+import type { OpenedStream } from './confirmed-or-linked.js'
 
 /** number of blocks that the page shows of a search */
 const ROWS_MAX = 100
@@ -27,79 +28,76 @@ const RATE_MS = 5_000
 /** numbers of blocks that a backward search reads at a time */
 const SEARCH_BLOCKS_FIRST = 2_000
 const SEARCH_BLOCKS_MAX = 64_000
-
-/** Consecutive blocks that were read, on one hash chain. */
-interface Run {
-  readonly from: number
-  /** a majority has confirmed everything from `from` to below this height */
-  verifiedTo: number
-  last: VerifiedBatch
-  isConfirming: boolean
-  /** a majority has signed another block than the one that was read */
-  isForged: boolean
-  /** in the live tail: hashes of the last blocks of frames that aren't verified yet, by the height after them */
-  readonly hashes: Map<number, Uint8Array>
-  /** called for each batch that is read */
-  onRead: () => void
-}
+/** number of a stream's newest seals that are verified, because they are drawn */
+const SEALS_MAX = 16
+/** limit for getting them, in ms: a node may have made up a segment */
+const SEALS_MS = 10_000
 
 interface Kept {
   readonly height: number
   readonly block: StreamBlock
-  readonly run: Run
+  readonly mark: Mark
 }
 
-export interface WatchOptions extends Pick<Connected, 'checkpoints' | 'client' | 'connector'> {
+export interface WatchOptions {
+  readonly client: Client
   readonly name: string
   /** @default the live tail */
   readonly search: Search | undefined
   readonly onView: (view: StreamView) => void
   /** called with the number of blocks that a majority has confirmed since the last call */
   readonly onVerified: (blocks: number) => void
-  readonly onInvalidData: (peerId: string, error: Error) => void
 }
 
 export class StreamWatch {
   readonly #options: WatchOptions
   readonly #stream: Stream
-  readonly #verifier: StreamVerifier
   readonly #signal: AbortSignal
   readonly #isRecord: boolean
   /** the shown blocks, the newest last */
   #kept: Kept[] = []
   readonly #sample = new TailSample<Kept>()
-  /** the run that is being read */
-  #run: Run | undefined
+  /** the verified seals, by the number of their segment */
+  readonly #seals = new Map<number, Seal>()
+  #isNameConfirmed: boolean
   #info: StreamInfo | undefined
   #end = 0
   #skipped = 0
+  /** number of blocks that were verified since the last update */
+  #newlyVerified = 0
   #verified: StreamView['verified']
   #search: StreamView['search']
   /** ends of the stream at earlier times, for the rate */
   #ends: Array<{ readonly atMs: number, readonly end: number }> = []
   #isScheduled = false
 
-  private constructor (options: WatchOptions, stream: Stream, signal: AbortSignal) {
-    const { checkpoints, client, connector, onInvalidData } = options
+  private constructor (options: WatchOptions, { stream, isNameConfirmed }: OpenedStream, signal: AbortSignal) {
     this.#options = options
     this.#stream = stream
+    this.#isNameConfirmed = isNameConfirmed
     this.#signal = signal
     this.#isRecord = stream.settings.content === 'records'
-    this.#verifier = new StreamVerifier({ stream, checkpoints, connector, onInvalidData, peers: () => client.peers })
   }
 
-  /** Watches a stream until the signal aborts, or until the search is complete. */
+  /**
+   * Watches a stream until the signal aborts.
+   *
+   * @throws {HistoryMismatchError} if the stream lacks a segment that the browser has verified earlier
+   */
   static async run (options: WatchOptions, signal: AbortSignal): Promise<void> {
-    const watch = new StreamWatch(options, await options.client.openStream(options.name, { signal }), signal)
+    const watch = new StreamWatch(options, await openStream(options.client, options.name, signal), signal)
     await watch.#learn()
-    void watch.#keepLearning()
-    await (options.search == null ? watch.#follow() : watch.#find(options.search))
+    await Promise.all([
+      watch.#keepLearning(),
+      watch.#verifySeals(),
+      options.search == null ? watch.#follow() : watch.#find(options.search)
+    ])
   }
 
   async #learn (): Promise<void> {
     const [info, { end }] = await Promise.all([
       this.#stream.info({ signal: this.#signal }),
-      this.#stream.tail({ fresh: false, signal: this.#signal })
+      this.#stream.tail({ fresh: false, trust: 'node', signal: this.#signal })
     ])
     this.#info = info
     this.#end = Math.max(this.#end, end)
@@ -110,25 +108,81 @@ export class StreamWatch {
     while (!this.#signal.aborted) {
       await systemClock.delay(INFO_MS, this.#signal)
       await this.#learn().catch(() => {/* the next attempt may succeed */})
-      void this.#confirm() // nodes that were unreachable may have returned
+      await this.#confirmName()
     }
   }
 
-  async #follow (): Promise<void> {
-    for (let isBehind = true; isBehind;) {
-      isBehind = false
-      this.#run = undefined
-      this.#kept = []
-      for await (const batch of this.#stream.frames({ last: LIVE_ROWS_MAX, follow: true, signal: this.#signal })) {
-        this.#take(batch, () => true)
-        const left = batch.commitEnd - batch.to
-        if (left > BEHIND_BLOCKS && systemClock.nowMicros() - batch.frames.at(-1)!.timestamp > BEHIND_MS * 1000) {
-          this.#skipped += left
-          isBehind = true
-          break
-        }
+  /** @throws {StreamUnavailableError} if a majority has another stream for the name, which the next attempt opens */
+  async #confirmName (): Promise<void> {
+    if (this.#isNameConfirmed) {
+      return
+    }
+    const { client, name } = this.#options
+    const { stream, isNameConfirmed } = await openStream(client, name, this.#signal)
+    if (stream.id !== this.#stream.id) {
+      throw new StreamUnavailableError(name, [], [`the name means ${stream.id}, not ${this.#stream.id}`])
+    }
+    this.#isNameConfirmed = isNameConfirmed
+    this.#update()
+  }
+
+  /** Verifies the newest seals whenever nodes report another segment. */
+  async #verifySeals (): Promise<void> {
+    // this also compares the stream with what the browser remembers
+    await this.#stream.provenDescriptor(this.#signal)
+    for (let next = 0; !this.#signal.aborted; await systemClock.delay(INFO_MS, this.#signal)) {
+      const to = this.#info!.segments.at(-1)!.number + (this.#info!.locked ? 1 : 0)
+      const from = Math.max(next, to - SEALS_MAX)
+      // seals that no node has yet are drawn as linked
+      const seals = await withTimeout(
+        systemClock,
+        SEALS_MS,
+        this.#signal,
+        async signal => await this.#stream.seals(from, to, signal)
+      ).catch(() => [])
+      for (const [at, { frameBytes }] of seals.entries()) {
+        this.#seals.set(from + at, decodeSeal(parseFrame(frameBytes).data().next().value!))
+        next = from + at + 1
+        this.#update()
       }
     }
+  }
+
+  /** Follows the stream until it ends. While it has no majority, shows the newest blocks of one node. */
+  async #follow (): Promise<void> {
+    for (let hasEnded = false; !hasEnded;) {
+      try {
+        hasEnded = await this.#readTail('majority')
+      } catch (err) {
+        rethrowUnlessUnconfirmed(err)
+        await this.#readTail('node')
+        await systemClock.delay(INFO_MS, this.#signal)
+      }
+    }
+  }
+
+  /** Replaces the shown blocks with the newest ones. Returns false if it has fallen behind. */
+  async #readTail (trust: Trust): Promise<boolean> {
+    const follow = trust === 'majority'
+    const verified = new Set(this.#kept.flatMap(({ block, mark }) => mark === 'verified' ? block.token : []))
+    let isFirst = true
+    for await (
+      const batch of this.#stream.frames({ last: LIVE_ROWS_MAX, fresh: false, follow, trust, signal: this.#signal })
+    ) {
+      this.#kept = isFirst ? [] : this.#kept
+      isFirst = false
+      this.#take(batch, () => true)
+      if (!follow) {
+        this.#kept = this.#kept.map(kept => verified.has(kept.block.token) ? { ...kept, mark: 'verified' } : kept)
+      }
+      const left = batch.commitEnd - batch.to
+      if (left > BEHIND_BLOCKS && systemClock.nowMicros() - batch.frames.at(-1)!.timestamp > BEHIND_MS * 1000) {
+        this.#skipped += left
+        return false
+      }
+    }
+
+    return true
   }
 
   async #find ({ from, key, text }: Search): Promise<void> {
@@ -137,13 +191,12 @@ export class StreamWatch {
     if (from === '') {
       await this.#findBackward(isWanted)
     } else {
-      for await (const batch of this.#stream.frames({ from: positionOf(from), signal: this.#signal })) {
+      for await (const batch of batchesOf(this.#stream, { from: positionOf(from), signal: this.#signal })) {
         this.#take(batch, isWanted)
         if (this.#kept.length >= ROWS_MAX) {
           break
         }
       }
-      await this.#confirm()
     }
     this.#search = { ...this.#search, done: true }
     this.#update()
@@ -151,7 +204,9 @@ export class StreamWatch {
 
   /** Searches from the end of the stream to its start, part by part. */
   async #findBackward (isWanted: (block: StreamBlock) => boolean): Promise<void> {
-    let { end: until } = await this.#stream.tail({ signal: this.#signal })
+    let { end: until } = await confirmedOrLinked(async trust =>
+      await this.#stream.tail({ fresh: false, trust, signal: this.#signal })
+    )
     for (
       let size = SEARCH_BLOCKS_FIRST;
       until > 0 && this.#kept.length < ROWS_MAX;
@@ -160,9 +215,8 @@ export class StreamWatch {
       const from = Math.max(0, until - size)
       const newer = this.#kept
       this.#kept = []
-      this.#run = undefined
       try {
-        for await (const batch of this.#stream.frames({ from, until, signal: this.#signal })) {
+        for await (const batch of batchesOf(this.#stream, { from, until, signal: this.#signal })) {
           this.#take(batch, isWanted)
         }
       } catch (err) {
@@ -172,27 +226,19 @@ export class StreamWatch {
         until = 0 // the rest no longer exists
       }
       this.#kept = limited([...this.#kept, ...newer], ROWS_MAX)
-      await this.#confirm()
       until = Math.min(until, from)
     }
   }
 
   /** Adds the blocks of a batch that are wanted. */
   #take (batch: VerifiedBatch, isWanted: (block: StreamBlock) => boolean): void {
-    const run = this.#run ??= {
-      from: batch.from,
-      verifiedTo: 0,
-      last: batch,
-      isConfirming: false,
-      isForged: false,
-      hashes: new Map(),
-      onRead: () => {}
-    }
-    run.last = batch
-    if (this.#options.search == null) {
-      // copies, because each hash is a part of a frame of up to 1 MiB
-      batch.frames.forEach(({ end, lastHash }) => run.hashes.set(end, Uint8Array.from(lastHash)))
-      run.onRead()
+    const mark = markOf(batch)
+    if (mark === 'verified') {
+      const { from, to, number, confirmedBy, shards } = batch
+      this.#newlyVerified += to - from
+      this.#verified = to < (this.#verified?.to ?? 0)
+        ? this.#verified
+        : { to, segment: number, nodes: confirmedBy, of: shards.length, atMs: Date.now() }
     }
     this.#end = Math.max(this.#end, batch.to)
     if (this.#search != null) {
@@ -209,7 +255,7 @@ export class StreamWatch {
     const found: Kept[] = []
     for (const block of shown.blocks()) {
       if (isWanted(block)) {
-        found.push({ height: block.height, block, run })
+        found.push({ height: block.height, block, mark })
         if (this.#isForward && this.#kept.length + found.length >= ROWS_MAX) {
           break
         }
@@ -217,80 +263,11 @@ export class StreamWatch {
     }
     this.#kept = limited([...this.#kept, ...found], this.#search == null ? LIVE_ROWS_MAX : ROWS_MAX)
     this.#update()
-    void this.#confirm()
   }
 
   /** true if the search starts at a position that the user has given */
   get #isForward (): boolean {
     return (this.#options.search?.from ?? '') !== ''
-  }
-
-  /** Has the end of a run confirmed, unless that is in progress. */
-  async #confirm (run = this.#run): Promise<void> {
-    const last = run?.last
-    if (run == null || last == null || endOf(last) <= run.verifiedTo || run.isConfirming || run.isForged) {
-      return
-    }
-    run.isConfirming = true
-    try {
-      const { to, nodes, of, isMajority } = await (this.#options.search == null
-        ? this.#certify(run, last)
-        : this.#compare(last))
-      if (isMajority) {
-        this.#options.onVerified(to - Math.max(run.verifiedTo, run.from))
-        run.verifiedTo = to
-        run.hashes.forEach((_, end) => end <= to && run.hashes.delete(end))
-        this.#verified = {
-          to: Math.max(to, this.#verified?.to ?? 0),
-          seals: this.#verifier.seals,
-          nodes,
-          of,
-          atMs: Date.now()
-        }
-      }
-    } catch (err) {
-      // any other error means that nodes didn't answer: the next batch, or the next look, tries again
-      if (err instanceof ForeignSegmentError) {
-        this.#options.onInvalidData(last.node, err)
-      }
-    } finally {
-      run.isConfirming = false
-    }
-    this.#update()
-    if (run.last !== last && !this.#signal.aborted) {
-      await this.#confirm(run)
-    }
-  }
-
-  /** Has the nodes sign the end of the live tail, and compares what they have signed with what was read. */
-  async #certify (run: Run, last: VerifiedBatch): Promise<Confirmation & { readonly to: number }> {
-    const { certificate: { end, hash, signatures }, of } = await this.#verifier.certify(
-      last,
-      this.#info?.master?.peerId,
-      this.#signal
-    )
-    if (endOf(run.last) < end) {
-      await new Promise<void>(resolve => {
-        run.onRead = () => {
-          if (endOf(run.last) >= end) {
-            resolve()
-          }
-        }
-      })
-    }
-    const read = run.hashes.get(end)
-    run.isForged = read != null && !bytesEqual(read, hash)
-    if (run.isForged) {
-      this.#options.onInvalidData(last.node, new Error(`block ${end - 1}: most nodes have signed another one`))
-    }
-
-    return read == null
-      ? await this.#compare(run.last)
-      : { to: end, nodes: signatures.length, of, isMajority: !run.isForged }
-  }
-
-  async #compare (last: VerifiedBatch): Promise<Confirmation & { readonly to: number }> {
-    return { ...await this.#verifier.confirm(last, this.#signal), to: endOf(last) }
   }
 
   /** Sends the page the current state, a few times per second at most. */
@@ -302,6 +279,8 @@ export class StreamWatch {
     systemClock.after(this.#sample.isSample ? SAMPLE_MS : UPDATE_MS, () => {
       this.#isScheduled = false
       if (!this.#signal.aborted && this.#info != null) {
+        this.#options.onVerified(this.#newlyVerified)
+        this.#newlyVerified = 0
         this.#options.onView(this.#view(this.#info))
         if (this.#sample.isSample) {
           this.#update()
@@ -312,25 +291,24 @@ export class StreamWatch {
 
   #view ({ name, stream, settings, locked, master, segments }: StreamInfo): StreamView {
     const shown = this.#options.search == null ? this.#sample.next(this.#kept) : this.#kept
-    const rows = shown.map(({ block, run }) =>
-      rowOf(block, this.#isRecord, run.isForged ? 'invalid' : block.height < run.verifiedTo ? 'verified' : 'linked')
-    )
+    const rows = shown.map(({ block, mark }) => rowOf(block, this.#isRecord, mark))
 
     return {
       name,
       id: stream,
+      isNameConfirmed: this.#isNameConfirmed,
       settings,
       locked,
       master: master?.peerId,
       segments: segments.map(reported => {
-        const verified = this.#verifier.segmentAt(reported.number)
-        const { number, baseHeight, shards } = verified?.descriptor ?? reported
+        const { number, baseHeight, shards } = this.#seals.get(reported.number - 1)?.successor ?? reported
+        const reason = this.#seals.get(number)?.reason
         return {
           number,
           baseHeight,
           sealed: reported.sealed,
           nodes: shards.map(({ peerId }) => peerId),
-          seal: verified?.seal
+          seal: reason == null ? undefined : SealReason[reason]
         }
       }),
       rows: this.#isForward ? rows : rows.reverse(),
@@ -354,10 +332,6 @@ export class StreamWatch {
       ? undefined
       : (this.#end - first.end) * 1000 / (atMs - first.atMs)
   }
-}
-
-function endOf ({ frames }: VerifiedBatch): number {
-  return frames.at(-1)?.end ?? 0
 }
 
 /** Drops the oldest blocks if there are too many, or if they keep too much memory. */

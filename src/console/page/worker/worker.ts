@@ -1,17 +1,17 @@
 /** The console's client: runs in a web worker, so that verifying blocks never delays the page. */
 import '../../../base/polyfill.js'
 import { AnySignal } from '../../../base/abort.js'
-import { CatenaryError, NotAllowedError } from '../../../base/errors.js'
+import { CatenaryError, HistoryMismatchError, NotAllowedError } from '../../../base/errors.js'
 import { systemClock } from '../../../base/clock.js'
 import { decodeRecord, encodeProof, verifyProofFiles } from '../../../chain/index.js'
 import { verifySignature } from '../../../transport/signatures.js'
 import { preview } from '../value.js'
 import { counted } from '../view/format.js'
 import { ClusterWatch } from './cluster-watch.js'
+import { confirmedOrLinked, markOf, openStream } from './confirmed-or-linked.js'
 import { connect, OtherClusterError } from './connect.js'
 import { Pages } from './pages.js'
 import { detailOf } from './rows.js'
-import { StreamVerifier } from './stream-verifier.js'
 import { StreamWatch } from './stream-watch.js'
 import type { Proven } from '../../../chain/index.js'
 import type { FromWorker, FullCheck, Invalid, Lineage, ToWorker } from '../messages.js'
@@ -19,7 +19,6 @@ import type { Place } from '../view/address.js'
 import type { Connected } from './connect.js'
 
 const RETRY_MS = 2_000
-const CONFIRM_MS = 15_000
 const PROGRESS_MS = 250
 /** number of different reports of invalid data that the page shows */
 const INVALID_MAX = 50
@@ -81,7 +80,16 @@ async function fail (
   err: unknown,
   stream?: string
 ): Promise<void> {
-  postToPage({ type: 'failed', where, name, message: (err as Error).message, command: await grantFor(err, stream) })
+  const remedy = err instanceof HistoryMismatchError
+    ? '. This browser has verified that segment on an earlier visit. If you expect the change, clear its data for this address'
+    : ''
+  postToPage({
+    type: 'failed',
+    where,
+    name,
+    message: `${(err as Error).message}${remedy}`,
+    command: await grantFor(err, stream)
+  })
 }
 
 /** Errors are shown. Those that may pass are followed by another attempt. */
@@ -112,7 +120,7 @@ async function repeat (
 }
 
 async function open (base: URL, pinned: string | undefined): Promise<Session> {
-  const connected = await connect(base, onInvalidData, pinned)
+  const connected = await connect(base, { onInvalidData, pinned, failsFast: true })
   const clusterWatch = new ClusterWatch({
     ...connected,
     clock: systemClock,
@@ -124,12 +132,12 @@ async function open (base: URL, pinned: string | undefined): Promise<Session> {
     }
   })
 
-  return { ...connected, clusterWatch, pages: new Pages(connected, clusterWatch, onInvalidData) }
+  return { ...connected, clusterWatch, pages: new Pages(connected, clusterWatch) }
 }
 
 async function readStream (
   { name, search, hasAccess }: Extract<Place, { page: 'stream' }>,
-  { checkpoints, client, connector }: Connected,
+  { client }: Connected,
   signal: AbortSignal
 ): Promise<void> {
   openedStream = name
@@ -137,12 +145,9 @@ async function readStream (
     postToPage({ type: 'access', stream: name, entries: await client.access.list({ pattern: name, signal }) })
   }
   await StreamWatch.run({
-    checkpoints,
     client,
-    connector,
     name,
     search,
-    onInvalidData,
     onVerified,
     onView: view => {
       postToPage({ type: 'stream', view })
@@ -172,27 +177,18 @@ function watch (place: Place): void {
   })
 }
 
-/** Shows a block after a majority of its nodes has confirmed it. */
 async function showBlock (token: string, isWhole: boolean): Promise<void> {
   try {
-    const { checkpoints, client, connector } = await connected!
-    const stream = await client.openStream(openedStream)
+    const { client } = await connected!
+    const { stream } = await openStream(client, openedStream)
     const isRecord = stream.settings.content === 'records'
-    for await (const batch of stream.frames({ from: token, limit: 1 })) {
-      const [block] = batch.blocks()
-      if (block != null) {
-        postToPage({ type: 'block', block: detailOf(block, isRecord, 'linked', isWhole) })
-        const verifier = new StreamVerifier({
-          stream,
-          checkpoints,
-          connector,
-          onInvalidData,
-          peers: () => client.peers
-        })
-        const { isMajority } = await verifier.confirm(batch, systemClock.timeout(CONFIRM_MS))
-        postToPage({ type: 'block', block: detailOf(block, isRecord, isMajority ? 'verified' : 'linked', isWhole) })
+    await confirmedOrLinked(async trust => {
+      for await (const batch of stream.frames({ from: token, limit: 1, trust })) {
+        for (const block of batch.blocks()) {
+          postToPage({ type: 'block', block: detailOf(block, isRecord, markOf(batch), isWhole) })
+        }
       }
-    }
+    })
   } catch (err) {
     await fail('block', token, err, openedStream)
   }

@@ -3,7 +3,9 @@ import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createWebSocketStream, WebSocketServer } from 'ws'
+import { addressGroupOf } from '../base/address-group.js'
 import { systemClock } from '../base/clock.js'
+import { FairBoundedSet } from '../base/fair-bounded-set.js'
 import { RateLimiter } from '../base/rate-limiter.js'
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
@@ -11,9 +13,9 @@ import type { Duplex } from 'node:stream'
 import type { Clock } from '../base/clock.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 
-/** limit of open pipes: a page needs one for each node */
-const PIPES_MAX = 256
-/** limit of new pipes: the nodes at their other ends see them all come from this machine */
+/** limit of open pipes: a page needs one for each node. Beyond it, the address with the most loses its oldest */
+export const PIPES_MAX = 256
+/** limit of new pipes of one address: the nodes at their other ends see them all come from this machine */
 const PIPES_PER_SECOND = 50
 const CONNECT_TIMEOUT_MS = 3_000
 /** of a single WebSocket message, which the page's libp2p fills with its own, smaller ones */
@@ -22,7 +24,7 @@ const MESSAGE_BYTES_MAX = 16 * 1024 * 1024
 export class Pipes {
   readonly #nodes: () => readonly PeerAddresses[]
   readonly #server = new WebSocketServer({ noServer: true, clientTracking: false, maxPayload: MESSAGE_BYTES_MAX })
-  readonly #open = new Set<Duplex>()
+  readonly #open = new FairBoundedSet<Duplex>(PIPES_MAX, 'newest')
   readonly #limiter: RateLimiter
 
   /** @param nodes - the only ones that pipes lead to */
@@ -31,27 +33,30 @@ export class Pipes {
     this.#limiter = new RateLimiter({ clock, perSecond: PIPES_PER_SECOND, most: 2 * PIPES_PER_SECOND })
   }
 
-  /** Answers a request for a WebSocket. @param peerId - of the node; undefined if the request is rejected */
-  open (request: IncomingMessage, socket: Duplex, head: Buffer, peerId: string | undefined): void {
+  /**
+   * Answers a request for a WebSocket. Returns false if it is rejected.
+   *
+   * @param peerId - of the node; undefined if the request is to be rejected
+   */
+  open (request: IncomingMessage, socket: Duplex, head: Buffer, peerId: string | undefined): boolean {
     socket.on('error', () => {
       socket.destroy()
     })
+    const from = addressGroupOf(request.socket.remoteAddress)
     const node = this.#nodes().find(node => node.peerId === peerId)
     const status = peerId == null
       ? '403 Forbidden'
       : node == null
       ? '404 Not Found'
-      : this.#open.size >= PIPES_MAX
-      ? '503 Service Unavailable'
-      : this.#limiter.backInMs('') > 0
+      : this.#limiter.backInMs(from) > 0
       ? '429 Too Many Requests'
       : undefined
     if (status != null) {
       refuse(socket, status)
-      return
+      return false
     }
-    this.#limiter.use('')
-    this.#open.add(socket)
+    this.#limiter.use(from)
+    this.#open.add(socket, from)?.destroy()
     socket.once('close', () => {
       this.#open.delete(socket)
     })
@@ -73,12 +78,14 @@ export class Pipes {
     }, () => {
       refuse(socket, '502 Bad Gateway')
     })
+
+    return true
   }
 
   closeAll (): void {
-    this.#open.forEach(socket => {
+    for (const socket of this.#open) {
       socket.destroy()
-    })
+    }
   }
 }
 

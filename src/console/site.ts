@@ -10,7 +10,9 @@ import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
+import { systemClock } from '../base/clock.js'
 import { InvalidArgumentError } from '../base/errors.js'
+import { SilentConnections } from '../base/silent-connections.js'
 import { Pipes } from './pipes.js'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -52,8 +54,12 @@ interface ServedFile {
   zipped: Promise<Uint8Array> | undefined
 }
 
-/** a browser opens six connections for files, and one for each node */
-const CONNECTIONS_MAX = 1_024
+/** limit of connections besides WebSockets: a browser opens six */
+export const HTTP_CONNECTIONS_MAX = 1_024
+/** browsers connect a few seconds before they need to */
+const FIRST_BYTE_TIMEOUT_MS = 10_000
+/** limit from one request to the next, which includes sending the largest file over a slow link */
+const REQUEST_TIMEOUT_MS = 120_000
 /** completes the paths of requests to URLs */
 const BASE = 'http://console'
 /** The build writes the page to this folder, which is next to the folder of this module, bundled or not. */
@@ -86,22 +92,34 @@ export class ConsoleSite {
   readonly #options: SiteOptions
   readonly #server: Server
   readonly #pipes: Pipes
+  /** anyone can send a request, so it doesn't exempt a connection */
+  readonly #silent = new SilentConnections({
+    most: HTTP_CONNECTIONS_MAX,
+    firstByteMs: FIRST_BYTE_TIMEOUT_MS,
+    timeoutMs: REQUEST_TIMEOUT_MS,
+    clock: systemClock
+  })
   #files: Promise<ReadonlyMap<string, ServedFile>> | undefined
 
   constructor (options: SiteOptions) {
     this.#options = options
     this.#pipes = new Pipes(options.nodes)
     this.#server = createServer((request, response) => {
+      this.#silent.add(request.socket)
       this.#answer(request, response).catch((err: Error) => {
         response.writeHead(err instanceof InvalidArgumentError ? 400 : 503, {
           'content-type': 'text/plain; charset=utf-8'
         }).end(`${err.message}\n`)
       })
     })
-    this.#server.maxConnections = CONNECTIONS_MAX
+    this.#server.on('connection', socket => {
+      this.#silent.add(socket)
+    })
     this.#server.on('upgrade', (request: IncomingMessage, socket, head) => {
       const peerId = /^ws\/(\w+)$/.exec(this.#pathIn(request)?.pathname ?? '')?.[1]
-      this.#pipes.open(request, socket, head, this.#isFromOwnPage(request) ? peerId : undefined)
+      if (this.#pipes.open(request, socket, head, this.#isFromOwnPage(request) ? peerId : undefined)) {
+        this.#silent.delete(request.socket)
+      }
     })
   }
 

@@ -1,8 +1,8 @@
 /** Accepts connections on one address, with TLS or without: the first byte tells which. */
 import { createServer } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
-import { BoundedMap } from '../base/bounded-map.js'
 import { InvalidArgumentError } from '../base/errors.js'
+import { SilentConnections } from '../base/silent-connections.js'
 import { readCertificate } from './certificate-files.js'
 import { isLoopback } from './listener.js'
 import type { Socket } from 'node:net'
@@ -30,12 +30,6 @@ export interface AcceptorOptions {
   readonly log: Logger
 }
 
-interface Opening {
-  readonly socket: Socket
-  /** ends the limit of its time */
-  readonly disarm: () => void
-}
-
 export class Acceptor {
   readonly #options: AcceptorOptions
   readonly #server = createServer(socket => {
@@ -48,18 +42,21 @@ export class Acceptor {
     this.#opened(socket, true)
   })
   readonly #sockets = new Set<Socket>()
-  /**
-   * connections without a first byte or in their handshake, by the client's address and port. The oldest makes way, so
-   * that a flood of connections can't keep clients out
-   */
-  readonly #opening = new BoundedMap<string, Opening>(UNOPENED_MAX, ({ socket }) => {
-    socket.destroy()
-  })
+  /** connections without a first byte or in their handshake */
+  readonly #opening: SilentConnections
+  /** the TCP sockets below TLS handshakes, by the client's address and port */
+  readonly #handshakes = new Map<string, Socket>()
   #stopReloading = (): void => {}
   #closed: Promise<void> = Promise.resolve()
 
   constructor (options: AcceptorOptions) {
     this.#options = options
+    this.#opening = new SilentConnections({
+      most: UNOPENED_MAX,
+      firstByteMs: OPENING_MS,
+      timeoutMs: OPENING_MS,
+      clock: options.clock
+    })
     this.#tls.on('tlsClientError', (err, socket) => {
       options.log.trace('the TLS handshake with %s failed: %e', socket.remoteAddress, err)
     })
@@ -115,25 +112,21 @@ export class Acceptor {
   }
 
   #accept (socket: Socket): void {
-    const { certificate, clock, log, mayConnect } = this.#options
+    const { certificate, log, mayConnect } = this.#options
     if (!mayConnect()) {
       socket.destroy()
       return
     }
     const endpoint = endpointOf(socket)
-    const disarm = clock.after(OPENING_MS, () => {
-      socket.destroy()
-    })
     this.#sockets.add(socket)
-    this.#opening.set(endpoint, { socket, disarm })
+    this.#opening.add(socket)
     socket.on('error', err => {
       log.trace('the connection of %s failed: %e', socket.remoteAddress, err)
     })
     socket.once('close', () => {
-      disarm()
       this.#sockets.delete(socket)
-      if (this.#opening.peek(endpoint)?.socket === socket) {
-        this.#opening.delete(endpoint)
+      if (this.#handshakes.get(endpoint) === socket) {
+        this.#handshakes.delete(endpoint)
       }
     })
     socket.once('readable', () => {
@@ -145,6 +138,7 @@ export class Acceptor {
       if (first[0] !== HANDSHAKE) {
         this.#opened(socket, isLoopback(socket.remoteAddress ?? ''))
       } else if (certificate != null) {
+        this.#handshakes.set(endpoint, socket)
         this.#tls.emit('connection', socket)
       } else {
         log('a Kafka client at %s uses TLS, for which this node has no certificate', socket.remoteAddress)
@@ -155,8 +149,8 @@ export class Acceptor {
 
   #opened (socket: Socket, isPrivate: boolean): void {
     const endpoint = endpointOf(socket)
-    this.#opening.peek(endpoint)?.disarm()
-    this.#opening.delete(endpoint)
+    this.#opening.delete(this.#handshakes.get(endpoint) ?? socket)
+    this.#handshakes.delete(endpoint)
     this.#options.onConnection(socket, isPrivate)
   }
 }

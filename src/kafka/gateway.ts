@@ -2,7 +2,8 @@
  * Serves Kafka clients on a node, alongside libp2p. A client is a peer like any other: the gateway calls the node's own
  * services on its behalf, so that order, durability, permissions and quotas are those of every other client.
  */
-import { addWithin } from '../base/add-within.js'
+import { addressGroupOf } from '../base/address-group.js'
+import { FairBoundedSet } from '../base/fair-bounded-set.js'
 import { Acceptor } from './acceptor.js'
 import { ANONYMOUS } from './anonymous.js'
 import { Connection, versionsOf } from './connection.js'
@@ -66,7 +67,7 @@ export class KafkaGateway {
   readonly #acceptors: Acceptor[] = []
   readonly #connections = new Set<Connection>()
   /** the newest connections that had no permission when they were opened, the oldest first */
-  readonly #strangers = new Set<Connection>()
+  readonly #strangers = new FairBoundedSet<Connection>(STRANGERS_MAX, 'newest')
   readonly #handlers: ReadonlyMap<string, Handler>
   readonly #produce: Produce
   readonly #groups: Groups
@@ -198,7 +199,9 @@ export class KafkaGateway {
       this.#connections.delete(connection)
       this.#strangers.delete(connection)
     })
-    const oldest = connection.isStranger ? addWithin(this.#strangers, connection, STRANGERS_MAX) : undefined
+    const oldest = connection.isStranger
+      ? this.#strangers.add(connection, addressGroupOf(socket.remoteAddress))
+      : undefined
     if (oldest?.isStranger === true) {
       void oldest.close()
     }

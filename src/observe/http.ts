@@ -2,7 +2,9 @@
 import { createServer } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import { addWithin } from '../base/add-within.js'
+import { systemClock } from '../base/clock.js'
 import { InvalidArgumentError } from '../base/errors.js'
+import { SilentConnections } from '../base/silent-connections.js'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import type { HttpAddress } from './http-address.js'
@@ -19,7 +21,7 @@ const WAITING_MAX = 32
 /** a client has to send its request right after connecting */
 const FIRST_BYTE_TIMEOUT_MS = 1_000
 const REQUEST_TIMEOUT_MS = 5_000
-/** maximum duration of a connection including the answer, unless the request asks to wait */
+/** maximum duration of an answer, unless the request asks to wait */
 const CONNECTION_TIMEOUT_MS = 15_000
 /** maximum of `/can-stop?wait=` */
 const WAIT_S_MAX = 600
@@ -49,15 +51,20 @@ export interface HttpOptions extends HttpAddress {
  * Serves `/livez`, `/readyz`, `/can-stop` and `/metrics`.
  *
  * A probe must get its answer whatever other clients do, because Kubernetes restarts a node whose probes fail. So each
- * connection serves one request, and when there are too many, the oldest that hasn't sent its request is closed: a new
+ * connection serves one request, and when there are too many, one that hasn't sent its request is closed: a new
  * connection is never rejected.
  */
 export class HttpEndpoint {
   readonly name = 'health and metrics'
   readonly #options: HttpOptions
   readonly #server: Server
-  /** connections without a complete request, the oldest first */
-  readonly #silent = new Set<Socket>()
+  /** connections without a complete request */
+  readonly #silent = new SilentConnections({
+    most: CONNECTIONS_MAX,
+    firstByteMs: FIRST_BYTE_TIMEOUT_MS,
+    timeoutMs: CONNECTION_TIMEOUT_MS,
+    clock: systemClock
+  })
   /** connections whose client hasn't read the metrics yet, the oldest first */
   readonly #unread = new Set<Socket>()
   /** connections that wait until the node can be stopped, the oldest first */
@@ -79,6 +86,7 @@ export class HttpEndpoint {
         hangUp(request.socket) // a second request on the same connection
         return
       }
+      this.#closeAfter(request.socket, CONNECTION_TIMEOUT_MS)
       response.shouldKeepAlive = false
       this.#answer(request, response).catch((err: unknown) => {
         send(response, 500, 'text/plain; charset=utf-8', `${(err as Error).message}\n`)
@@ -127,20 +135,9 @@ export class HttpEndpoint {
   }
 
   #connected (socket: Socket): void {
-    addWithin(this.#silent, socket, CONNECTIONS_MAX)?.destroy()
-    const firstByte = setTimeout(() => {
-      // after the next poll: if this process has stalled, the request may be waiting to be read
-      setImmediate(() => {
-        if (socket.bytesRead === 0) {
-          socket.destroy()
-        }
-      })
-    }, FIRST_BYTE_TIMEOUT_MS)
-    this.#closeAfter(socket, CONNECTION_TIMEOUT_MS)
+    this.#silent.add(socket)
     socket.once('close', () => {
-      clearTimeout(firstByte)
       clearTimeout(this.#ends.get(socket))
-      this.#silent.delete(socket)
       this.#unread.delete(socket)
       this.#waiting.delete(socket)
     })

@@ -5,6 +5,8 @@
  * some (`docs/security.md`).
  */
 import { getNetConfig, isNetworkAddress } from '@libp2p/utils'
+import { addressGroupOf } from '../base/address-group.js'
+import { FairBoundedSet } from '../base/fair-bounded-set.js'
 import { RateLimiter } from '../base/rate-limiter.js'
 import { BoundedMap } from '../base/bounded-map.js'
 import { systemClock } from '../base/clock.js'
@@ -12,7 +14,6 @@ import { BusyError, DeadlineError, ProtocolError } from '../base/errors.js'
 import { RejectionLog } from '../base/rejection-log.js'
 import { PEERS_MAX } from '../chain/index.js'
 import { readable } from '../protocols/wire/network.js'
-import { FairBoundedSet } from './fair-bounded-set.js'
 import type { Connection, ConnectionGater, Libp2p, MessageStream, MultiaddrConnection, Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import type { Clock } from '../base/clock.js'
@@ -483,15 +484,5 @@ function resetFrames (ids: readonly number[]): Uint8Array {
  * its network.
  */
 function hostOf (address: MultiaddrConnection['remoteAddr']): string {
-  if (!isNetworkAddress(address)) {
-    return address.toString()
-  }
-  const { host } = getNetConfig(address)
-  if (!host.includes(':') || host.startsWith('::')) {
-    return host
-  }
-  const [before = '', after] = host.split('::')
-  const groups = before.split(':')
-
-  return `${(after == null ? groups : [...groups, '0', '0', '0', '0']).slice(0, 4).join(':')}::/64`
+  return isNetworkAddress(address) ? addressGroupOf(getNetConfig(address).host) : address.toString()
 }

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { createServer as createHttpServer, get } from 'node:http'
 import { createConnection, createServer } from 'node:net'
+import { PassThrough } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { generateKeyPair } from '@libp2p/crypto/keys'
@@ -22,9 +23,9 @@ import { CODE_MS } from '../../src/console/login.js'
 import { NodeConsole } from '../../src/console/node-console.js'
 import { CatalogEvents } from '../../src/console/page/worker/events.js'
 import { NodePool } from '../../src/console/page/worker/node-pool.js'
-import { Pipes } from '../../src/console/pipes.js'
+import { Pipes, PIPES_MAX } from '../../src/console/pipes.js'
 import { startConsole } from '../../src/console/server.js'
-import { consoleHashes } from '../../src/console/site.js'
+import { consoleHashes, HTTP_CONNECTIONS_MAX } from '../../src/console/site.js'
 import { Client, overLibp2p } from '../../src/client-over-libp2p.js'
 import { CATALOG_SEGMENT_BYTES } from '../../src/node/cluster-file.js'
 import { NodeReadService } from '../../src/node/services/read-service.js'
@@ -210,6 +211,56 @@ describe('the console', () => {
       site.close()
       node.close()
     }
+  })
+
+  it("closes only a stranger's own connections when it has opened too many", async function () {
+    if (process.platform !== 'linux') {
+      return this.skip() // other systems have one loopback address
+    }
+    const { port } = new URL(server.url)
+    const sockets: Socket[] = []
+    const open = async (localAddress: string): Promise<Socket> => {
+      const socket = createConnection({ host: '127.0.0.1', port: Number(port), localAddress }).on('error', () => {})
+      sockets.push(socket)
+      await once(socket, 'connect')
+      return socket
+    }
+
+    try {
+      const visitor = await open('127.0.0.3')
+      const closed = once((await open('127.0.0.2')).resume(), 'close')
+      while (sockets.length <= HTTP_CONNECTIONS_MAX) {
+        await open('127.0.0.2')
+      }
+      expect(await status('', { connection: 'close' })).to.equal(200)
+      await closed
+      visitor.write(`GET / HTTP/1.1\r\nhost: localhost:${port}\r\n\r\n`)
+      expect(String((await once(visitor, 'data'))[0])).to.match(/^HTTP/)
+    } finally {
+      sockets.forEach(socket => socket.destroy())
+    }
+  })
+
+  it("closes only a stranger's own pipes when it has opened too many, and limits only its own rate", () => {
+    const clock = new ManualClock()
+    const pipes = new Pipes(() => [{ peerId: 'node', addresses: [] }], clock)
+    const open = (remoteAddress: string): PassThrough | undefined => {
+      const socket = new PassThrough()
+      return pipes.open({ socket: { remoteAddress } } as IncomingMessage, socket, Buffer.of(), 'node')
+        ? socket
+        : undefined
+    }
+
+    const sockets = [open('visitor')]
+    while (sockets.length < PIPES_MAX) {
+      sockets.push(open(`2001:db8:0:${sockets.length % 3}::${sockets.length}`))
+    }
+    while (open('2001:db8:0:1::1') != null) {
+      // uses up the rate of this network
+    }
+    expect(open('another visitor')?.destroyed).to.equal(false)
+    expect(sockets.slice(0, 2).map(socket => socket?.destroyed)).to.deep.equal([false, true])
+    pipes.closeAll()
   })
 
   it('serves the small files whose hashes the command prints', async () => {

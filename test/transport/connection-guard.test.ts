@@ -6,7 +6,7 @@ import { createLibp2p } from 'libp2p'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { RejectionLog } from '../../src/base/rejection-log.js'
-import { FairBoundedSet } from '../../src/transport/fair-bounded-set.js'
+import { FairBoundedSet } from '../../src/base/fair-bounded-set.js'
 import {
   ConnectionGuard,
   PEER_STREAMS_MAX,

@@ -171,6 +171,7 @@ describe("the console's page", () => {
     } as PipelineRow
     const ill = {
       lastCopies: 1,
+      invalidAnswers: 1,
       missingSegments: 2,
       syncSeconds: 1,
       refused: 3,
@@ -214,6 +215,7 @@ describe("the console's page", () => {
     ]
     expect(found.map(({ title, runbook }) => [title, runbook])).to.deep.equal([
       ['Node …a has committed blocks that the other nodes have lost.', 'CatenaryBlocksLost'],
+      ['Node …a has received invalid data within the last hour.', 'CatenaryInvalidData'],
       ['Node …a lacks 2 segments.', 'CatenarySegmentsMissing'],
       ['Node …a has a slow disk.', 'CatenaryDiskSlow'],
       ['Node …a has rejected 3 appends within five minutes.', 'CatenaryAppendsRefused'],

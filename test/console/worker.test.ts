@@ -53,6 +53,7 @@ describe("the console's worker", () => {
         catenary_copies_total: [9, 9, 0, 0, 2, 2],
         catenary_copied_bytes_total: [1, 1, 0, 0, 2_000, 2_000],
         catenary_sync_seconds: [0.25, 2, 2, 0.25, 2, 2],
+        catenary_invalid_data_total: [0, 0.2, 0, 0, 0, 0],
         catenary_busy_total: [0, 0, 1, 0, 0, 0],
         'catenary_members:no': [1, 0, 0, 0, 1, 1],
         catenary_room_bytes: [9, 8, 7, 6, 5, 4]
@@ -62,6 +63,7 @@ describe("the console's worker", () => {
       scrubbing: undefined,
       syncSeconds: 2,
       refused: 5,
+      invalidAnswers: 1,
       awayMs: 10_000,
       fullInMs: undefined
     })

@@ -140,6 +140,7 @@ export function problemsOfNode (
     fullInMs = Infinity,
     syncSeconds = 0,
     refused = 0,
+    invalidAnswers = 0,
     missingSegments = 0,
     lastCopies = 0,
     erasureSeconds = 0
@@ -165,6 +166,13 @@ export function problemsOfNode (
       'CatenaryBlocksLost',
       'has committed blocks that the other nodes have lost',
       `It keeps them in ${counted(lastCopies, 'segment')}, but readers don’t get them.`
+    ),
+    ...found(
+      invalidAnswers > 0,
+      true,
+      'CatenaryInvalidData',
+      'has received invalid data within the last hour',
+      'It has read from other nodes instead. Its log on the page Events names the sender.'
     ),
     ...found(
       missingSegments > 0,

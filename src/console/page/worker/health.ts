@@ -18,6 +18,8 @@ export interface Health {
   readonly syncSeconds: number
   /** appends that were rejected within the last minutes */
   readonly refused: number
+  /** answers of other nodes within the last hour that failed verification */
+  readonly invalidAnswers: number
   readonly missingSegments: number
   readonly lastCopies: number
   readonly erasureSeconds: number
@@ -66,6 +68,7 @@ export function healthOf ({ values, everyMs }: Series): Health {
     fullInMs: trendMs < TREND_MS_MIN || used <= 0 ? undefined : room.at(-1)! / used * trendMs,
     syncSeconds: syncs.length < SYNC_INTERVALS_MIN ? 0 : syncs[syncs.length >> 1]!,
     refused: Math.round(grown('busy_total', RECENT_MS)),
+    invalidAnswers: Math.round(grown('invalid_data_total', Infinity)),
     missingSegments: last('missing_segments'),
     lastCopies: last('last_copies'),
     erasureSeconds: last('erasures_oldest_seconds'),

@@ -442,7 +442,7 @@ describe('the console', () => {
     await drop('forged.json', proof.replace(/"end": ?\d/, '$&1'))
     await browser.textWith('forged.json is invalid:')
 
-    const stopForging = forge(orders.id)
+    const stopForging = forge(cluster, orders.id)
     await browser.open(`${server.url}#/stream/orders?from=0`)
     const text = await browser.textWith(/sent invalid data[^]*100 blocks found/).finally(stopForging)
     expect(text).to.match(/✖ 1 invalid[^]*Node node-\d sent invalid data/).and.contain('"order":0,')
@@ -667,17 +667,17 @@ async function sessionOf (server: ConsoleServer, holder: string): Promise<Consol
 }
 
 /**
- * Makes the next node that is asked for a stream's first blocks omit some, and compute all hashes again. Returns a
- * function that undoes this.
+ * Makes the next node that a client asks for a stream's first blocks change them, and compute all hashes again.
+ * Returns a function that undoes this.
  */
-function forge (stream: string): () => void {
+function forge ({ file }: LocalCluster, stream: string): () => void {
   const { prototype } = NodeReadService
   const read = Reflect.get(prototype, 'read')
-  const asked: NodeReadService[] = []
+  let liar: NodeReadService | undefined
   prototype.read = async function* (request, peer, signal) {
     const isLiar = request.stream === stream && request.from.type === 'height' && request.from.height === 0 &&
-      asked.push(this) === 1
-    const forger = new Forger('', { edit: 'omit', disguise: 'kept' })
+      file.nodes.every(({ peerId }) => peerId !== peer) && (liar ??= this) === this
+    const forger = new Forger('', { edit: 'change', disguise: 'kept' })
     for await (const event of read.call(this, request, peer, signal)) {
       yield isLiar ? forger.forge(event) : event
     }

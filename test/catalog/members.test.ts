@@ -215,6 +215,25 @@ describe('the members of a cluster, in its catalog', () => {
     expect([[...removed.keys()], [...forgotten]]).to.deep.equal([[ALICE], [ALICE]])
   })
 
+  it('are forgotten by their former name or by part of their peer id, also after a snapshot', () => {
+    const forget = (node: string): string | undefined =>
+      apply(state, signed(OPERATOR, { nodeForgotten: { peerId: node } }))[0]?.message
+    const join = (peerId: string): CatalogCommand =>
+      signed(OPERATOR, { nodeAdmitted: { peerId, ...told(FOLDER, 'left', 'pod') } })
+    apply(state, join(ALICE))
+    expect(forget('pod')).to.equal('pod is still a node of the cluster: remove it first')
+    apply(state, join(BOB), remove(BOB, ALICE, 0), join(STRANGER), remove(STRANGER, BOB, 0))
+    const part = partOf(state, members)
+    expect(members.decode(members.encode(part)).formerNames).to.deep.equal(new Map([[ALICE, 'pod'], [BOB, 'pod']]))
+
+    expect(forget('pod')).to.equal(`2 removed nodes were called pod: give a peer id, such as ${ALICE}`)
+    expect(forget(ALICE.slice(-6))).to.equal(undefined)
+    expect([...part.forgotten]).to.deep.equal([ALICE])
+    expect(forget('pod')).to.equal(undefined)
+    expect([...part.forgotten]).to.deep.equal([ALICE, BOB])
+    expect(forget('other')).to.equal('other is not a removed node of this cluster, or was forgotten already')
+  })
+
   it('leave after a drain that was not canceled, and no ticket admits them again', () => {
     expect(apply(state, drain(OPERATOR, NODE))[0]).to.be.instanceOf(InvalidArgumentError).with.property('message').that
       .includes('no other node')

@@ -623,6 +623,9 @@ describe('the command line', () => {
     expect(nodes[0]).to.deep.include({ running: false, segments: 2, bytes: 300, damaged: 0, indexesMade: 1 })
     const { peerId } = shell.cluster.nodes[0]!
     expect((await shell.run(`scrub --node ${peerId}`)).stdout).to.contain(peerId)
+    expect(JSON.parse((await shell.run(`scrub --json --node ${peerId.slice(-6)}`)).stdout)).to.deep.equal({
+      nodes: nodes.filter(node => 'peerId' in node && node.peerId === peerId)
+    })
     expect((await shell.run('scrub --node nobody')).code).to.equal(1)
   })
 

@@ -4077,6 +4077,7 @@ export interface MembersPart {
   changedAt: bigint
   removedAt: bigint[]
   forgotten: string[]
+  formerNames: string[]
 }
 
 export namespace MembersPart {
@@ -4129,6 +4130,13 @@ export namespace MembersPart {
           }
         }
 
+        if (obj.formerNames != null && obj.formerNames.length > 0) {
+          for (const value of obj.formerNames) {
+            w.uint32(58)
+            w.string(value)
+          }
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -4139,7 +4147,8 @@ export namespace MembersPart {
           tickets: [],
           changedAt: 0n,
           removedAt: [],
-          forgotten: []
+          forgotten: [],
+          formerNames: []
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -4194,6 +4203,14 @@ export namespace MembersPart {
               }
 
               obj.forgotten.push(reader.string())
+              break
+            }
+            case 7: {
+              if (opts.limits?.formerNames != null && obj.formerNames.length === opts.limits.formerNames) {
+                throw new MaxLengthError('Decode error - repeated field "formerNames" had too many elements')
+              }
+
+              obj.formerNames.push(reader.string())
               break
             }
             default: {

@@ -125,15 +125,16 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       })
     }),
     defineCommand('forget <id>', "confirm that a removed node's data directory was deleted", {
-      options: cli => cli.positional('id', { type: 'string', demandOption: true, describe: "the node's peer id" }),
+      options: withNode,
       run: ({ id }) => {
-        if (!isPeerId(id)) {
-          throw new UsageError(`<id>: invalid peer id ${id}: give all of it; catenary stream erasures shows it`)
-        }
+        checkNodeArgument(id, '<id>')
 
         return async ({ client, terminal, output }) => {
           await client.cluster.forget(id, { signal: terminal.interrupt })
-          await output.result({ node: id, forgotten: true }, `statements about erased data no longer name ${id}`)
+          await output.result(
+            { node: id, forgotten: true },
+            `statements about erased data no longer name the removed node ${id}`
+          )
         }
       }
     })

@@ -356,10 +356,11 @@ export class Cluster {
   /**
    * Confirms that the data directory of a removed node was deleted. Until then, statements about erased data name it.
    *
-   * @throws {InvalidArgumentError} if the node wasn't removed; {@link NotAllowedError}
+   * @param node - its peer id, or the name that it had
+   * @throws {InvalidArgumentError} if the node wasn't removed, or if several had this name; {@link NotAllowedError}
    */
-  async forget (peerId: string, options: CallOptions = {}): Promise<void> {
-    await this.#catalog.command({ nodeForgotten: { peerId } }, CLUSTER_OPTIONS.forget.of(options).signal)
+  async forget (node: string, options: CallOptions = {}): Promise<void> {
+    await this.#catalog.command({ nodeForgotten: { peerId: node } }, CLUSTER_OPTIONS.forget.of(options).signal)
   }
 
   async #checkWithout (peerId: string, { force, acceptLoss, signal }: RemoveOptions): Promise<void> {

@@ -6,6 +6,7 @@ import {
   UnknownSegmentError
 } from '../../base/errors.js'
 import { BoundedMap } from '../../base/bounded-map.js'
+import { nodesCalled } from '../../chain/index.js'
 import { scrubNode } from './scrub.js'
 import type { SegmentId, StreamId } from '../../chain/index.js'
 import type { NodeStatus, ScrubProgress } from '../../protocols/admin/service.js'
@@ -77,9 +78,9 @@ export class NodeReports {
   /** Verifies the sealed segments on the nodes' disks, on all nodes concurrently. */
   async scrub ({ nodes, onProgress, signal }: ScrubOptions): Promise<ScrubReport[]> {
     return await this.#context.calls.run(signal, async signal => {
-      const isMeant = (node: string, { peerId }: NodeReport): boolean => node === peerId || node === this.nameOf(peerId)
-      const known = (await this.once(signal)).filter(report => nodes?.some(node => isMeant(node, report)) ?? true)
-      const missing = nodes?.find(node => !known.some(report => isMeant(node, report)))
+      const all = (await this.once(signal)).map(report => ({ ...report, name: this.nameOf(report.peerId) }))
+      const known = nodes == null ? all : [...new Set(nodes.flatMap(node => nodesCalled(all, node)))]
+      const missing = nodes?.find(node => nodesCalled(all, node).length === 0)
       if (missing != null) {
         throw new ClusterUnavailableError(`scrub ${missing}`, [missing], [`${missing} is not known`])
       }

@@ -12,6 +12,7 @@ import {
   NODE_NAME_LENGTH_MAX,
   NODE_NAME_WORDS,
   NODE_ZONE_BYTES_MAX,
+  nodesCalled,
   PEERS_MAX,
   toHex,
   toSafeInteger
@@ -70,6 +71,8 @@ export interface MembersState {
   readonly members: Map<string, MemberRecord>
   /** heights of removals, by peer id */
   readonly removed: Map<string, Height>
+  /** the names of removed nodes until they are forgotten, by peer id */
+  readonly formerNames: Map<string, string>
   /** removed nodes whose data directories were deleted, as an operator has confirmed */
   readonly forgotten: Set<string>
   /** by the peer id of their key */
@@ -98,6 +101,7 @@ export const members: CatalogModule<MembersState> = {
       })
     ),
     removed: new Map(),
+    formerNames: new Map(),
     forgotten: new Set(),
     tickets: new Map(founding?.joinKey == null ? [] : [[founding.joinKey, { key: founding.joinKey, ...JOIN_SECRET }]]),
     changedAt: 0
@@ -161,12 +165,13 @@ export const members: CatalogModule<MembersState> = {
         }
         part.changedAt = standing.height + 1
         part.removed.delete(peerId)
+        part.formerNames.delete(peerId)
         part.forgotten.delete(peerId)
         if (ticket != null) {
           part.tickets.set(ticket.key, { ...ticket, uses: ticket.uses - 1 })
         }
-        if (ticket != null && part.members.delete(ticket.replaces)) {
-          part.removed.set(ticket.replaces, standing.height)
+        if (replaced != null) {
+          remove(part, replaced, standing.height)
         }
       }
     },
@@ -283,23 +288,16 @@ export const members: CatalogModule<MembersState> = {
       }
 
       return () => {
-        part.members.delete(peerId)
-        part.removed.set(peerId, standing.height)
+        remove(part, member, standing.height)
         part.changedAt = standing.height + 1
       }
     },
 
-    nodeForgotten: (part, { peerId }, standing) => {
-      const wrong = checkOperator(standing)
-      if (wrong != null || !part.removed.has(peerId)) {
-        return wrong ?? new InvalidArgumentError(
-          part.members.has(peerId)
-            ? `${peerId} is still a node of the cluster: remove it first`
-            : `${peerId} was never a node of this cluster`
-        )
-      }
+    nodeForgotten: (part, { peerId: node }, standing) => {
+      const peerId = checkOperator(standing) ?? findRemoved(part, node)
 
-      return () => {
+      return peerId instanceof Error ? peerId : () => {
+        part.formerNames.delete(peerId)
         part.forgotten.add(peerId)
       }
     },
@@ -349,7 +347,7 @@ export const members: CatalogModule<MembersState> = {
     }
   },
 
-  encode: ({ members, removed, forgotten, tickets, changedAt }) => PbMembersPart.encode({
+  encode: ({ members, removed, formerNames, forgotten, tickets, changedAt }) => PbMembersPart.encode({
     members: sorted([...members].map(([peerId, member]) => [peerId, {
       ...member,
       incarnation: fromHex(member.incarnation),
@@ -361,13 +359,14 @@ export const members: CatalogModule<MembersState> = {
     }])),
     removed: [...removed.keys()].sort(),
     removedAt: [...removed].sort(([a], [b]) => a < b ? -1 : 1).map(([, height]) => BigInt(height)),
+    formerNames: [...removed.keys()].sort().map(peerId => formerNames.get(peerId) ?? ''),
     forgotten: [...forgotten].sort(),
     tickets: sorted(tickets).map(({ until, ...ticket }) => ({ ...ticket, until: BigInt(until) })),
     changedAt: BigInt(changedAt)
   }),
 
   decode: bytes => {
-    const { members, removed, removedAt, forgotten, tickets, changedAt } = PbMembersPart.decode(bytes)
+    const { members, removed, removedAt, formerNames, forgotten, tickets, changedAt } = PbMembersPart.decode(bytes)
     if (members.some(({ number }) => number === 0)) {
       throw new InvalidArgumentError('it was written by an earlier build of Catenary, whose nodes had no names')
     }
@@ -382,6 +381,7 @@ export const members: CatalogModule<MembersState> = {
         ...(replacedBy === '' ? {} : { replacedBy })
       }])),
       removed: new Map(removed.map((peerId, index) => [peerId, toSafeInteger(removedAt[index] ?? 0n, 'removed at')])),
+      formerNames: new Map(formerNames.flatMap((name, index) => name === '' ? [] : [[removed[index]!, name]])),
       forgotten: new Set(forgotten),
       tickets: new Map(
         tickets.map(({ until, ...ticket }) => [ticket.key, { ...ticket, until: toSafeInteger(until, 'until') }])
@@ -394,6 +394,32 @@ export const members: CatalogModule<MembersState> = {
 /** Returns the member with this name. */
 export function memberNamed ({ members }: MembersState, name: string): MemberRecord | undefined {
   return [...members.values()].find(member => member.name === name)
+}
+
+/** Ends a membership. A node that was taken over is remembered under the name that its successor has. */
+function remove (part: MembersState, { peerId, name, replacedBy = '' }: MemberRecord, height: Height): void {
+  part.members.delete(peerId)
+  part.removed.set(peerId, height)
+  part.formerNames.set(peerId, part.members.get(replacedBy)?.name ?? name)
+}
+
+/** Returns the peer id of the removed node that a text names, as `nodesCalled` resolves it. */
+function findRemoved (part: MembersState, node: string): string | InvalidArgumentError {
+  if (part.removed.has(node)) {
+    return node
+  }
+  const found = nodesCalled([...part.formerNames].map(([peerId, name]) => ({ peerId, name })), node)
+  if (found.length === 1) {
+    return found[0]!.peerId
+  }
+
+  return new InvalidArgumentError(
+    found.length > 1
+      ? `${found.length} removed nodes were called ${node}: give a peer id, such as ${found[0]!.peerId}`
+      : nodesCalled([...part.members.values()], node).length > 0
+      ? `${node} is still a node of the cluster: remove it first`
+      : `${node} is not a removed node of this cluster, or was forgotten already`
+  )
 }
 
 function defaultName (number: number): string {

@@ -393,7 +393,12 @@ export class ShardWorld {
       segments,
       sealHistory,
       access: { check: async () => {} },
-      catalog: { byName: () => undefined, byStream: () => undefined, listsOf: () => undefined },
+      catalog: {
+        byName: () => undefined,
+        byStream: () => undefined,
+        listsOf: () => undefined,
+        removedAt: () => undefined
+      },
       members: {
         has: () => true,
         all: () => this.members.map(member => ({ ...member, addresses: [] })),

@@ -106,6 +106,11 @@ describe('a node that joins under the name of a member', () => {
 
     expect(await listed()).to.deep.equal(['1 ann -', '2 bob left', '3 node-3 -'])
     expect(await count(await client.openStream('orders'), peerId)).to.equal(BLOCKS)
+    await eventually('no sealed segment is listed on the removed node', async () => {
+      const { segments } = await (await client.openStream('orders')).info()
+      return segments.every(({ shards }) => shards.length <= 3 && shards.every(shard => shard.peerId !== lost))
+    })
+    await client.cluster.forget('bob')
     await eventually(
       'its log has the names',
       () => log.some(({ node, message }) => node === 'bob' && message.startsWith(`took over from ${lost}`))

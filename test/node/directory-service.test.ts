@@ -7,6 +7,7 @@ import { NodeDirectoryService } from '../../src/node/services/directory-service.
 import type { CatalogActor, NamedStream } from '../../src/cluster/catalog.js'
 import type { ShardManager } from '../../src/actors/lifecycle/shard-manager.js'
 import type { LookupKey } from '../../src/protocols/directory/service.js'
+import type { NodeDirectoryServiceOptions } from '../../src/node/services/directory-service.js'
 import type { SegmentList } from '../../src/actors/archive/segment-list.js'
 
 const ORDERS = { stream: 'the id of orders', name: 'orders' } as unknown as NamedStream
@@ -21,10 +22,11 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
     named = []
     committed = []
     catchUps = 0
-    const catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'listsOf'> = {
+    const catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'listsOf' | 'removedAt'> = {
       byName: name => named.find(stream => stream.name === name),
       byStream: id => named.find(({ stream }) => stream === id),
-      listsOf: () => undefined
+      listsOf: () => undefined,
+      removedAt: () => undefined
     }
     const catchUp = async (): Promise<void> => {
       catchUps++
@@ -83,4 +85,42 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
     expect(await failure({ stream: ORDERS.stream }, 'a node')).to.be.instanceOf(StreamUnavailableError)
     expect(catchUps).to.equal(0)
   })
+})
+
+describe('a node that has copied only the first segment of a stream from removed nodes', () => {
+  const shard = (peerId: string): object => ({ peerId, incarnation: '', zone: '' })
+  const first = { segment: hashToId(new Uint8Array(32)), number: 0, shards: [shard('old')], replication: 1 }
+
+  for (
+    const [what, announced] of [
+      ['has a later segment', { tail: { number: 1 }, locked: false, peers: [] }],
+      ['was locked', { tail: { number: 0 }, locked: true, peers: [] }]
+    ] as const
+  ) {
+    it(`lists that segment as sealed and on members, if the stream ${what}`, async () => {
+      const service = new NodeDirectoryService({
+        access: { check: async () => {} },
+        shards: { isLocked: () => false, owner: () => undefined },
+        segments: { has: () => true, of: () => [first], descriptorBytesOf: async () => undefined },
+        catalog: {
+          byStream: () => ORDERS,
+          listsOf: () => undefined,
+          removedAt: (peer: string) => peer === 'old' ? 7 : undefined
+        },
+        members: { all: () => [shard('new')] },
+        addressesOf: () => [],
+        directory: { local: () => announced }
+      } as unknown as NodeDirectoryServiceOptions)
+      const { segments, peers } = await service.lookup(
+        { key: { stream: ORDERS.stream }, fromNumber: 0, limit: 9 },
+        'a client'
+      )
+
+      expect(segments.map(({ sealed, shards }) => ({ sealed, shards }))).to.deep.equal([{
+        sealed: true,
+        shards: [shard('new')]
+      }])
+      expect(peers).to.deep.equal([{ peerId: 'new', addresses: [] }])
+    })
+  }
 })

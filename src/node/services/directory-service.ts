@@ -46,7 +46,7 @@ export interface NodeDirectoryServiceOptions {
   readonly shards: Pick<ShardManager, 'isLocked' | 'owner' | 'readable'>
   readonly segments: SegmentList
   readonly sealHistory: Pick<SealHistory, 'list'>
-  readonly catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'listsOf'>
+  readonly catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'listsOf' | 'removedAt'>
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
     catchUp(): Promise<void>
@@ -212,7 +212,7 @@ export class NodeDirectoryService implements DirectoryService {
 
   async #answer (stream: StreamId, { key, fromNumber, limit }: LookupRequest): Promise<LookupAnswer> {
     const { shards, segments, catalog, addressesOf, directory } = this.#options
-    const members = this.#options.members.all()
+    const members = { all: this.#options.members.all(), isRemoved: (peer: string) => catalog.removedAt(peer) != null }
     const membersAsOf = this.#options.members.asOf
     const list = segments.of(stream)
     const last = list.at(-1)!
@@ -227,6 +227,7 @@ export class NodeDirectoryService implements DirectoryService {
     // a stream that has moved on without this node is only known from other nodes' announcements
     const told = owner == null && !locked ? directory.local({ key: { stream }, limit: 1 }) : undefined
     const newer = told != null && told.tail.number > last.number ? told : undefined
+    const isLastSealed = locked || newer != null || told?.locked === true
     const peers = new Map<string, PeerAddresses>()
     for (const { peerId } of [...chosen, last].flatMap(segment => holding(segment, members))) {
       peers.set(peerId, { peerId, addresses: addressesOf(peerId) })
@@ -240,7 +241,7 @@ export class NodeDirectoryService implements DirectoryService {
       name: named?.name ?? '',
       genesisBytes: named?.genesisBytes ?? new Uint8Array(0),
       segments: await Promise.all(chosen.map(async segment => ({
-        ...info(segment, segment !== last || locked, members),
+        ...info(segment, segment !== last || isLastSealed, members),
         ...(segment === last && fromNumber != null ? { bytes: await this.#usedBytes(last.segment) } : {})
       }))),
       tail: info(last, locked, members),
@@ -273,15 +274,23 @@ export class NodeDirectoryService implements DirectoryService {
   }
 }
 
-function info (listed: ListedSegment, sealed: boolean, members: readonly PlacementMember[]): SegmentInfo {
+interface KnownMembers {
+  readonly all: readonly PlacementMember[]
+  readonly isRemoved: (peer: string) => boolean
+}
+
+function info (listed: ListedSegment, sealed: boolean, members: KnownMembers): SegmentInfo {
   const { segment, number, baseHeight, baseTimestamp, shards } = listed
 
   return { segment, number, baseHeight, baseTimestamp, shards: sealed ? holding(listed, members) : shards, sealed }
 }
 
-/** Returns the nodes that may have a sealed segment: its shards, and the nodes that replace missing ones. */
-function holding (listed: ListedSegment, members: readonly PlacementMember[]): Shard[] {
-  const { shards } = listed
+/**
+ * Returns the nodes that may have a sealed segment: its shards that weren't removed, and the nodes that replace missing
+ * ones. A shard that isn't a known member comes last, because it may have joined only now.
+ */
+function holding (listed: ListedSegment, { all: members, isRemoved }: KnownMembers): Shard[] {
+  const shards = listed.shards.filter(({ peerId }) => !isRemoved(peerId))
   const others = holdersOf(listed, members).filter(({ peerId }) => shards.every(shard => shard.peerId !== peerId))
   if (others.length === 0) {
     return [...shards]

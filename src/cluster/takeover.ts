@@ -23,6 +23,7 @@ export interface TakeoverOptions {
   /** peer id of this node */
   readonly self: string
   readonly catalog: Pick<CatalogActor, 'state'>
+  readonly peers: { isUp(peerId: string): boolean }
   readonly repairer: { readonly missing: { readonly soon: number } }
   /** the node's own client */
   readonly client: { readonly cluster: { remove(peerId: string, options: { signal: AbortSignal }): Promise<void> } }
@@ -63,7 +64,7 @@ export class Takeover extends Job {
   }
 
   protected async run (signal: AbortSignal): Promise<void> {
-    const { repairer, client, clock, log } = this.#options
+    const { peers, repairer, client, clock, log } = this.#options
     const predecessors = this.#predecessors
     if (predecessors.length === 0 || clock.nowMs() < this.#retryAtMs) {
       return
@@ -74,7 +75,8 @@ export class Takeover extends Job {
       return
     }
 
-    for (const { peerId } of predecessors) {
+    // a member that has returned is about to cancel the takeover, but may hand its segments over before it has done so
+    for (const { peerId } of predecessors.filter(({ peerId }) => !peers.isUp(peerId))) {
       try {
         await client.cluster.remove(peerId, { signal })
         log('took over from %s, and removed it from the cluster', peerId)

@@ -154,9 +154,7 @@ export class HttpEndpoint {
   }
 
   /** Waits until the node can be stopped, as long as the query allows, and returns the remaining reasons against it. */
-  async #untilStoppable (socket: Socket, query: URLSearchParams): Promise<readonly string[]> {
-    const waitMs = waitMsOf(query)
-    const reserve = query.get('reserve') !== 'false'
+  async #untilStoppable (socket: Socket, { waitMs, reserve }: StopQuery): Promise<readonly string[]> {
     if (waitMs > 0) {
       addWithin(this.#waiting, socket, WAITING_MAX)?.destroy()
       this.#closeAfter(socket, waitMs + CONNECTION_TIMEOUT_MS)
@@ -188,9 +186,20 @@ export class HttpEndpoint {
       case '/readyz':
         sendHealth(request, response, await this.#options.unready())
         return
-      case '/can-stop':
-        sendHealth(request, response, await this.#untilStoppable(request.socket, new URLSearchParams(query)))
+      case '/can-stop': {
+        const check = parseStopQuery(new URLSearchParams(query))
+        if (check == null) {
+          send(
+            response,
+            400,
+            'text/plain; charset=utf-8',
+            'Invalid query: use wait=SECONDS, and reserve=true or false\n'
+          )
+        } else {
+          sendHealth(request, response, await this.#untilStoppable(request.socket, check))
+        }
         return
+      }
       case '/metrics': {
         const { contentType, text } = await this.#options.metrics.read(request.headers.accept)
         // the other answers fit into the system's buffers, however many there are at a time
@@ -227,11 +236,21 @@ function hangUp (socket: Socket): void {
   socket.destroy()
 }
 
-/** Returns the value of `wait=SECONDS` in a query, in ms. */
-function waitMsOf (query: URLSearchParams): number {
-  const seconds = Number(query.get('wait'))
+interface StopQuery {
+  readonly waitMs: number
+  readonly reserve: boolean
+}
 
-  return seconds > 0 ? Math.min(seconds, WAIT_S_MAX) * 1000 : 0
+/**
+ * Parses the query of `/can-stop`; undefined if it is invalid. A typo must not go unnoticed: a monitor that reserves by
+ * mistake keeps all other nodes from stopping.
+ */
+function parseStopQuery (query: URLSearchParams): StopQuery | undefined {
+  const { wait = '0', reserve = 'true', ...unknown } = Object.fromEntries(query)
+
+  return Number(wait) >= 0 && ['true', 'false'].includes(reserve) && Object.keys(unknown).length === 0
+    ? { waitMs: Math.min(Number(wait), WAIT_S_MAX) * 1000, reserve: reserve === 'true' }
+    : undefined
 }
 
 /** Sends the status for probes, and the reasons for people and programs. */

@@ -74,6 +74,12 @@ describe('health and metrics over HTTP', () => {
     expect(await waiting, 'once nothing speaks against it').to.include({ status: 200 })
   })
 
+  it('reject a query that would reserve the right to stop, or not wait, by mistake', async () => {
+    for (const query of ['reserve=0', 'reserve=False', 'reserved=false', 'wait=60s', 'wait=-1']) {
+      expect(await get(`/can-stop?${query}`), query).to.include({ status: 400 })
+    }
+  })
+
   describe('under load from clients that misbehave', () => {
     const sockets: Socket[] = []
     const open = async (sends = ''): Promise<Socket> => {

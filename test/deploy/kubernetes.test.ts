@@ -197,13 +197,20 @@ describe('the chart (where Helm is installed)', () => {
       [{ console: { host: 'console.example' } }, /without console.enabled/],
       [{ etcd: { secretName: 'etcd' } }, /without etcd.url/],
       [{ external: { native: true }, announce: 'a.example:4001' }, /Use only one of them/],
-      [{ external: { native: true, type: 'LoadBalancer' } }, /needs a name of its own/]
+      [{ external: { native: true, type: 'LoadBalancer' } }, /needs a name of its own/],
+      [{ kafka: { enabled: true }, external: { kafka: true, native: true, firstNativePort: 30902 } }, /ports overlap/]
     ] as const
   ) {
     it(`rejects the values ${JSON.stringify(values)}`, () => {
       expect(() => rendered(values, 'catenary')).to.throw(message)
     })
   }
+
+  it("rejects a release's name that Kubernetes doesn't accept for a Service or a StatefulSet", () => {
+    for (const name of ['1st', 'orders.eu', 'a'.repeat(53)]) {
+      expect(() => rendered({}, name), name).to.throw(/must start with a letter/)
+    }
+  })
 
   it("applies the values for scheduling and security to all pods, and selects only the nodes' pods", () => {
     const common = {

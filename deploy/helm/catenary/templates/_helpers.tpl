@@ -109,6 +109,10 @@ install -m 600 /secret/key /private/key
 {{/* Fails for combinations of values that can't work. */}}
 {{- define "catenary.validate" -}}
 {{- $external := .Values.external }}
+{{- /* The name becomes that of Services, and part of a label of at most 63 characters that ends in a hash. */}}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" .Release.Name) }}
+{{- fail "The release's name must start with a letter, and have at most 52 letters, digits and dashes. Choose another one" }}
+{{- end }}
 {{- if and (or $external.kafka .Values.kafka.secretName) (not .Values.kafka.enabled) }}
 {{- fail "external.kafka and kafka.secretName have no effect without kafka.enabled. Set it, too" }}
 {{- end }}
@@ -120,6 +124,12 @@ install -m 600 /secret/key /private/key
 {{- end }}
 {{- if and $external.native .Values.announce }}
 {{- fail "external.native and announce both set the address that nodes announce. Use only one of them" }}
+{{- end }}
+{{- if and $external.kafka $external.native (eq $external.type "NodePort") }}
+{{- $distance := sub $external.firstKafkaPort $external.firstNativePort }}
+{{- if lt (max $distance (sub 0 $distance)) (int64 .Values.replicas) }}
+{{- fail "The pods' ports overlap. Set external.firstKafkaPort and external.firstNativePort at least `replicas` apart" }}
+{{- end }}
 {{- end }}
 {{- if and (or $external.kafka $external.native) (eq $external.type "LoadBalancer") }}
 {{- if not (contains "$(POD_NAME)" $external.host) }}

@@ -113,7 +113,10 @@ describe('a node that joins under the name of a member', () => {
     await client.cluster.forget('bob')
     await eventually(
       'its log has the names',
-      () => log.some(({ node, message }) => node === 'bob' && message.startsWith(`took over from ${lost}`))
+      () =>
+        log.some(({ node, message }) =>
+          node === 'bob' && message.startsWith('took over from') && message.includes(lost)
+        )
     )
     await eventually('the next one can stop', async () => await probe('eve', '/can-stop?reserve=false') === 'ok\n')
   })

@@ -21,7 +21,9 @@ const UNITS: Readonly<Record<string, number>> = {
 export function parseSize (text: string): number {
   const [, digits, unit] = /^\s*(\d+(?:\.\d+)?)\s*([a-z]*)\s*$/i.exec(text) ?? []
   const factor = UNITS[unit?.toLowerCase() ?? '']
-  const bytes = Number(digits) * (factor ?? Number.NaN)
+  const exact = Number(digits) * (factor ?? Number.NaN)
+  // 8.2 times a million isn't a whole number in floating point, but half a byte is a mistake
+  const bytes = factor === 1 ? exact : Math.round(exact)
   if (!Number.isSafeInteger(bytes)) {
     throw new UsageError(`invalid size ${text}: expected one such as 64MiB`)
   }

@@ -5,6 +5,10 @@ import { formatSize, formatTime, parseSize } from '../../src/cli/sizes.js'
 import { UsageError } from '../../src/cli/usage-error.js'
 
 describe('values on the command line', () => {
+  it('are rounded to whole bytes if they have a unit', () => {
+    expect(['8.2MB', '1.1KiB', '0.29GB'].map(parseSize)).to.deep.equal([8_200_000, 1126, 290_000_000])
+  })
+
   it('are sizes with units of both kinds', () => {
     expect(['64MiB', '1.5 GB', '4096', '1k', '64kib', '10 b', '1TiB'].map(parseSize)).to.deep.equal([
       64 * 1024 ** 2,

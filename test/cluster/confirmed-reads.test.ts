@@ -2,7 +2,7 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { UnconfirmedError } from '../../src/base/errors.js'
+import { NotAllowedError, UnconfirmedError } from '../../src/base/errors.js'
 import { fillFrame, parseFrame } from '../../src/chain/index.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from './eventually.js'
@@ -94,6 +94,15 @@ describe('confirmed reads', () => {
     expect(metrics.match(/^catenary_invalid_data_total.*/gm)).to.deep.equal([
       `catenary_invalid_data_total{sender="${liar}"} 1`
     ])
+  })
+
+  it('refuse a proof to a client that may only append, without retries', async () => {
+    await operator.createStream('inbox', { segmentBytes: 64 * KIB })
+    const client = await cluster.connect()
+    await operator.access.grant({ subject: client.peerId, rights: ['append'], streams: 'inbox' })
+    const stream = await client.openStream('inbox')
+
+    expect(await failureOf(stream.prove(await stream.append('mine')))).to.be.instanceOf(NotAllowedError)
   })
 
   // last, because it stops nodes

@@ -5,6 +5,7 @@ import {
   concat,
   encodeProofBlock,
   firstKeptBy,
+  majority,
   verifyAnchor,
   verifyCertificate,
   verifyProof
@@ -13,6 +14,7 @@ import {
   BlockNotFoundError,
   InvalidCertificateError,
   InvalidProofError,
+  NotAllowedError,
   StreamLockedError,
   TooLargeError,
   TrimmedError
@@ -52,6 +54,7 @@ export class Prover {
    * @throws {InvalidCertificateError} and other errors of `verifyProof`, if the given receipt is invalid, or that of
    *   every node that has one
    * @throws {BlockNotFoundError} if the first block doesn't exist
+   * @throws {NotAllowedError} without the permission to read
    * @throws {TooLargeError} if the blocks have too much data for one proof
    * @throws {StreamUnavailableError} if no node has the required data
    */
@@ -166,8 +169,9 @@ export class Prover {
     const errors = [...failures.values()]
     // a later segment proves that the block exists
     const notFound = end === Infinity ? errors.find(err => err instanceof BlockNotFoundError) : undefined
-    throw notFound ?? (errors.every(isInvalidData) ? errors[0] : undefined) ??
-      metadata.unavailable(stream, failures, errors[0])
+    const refusals = errors.filter(err => err instanceof NotAllowedError)
+    throw notFound ?? (refusals.length >= majority(shards.length) ? refusals[0] : undefined) ??
+      (errors.every(isInvalidData) ? errors[0] : undefined) ?? metadata.unavailable(stream, failures, errors[0])
   }
 
   /** Returns the master of the stream's last segment; undefined if the stream is locked, which needs none. */

@@ -1,7 +1,7 @@
 /**
- * Proofs as files (`docs/formats.md`): JSON with a single valid encoding and a checksum at the end. A reader can
- * therefore re-encode the content and compare: every changed byte is detected, either because the proof no longer holds
- * or, for changes without meaning (a space, the order of fields), because the encoding differs.
+ * Proofs as files (`docs/formats.md`): JSON with a single valid encoding, apart from white space, and a checksum at the
+ * end. A reader can therefore re-encode the content and compare: every other change is detected, either because the
+ * proof no longer holds or, for changes without meaning (the order of fields), because the encoding differs.
  */
 import { InvalidProofError } from '../base/errors.js'
 import { concat, fromBase64, fromText, toBase64, toText } from './bytes.js'
@@ -23,6 +23,7 @@ const CHECKSUM_LINE = '  "sha256": '
 const FILE_END = '\n}\n'
 const CLOSING_BRACE = 0x7d
 const LINE_FEED = 0x0a
+const CARRIAGE_RETURN = 0x0d
 
 export interface VerifyFileOptions extends VerifyProofOptions {
   /** of the stream's first segments, for proofs without seals: see `decodeSeals` */
@@ -119,7 +120,7 @@ export function decodeProof (bytes: Uint8Array): Proof {
 }
 
 /**
- * Verifies the proof in a file, then that every byte of the file is unchanged.
+ * Verifies the proof in a file, then that nothing but the white space of the file was changed.
  *
  * @throws {InvalidProofError} and the errors of `verifyProof`
  */
@@ -198,7 +199,7 @@ async function* filesIn (
     tail = bytes.subarray(Math.max(ended, bytes.length - FILE_END.length + 1))
   }
 
-  if (restBytes > 0 || count === 0) {
+  if (count === 0 || !rest.every(bytes => bytes.every(isWhiteSpace))) {
     yield concat(rest)
   }
 }
@@ -206,7 +207,7 @@ async function* filesIn (
 /** Returns the position after the next end of a proof that begins at `from` or later; -1 if there is none. */
 function nextEnd (bytes: Uint8Array, from: number): number {
   for (let at = bytes.indexOf(CLOSING_BRACE, from); at !== -1; at = bytes.indexOf(CLOSING_BRACE, at + 1)) {
-    if (bytes[at - 1] === LINE_FEED && bytes[at + 1] === LINE_FEED) {
+    if (bytes[at - 1] === LINE_FEED && (bytes[at + 1] === LINE_FEED || bytes[at + 1] === CARRIAGE_RETURN)) {
       return at + 2
     }
   }
@@ -219,19 +220,26 @@ function sealsBefore (seals: readonly CertifiedSeal[], segment: SegmentId): Cert
   return seals.slice(0, 1 + seals.findIndex(({ certificate }) => hashToId(certificate.hash) === segment))
 }
 
-/** Checks that a file is identical to a new encoding of its contents. */
+/** Checks that a file is a new encoding of its contents, apart from white space, which editors and mail change. */
 function checkWritten (bytes: Uint8Array, written: Uint8Array): void {
   const checksumAt = written.length - checksum(new Uint8Array(HASH_BYTES)).length
-  const length = Math.max(bytes.length, written.length)
-  for (let at = 0; at < length; at++) {
-    if (bytes[at] !== written[at]) {
+  for (let at = 0, writtenAt = 0; at < bytes.length || writtenAt < written.length;) {
+    if (isWhiteSpace(bytes[at])) {
+      at++
+    } else if (isWhiteSpace(written[writtenAt])) {
+      writtenAt++
+    } else if (bytes[at++] !== written[writtenAt++]) {
       throw new InvalidProofError(
-        at < checksumAt
-          ? `byte ${at} of the file is not as it would be written`
+        writtenAt <= checksumAt
+          ? `byte ${at - 1} of the file is not as it would be written`
           : 'the checksum is not that of the file'
       )
     }
   }
+}
+
+function isWhiteSpace (byte: number | undefined): boolean {
+  return byte === 0x20 || byte === 0x09 || byte === LINE_FEED || byte === CARRIAGE_RETURN
 }
 
 function parseProof (bytes: Uint8Array): Proof {

@@ -1,7 +1,7 @@
 /** Records on the command line: how lines are converted to records, and how records are printed. */
 import { isUtf8 } from 'node:buffer'
 import { InvalidArgumentError } from '../base/errors.js'
-import { encodeRecord } from '../chain/index.js'
+import { decodeRecord, encodeRecord } from '../chain/index.js'
 import { textOption } from './arguments.js'
 import { UsageError } from './usage-error.js'
 import type { Settings } from '../chain/index.js'
@@ -120,16 +120,16 @@ export function parseFormat (format: string): Part {
 }
 
 /** Returns the part of a block that is printed by default. */
-export function valueOf (block: StreamBlock, isRecord: boolean): Uint8Array {
-  return isRecord ? block.record().value ?? Buffer.alloc(0) : block.data
+export function valueOf ({ data }: Pick<StreamBlock, 'data'>, isRecord: boolean): Uint8Array {
+  return isRecord ? decodeRecord(data).value ?? Buffer.alloc(0) : data
 }
 
 /** Returns a block's content for JSON output; bytes that aren't text are base64. */
-export function contentOf (block: StreamBlock, isRecord: boolean): object {
+export function contentOf (block: Pick<StreamBlock, 'data'>, isRecord: boolean): object {
   if (!isRecord) {
     return textOf('data', block.data)
   }
-  const { key, headers, value, time } = block.record()
+  const { key, headers, value, time } = decodeRecord(block.data)
 
   return {
     ...time == null ? {} : { recordTime: time },

@@ -275,7 +275,7 @@ describe("a proof's file", () => {
       const value = file[at]!
       const others = [value ^ 0x20, value === 0x41 ? 0x42 : 0x41, 0x20, 0]
       for (const changed of [value ^ 1, others[at % others.length]!]) {
-        if (changed === value) {
+        if (changed === value || (changed === 0x20 && value === 0x0a)) {
           continue
         }
         file[at] = changed
@@ -294,6 +294,27 @@ describe("a proof's file", () => {
     expect(await verifyProofFile(file, verify)).to.have.property('end', 3)
   })
 
+  it('is accepted with other white space, alone and side by side', async () => {
+    const stream = await threeSegments()
+    const [file, next] = [await stream.proof(6, 7), await stream.proof(7, 8)].map(proof =>
+      Buffer.from(encodeProof(proof)).toString()
+    ) as [string, string]
+    const rangesOf = async (text: string): Promise<number[][]> => {
+      const ranges: number[][] = []
+      for await (const { from, to } of verifyProofFiles([Buffer.from(text)], verifySignature)) {
+        ranges.push([from, to])
+      }
+      return ranges
+    }
+
+    for (
+      const text of [file.trimEnd(), ` ${file}\n\n`, JSON.stringify(JSON.parse(file)), file.replaceAll('  ', '\t')]
+    ) {
+      expect(await rangesOf(text)).to.deep.equal([[6, 7]])
+    }
+    expect(await rangesOf((file + next).replaceAll('\n', '\r\n'))).to.deep.equal([[6, 7], [7, 8]])
+  })
+
   it('is rejected if something is encoded differently, missing or added', async () => {
     const file = Buffer.from(encodeProof(await (await threeSegments()).proof(6, 8))).toString()
     const changed = async (change: (text: string) => string): Promise<string> => {
@@ -303,14 +324,10 @@ describe("a proof's file", () => {
       return err.message
     }
 
-    expect(await changed(text => `${text}\n`)).to.match(/as it would be written|checksum/)
-    expect(await changed(text => ` ${text}`)).to.match(/byte 0 .* as it would be written/)
-    expect(await changed(text => text.slice(0, -1))).to.match(/checksum/)
     expect(await changed(text => text.replace('"version": 3', '"version": 3.0'))).to.match(/as it would be written/)
     expect(await changed(text => text.replace('"version": 3', '"version": 4'))).to.match(/version 4 is not 3/)
     expect(await changed(text => text.replace('{\n', '{\n  "more": 1,\n'))).to.match(/as it would be written/)
     expect(await changed(text => text.replace('{\n', '{\n  "version": 3,\n'))).to.match(/as it would be written/)
-    expect(await changed(text => JSON.stringify(JSON.parse(text)))).to.match(/as it would be written/)
     expect(await changed(text => text.replace('"seals": [', '"seals": {'))).to.match(/not JSON/)
     expect(await changed(text => text.replace(/"seals": \[.*?\n {2}\]/s, '"seals": 3'))).to.match(
       /seals of the file is not a list/
@@ -385,7 +402,7 @@ describe('several consecutive proofs', () => {
       /it is of stream b\S+, and goes on with b/
     )
     expect(await refusalOf(first, second.subarray(0, -3))).to.contain('not JSON')
-    expect(await refusalOf(first, Buffer.from(' '))).to.contain('not JSON')
+    expect(await refusalOf(first, Buffer.from(' x'))).to.contain('not JSON')
     expect(await refusalOf()).to.contain('not JSON')
     expect(await refusalOf(Buffer.alloc(PROOF_FILE_BYTES_MAX), Buffer.alloc(1))).to.contain(
       'there is no end of a proof'

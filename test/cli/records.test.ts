@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -40,6 +40,28 @@ describe('catenary with a stream of records', () => {
     const token = (await shell.run('read users --format %t')).stdout.trim()
     expect((await shell.run(`fetch ${token}`)).stdout).to.equal('London')
     expect(JSON.parse((await shell.run(`fetch ${token} --json`)).stdout)).to.include({ key: 'ada', value: 'London' })
+  })
+
+  it('shows the record of a proof without control characters, and saves its value', async () => {
+    shell.cwd = await mkdtemp(join(tmpdir(), 'catenary-records-'))
+    try {
+      await writeFile(join(shell.cwd, 'user'), 'ada:\u009b2JLondon\n')
+      await shell.run('append users user --proof r.json --key-separator : --header source=import')
+      const { code, stdout } = await shell.run('verify-proof r.json --out value')
+
+      expect([code, stdout.split('\n').find(line => line.startsWith(' '))!.trim()]).to.deep.equal([
+        0,
+        '{"key":"ada","headers":[{"name":"source","value":"import"}],"value":"\\u{9b}2JLondon"}'
+      ])
+      expect(await readFile(join(shell.cwd, 'value'), 'utf8')).to.equal('\u009b2JLondon')
+      expect(JSON.parse((await shell.run('verify-proof r.json --json')).stdout)).to.have.nested.property(
+        'blocks[0].key',
+        'ada'
+      )
+      expect((await shell.run('verify-proof r.json --out r.json')).stderr).to.contain('it is also the input')
+    } finally {
+      await rm(shell.cwd, { recursive: true })
+    }
   })
 
   it('proves lines that were appended as records, in the form in which they were stored', async () => {

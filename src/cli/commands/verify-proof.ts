@@ -1,15 +1,15 @@
-import { readFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { decodeSeals, hashToId, verifyProofFiles } from '../../chain/index.js'
-import { InvalidProofError } from '../../base/errors.js'
+import { InvalidArgumentError, InvalidProofError } from '../../base/errors.js'
 import { verifySignature } from '../../transport/signatures.js'
 import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { DataCheck } from '../data-check.js'
-import { findSources } from '../input.js'
-import { parseHeader, recordMaker, recordOptions } from '../records.js'
+import { checkTarget, findSources } from '../input.js'
+import { contentOf, parseHeader, recordMaker, recordOptions, valueOf } from '../records.js'
 import { formatCount, formatTime } from '../sizes.js'
-import type { Proven } from '../../chain/index.js'
+import type { Proven, ProvenBlock } from '../../chain/index.js'
 import type { RecordOptions } from '../records.js'
 import type { Output, Terminal } from '../terminal.js'
 
@@ -22,6 +22,7 @@ export const command = defineCommand(
         .positional('file', { type: 'string', demandOption: true, describe: 'file of the proof' })
         .option('stream', textOption('stream', 'expected id of the stream; without it, only consistency is checked'))
         .option('seals', { type: 'string', describe: 'file of seals, if the proof was made with --seals' })
+        .option('out', textOption('out', 'file to save the data of the one proven block to; of a record, its value'))
         .option('data', {
           type: 'string',
           array: true,
@@ -38,8 +39,18 @@ export const command = defineCommand(
           default: 0
         })
         .options(recordOptions),
-    runLocally: ({ file, stream, seals, data, skipLines: skip, keySeparator, header, tombstones }) => {
-      const options = { file, stream, seals, data, skip, keySeparator, headers: header.map(parseHeader), tombstones }
+    runLocally: ({ file, stream, seals, out, data, skipLines: skip, keySeparator, header, tombstones }) => {
+      const options = {
+        file,
+        stream,
+        seals,
+        out,
+        data,
+        skip,
+        keySeparator,
+        headers: header.map(parseHeader),
+        tombstones
+      }
       return async ({ terminal, output }) => {
         await checkProofFile(options, terminal, output)
       }
@@ -53,6 +64,8 @@ interface VerifyProofArguments extends RecordOptions {
   readonly stream?: string
   /** file with the seals of earlier segments */
   readonly seals?: string
+  /** file to save the proven block's value to */
+  readonly out?: string
   /** files whose data must match the blocks, as `append` read them */
   readonly data?: readonly string[]
   /** lines or records that `append` skipped at the start */
@@ -61,13 +74,20 @@ interface VerifyProofArguments extends RecordOptions {
 
 /** maximum number of blocks that are listed */
 const SHOWN_MAX = 10
+/** maximum number of characters of a block's content that are printed, unless the output is JSON */
+const CONTENT_LENGTH_MAX = 1_000
 
 /** Verifies the file of a proof, without a cluster. @throws {InvalidProofError} and others, naming the invalid part */
 async function checkProofFile (options: VerifyProofArguments, terminal: Terminal, output: Output): Promise<void> {
-  const { file, stream, data = [], skip } = options
+  const { file, stream, out, data = [], skip } = options
   const [source] = await findSources([file], terminal)
   const sources = await findSources(data, terminal)
   const seals = options.seals == null ? undefined : decodeSeals(await readFile(resolve(terminal.cwd, options.seals)))
+  if (out != null) {
+    await checkTarget(out, resolve(terminal.cwd, out), [source!, ...sources])
+  }
+  /** the first blocks, whose content is shown */
+  const first: ProvenBlock[] = []
   let check: DataCheck | undefined
   const shown: Array<
     { readonly token: string, readonly height: number, readonly timestamp: number, readonly bytes: number }
@@ -97,6 +117,9 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
         if (output.isJson || shown.length < SHOWN_MAX) {
           shown.push({ token, height, timestamp, bytes: data.length })
         }
+        if (first.length < SHOWN_MAX) {
+          first.push(block)
+        }
         lastHeight = height
         count++
       }
@@ -112,6 +135,16 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
     throw new InvalidProofError(`the blocks do not match ${data.join(' ')}: ${misfit}${how}`)
   }
 
+  const isRecord = proven!.content === 'records'
+  if (out != null) {
+    if (count !== 1) {
+      throw new InvalidArgumentError(
+        `--out saves one block, and ${file} proves ${count}. Compare them with --data instead`
+      )
+    }
+    await writeFile(resolve(terminal.cwd, out), valueOf(first[0]!, isRecord))
+  }
+  const contents = first.map(block => contentOf(block, isRecord))
   const { name, isStreamConfirmed, segment, number, epoch, end, hash, signers, shardCount } = proven!
   await output.result(
     {
@@ -126,7 +159,7 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
       signers,
       shards: shardCount,
       proofs,
-      blocks: shown
+      blocks: shown.map((block, index) => ({ ...block, ...contents[index] }))
     },
     [
       `${file} is ${isStreamConfirmed ? 'valid' : 'consistent'}: ${formatCount(count, 'block')} of ${
@@ -141,12 +174,24 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
         ? [`data      ${data.join(' ')} matches${skip > 0 ? `, except for the first ${skip} skipped` : ''}`]
         : [],
       `stream    ${proven!.stream}`,
-      ...shown.map(({ token, height, timestamp, bytes }) =>
-        `block     height ${height}, ${formatTime(timestamp)}, ${bytes} bytes, ${token}`
-      ),
+      ...shown.slice(0, SHOWN_MAX).flatMap(({ token, height, timestamp, bytes }, index) => [
+        `block     height ${height}, ${formatTime(timestamp)}, ${bytes} bytes, ${token}`,
+        `          ${printable(contents[index]!)}`
+      ]),
+      ...out == null ? [] : [`saved     ${out}`],
       ...count > shown.length ? [`          and ${count - shown.length} more, up to height ${lastHeight}`] : [],
       `committed below height ${end}, in epoch ${epoch} of segment ${number}`,
       ...signers.map(signer => `signed by ${signer}`)
     ].join('\n')
   )
+}
+
+/** Formats a block's content in one line. A proof comes from others, so it must not control the terminal. */
+function printable (content: object): string {
+  const text = JSON.stringify(content).replaceAll(
+    /[\p{Cc}\p{Cf}]/gu,
+    character => `\\u{${character.codePointAt(0)!.toString(16)}}`
+  )
+
+  return text.length > CONTENT_LENGTH_MAX ? `${text.slice(0, CONTENT_LENGTH_MAX)}… (--json prints all of it)` : text
 }

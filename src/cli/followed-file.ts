@@ -227,36 +227,48 @@ async function nextFile (
   if (current != null && current.ino === inode) {
     return undefined
   }
-  const rotated = (await rotatedFiles(path)).find(file =>
-    file.size > 0 && file.inode !== inode && file.modifiedMs > modifiedMs
+  const files = await rotatedFiles(path)
+  // `worker-2.log` may belong to another program: it counts only if the file that was read has got such a name, too
+  const own = files.find(file => file.inode === inode)
+  const rotated = files.find(file =>
+    file.size > 0 && file.inode !== inode && file.modifiedMs > modifiedMs &&
+    (own == null ? !file.isAmbiguous : patternOf(file.path) === patternOf(own.path))
   )
 
   return rotated?.path ?? (current != null && current.size > 0 ? path : undefined)
+}
+
+/** Returns what the names of one kind of rotation have in common. */
+function patternOf (path: string): string {
+  return basename(path).replaceAll(/\d{4,}/g, 'D').replaceAll(/\d+/g, 'N')
+}
+
+interface RotatedFile {
+  readonly path: string
+  readonly inode: number
+  readonly size: number
+  readonly modifiedMs: number
+  /** it has a number, not a date, in its stem, like the logs of several instances of a program */
+  readonly isAmbiguous: boolean
 }
 
 /**
  * Rotated files that aren't compressed, the oldest first. They are named as the file, with a number or a date at the
  * end or before the extension: `app.log.1`, `app.log-20270131`, `app-2027-01-31.log`.
  */
-async function rotatedFiles (
-  path: string
-): Promise<Array<{ path: string, inode: number, size: number, modifiedMs: number }>> {
+async function rotatedFiles (path: string): Promise<RotatedFile[]> {
   const [folder, extension] = [dirname(path), extname(path)]
   const stem = basename(path, extension)
-  const names = (await unlessMissing(readdir(folder)) ?? []).filter(name => {
+  const names = (await unlessMissing(readdir(folder)) ?? []).flatMap(name => {
     const rest = name.startsWith(stem) ? name.slice(stem.length) : ''
-    return /^[._-]\d[\d._T-]*$/.test(
-      rest.startsWith(extension)
-        ? rest.slice(extension.length)
-        : rest.endsWith(extension)
-        ? rest.slice(0, -extension.length)
-        : rest
-    )
+    const isAtEnd = extension !== '' && rest.startsWith(extension)
+    const mark = isAtEnd ? rest.slice(extension.length) : rest.endsWith(extension) ? basename(rest, extension) : rest
+    return /^[._-]\d[\d._T-]*$/.test(mark) ? [{ name, isAmbiguous: !isAtEnd && !/\d{4}.?\d\d.?\d\d/.test(mark) }] : []
   })
-  const files = await Promise.all(names.map(async name => {
+  const files = await Promise.all(names.map(async ({ name, isAmbiguous }) => {
     const found = await unlessMissing(stat(join(folder, name)))
     return found?.isFile() === true
-      ? [{ path: join(folder, name), inode: found.ino, size: found.size, modifiedMs: found.mtimeMs }]
+      ? [{ path: join(folder, name), inode: found.ino, size: found.size, modifiedMs: found.mtimeMs, isAmbiguous }]
       : []
   }))
 

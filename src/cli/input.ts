@@ -1,9 +1,10 @@
 /** Reads the input of `append`: files in order, or standard input, split into blocks. */
 import { fstatSync } from 'node:fs'
 import { access, constants, open, stat } from 'node:fs/promises'
-import { dirname, resolve } from 'node:path'
+import { dirname, extname, resolve } from 'node:path'
 import { pipe } from 'it-pipe'
 import { onAbort } from '../base/abort.js'
+import { systemClock } from '../base/clock.js'
 import { toLines, toRecords } from '../client/index.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import type { Readable } from 'node:stream'
@@ -11,6 +12,8 @@ import type { Terminal } from './terminal.js'
 
 const CHUNK_BYTES = 256 * 1024
 const NEWLINE = 0x0a
+/** a log file that was changed within this time, in ms, is probably still being written */
+const GROWING_MS = 60_000
 
 /** A file or standard input, before it is read. */
 export interface Source {
@@ -19,6 +22,8 @@ export interface Source {
   readonly bytes: number | undefined
   /** true if the same command can read it again, unlike a pipe */
   readonly isRepeatable: boolean
+  /** true for a file named `.log` that has just been changed: its last line may be half written */
+  readonly isGrowingLog?: boolean
   /** identifies the file, whatever its name is */
   readonly identity: string | undefined
   open(): Promise<Readable>
@@ -34,6 +39,8 @@ export interface InputOptions {
   /** maximum size of a block */
   readonly blockBytesMax: number
   readonly interrupt: AbortSignal
+  /** if given, the unfinished last line of a growing log is left out, and reported by this function */
+  readonly onUnfinished?: (source: Source) => void
 }
 
 /** A line or record of the input. */
@@ -84,6 +91,8 @@ async function findFile (name: string, path: string): Promise<Source> {
       bytes: found.isFile() ? found.size : undefined,
       isRepeatable: found.isFile(),
       identity: identityOf(found),
+      isGrowingLog: found.isFile() && extname(path) === '.log' &&
+        systemClock.nowMicros() / 1000 - found.mtimeMs < GROWING_MS,
       open: async () => {
         try {
           return (await open(path)).createReadStream({ highWaterMark: CHUNK_BYTES })
@@ -179,7 +188,7 @@ export class BlockInput {
       const cut = binary
         ? toRecords(blockBytesMax, { skip, onSkipped })
         : toLines(blockBytesMax, { skip, crlf, onSkipped })
-      for await (const blocks of pipe(this.#chunksOf(source), cut)) {
+      for await (const blocks of pipe(this.#finishedPartOf(source), cut)) {
         begun.count += blocks.length
         this.taken += blocks.length
         yield blocks
@@ -205,6 +214,28 @@ export class BlockInput {
     }
 
     return undefined
+  }
+
+  async *#finishedPartOf (source: Source): AsyncGenerator<Uint8Array, void, undefined> {
+    const { binary, blockBytesMax, onUnfinished } = this.#options
+    if (binary || onUnfinished == null || source.isGrowingLog !== true) {
+      yield* this.#chunksOf(source)
+      return
+    }
+    let rest: Uint8Array = new Uint8Array(0)
+    for await (const chunk of this.#chunksOf(source)) {
+      const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk])
+      const end = bytes.lastIndexOf(NEWLINE) + 1
+      // a line that is too long is passed on, to be rejected
+      const passed = bytes.length - end > blockBytesMax ? bytes.length : end
+      rest = bytes.subarray(passed)
+      if (passed > 0) {
+        yield bytes.subarray(0, passed)
+      }
+    }
+    if (rest.length > 0) {
+      onUnfinished(source)
+    }
   }
 
   async *#chunksOf (source: Source): AsyncGenerator<Uint8Array, void, undefined> {

@@ -43,6 +43,16 @@ describe('catenary append', () => {
     }
   }
 
+  it('leaves out the half-written last line of a log, but not that of another file', async () => {
+    await write('app.log', 'one\ntw')
+    await write('export.csv', 'three\nfour')
+    const { code, stderr } = await shell.run('append orders app.log export.csv')
+
+    expect(await lines()).to.deep.equal(['one', 'three', 'four'])
+    expect(code).to.equal(0)
+    expect(stderr).to.match(/^left out the last line of app\.log: [^\n]* use --follow\.[^\n]*\n$/)
+  })
+
   describe('takes bytes as they are', () => {
     it('and keeps carriage returns, unless an option strips them', async () => {
       await write('crlf.csv', 'one,1\r\n\r\ntwo,\r2\r\n')

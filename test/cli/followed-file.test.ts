@@ -120,6 +120,32 @@ describe('a log file that is followed', () => {
     await comes('one', 'two', 'three', 'four')
   })
 
+  for (const rotated of ['renamed', 'deleted'] as const) {
+    it(`isn't continued in the log of another instance after it was ${rotated}`, async () => {
+      await writeFile(path, 'one\n')
+      await comes('one')
+      await inPause(async () => {
+        await systemClock.delay(20)
+        await writeFile(path.replace(/\.log$/, '-2.log'), "another program's\n")
+        await (rotated === 'renamed' ? rename(path, `${path}.1`) : rm(path))
+        await writeFile(path, 'two\n')
+      })
+      await comes('one', 'two')
+    })
+  }
+
+  it('continues after several rotations that number its stem', async () => {
+    await writeFile(path, 'one\n')
+    await comes('one')
+    await stop()
+    await rename(path, path.replace(/\.log$/, '-1.log'))
+    await systemClock.delay(20)
+    await writeFile(path.replace(/\.log$/, '-2.log'), 'two\n')
+    await writeFile(path, 'three\n')
+    follow()
+    await comes('one', 'two', 'three')
+  })
+
   it('is read from its start after it was truncated without a copy, which is reported', async () => {
     await writeFile(path, 'one\ntwo\n')
     await comes('one', 'two')

@@ -218,7 +218,12 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
     crlf: options.crlf,
     skip: options.skip,
     blockBytesMax: blockBytesMax(frameBytesMax({ capacity: settings.segmentBytes, settings })),
-    interrupt
+    interrupt,
+    onUnfinished: ({ name }) => {
+      output.note(
+        `left out the last line of ${name}: it has no line feed yet, and the file has just been written to. To ship a log as it grows, use --follow. To append the line as it is, pass the file on standard input`
+      )
+    }
   })
   const progress = new Progress(terminal, output, 'appended {value} blocks', 0)
   const tally = new ProgressCounter(output, options.tokens, count => {

@@ -1,5 +1,4 @@
 /** Records on the command line: how lines are converted to records, and how records are printed. */
-import { isUtf8 } from 'node:buffer'
 import { InvalidArgumentError } from '../base/errors.js'
 import { decodeRecord, encodeRecord } from '../chain/index.js'
 import { textOption } from './arguments.js'
@@ -122,29 +121,6 @@ export function parseFormat (format: string): Part {
 /** Returns the part of a block that is printed by default. */
 export function valueOf ({ data }: Pick<StreamBlock, 'data'>, isRecord: boolean): Uint8Array {
   return isRecord ? decodeRecord(data).value ?? Buffer.alloc(0) : data
-}
-
-/** Returns a block's content for JSON output; bytes that aren't text are base64. */
-export function contentOf (block: Pick<StreamBlock, 'data'>, isRecord: boolean): object {
-  if (!isRecord) {
-    return textOf('data', block.data)
-  }
-  const { key, headers, value, time } = decodeRecord(block.data)
-
-  return {
-    ...time == null ? {} : { recordTime: time },
-    ...textOf('key', key),
-    headers: headers.map(({ name, value }) => ({ name, ...textOf('value', value) })),
-    ...textOf('value', value)
-  }
-}
-
-function textOf (name: string, bytes: Uint8Array | undefined): object {
-  const buffer = bytes == null ? undefined : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-
-  return buffer == null || isUtf8(buffer)
-    ? { [name]: buffer?.toString() ?? null }
-    : { [`${name}Base64`]: buffer.toString('base64') }
 }
 
 /** Returns the text if it is a valid format. @throws {UsageError} */

@@ -3,6 +3,7 @@ import '../base/polyfill.js'
 
 export { AckedFrame } from './write/acked-frame.js'
 export { StreamBlock, toBlocks, VerifiedBatch } from './read/block.js'
+export type { BlockJson, PlainBlock } from './read/block.js'
 export { Client } from './client.js'
 export { Cluster } from './admin/cluster.js'
 export { Delivery } from './groups/delivery.js'

@@ -1,3 +1,4 @@
+import { inspect } from 'node:util'
 import { expect } from 'chai'
 import { InvalidArgumentError, MalformedRecordError } from '../../src/base/errors.js'
 import { encodeRecord } from '../../src/chain/index.js'
@@ -18,6 +19,37 @@ describe('a client of a stream of records', () => {
     users = await all.client.createStream('users', { content: 'records' })
   })
   afterEach(async () => all.client.close())
+
+  it('gives blocks to logs and other threads with their token and time, and only their own bytes', async () => {
+    const { token, timestamp } = await users.append({
+      key: Uint8Array.of(0xff),
+      headers: { a: 'one' },
+      value: 'London'
+    })
+    const [block] = await users.poll()
+    const shown = {
+      token,
+      height: 0,
+      timestamp,
+      keyBase64: '/w==',
+      headers: [{ name: 'a', value: 'one' }],
+      value: 'London'
+    }
+    const posted = structuredClone(block!.toObject())
+
+    expect(JSON.parse(JSON.stringify(block))).to.deep.equal(shown)
+    expect(inspect(block)).to.equal(inspect(shown))
+    expect(posted).to.deep.equal({ token, height: 0, timestamp, data: Uint8Array.from(block!.data) })
+    expect(posted.data.buffer.byteLength).to.equal(block!.data.length)
+  })
+
+  it("doesn't quote a block in the error about its JSON", async () => {
+    await users.append({ value: 'ada@example.com' })
+    const [block] = await users.poll()
+    const error = await rejection(Promise.resolve().then(() => block!.json()))
+
+    expect([error.message, error.cause]).to.deep.equal(['The block at height 0 is not JSON', undefined])
+  })
 
   it('writes keys, headers and values, and reads them', async () => {
     await users.append({ key: 'ada', headers: { a: 'one', b: null }, value: 'London' })

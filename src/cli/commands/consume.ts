@@ -1,10 +1,11 @@
 import { AnySignal, onAbort, unlessAborted } from '../../base/abort.js'
 import { systemClock } from '../../base/clock.js'
 import { ClosedError } from '../../base/errors.js'
+import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { groupOptionsOf, whyPaused, withGroupOptions } from '../group-arguments.js'
-import { checkFormat, contentOf, FORMAT_WORDS, parseFormat, valueOf } from '../records.js'
+import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../records.js'
 import { NoShellError, ShellCommand } from '../shell-command.js'
 import { UsageError } from '../usage-error.js'
 import type { Client, Delivery, Group, GroupOptions, Stream } from '../../client/index.js'
@@ -188,7 +189,7 @@ async function consume (
 function asObject ({ block, deliveries, fence }: Delivery, isRecord: boolean): object {
   const { height, token, timestamp } = block
 
-  return { height, token, timestamp, deliveries, fence, ...contentOf(block, isRecord) }
+  return { height, token, timestamp, deliveries, fence, ...contentOf(block.data, isRecord) }
 }
 
 /** @throws an error with the command's last output on standard error, if it fails; {@link NoShellError} */

@@ -1,9 +1,10 @@
 import { BlockNotFoundError, ClosedError } from '../../base/errors.js'
 import { describeTime } from '../../base/times.js'
+import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, positionOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { checkToken } from '../place.js'
-import { checkFormat, contentOf, FORMAT_WORDS, parseFormat, valueOf } from '../records.js'
+import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../records.js'
 import { UsageError } from '../usage-error.js'
 import type { Client, From, ReadOptions, Stream, StreamBlock, VerifiedBatch } from '../../client/index.js'
 import type { Definition } from '../command.js'
@@ -195,5 +196,5 @@ function format (
 export function blockAsObject (block: StreamBlock, isRecord: boolean): object {
   const { height, token, timestamp } = block
 
-  return { height, token, timestamp, ...contentOf(block, isRecord) }
+  return { height, token, timestamp, ...contentOf(block.data, isRecord) }
 }

@@ -3,11 +3,12 @@ import { resolve } from 'node:path'
 import { decodeSeals, hashToId, verifyProofFiles } from '../../chain/index.js'
 import { InvalidArgumentError, InvalidProofError } from '../../base/errors.js'
 import { verifySignature } from '../../transport/signatures.js'
+import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { DataCheck } from '../data-check.js'
 import { checkTarget, findSources } from '../input.js'
-import { contentOf, parseHeader, recordMaker, recordOptions, valueOf } from '../records.js'
+import { parseHeader, recordMaker, recordOptions, valueOf } from '../records.js'
 import { formatCount, formatTime } from '../sizes.js'
 import type { Proven, ProvenBlock } from '../../chain/index.js'
 import type { RecordOptions } from '../records.js'
@@ -144,7 +145,7 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
     }
     await writeFile(resolve(terminal.cwd, out), valueOf(first[0]!, isRecord))
   }
-  const contents = first.map(block => contentOf(block, isRecord))
+  const contents = first.map(block => contentOf(block.data, isRecord))
   const { name, isStreamConfirmed, segment, number, epoch, end, hash, signers, shardCount } = proven!
   await output.result(
     {

@@ -1,12 +1,26 @@
 import { BlockKind, decodeDescriptor, decodeRecord, erasedRanges, FrameBlock, hashToId } from '../../chain/index.js'
 import { InvalidArgumentError } from '../../base/errors.js'
+import { contentOf, UTF_8 } from './block-content.js'
 import { BlockGenerator } from './block-generator.js'
-import type { BlockCursor, Frame, Height, SegmentId, Shard, StreamRecord } from '../../chain/index.js'
+import type { BlockCursor, Frame, Height, SegmentId, Shard, StreamRecord, Timestamp } from '../../chain/index.js'
+
+/** A block as a plain object that owns its memory: it can be kept, spread, and posted to a worker thread. */
+export interface PlainBlock {
+  readonly token: string
+  readonly height: Height
+  /** microseconds since 1970, by the master's clock */
+  readonly timestamp: Timestamp
+  /** in a stream of records, the encoded record: see `decodeRecord` */
+  readonly data: Uint8Array
+}
+
+/** The form in which `JSON.stringify` writes a block. Bytes are text if they are UTF-8, and otherwise base64. */
+export type BlockJson = Omit<PlainBlock, 'data'> & Readonly<Record<string, unknown>>
 
 /**
  * A verified block. `data`, `hash`, `prevHash` and `producer` alias the memory of the frame that they arrived in, which
- * stays allocated as long as the block: copy what you keep for long, and don't modify them. Hashes and the token are
- * computed on first use.
+ * stays allocated as long as the block: don't modify them, and use `toObject` for what you keep for long or post to
+ * another thread. Hashes and the token are computed on first use.
  */
 export class StreamBlock extends FrameBlock {
   readonly segment: SegmentId
@@ -53,9 +67,11 @@ export class StreamBlock extends FrameBlock {
     try {
       return JSON.parse(text) as T
     } catch (err) {
-      throw new InvalidArgumentError(`The block at height ${this.height} is not JSON: ${(err as Error).message}`, {
-        cause: err
-      })
+      // the parser's message quotes the data, which must not outlive its erasure in logs and dead letters
+      const [, position] = /at position (\d+)(?: \(line \d+ column \d+\))?$/.exec((err as Error).message) ?? []
+      throw new InvalidArgumentError(
+        `The block at height ${this.height} is not JSON${position == null ? '' : `, at position ${position}`}`
+      )
     }
   }
 
@@ -67,13 +83,31 @@ export class StreamBlock extends FrameBlock {
     return decodeRecord(this.data)
   }
 
+  /**
+   * Returns a plain copy. Spreading a block or posting it to a worker loses its token and time, and a worker would get
+   * the whole message that the block arrived in.
+   */
+  toObject (): PlainBlock {
+    return { token: this.token, height: this.height, timestamp: this.timestamp, data: Uint8Array.from(this.data) }
+  }
+
+  /** Returns the token, height, timestamp and content, as `JSON.stringify` and `console.log` show them. */
+  toJSON (): BlockJson {
+    const { token, height, timestamp, isErased } = this
+    const content = isErased ? { isErased } : contentOf(this.data, isOfRecords(this.#descriptorBytes))
+
+    return { token, height, timestamp, ...content }
+  }
+
+  [Symbol.for('nodejs.util.inspect.custom')] (): BlockJson {
+    return this.toJSON()
+  }
+
   /** the value that the producer wrote; undefined for a tombstone */
   get #value (): Uint8Array | undefined {
     return isOfRecords(this.#descriptorBytes) ? this.record().value : this.data
   }
 }
-
-const UTF_8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /** whether a stream contains records, by segment descriptor, which all blocks of a batch share */
 const ofRecords = new WeakMap<Uint8Array, boolean>()

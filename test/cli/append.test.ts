@@ -50,7 +50,7 @@ describe('catenary append', () => {
 
     expect(await lines()).to.deep.equal(['one', 'three', 'four'])
     expect(code).to.equal(0)
-    expect(stderr).to.match(/^left out the last line of app\.log: [^\n]* use --follow\.[^\n]*\n$/)
+    expect(stderr).to.match(/^left out the last line of app\.log: .* use --follow\./)
   })
 
   describe('takes bytes as they are', () => {

@@ -10,6 +10,8 @@ import { freePorts } from '../../src/node/free-ports.js'
 import { loadOrMakeKey } from '../../src/transport/keys.js'
 import { FakeShell } from '../cli/support.js'
 import { eventually } from '../cluster/eventually.js'
+import { snippetsOf } from '../docs/snippets.js'
+import { needs } from '../needs.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
 
@@ -49,17 +51,36 @@ describe('a published log, for tools that know nothing of Catenary', () => {
   const lines = (count: number): string => Array.from({ length: count }, (_, index) => `{"order":${index}}\n`).join('')
 
   for (const content of ['bytes', 'records']) {
-    it(`has ${content} that the commands in the guide verify, unless one character is changed (where spicy-litetlog is installed)`, async function () {
-      if (await runTool('spicy-litetlog', ['-h']) == null) {
-        this.skip()
-      }
+    /** Publishes a stream, proves one of its blocks, and returns the guide's commands that verify it. */
+    const prove = async (): Promise<string> => {
       await run(`stream create orders --content ${content}`)
       await run('append orders', lines(300))
       await run('publish orders public --origin example.com/orders --once')
       await run('prove orders 270 --log public --out order.json')
       await writeFile(join(shell.cwd, 'log.vkey'), await readFile(join(shell.cwd, 'public/log.vkey')))
-      const commands =
-        /(?<=```sh\n)(?=sed -n 's\/\^extra )[^`]*/.exec(await readFile(join(ROOT, 'docs/guide.md'), 'utf8'))![0]
+
+      return snippetsOf('docs/guide.md', 'sh').find(code => code.includes('spicy-litetlog -verify'))!
+    }
+
+    it(`has ${content} whose entries the commands in the guide compute (where OpenSSL is installed)`, async function () {
+      needs(this, 'a Unix shell')
+      if (await runTool('openssl', ['version']) == null) {
+        this.skip()
+      }
+      const commands = (await prove()).replace(/^spicy-litetlog .*/m, '')
+
+      expect(await runTool('sh', ['-ec', commands], { cwd: shell.cwd })).to.deep.equal({ code: 0, text: '' })
+      // a bundle has 256 entries, each of which is a length of 2 bytes and a hash
+      const bundle = await readFile(join(shell.cwd, 'public/tile/entries/001.p/44'))
+      const start = (270 - 256) * 34 + 2
+      expect(await readFile(join(shell.cwd, 'order.hash'))).to.deep.equal(bundle.subarray(start, start + 32))
+    })
+
+    it(`has ${content} that the commands in the guide verify, unless one character is changed (where spicy-litetlog is installed)`, async function () {
+      if (await runTool('spicy-litetlog', ['-h']) == null) {
+        this.skip()
+      }
+      const commands = await prove()
 
       expect(await readFile(join(shell.cwd, 'order.json'), 'utf8')).to.equal('{"order":270}')
       expect(await runTool('sh', ['-ec', commands], { cwd: shell.cwd })).to.include({ code: 0 })

@@ -16,6 +16,8 @@ const BLOCK_OVERHEAD_BYTES = 160
 interface Piece {
   readonly from: Height
   readonly to: Height
+  /** of the last block */
+  readonly token: string
   readonly receipt: Receipt
 }
 
@@ -58,16 +60,20 @@ export class ProofPieces {
       return
     }
     const receipt = await this.#writer.flush({ proof: true })
-    const { first, last } = this.#tally
-    if (first != null && last != null) {
+    const { first, last, lastToken: token } = this.#tally
+    if (first != null && last != null && token != null) {
       // without gaps, even if others write as well
-      this.#pieces.push({ from: this.#pieces.at(-1)?.to ?? first, to: last + 1, receipt })
+      this.#pieces.push({ from: this.#pieces.at(-1)?.to ?? first, to: last + 1, token, receipt })
     }
     this.#bytes = 0
   }
 
   /** Creates the proofs, and writes them to the file one after another. */
   async save (stream: Stream, path: string): Promise<void> {
+    // a malicious node could have acknowledged heights of other blocks. A writer's last block implies its earlier ones
+    for (const { token } of this.#pieces.slice(-1)) {
+      await stream.heightOf(token)
+    }
     const file = await written(open(path, 'w'))
     try {
       for (const { from, to } of this.#pieces) {

@@ -1,7 +1,16 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import PQueue from 'p-queue'
 import { onAbort } from '../base/abort.js'
-import { decodeGenesis, idToHash, isHashId, isStreamName, parseToken, streamIdOf } from '../chain/index.js'
+import {
+  bytesEqual,
+  decodeGenesis,
+  encodeDescriptor,
+  idToHash,
+  isHashId,
+  isStreamName,
+  parseToken,
+  streamIdOf
+} from '../chain/index.js'
 import {
   BlockNotFoundError,
   InvalidArgumentError,
@@ -28,9 +37,9 @@ import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
 import { Reader } from './read/reader.js'
 import { Sessions } from './write/sessions.js'
 import { Stream } from './stream.js'
-import type { Settings, StreamId } from '../chain/index.js'
+import type { SegmentId, Settings, StreamId } from '../chain/index.js'
 import type { ListPage, RemovedStream, StreamSummary } from '../protocols/admin/service.js'
-import type { LookupKey, NamedStream, PeerAddresses } from '../protocols/directory/service.js'
+import type { LookupAnswer, LookupKey, NamedStream, PeerAddresses } from '../protocols/directory/service.js'
 import type { NodeReport, ScrubReport } from './admin/node-reports.js'
 import type { Recovery } from './admin/recover.js'
 import type { StreamBlock } from './read/block.js'
@@ -186,8 +195,13 @@ export class Client {
         )
     )
     const genesis = decodeGenesis(genesisBytes)
-    if (streamIdOf(genesisBytes) !== stream || genesis.nonce !== nonce) {
-      throw new ProtocolError(`the genesis of ${name} is not the one that was asked for`)
+    if (
+      streamIdOf(genesisBytes) !== stream || genesis.nonce !== nonce || genesis.ancestor !== ancestor ||
+      !bytesEqual(genesis.descriptorBytes, encodeDescriptor({ ...genesis.descriptor, settings }))
+    ) {
+      throw new ProtocolError(
+        `the genesis of ${name} is not the one that was asked for. Don't use this stream, and check the cluster's nodes`
+      )
     }
 
     return this.#open(stream, genesis.descriptor.settings, genesisBytes)
@@ -314,14 +328,14 @@ export class Client {
     parseToken(token)
 
     return this.#ask(signal, () => this.#context.metadata.unavailable(token), async signal => {
-      const stream = await this.#openOf(token, signal)
+      const stream = await this.#openOf(token, signal, trust)
 
       return stream.fetch(token, { trust, signal })
     })
   }
 
-  async #openOf (token: string, signal: AbortSignal): Promise<Stream> {
-    return await this.#openBy({ segment: token.slice(0, token.indexOf('.')) }, signal).catch((err: unknown) => {
+  async #openOf (token: string, signal: AbortSignal, trust?: Trust): Promise<Stream> {
+    return await this.#openBy({ segment: token.slice(0, token.indexOf('.')) }, signal, trust).catch((err: unknown) => {
       throw err instanceof StreamNotFoundError ? new BlockNotFoundError(token) : err
     })
   }
@@ -412,17 +426,18 @@ export class Client {
   async #openBy (key: LookupKey, signal: AbortSignal, trust = this.#context.options.trust): Promise<Stream> {
     const { metadata } = this.#context
     const answer = await this.#opening.add(async () => {
-      const found = await metadata.lookup({ key, limit: 1 }, signal)
+      const found = await metadata.lookup({ key, limit: 1 }, signal, async (answer, signal) => {
+        if ('segment' in key && trust === 'majority' && !await this.#isSegmentOf(key.segment, answer, signal)) {
+          throw new ProtocolError(`segment ${key.segment} is not part of stream ${answer.stream}`, { retryable: true })
+        }
+      })
       const stream = 'name' in key && trust === 'majority'
         ? await this.#names.confirm({ name: key.name, stream: found.stream }, signal)
         : found.stream
 
-      return stream === found.stream ? found : await metadata.lookup({ key: key = { stream }, limit: 1 }, signal)
+      return stream === found.stream ? found : await metadata.lookup({ key: { stream }, limit: 1 }, signal)
     }, { signal })
     const { stream } = answer
-    if ('stream' in key && key.stream !== stream) {
-      throw new ProtocolError(`requested stream ${key.stream}, but got ${stream}`)
-    }
 
     const offered = answer.genesisBytes
     const genesisBytes = offered.length > 0 && streamIdOf(offered) === stream
@@ -433,6 +448,15 @@ export class Client {
       (genesisBytes == null ? await this.#settingsOf(stream, signal) : decodeGenesis(genesisBytes).descriptor.settings)
 
     return this.#open(stream, settings, genesisBytes)
+  }
+
+  /** Checks a node's answer. A segment's id is the hash of the genesis, or of a seal, which names the stream. */
+  async #isSegmentOf (segment: SegmentId, { stream, segments }: LookupAnswer, signal: AbortSignal): Promise<boolean> {
+    const number = segments.find(info => info.segment === segment)?.number ?? 0
+
+    return number === 0
+      ? segment === stream
+      : (await this.#context.proven.walk.at(stream, { number, segment }, signal)).descriptor.streamId === stream
   }
 
   /** Reads the settings from the newest segment's descriptor, for a stream without a genesis. */

@@ -110,10 +110,16 @@ type StreamContext = ClientContext & ReaderContext & AppendContext & {
 /** A process's clock falls behind by the time that the machine slept since the process started. */
 const CLOCK_SLACK_MS = 24 * 60 * 60_000
 
+/** Returns the settings that a node reports, with the name and the content type of the genesis, which can't change. */
+function withFixed ({ content: _, ...reported }: Settings, { name, content }: Settings): Settings {
+  return { ...reported, name, ...content == null ? {} : { content } }
+}
+
 /** A stream, for reading and writing. Returned by `Client`. */
 export class Stream {
   readonly id: StreamId
   readonly name: string
+  readonly #first: Settings
   #settings: Settings
   readonly #context: StreamContext
   readonly #calls: Calls
@@ -128,8 +134,9 @@ export class Stream {
 
   constructor (context: StreamContext, settings: Settings) {
     this.id = context.stream
-    this.name = settings.name
-    this.#settings = settings
+    this.#first = context.genesisBytes == null ? settings : decodeGenesis(context.genesisBytes).descriptor.settings
+    this.name = this.#first.name
+    this.#settings = withFixed(settings, this.#first)
     this.#context = { ...context, kept: this.#kept }
     this.#calls = context.calls
     this.#prover = new Prover({ ...context, trust: 'majority' })
@@ -144,7 +151,7 @@ export class Stream {
     }
     this.#appender = new Appender(
       () => this.#makeWriter(writing),
-      bytesFor(settings.content),
+      bytesFor(this.#first.content),
       async () => (await this.tail()).token == null,
       { clock, deadlineMs }
     )
@@ -167,7 +174,7 @@ export class Stream {
 
   /** Updates the settings when the client opens the stream again. */
   renew (settings: Settings): void {
-    this.#settings = settings
+    this.#settings = withFixed(settings, this.#first)
   }
 
   /**
@@ -354,7 +361,7 @@ export class Stream {
       if (segments.length === 0) {
         throw metadata.unavailable(this.id) // the node that answered first has become unreachable
       }
-      this.#settings = currentSettingsOf(answer) ?? this.#settings
+      this.renew(currentSettingsOf(answer) ?? this.#settings)
 
       return { name: this.name, stream: this.id, settings: this.settings, locked, master, epoch, segments }
     })
@@ -376,7 +383,8 @@ export class Stream {
    * `append`, or the heights of blocks. The proof contains the data of these blocks, and no other data. It is verified
    * before it is returned.
    *
-   * @throws {BlockNotFoundError} {@link TrimmedError} if the block doesn't exist, or no longer
+   * @throws {BlockNotFoundError} {@link TrimmedError} if the block doesn't exist, or no longer; also if the block at
+   *   the height isn't the one that was appended
    * @throws {InvalidCertificateError} {@link InvalidProofError} {@link BrokenChainError} if it is invalid
    * @throws {InvalidArgumentError} {@link TooLargeError} {@link StreamUnavailableError}
    */
@@ -410,12 +418,12 @@ export class Stream {
         signal,
         async (master, signal) => connector.changeStream(master, { stream: this.id, change: rest }, signal)
       )
-      this.#settings = {
+      this.renew({
         ...decodeDescriptor(descriptorBytes).settings,
         writers: before.writers,
         readers: before.readers,
         admins: before.admins
-      }
+      })
     }
     if (writers != null || readers != null || admins != null) {
       const lists = Object.fromEntries(

@@ -188,7 +188,7 @@ class Reading {
 
     const wanted = this.#wanted(dataOf(log), end, token?.height)
     if (follow && !log.locked) {
-      await Promise.race([reading, this.#until(() => seen.length >= wanted.length)])
+      await Promise.race([reading, this.#until(() => (seen.at(-1)?.height ?? -1) >= (wanted.at(-1)?.height ?? -1))])
       await turns()
       abort.abort(new Error('seen enough'))
       await reading.catch((err: unknown) => {

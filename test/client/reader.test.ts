@@ -66,6 +66,12 @@ describe('reading a stream', () => {
   const readTrusting = async (): Promise<string[]> =>
     (await collect(all.stream.stream({ trust: 'node' }))).map(block => text(block.data))
 
+  /** Expects a read to fail at a height whose erasure one of two shards denies, which proves no lie. */
+  const expectUndecided = async (reading: Promise<unknown>, height: number): Promise<void> => {
+    expect(await rejection(reading)).to.be.instanceOf(StreamUnavailableError)
+      .with.property('message').that.includes(`the data at height ${height} was erased`)
+  }
+
   const onlyNode = (index: number): FakeNode => {
     all.cluster.nodes.forEach((node, other) => {
       node.isDown = other !== index
@@ -343,11 +349,9 @@ describe('reading a stream', () => {
     }
     // the newest segment has no shard on the first node
     const [outside, first, second] = cluster.nodes.map(({ peerId }) => peerId) as [string, string, string]
-    for (const wrong of [{ ...erasure, due: 9, nodes: [outside, first] }, erasure, {
-      ...erasure,
-      ranges: [{ from: 5, to: 9 }],
-      due: 9
-    }]) {
+    cluster.erasures = [{ ...erasure, due: 9, nodes: [outside, first] }]
+    await expectUndecided(read('start'), 4)
+    for (const wrong of [erasure, { ...erasure, ranges: [{ from: 5, to: 9 }], due: 9 }]) {
       cluster.erasures = [wrong]
       expect(await rejection(read('start'))).to.be.instanceOf(BrokenChainError).with.property('height', 4)
     }
@@ -399,8 +403,7 @@ describe('reading a stream', () => {
     cluster.erasures = [{ ...erasure, ranges: [{ from: 14, to: 15 }], nodes: [liar!.peerId] }]
 
     expect(await rejection(read(12, 5))).to.be.instanceOf(BrokenChainError).with.property('height', 12)
-    expect(await rejection(collect(all.stream.stream({ from: 12, limit: 5, trust: 'node' }))))
-      .to.be.instanceOf(BrokenChainError).with.property('height', 14)
+    await expectUndecided(collect(all.stream.stream({ from: 12, limit: 5, trust: 'node' })), 14)
   })
 
   it('does not believe an erasure that one node lists together with a real one', async () => {
@@ -414,6 +417,7 @@ describe('reading a stream', () => {
     })
     const erasure = { blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
 
+    all.log.seal(cluster.shards)
     for (const { peerId: liar } of cluster.nodes) {
       cluster.erasures = [
         { ...erasure, height: 8, ranges: [{ from: 4, to: 5 }] },

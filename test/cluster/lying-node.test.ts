@@ -5,7 +5,13 @@ import { join } from 'node:path'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { expect } from 'chai'
 import { backup, verifyBackup } from '../../src/backup/index.js'
-import { BusyError, StreamNotFoundError, TrimmedError, UnconfirmedError } from '../../src/base/errors.js'
+import {
+  BusyError,
+  StreamNotFoundError,
+  TrimmedError,
+  UnconfirmedError,
+  UnreachableError
+} from '../../src/base/errors.js'
 import { decodeGenesis, encodeGenesis, streamIdOf, verifyProof } from '../../src/chain/index.js'
 import { Client } from '../../src/client/index.js'
 import { overLibp2p } from '../../src/client-over-libp2p.js'
@@ -394,6 +400,24 @@ describe('a node that lies', () => {
       expect((await (await open(claiming(99))).tail({ fresh: false })).end).to.equal(state === 'open' ? 40 : 42)
     })
   }
+
+  it("can't vote for another shard by reporting its own address for it", async () => {
+    const [liar, other] = cluster.file.nodes
+    const own = liar!.addresses[0]!.replace(/\/p2p\/.*/, '')
+    const privateKey = await generateKeyPair('Ed25519')
+    const stranger = await createClientHost({ privateKey })
+    await stranger.start()
+    try {
+      const dialer = overLibp2p(stranger.libp2p, privateKey)
+      await dialer.status(liar!, AbortSignal.timeout(patienceMs()))
+      for (const address of [own, `${own}/p2p/${liar!.peerId}`, `${own}/p2p/${liar!.peerId}/p2p/${liar!.peerId}`]) {
+        const asking = dialer.status({ peerId: other!.peerId, addresses: [address] }, AbortSignal.timeout(patienceMs()))
+        expect(await failureOf(asking), address).to.be.instanceOf(UnreachableError)
+      }
+    } finally {
+      await stranger.stop()
+    }
+  })
 
   it("can't invent a trim, even if it is the only node that answers", async () => {
     const { stream: { id }, shards: [liar] } = await write(3)

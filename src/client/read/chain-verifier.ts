@@ -6,6 +6,7 @@
 import {
   BlockKind,
   bytesEqual,
+  concat,
   decodeDescriptor,
   decodeGenesis,
   decodeSeal,
@@ -13,6 +14,7 @@ import {
   hashToId,
   idToHash,
   parseFrame,
+  restOfFrame,
   streamIdOf,
   verifyFrame
 } from '../../chain/index.js'
@@ -22,6 +24,7 @@ import type { ReadEvent } from '../../protocols/read/service.js'
 import type { VerifiedBatch } from './block.js'
 
 export type SegmentEvent = Extract<ReadEvent, { type: 'segment' }>
+export type FramesEvent = Extract<ReadEvent, { type: 'frames' }>
 
 /** The end of the verified chain. */
 export interface ChainEnd {
@@ -141,6 +144,21 @@ export class ChainVerifier {
     this.#descriptorBytes = event.descriptorBytes
 
     return descriptor
+  }
+
+  /**
+   * Removes the blocks that are verified already from a node's first frames. There are some only if another node has
+   * ended within a frame. @throws {BrokenChainError} if the first frame can't be parsed
+   */
+  withoutVerified (event: FramesEvent): FramesEvent {
+    const { end } = this
+    const frame = end == null ? undefined : event.ahead?.frames[0] ?? parsedAt(event.bytes, end)
+    if (end == null || frame == null || frame.height >= end || frame.end <= end || !verifyFrame(frame)) {
+      return event
+    }
+    const bytes = concat([restOfFrame(frame, end).bytes, event.bytes.subarray(frame.length)])
+
+    return { ...event, bytes, ahead: undefined }
   }
 
   /**

@@ -3,7 +3,13 @@
  * certificate if the node has one, and otherwise by the hashes of other shards. Hashes have no key, so a chain that is
  * valid in itself proves nothing.
  */
-import { BrokenChainError, InvalidProofError, ProtocolError, UnconfirmedError } from '../../base/errors.js'
+import {
+  BrokenChainError,
+  DeadlineError,
+  InvalidProofError,
+  ProtocolError,
+  UnconfirmedError
+} from '../../base/errors.js'
 import { bytesEqual, follows, FRAME_BYTES_MAX, verifyAnchor, verifyFrame } from '../../chain/index.js'
 import { UNANCHORED_BYTES_MAX } from '../../protocols/read/service.js'
 import { dissentersOf } from '../routing/majority-votes.js'
@@ -11,15 +17,18 @@ import { endOf, parsedAt } from './chain-verifier.js'
 import { HashReader } from './hash-reader.js'
 import { reportBadCopy } from './report-bad-copy.js'
 import type { Anchor, Certificate, DescribedSegment, Frame, Height } from '../../chain/index.js'
-import type { ReadEvent, ReadRequest } from '../../protocols/read/service.js'
-import type { ChainEnd, SegmentEvent } from './chain-verifier.js'
+import type { ReadRequest } from '../../protocols/read/service.js'
+import type { ChainEnd, FramesEvent, SegmentEvent } from './chain-verifier.js'
 import type { HashRange } from './hash-reader.js'
 import type { ReaderContext } from './read-plan.js'
 
 /** For a part with this many frames, a request for its last hash costs less than a list of all of them. */
 const MANY_FRAMES = 256
-
-type FramesEvent = Extract<ReadEvent, { type: 'frames' }>
+/**
+ * A node that sends frames without an anchor gets the time of one request for each so many bytes. Otherwise it could
+ * keep a read waiting for days, with small frames that lead nowhere.
+ */
+const BYTES_PER_REQUEST_TIME = 512 * 1024
 
 /** The frames of one message. */
 export interface Part {
@@ -44,10 +53,11 @@ export class Confirmation {
   readonly #readers = new Map<string, HashReader>()
   /** the height at which the request ends */
   #until = Infinity
-  /** parts that wait for an anchor, their size, and their end */
+  /** parts that wait for an anchor, their size, their end, and when the first one arrived */
   #held: Part[] = []
   #heldBytes = 0
   #heldEnd: ChainEnd | undefined
+  #heldSinceMs = 0
 
   /** @param node - peer id of the node that gets the request */
   constructor (context: ReaderContext, node: string, request: ReadRequest, signal: AbortSignal) {
@@ -125,10 +135,8 @@ export class Confirmation {
       await this.#compare(last.end, last.lastHash, frames.length >= MANY_FRAMES ? last.end : commitEnd)
     } else if (anchor != null) {
       this.#verifyAnchor(last, anchor, this.#certificate)
-    } else if (this.#heldBytes > UNANCHORED_BYTES_MAX + FRAME_BYTES_MAX) {
-      throw new ProtocolError(`${this.#node} sent ${this.#heldBytes} bytes without an anchor`)
     } else {
-      this.#heldEnd = endOf(last)
+      this.#hold(last)
       return []
     }
     this.#heldBytes = 0
@@ -146,6 +154,21 @@ export class Confirmation {
 
   close (): void {
     this.#closeReaders(() => true)
+  }
+
+  /** Waits for an anchor after this frame. @throws {ProtocolError} {@link DeadlineError} if one is overdue */
+  #hold (last: Frame): void {
+    const { clock, requestTimeoutMs } = this.#context.options
+    if (this.#heldBytes > UNANCHORED_BYTES_MAX + FRAME_BYTES_MAX) {
+      throw new ProtocolError(`${this.#node} sent ${this.#heldBytes} bytes without an anchor`)
+    }
+    if (this.#heldEnd == null) {
+      this.#heldSinceMs = clock.nowMs()
+    }
+    if (clock.nowMs() - this.#heldSinceMs > requestTimeoutMs * (2 + this.#heldBytes / BYTES_PER_REQUEST_TIME)) {
+      throw new DeadlineError(`${this.#node} is too slow to send an anchor for its frames`)
+    }
+    this.#heldEnd = endOf(last)
   }
 
   /** Parses a part. A hash confirms the frames before it only if every link between them holds. */

@@ -2,7 +2,7 @@
  * Checks that blocks without data were really erased. Otherwise a single malicious node could hide a record from
  * readers, who can't read the catalog.
  */
-import { erasedRanges, headersOf } from '../../chain/index.js'
+import { erasedRanges, headersOf, majority } from '../../chain/index.js'
 import { BrokenChainError, BusyError, CatenaryError } from '../../base/errors.js'
 import { without } from '../../groups/heights.js'
 import { erasureVotes, rangesOfErasures } from './erasure-pages.js'
@@ -60,7 +60,7 @@ export class ErasureCheck {
       return undefined
     }
 
-    return confirming.length + silent < needed
+    return lists.length - confirming.length >= majority(lists.length + silent)
       ? new BrokenChainError("the node left out data that wasn't erased", from)
       : new BusyError(
         `${confirming.length} nodes confirm that the data at height ${from} was erased. That takes ${needed}, and the others don't answer`

@@ -15,12 +15,17 @@ import type { Master } from '../routing/metadata-cache.js'
 import type { ReadConsistency } from './read-consistency.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
 
+/** After the time limit, a round ends once this many nodes have failed: a node can make up any number of others. */
+const LATE_FAILURES_MAX = 8
+
 /** The segment to read next, as far as it is known. */
 export interface WantedSegment {
   readonly segment: SegmentId | undefined
   readonly shards: readonly Shard[]
   /** a token names the segment, and nothing of it was read yet */
   readonly isOfToken: boolean
+  /** only a node has said that the read's height or time is in this segment */
+  readonly isHint: boolean
 }
 
 /**
@@ -28,6 +33,8 @@ export interface WantedSegment {
  * holders, or gives up.
  */
 export class Failover {
+  /** true in a round in which the nodes look for the segment themselves, because a hint may be false */
+  ignoresHint = false
   readonly #context: ReaderContext
   readonly #consistency: ReadConsistency
   readonly #signal: AbortSignal
@@ -125,28 +132,32 @@ export class Failover {
   async next (wanted: WantedSegment): Promise<PeerAddresses | undefined> {
     while (true) {
       const { current } = this.#copies
-      if (current != null) {
+      const isLate = this.#context.options.clock.nowMs() >= this.#giveUpAt
+      if (current != null && !(isLate && [...this.#copies.troubles].length >= LATE_FAILURES_MAX)) {
         return current
       }
-      const { clock, failsFast = false } = this.#context.options
+      const { failsFast = false } = this.#context.options
       const isUnconfirmed = [...this.#copies.troubles].some(err => err instanceof UnconfirmedError)
       // a master that has sent blocks has shown that the read isn't at the end
       if (this.#consistency.isOverdue && !isUnconfirmed) {
         return undefined
       }
-      if (this.#copies.hasFailed) {
-        const verdict = this.#copies.verdict(clock.nowMs() >= this.#giveUpAt || (failsFast && isUnconfirmed))
+      if (this.#copies.hasFailed && wanted.isHint && !this.ignoresHint) {
+        this.ignoresHint = true
+      } else if (this.#copies.hasFailed) {
+        this.ignoresHint = false
+        const verdict = this.#copies.verdict(isLate || (failsFast && isUnconfirmed))
         if (verdict != null) {
           throw verdict
         }
         await this.#demandSegment(wanted)
         await this.#attempts.pause(this.#signal)
       }
-      await this.#findHolders(wanted)
+      await this.#findHolders(wanted.isHint && this.ignoresHint ? { segment: undefined, shards: [] } : wanted)
     }
   }
 
-  async #findHolders ({ segment, shards }: WantedSegment): Promise<void> {
+  async #findHolders ({ segment, shards }: Pick<WantedSegment, 'segment' | 'shards'>): Promise<void> {
     const { metadata, stream } = this.#context
     let holderCount = 0
     try {

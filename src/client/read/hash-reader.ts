@@ -1,6 +1,6 @@
 /** Reads the hashes of the frames that one shard has committed, to compare them with the frames of another node. */
 import { AnySignal } from '../../base/abort.js'
-import { BusyError, ClosedError } from '../../base/errors.js'
+import { BusyError, ClosedError, ProtocolError } from '../../base/errors.js'
 import { FRAME_HASH_BYTES, HASH_BYTES, readUint64 } from '../../chain/index.js'
 import type { Height, SegmentId } from '../../chain/index.js'
 import type { ReadEvent, ReadRequest } from '../../protocols/read/service.js'
@@ -103,13 +103,17 @@ class HashRead {
     this.#hashes = this.#prefetch()
   }
 
-  /** Returns undefined if this read doesn't include the frame. */
+  /** Returns undefined if this read doesn't include the frame. @throws {ProtocolError} */
   async frameBelow (end: Height): Promise<FrameHash | undefined> {
     for (let hashes = await this.#hashes; hashes != null && this.#from < end; hashes = await this.#hashes) {
       const view = new DataView(hashes.buffer, hashes.byteOffset, hashes.length)
       let next = 0
       while (next < hashes.length && this.#end < end) {
+        const before = this.#end
         this.#end = readUint64(view, next)
+        if (Number.isNaN(this.#end) || this.#end <= before) {
+          throw new ProtocolError(`the hashes of frames don't ascend after height ${before}`)
+        }
         next += FRAME_HASH_BYTES
       }
       this.#hashes = next < hashes.length ? Promise.resolve(hashes.subarray(next)) : this.#prefetch()

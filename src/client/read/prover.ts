@@ -6,6 +6,7 @@ import {
   encodeProofBlock,
   firstKeptBy,
   majority,
+  parseToken,
   verifyAnchor,
   verifyCertificate,
   verifyProof
@@ -32,7 +33,10 @@ import type { ReaderContext } from './read-plan.js'
 /** maximum size of a proof's blocks: proofs are created and verified in memory */
 const BLOCKS_BYTES_MAX = 32 * 1024 * 1024
 
-type ProvedRange = Pick<ReturnType<typeof PROVE_OPTIONS.of>, 'height' | 'count' | 'receipt' | 'producer' | 'signal'>
+type ProvedRange = Pick<
+  ReturnType<typeof PROVE_OPTIONS.of>,
+  'height' | 'count' | 'token' | 'receipt' | 'producer' | 'signal'
+>
 
 /**
  * Creates proofs of a stream's blocks: collects the chain from the stream's id to them, and verifies the proof before
@@ -53,13 +57,13 @@ export class Prover {
    *
    * @throws {InvalidCertificateError} and other errors of `verifyProof`, if the given receipt is invalid, or that of
    *   every node that has one
-   * @throws {BlockNotFoundError} if the first block doesn't exist
+   * @throws {BlockNotFoundError} if the first block doesn't exist, or has another token
    * @throws {NotAllowedError} without the permission to read
    * @throws {TooLargeError} if the blocks have too much data for one proof
    * @throws {StreamUnavailableError} if no node has the required data
    */
   async prove (
-    { height, count, receipt: given, producer, signal = new AbortController().signal }: ProvedRange
+    { height, count, token, receipt: given, producer, signal = new AbortController().signal }: ProvedRange
   ): Promise<Proof> {
     const { connector, metadata, stream } = this.#context
     const genesisBytes = this.#context.genesisBytes ?? await metadata.genesis(stream, signal)
@@ -77,7 +81,7 @@ export class Prover {
     const tail = isHashAlone
       ? { receipt: given, path: [], prevHash: given.hash, blocksBytes: new Uint8Array(0) }
       : await this.#certified({ segment, end }, last, signal, async ({ receipt, path }) => {
-        const blocks = await this.#blocks(segment, height, to, anchorEndOf(to, receipt), producer, signal)
+        const blocks = await this.#blocks(segment, height, to, anchorEndOf(to, receipt), { producer, token }, signal)
         const anchor = { blocksBytes: blocks.blocksBytes, path }
         verifyAnchor({ from: height, to, prevHash: blocks.prevHash }, anchor, receipt, segment.descriptor.baseHeight)
         return { receipt, path, ...blocks }
@@ -210,7 +214,7 @@ export class Prover {
     from: Height,
     to: Height,
     until: Height,
-    producer: Uint8Array | undefined,
+    { producer, token }: Pick<ProvedRange, 'producer' | 'token'>,
     signal: AbortSignal
   ): Promise<Pick<Proof, 'prevHash' | 'blocksBytes'>> {
     const blocks: Uint8Array[] = []
@@ -231,6 +235,9 @@ export class Prover {
         const hasData = frame.kind === BlockKind.data && (producer == null || bytesEqual(frame.producer, producer))
         for (const cursor = frame.cursor(); cursor.next();) {
           const { height, index } = cursor
+          if (height === from && token != null && !bytesEqual(frame.hashOf(index), parseToken(token).block)) {
+            throw new BlockNotFoundError(token) // a node has acknowledged a block that it didn't write
+          }
           if (height >= from && height < until) {
             prevHash ??= Uint8Array.from(frame.hashBefore(index))
             const block = encodeProofBlock(cursor, hasData && height < to)

@@ -222,8 +222,8 @@ export const PROVE_OPTIONS = new Options(
     height: height.needed,
     count: whole(0).or(1),
     producer: objectWith<Uint8Array>('16 bytes', 'byteLength'),
-    // part of an append's result; not checked, because the chain has the same values
     token,
+    // part of an append's result; not checked, because the token covers them
     timestamp: whole(0),
     provisional: flag,
     receipt: objectWith<Receipt>('a receipt', 'segment', 'epoch', 'end', 'hash', 'signatures'),

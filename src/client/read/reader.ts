@@ -148,6 +148,7 @@ export class Reader {
     const silentMs = Math.min(request.waitMs, TAIL_EVERY_MS) + requestTimeoutMs
     const limitMs = (): number => this.#done ? END_WAIT_MS : silentMs
     let place: SegmentEvent | undefined
+    let isFirst = true
 
     for await (const event of readNode(this.#context, peer, request, { signal: this.#signal, limitMs })) {
       if (this.#done) {
@@ -155,14 +156,16 @@ export class Reader {
       }
       if (event.type === 'segment' && place == null) {
         await confirmation?.begin(event)
-        this.#begin(place = event, node)
+        this.#begin(place = event, request.segment, node)
       } else if (place == null || event.type === 'segment' || event.type === 'hashes') {
         throw new ProtocolError(`${node} sent ${event.type} where it doesn't belong`)
       } else if (event.type === 'frames') {
-        const { bytes, ahead, commitEnd } = event
-        await ahead?.verified
+        await event.ahead?.verified
+        const unread = isFirst ? this.#verifier.withoutVerified(event) : event
+        const { bytes, ahead, commitEnd } = unread
+        isFirst = false
         for (
-          const part of await confirmation?.confirm(event, this.#verifier.last) ??
+          const part of await confirmation?.confirm(unread, this.#verifier.last) ??
             [{ bytes, frames: ahead?.frames, commitEnd }]
         ) {
           const { batch, error } = await this.#accept(part, node, confirmation?.confirmedBy ?? 0)
@@ -250,7 +253,7 @@ export class Reader {
 
     return {
       stream: this.#context.stream,
-      segment: this.#verifier.segment ?? this.#segment,
+      segment: this.#verifier.segment ?? (this.#failover.ignoresHint ? undefined : this.#segment),
       from: end == null ? this.#startPosition.asked : { type: 'height', height: end },
       until,
       // the block before the read's start counts, too
@@ -260,9 +263,8 @@ export class Reader {
     }
   }
 
-  #begin (event: SegmentEvent, node: string): void {
+  #begin (event: SegmentEvent, asked: SegmentId | undefined, node: string): void {
     const { segment, number, height, commitEnd } = event
-    const asked = this.#segment
     const { height: kept = 0 } = this.#context.kept ?? {}
     if (this.#plan.from.type === 'start' && this.#verifier.end == null && height < kept) {
       throw new BusyError(`The node does not know yet that the stream was trimmed to height ${kept}`)
@@ -430,11 +432,14 @@ export class Reader {
   async #nextNode (): Promise<PeerAddresses | undefined> {
     while (true) {
       const { segment = this.#segment, descriptor, end } = this.#verifier
+      const { from } = this.#plan
       try {
         return await this.#failover.next({
           segment,
           shards: descriptor?.shards ?? this.#plan.shards ?? [],
-          isOfToken: this.#plan.from.type === 'block' && end == null
+          isOfToken: from.type === 'block' && end == null,
+          isHint: segment != null && end == null &&
+            (from.type === 'time' || (from.type === 'height' && from.height > 0))
         })
       } catch (err) {
         if (!(err instanceof TrimmedError)) {

@@ -3,7 +3,7 @@
  * answer. For a position that doesn't exist yet, the read begins at the current end and follows the chain, without
  * yielding anything before the position.
  */
-import { BlockNotFoundError, BrokenChainError, UnknownSegmentError } from '../../base/errors.js'
+import { BlockNotFoundError, BrokenChainError, BusyError, UnknownSegmentError } from '../../base/errors.js'
 import type { Descriptor, Height } from '../../chain/index.js'
 import type { ReadFrom } from '../../protocols/read/service.js'
 import type { FirstBlock, SegmentEvent } from './chain-verifier.js'
@@ -13,6 +13,8 @@ import type { FirstBlock, SegmentEvent } from './chain-verifier.js'
  * received more blocks meanwhile
  */
 const WAYS = ['place', 'end', 'place'] as const
+/** how often one node may report that a segment ends before the position; a malicious one could do so forever */
+const PASSES_MAX = 3
 
 export class StartPosition {
   #wanted: ReadFrom
@@ -20,6 +22,7 @@ export class StartPosition {
   #asked: ReadFrom
   /** index of the current kind of request */
   #way = 0
+  #passes = 0
   /** minimum height to yield */
   #least: Height = 0
   #first: FirstBlock = { height: 0 }
@@ -50,6 +53,7 @@ export class StartPosition {
   reset (): void {
     this.#asked = this.#wanted
     this.#way = 0
+    this.#passes = 0
     this.#least = this.#wanted.type === 'height' ? this.#wanted.height : 0
   }
 
@@ -111,11 +115,16 @@ export class StartPosition {
    * Handles a sealed segment without matching blocks: the read continues after it.
    *
    * @throws {BrokenChainError} if it should have contained some
+   * @throws {BusyError} if the node's answers go in circles
    */
   pass ({ height, commitEnd }: SegmentEvent, { baseHeight }: Descriptor): void {
     const isAtSeal = this.#asked.type === 'height' && height < this.#least
     if (isAtSeal || this.#asked.type === 'block' || height < commitEnd || height === baseHeight) {
       throw new BrokenChainError('a sealed segment has no seal', height)
+    }
+
+    if (++this.#passes > PASSES_MAX) {
+      throw new BusyError(`it doesn't find the segment after height ${commitEnd}`)
     }
 
     if (height > commitEnd) {

@@ -4,11 +4,13 @@
  */
 import { AnySignal, unlessAborted } from '../../base/abort.js'
 import { BoundedMap } from '../../base/bounded-map.js'
+import { withDeadline } from '../../base/deadline.js'
 import { firstAnswer } from '../../base/first-answer.js'
 import { decodeDescriptor, firstKeptBy, streamIdOf } from '../../chain/index.js'
 import {
   DeadlineError,
   NotAllowedError,
+  ProtocolError,
   StreamLockedError,
   StreamNotFoundError,
   StreamRemovedError,
@@ -123,17 +125,24 @@ export class MetadataCache {
    * Returns the first answer of the known nodes, which are asked in turn. If one is silent, the next is soon asked in
    * parallel.
    *
+   * @param check - rejects if an answer can't be accepted, which counts as the node's failure
    * @throws {StreamNotFoundError} {@link NotAllowedError} if a node answers so, and no other one finds the stream
    * @throws {StreamUnavailableError} if no node answers
    */
-  async lookup (request: LookupRequest, signal?: AbortSignal): Promise<LookupAnswer> {
+  async lookup (
+    request: LookupRequest,
+    signal?: AbortSignal,
+    check?: (answer: LookupAnswer, signal: AbortSignal) => Promise<void>
+  ): Promise<LookupAnswer> {
     const failures = new Map<string, unknown>()
     const answer = await firstAnswer(
       this.peers,
       { clock: this.#options.clock, nextAfterMs: GRACE_MS, signal },
       async (peer, asking) => {
         try {
-          return await this.ask(peer, request, asking)
+          const answer = await this.ask(peer, request, asking)
+          await check?.(answer, asking)
+          return answer
         } catch (err) {
           if (!asking.aborted) {
             this.#demote(peer, err)
@@ -161,6 +170,9 @@ export class MetadataCache {
       signal,
       async signal => this.#connector.lookup(peer, request, signal)
     )
+    if ('stream' in request.key && request.key.stream !== answer.stream) {
+      throw new ProtocolError(`requested stream ${request.key.stream}, but got ${answer.stream}`, { retryable: true })
+    }
     this.cluster ??= answer.cluster
     this.#tails.set(answer.stream, { tail: answer.tail, toldMs: this.#options.clock.nowMs() })
 
@@ -518,7 +530,13 @@ export class MetadataCache {
     answer: LookupAnswer,
     signal: AbortSignal
   ): Promise<PeerAddresses | undefined> {
-    const open = await this.#walk.forward(stream, answer.tail, signal)
+    // these seals have no certificates, so a node can make up any number of them
+    const open = await withDeadline(
+      this.#options.clock,
+      this.#options.deadlineMs,
+      { signal, late: () => this.unavailable(stream) },
+      async signal => await this.#walk.forward(stream, answer.tail, signal)
+    )
     if (open.locked) {
       throw new StreamLockedError(stream)
     }

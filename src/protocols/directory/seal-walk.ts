@@ -16,6 +16,11 @@ const PAGE_SEALS = 256
 export const SEALS_PER_TURN = 16
 /** if segments can't be skipped, this many seals are fetched instead of looking for a shorter skip */
 const WALKED_SEALS_MAX = 16
+/**
+ * how long one walk may spend on skips that fail, in ms. Then it takes every seal: no signature proves that a skip is
+ * impossible, so a malicious peer could keep a bisection going.
+ */
+const FAILED_SKIPS_MS = 5_000
 /** how long a peer may be silent before the next one is asked as well, in ms: a healthy one answers sooner */
 const NEXT_AFTER_MS = 100
 
@@ -41,7 +46,7 @@ export interface SealWalkOptions {
   readonly verify: VerifySignature
   /** called when a peer has sent a seal that fails verification */
   readonly onInvalid?: (peerId: string, err: Error) => void
-  readonly clock: Pick<Clock, 'delay' | 'defer'>
+  readonly clock: Pick<Clock, 'delay' | 'defer' | 'nowMs'>
 }
 
 export class SealWalk {
@@ -101,9 +106,12 @@ export class SealWalk {
   async *toward (known: KnownSegment, number: number, signal: AbortSignal): AsyncGenerator<SealStep, void, undefined> {
     let at = known
     let distance = number - at.descriptor.number
+    let leftMs = FAILED_SKIPS_MS
     while (distance > 0) {
-      const skip = distance > 2 ? await this.#skip(at, distance, signal) : undefined
-      if (skip == null && distance > WALKED_SEALS_MAX) {
+      const beganMs = this.#options.clock.nowMs()
+      const skip = distance > 2 && leftMs > 0 ? await this.#skip(at, distance, signal) : undefined
+      leftMs -= skip == null ? this.#options.clock.nowMs() - beganMs : 0
+      if (skip == null && distance > WALKED_SEALS_MAX && leftMs > 0) {
         distance = Math.ceil(distance / 2)
         continue
       }

@@ -130,7 +130,7 @@ function encodeAnswer (answer: Partial<PbAnswer>): Uint8Array {
   return PbAnswer.encode({ commitEnd: 0n, hashes: NOTHING, frames: NOTHING, failure: NOTHING, ...answer })
 }
 
-/** `failure` remains encoded; frames alias `bytes`. @throws {ProtocolError} */
+/** `failure` remains encoded; frames may alias `bytes`. @throws {ProtocolError} */
 function decodeReadAnswer (bytes: Uint8Array): StreamAnswer<ReadEvent> {
   const { segment, tail, end, hashes, frames, anchor, commitEnd, failure } = decodeWith(
     'A read answer',
@@ -170,12 +170,15 @@ function decodeReadAnswer (bytes: Uint8Array): StreamAnswer<ReadEvent> {
       return { type: 'end', reason }
     }
 
+    // blocks keep their message in memory, and a malicious node can pad it
+    const own = frames.length * 2 < bytes.length ? new Uint8Array(frames) : frames
+
     return {
       type: 'frames',
-      bytes: frames,
+      bytes: own,
       commitEnd: integerField(commitEnd, 'commitEnd'),
       ...anchor == null ? {} : { anchor: { blocksBytes: anchor.blocks, path: hashesField(anchor.path, 'path') } },
-      ahead: frames.length < VERIFY_AHEAD_BYTES_MIN ? undefined : framesAhead(frames)
+      ahead: own.length < VERIFY_AHEAD_BYTES_MIN ? undefined : framesAhead(own)
     }
   }
 }

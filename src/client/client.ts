@@ -170,7 +170,10 @@ export class Client {
       clock: this.#context.options.clock,
       // the catalog may have lost its majority too
       open: async nameOrId => this.#openStream(nameOrId, 'node', signal),
-      create: async (settings, ancestor) => this.#create(settings, ancestor, signal),
+      create: async (settings, ancestor) => {
+        await this.#catalog.command({ streamAbandoned: { streamId: idToHash(ancestor) } }, signal)
+        return this.#create(settings, ancestor, signal)
+      },
       status: async () => this.status({ signal }),
       isAtNone: async (nodes, stream, segment) => this.#reports.isAtNone(nodes, stream, segment, signal),
       signal

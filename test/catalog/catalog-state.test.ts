@@ -12,7 +12,7 @@ import {
   StreamExistsError,
   StreamNotFoundError
 } from '../../src/base/errors.js'
-import { decodeGenesis, encodeGenesis, groupStreamName, pipelineStreamName } from '../../src/chain/index.js'
+import { decodeGenesis, encodeGenesis, groupStreamName, pipelineStreamName, idToHash } from '../../src/chain/index.js'
 import { boundsOf } from '../../src/access/quotas.js'
 import { findGrant } from '../../src/access/rules.js'
 import { access, GROUPS_MAX, RULES_MAX } from '../../src/cluster/state/access.js'
@@ -74,6 +74,11 @@ function goesOn (creator: string, name: string, ancestor: StreamId): CatalogComm
   const { descriptorBytes: _, ...genesis } = decodeGenesis(streamGenesis(creator, name, {}, GOES_ON))
 
   return { change: { streamNamed: { genesis: encodeGenesis({ ...genesis, ancestor }) } } }
+}
+
+/** The two commands of a recovery. */
+function recovers (admin: string, name: string, ancestor: StreamId): CatalogCommand[] {
+  return [signed(admin, { streamAbandoned: { streamId: idToHash(ancestor) } }), goesOn(admin, name, ancestor)]
 }
 
 const names = (state: CatalogState): string[] => [...partOf(state, streams).byName.keys()].sort()
@@ -518,7 +523,10 @@ describe('quotas in the catalog', () => {
       grant(OPERATOR, BOB, 'admin', 'team.*'),
       streamNamed(ALICE, 'team.a')
     )
-    expect(apply(state, goesOn(BOB, 'team.a', hashOf(streamGenesis(ALICE, 'team.a')).id))).to.deep.equal([undefined])
+    expect(apply(state, ...recovers(BOB, 'team.a', hashOf(streamGenesis(ALICE, 'team.a')).id))).to.deep.equal([
+      undefined,
+      undefined
+    ])
     expect(partOf(state, streams).byName.get('team.a')).to.deep.include({ payer: ALICE })
     state = decodeState(encodeState(state))
     expect(apply(state, streamNamed(BOB, 'team.b'), streamNamed(ALICE, 'team.c')).map(err => err?.name)).to.deep.equal([
@@ -527,7 +535,7 @@ describe('quotas in the catalog', () => {
     ])
     // and no quota is in an operator's way
     const { stream } = partOf(state, streams).byName.get('team.a')!
-    expect(apply(state, goesOn(OPERATOR, 'team.a', stream))).to.deep.equal([undefined])
+    expect(apply(state, ...recovers(OPERATOR, 'team.a', stream))).to.deep.equal([undefined, undefined])
   })
 
   it('space is charged for first segments, then for the growth of streams, and never beyond the quota', () => {
@@ -908,7 +916,7 @@ describe('grants in the catalog', () => {
       grant(OPERATOR, ALICE, 'create', 'a'),
       streamNamed(ALICE, 'a'),
       streamNamed(NODE, group),
-      goesOn(ALICE, 'a', id)
+      ...recovers(ALICE, 'a', id)
     )
     expect(apply(state, listed(OPERATOR, NODE, group), listed(ALICE, ALICE, 'a')).map(err => err?.name)).to.deep.equal([
       'StreamNotFoundError',
@@ -1009,7 +1017,7 @@ function parts (state: CatalogState): string[] {
 
 describe('a stream that replaces another one', () => {
   it('takes over the name if an admin of the old stream requests it; the old stream stays available by its id', () => {
-    const state = closedCatalog()
+    let state = closedCatalog()
     const old = hashOf(streamGenesis(ALICE, 'a'))
     apply(
       state,
@@ -1024,6 +1032,14 @@ describe('a stream that replaces another one', () => {
         .map(err => err?.name)
     )
       .to.deep.equal(['NotAllowedError', 'StreamNotFoundError', 'InvalidArgumentError'])
+    // any node can write a genesis that names an admin as its creator
+    const abandoned = (author: string): CatalogCommand =>
+      signed(author, { streamAbandoned: { streamId: old.streamId } })
+    expect(
+      apply(state, goesOn(ALICE, 'a', old.id), abandoned(NODE), abandoned(ALICE), goesOn(OPERATOR, 'a', old.id))
+        .map(err => err?.name)
+    ).to.deep.equal(['InvalidArgumentError', 'NotAllowedError', undefined, 'InvalidArgumentError'])
+    state = decodeState(encodeState(state))
     expect(apply(state, goesOn(ALICE, 'a', old.id))).to.deep.equal([undefined])
     const now = partOf(state, streams).byName.get('a')!
     expect(now.stream).not.to.equal(old.id)

@@ -241,6 +241,7 @@ export interface Command {
   streamPurged?: StreamPurged
   streamListed?: StreamListed
   streamGrown?: StreamGrown
+  streamAbandoned?: StreamAbandoned
   granted?: Granted
   revoked?: Revoked
   keyGroup?: KeyGroup
@@ -306,6 +307,11 @@ export namespace Command {
         if (obj.streamGrown != null) {
           w.uint32(114)
           StreamGrown.codec().encode(obj.streamGrown, w)
+        }
+
+        if (obj.streamAbandoned != null) {
+          w.uint32(122)
+          StreamAbandoned.codec().encode(obj.streamAbandoned, w)
         }
 
         if (obj.granted != null) {
@@ -438,6 +444,12 @@ export namespace Command {
             case 14: {
               obj.streamGrown = StreamGrown.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.streamGrown
+              })
+              break
+            }
+            case 15: {
+              obj.streamAbandoned = StreamAbandoned.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.streamAbandoned
               })
               break
             }
@@ -919,6 +931,66 @@ export namespace StreamGrown {
 
   export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<StreamGrown>): StreamGrown {
     return decodeMessage(buf, StreamGrown.codec(), opts)
+  }
+}
+
+export interface StreamAbandoned {
+  streamId: Uint8Array
+}
+
+export namespace StreamAbandoned {
+  let _codec: Codec<StreamAbandoned>
+
+  export const codec = (): Codec<StreamAbandoned> => {
+    if (_codec == null) {
+      _codec = message<StreamAbandoned>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if ((obj.streamId != null && obj.streamId.byteLength > 0)) {
+          w.uint32(10)
+          w.bytes(obj.streamId)
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          streamId: NO_BYTES
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              obj.streamId = reader.bytes()
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, () => { throw new Error('No streaming decoder') })
+    }
+
+    return _codec
+  }
+
+  export function encode (obj: Partial<StreamAbandoned>): Uint8Array {
+    return encodeMessage(obj, StreamAbandoned.codec())
+  }
+
+  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<StreamAbandoned>): StreamAbandoned {
+    return decodeMessage(buf, StreamAbandoned.codec(), opts)
   }
 }
 
@@ -3343,6 +3415,7 @@ export interface StreamRecord {
   successor: Uint8Array
   payer: string
   quotaBytes?: bigint
+  abandonedBy: string
 }
 
 export namespace StreamRecord {
@@ -3390,6 +3463,11 @@ export namespace StreamRecord {
           obj.quotaBytes < 0x100000000n ? w.uint64Number(Number(obj.quotaBytes)) : w.uint64(obj.quotaBytes)
         }
 
+        if ((obj.abandonedBy != null && obj.abandonedBy !== '')) {
+          w.uint32(66)
+          w.string(obj.abandonedBy)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -3398,7 +3476,8 @@ export namespace StreamRecord {
           genesis: NO_BYTES,
           height: 0n,
           successor: NO_BYTES,
-          payer: ''
+          payer: '',
+          abandonedBy: ''
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -3433,6 +3512,10 @@ export namespace StreamRecord {
             }
             case 7: {
               obj.quotaBytes = reader.uint64()
+              break
+            }
+            case 8: {
+              obj.abandonedBy = reader.string()
               break
             }
             default: {

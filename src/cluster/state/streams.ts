@@ -64,6 +64,8 @@ export interface NamedStream {
   readonly quotaBytes?: number
   /** peer id of the peer whose quota it uses, if it replaces another peer's stream */
   readonly payer?: string
+  /** peer id of the admin who has begun to recover it: only a stream of this creator can replace it */
+  readonly abandonedBy?: string
   /**
    * the stream that has replaced this one after a recovery, and has its name: the remaining blocks can be read by id
    */
@@ -113,6 +115,9 @@ export const streams: CatalogModule<Streams> = {
       const wrong = before == null ? undefined : checkAdmin(before, 'recover', { ...standing, author: creator })
       if (wrong != null) {
         return wrong
+      }
+      if (before != null && before.abandonedBy !== creator) {
+        return new InvalidArgumentError(`${creator} has not asked to replace ${name}: use catenary stream recover`)
       }
       // a node creates the stream of a consumer group on behalf of an admin of the source, whose payer pays for it
       const source = isGroupStreamName(name) ? part.byName.get(sourceOfGroupStream(name)) : undefined
@@ -170,6 +175,18 @@ export const streams: CatalogModule<Streams> = {
         }
         setLists(rules, stream, { name, writers: settings.writers, readers: settings.readers, admins: settings.admins })
       }
+    },
+
+    /** Allows a replacement. A genesis isn't signed, so it doesn't show that the creator in it has asked for one. */
+    streamAbandoned: (part, { streamId }, standing) => {
+      const named = byHash(part, streamId)
+      if (named == null || named.purgeAt != null || named.stream === standing.cluster) {
+        return new StreamNotFoundError('to recover')
+      }
+
+      return checkAdmin(named, 'recover', standing) ?? (() => {
+        replace(part, { ...named, abandonedBy: standing.author })
+      })
     },
 
     streamRemoved: (part, { streamId, graceMs }, standing) => {
@@ -315,8 +332,11 @@ export const streams: CatalogModule<Streams> = {
   },
 
   encode: ({ byId, purged }) => PbStreamsPart.encode({
-    streams: sorted(byId).map(({ genesisBytes, height, purgeAt, roomBytes, quotaBytes, successor, payer = '' }) => ({
+    streams: sorted(byId).map((
+      { genesisBytes, height, purgeAt, roomBytes, quotaBytes, successor, payer = '', abandonedBy = '' }
+    ) => ({
       payer,
+      abandonedBy,
       genesis: genesisBytes,
       height: BigInt(height),
       purgeAt: purgeAt == null ? undefined : BigInt(purgeAt),
@@ -335,7 +355,7 @@ export const streams: CatalogModule<Streams> = {
       replaced: new Set(),
       purged: new Set(purged.map(hash => hashToId(hash)))
     }
-    for (const { genesis, height, purgeAt, roomBytes, quotaBytes, successor, payer } of streams) {
+    for (const { genesis, height, purgeAt, roomBytes, quotaBytes, successor, payer, abandonedBy } of streams) {
       const named = namedBy(genesis, toSafeInteger(height, 'height'))
       if (named instanceof CatenaryError) {
         throw named
@@ -346,7 +366,8 @@ export const streams: CatalogModule<Streams> = {
         ...(roomBytes == null ? {} : { roomBytes: toSafeInteger(roomBytes, 'room bytes') }),
         ...(quotaBytes == null ? {} : { quotaBytes: toSafeInteger(quotaBytes, 'quota bytes') }),
         ...(successor.length === 0 ? {} : { successor: hashToId(successor) }),
-        ...(payer === '' ? {} : { payer })
+        ...(payer === '' ? {} : { payer }),
+        ...(abandonedBy === '' ? {} : { abandonedBy })
       })
     }
 

@@ -14,7 +14,8 @@ import {
   readCatalog,
   readGroups,
   readKafkaGroups,
-  readPipelines
+  readPipelines,
+  wasRemoved
 } from './cluster-state.js'
 import { copyStream, cutStream } from './copy-stream.js'
 import { eraseInFiles } from './erase-files.js'
@@ -101,11 +102,11 @@ export async function backup (client: Client, directory: string, options: Backup
 
     const removed: string[] = []
     /** Leaves out a stream that is removed during the backup. */
-    const unlessRemoved = async <T>(name: string, work: () => Promise<T>): Promise<T[]> => {
+    const unlessRemoved = async <T>(name: string, id: StreamId, work: () => Promise<T>): Promise<T[]> => {
       try {
         return [await work()]
       } catch (err) {
-        if (!isGone(err)) {
+        if (!isGone(err) || !await wasRemoved(client, state, id, signal)) {
           throw err
         }
         removed.push(name)
@@ -118,6 +119,7 @@ export async function backup (client: Client, directory: string, options: Backup
       async ({ name, stream }) =>
         await unlessRemoved(
           name,
+          stream,
           async () => await cutStream(await client.openStream(stream, { signal }), known.get(stream), signal)
         )
     )).flat()
@@ -154,7 +156,7 @@ export async function backup (client: Client, directory: string, options: Backup
     const streams = (await inParallel(
       cuts,
       COPIES_AT_ONCE,
-      async cut => await unlessRemoved(cut.stream.name, async () => await copy(cut))
+      async cut => await unlessRemoved(cut.stream.name, cut.stream.id, async () => await copy(cut))
     )).flat()
 
     const ids = new Set<StreamId>(streams.map(({ id }) => id))

@@ -1,6 +1,12 @@
 /** Reads what a backup contains besides the streams: permissions, groups and pipelines. */
 import { logOf, readHistory, stateOf } from '../actors/groups/group-log.js'
-import { ClosedError, InvalidDescriptorError, StreamNotFoundError, StreamRemovedError } from '../base/errors.js'
+import {
+  ClosedError,
+  InvalidDescriptorError,
+  StreamNotFoundError,
+  StreamRemovedError,
+  StreamUnavailableError
+} from '../base/errors.js'
 import { systemClock } from '../base/clock.js'
 import { isGroupStreamName, sourceOfGroupStream, targetOfPipelineStream, toBase64 } from '../chain/index.js'
 import { commandOf } from '../cluster/catalog-store.js'
@@ -55,19 +61,55 @@ function withoutStream<T> (byStream: ReadonlyMap<StreamId, T>, state: CatalogSta
   return [...byStream].filter(([stream]) => !present.has(stream))
 }
 
-/** Applies the catalog's blocks after a state to it, and calls `onApplied` with each valid command. */
+/**
+ * Returns true if the catalog has removed a stream since this state. A node's error alone doesn't show that: a
+ * malicious one could keep a stream out of the backup while the stream's own nodes are away.
+ */
+export async function wasRemoved (
+  client: Client,
+  since: CatalogState,
+  stream: StreamId,
+  signal: AbortSignal
+): Promise<boolean> {
+  const state = decodeState(encodeState(since))
+  let isRemoved = false
+  await applyNew(await client.openStream(state.cluster, { signal }), state, signal, () => {
+    const named = partOf(state, streams).byId.get(stream)
+    isRemoved ||= named == null || named.purgeAt != null || named.successor != null
+  })
+
+  return isRemoved
+}
+
+/**
+ * Applies the catalog's blocks after a state to it, and calls `onApplied` with each valid command.
+ *
+ * @throws {StreamUnavailableError} if a node ends the read before an end that a majority reports
+ */
 async function applyNew (
   catalog: Stream,
   state: CatalogState,
   signal: AbortSignal,
   onApplied?: (command: CatalogCommand) => void
 ): Promise<void> {
-  for await (const { height, timestamp, data } of catalog.stream({ from: state.end, fresh: true, signal })) {
-    const read = await commandOf(data, state, verifySignature)
-    const command = read instanceof InvalidDescriptorError ? undefined : read
-    if (applyBlock(state, { height, timestamp, command }) == null && command != null) {
-      onApplied?.(command)
+  const witnessed = await catalog.witnessedEnd(signal)
+  let end = state.end
+  for await (const batch of catalog.frames({ from: end, fresh: true, signal })) {
+    for (const { height, timestamp, data } of batch.blocks()) {
+      const read = await commandOf(data, state, verifySignature)
+      const command = read instanceof InvalidDescriptorError ? undefined : read
+      if (applyBlock(state, { height, timestamp, command }) == null && command != null) {
+        onApplied?.(command)
+      }
     }
+    end = batch.to
+  }
+  if (end < witnessed) {
+    throw new StreamUnavailableError(
+      catalog.id,
+      [],
+      [`a node ended the catalog at height ${end}, but most of its shards have ${witnessed} blocks`]
+    )
   }
 }
 

@@ -9,6 +9,7 @@ import {
   fromBase64,
   hashToId,
   PRODUCER_BYTES,
+  restOfFrame,
   toBase64
 } from '../chain/index.js'
 import { BrokenChainError, InvalidBackupError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
@@ -254,6 +255,7 @@ async function copyRange (
     for await (const batch of stream.frames({ from, until, signal })) {
       // a read may begin with frames before its position
       const frames = batch.frames.filter(frame => frame.end > at)
+        .map(frame => frame.height < at ? restOfFrame(frame, at) : frame)
       if (frames.length === 0) {
         continue
       }

@@ -15,7 +15,9 @@ import {
   InvalidArgumentError,
   InvalidBackupError,
   NotAllowedError,
-  StorageError
+  StorageError,
+  StreamNotFoundError,
+  StreamUnavailableError
 } from '../../src/base/errors.js'
 import { connect } from '../../src/connect.js'
 import { addOffsets, readOffsets } from '../../src/kafka/groups/offsets.js'
@@ -223,6 +225,35 @@ describe('a backup of a cluster', () => {
     expect(settings.erasable).not.to.equal(true)
     expect(settings.readers).to.deep.equal([client.peerId])
     await closed.remove()
+  })
+
+  it('fails rather than believe one node that a stream was removed, or that the catalog is empty', async () => {
+    const { peerId, access, cluster } = client
+    const catalog = await client.openStream((await BackupFolder.open(folder)).cluster)
+    const openStream = async (...parameters: Parameters<Client['openStream']>): Promise<Stream> =>
+      parameters[0] === orders.id ? Promise.reject(new StreamNotFoundError('orders')) : client.openStream(...parameters)
+    expect(await failureOf(backup({ peerId, access, cluster, openStream } as Client, folder)))
+      .to.be.instanceOf(StreamNotFoundError)
+
+    const path = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
+    catalog.frames = async function* () {}
+    try {
+      expect(await failureOf(backup(client, path))).to.be.instanceOf(StreamUnavailableError)
+    } finally {
+      Reflect.deleteProperty(catalog, 'frames')
+      await rm(path, { recursive: true })
+    }
+  })
+
+  it('leaves out a stream that is removed meanwhile', async () => {
+    const { peerId, access, cluster } = client
+    const brief = await client.createStream('brief', { segmentBytes: SEGMENT_BYTES })
+    const openStream = async (...parameters: Parameters<Client['openStream']>): Promise<Stream> =>
+      parameters[0] === brief.id
+        ? brief.remove().then(async () => Promise.reject(new StreamNotFoundError('brief')))
+        : client.openStream(...parameters)
+
+    expect((await backup({ peerId, access, cluster, openStream } as Client, folder)).removed).to.deep.equal(['brief'])
   })
 
   it('names the file for which the disk is full, keeps earlier runs valid, and continues (on Linux)', async function () {

@@ -4,6 +4,7 @@
  */
 import { Backoff } from '../base/backoff.js'
 import { bytesEqual, concat, majority, sha256 } from '../chain/index.js'
+import { SNAPSHOT_PART_BYTES } from '../protocols/admin/service.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { CatalogSnapshotPart } from '../protocols/admin/service.js'
@@ -101,7 +102,8 @@ async function inheritOnce (
 export async function inheritedState (
   shards: readonly string[],
   ask: Ask,
-  log: (format: string, ...args: unknown[]) => void
+  log: (format: string, ...args: unknown[]) => void,
+  partBytes = SNAPSHOT_PART_BYTES
 ): Promise<Uint8Array | undefined> {
   const told = await Promise.all(shards.map(async peer => {
     try {
@@ -117,7 +119,7 @@ export async function inheritedState (
       .find(same => same.length >= majority(shards.length)) ?? []
 
   for (const { peer, hash } of agreed) {
-    const state = await wholeState(peer, hash, ask).catch(() => undefined)
+    const state = await wholeState(peer, hash, ask, partBytes).catch(() => undefined)
     if (state != null) {
       return state
     }
@@ -130,9 +132,15 @@ export async function inheritedState (
  * Reads the state with this hash, in several answers if necessary; undefined if the node has another one by now, or
  * sent invalid data.
  */
-async function wholeState (peer: string, hash: Uint8Array, ask: Ask): Promise<Uint8Array | undefined> {
+async function wholeState (
+  peer: string,
+  hash: Uint8Array,
+  ask: Ask,
+  partBytes: number
+): Promise<Uint8Array | undefined> {
   let state: Uint8Array = new Uint8Array(0)
-  while (state.length < STATE_BYTES_MAX) {
+  // only the last part is short: a malicious node could otherwise send one byte after another
+  while (state.length < STATE_BYTES_MAX && state.length % partBytes === 0) {
     const { state: more, hash: told } = await ask(peer, state.length) ?? {}
     if (more == null || more.length === 0 || told == null || !bytesEqual(told, hash)) {
       return undefined

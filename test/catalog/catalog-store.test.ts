@@ -79,13 +79,18 @@ describe('the catalog state that a joining node takes over', () => {
   const told = async (
     answers: Readonly<Record<string, CatalogSnapshotPart | undefined>>
   ): Promise<string | undefined> => {
-    const found = await inheritedState(['a', 'b', 'c'], async (peer, from) => {
-      const answer = answers[peer]
-      if (answer == null) {
-        throw new Error('away')
-      }
-      return { ...answer, ...(from == null || answer.state != null ? {} : { state: state.subarray(from, from + 3) }) }
-    }, memoryLog())
+    const found = await inheritedState(
+      ['a', 'b', 'c'],
+      async (peer, from) => {
+        const answer = answers[peer]
+        if (answer == null) {
+          throw new Error('away')
+        }
+        return { ...answer, ...(from == null || answer.state != null ? {} : { state: state.subarray(from, from + 3) }) }
+      },
+      memoryLog(),
+      3
+    )
 
     return found == null ? undefined : Buffer.from(found).toString()
   }
@@ -100,6 +105,19 @@ describe('the catalog state that a joining node takes over', () => {
   it('is rejected if it differs from what the shards agree on', async () => {
     expect(await told({ a: wrong, b: wrong, c: right })).to.equal(undefined)
     expect(await told({ a: { ...right, state: Buffer.alloc(0) }, b: right })).to.equal('a state')
+  })
+
+  it('comes from the next shard if one sends it byte by byte', async () => {
+    const asked: string[] = []
+    const found = await inheritedState(['a', 'b'], async (peer, from) => {
+      if (from == null) {
+        return right
+      }
+      asked.push(peer)
+      return { ...right, state: peer === 'a' ? state.subarray(from, from + 1) : state }
+    }, memoryLog())
+
+    expect([Buffer.from(found!).toString(), asked]).to.deep.equal(['a state', ['a', 'b']])
   })
 
   it('is the state at the end of a segment, wherever it is resumed', async () => {

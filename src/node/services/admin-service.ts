@@ -30,6 +30,7 @@ import {
 } from '../../base/errors.js'
 import { changeSettings, trimBefore } from './stream-changes.js'
 import { entriesOf } from '../../access/entries.js'
+import { SNAPSHOT_PART_BYTES } from '../../protocols/admin/service.js'
 import { LISTED_MAX } from '../../protocols/admin/status-codec.js'
 import { ALL, isMeant, isOperator, rulesFor } from '../../access/rules.js'
 import { ChangeRates } from '../../access/quotas.js'
@@ -95,8 +96,6 @@ const CONNECT_TIMEOUT_MS = 5_000
 const CATALOG_TIMEOUT_MS = 15_000
 const OPEN_TIMEOUT_MS = 15_000
 const LOCK_TIMEOUT_MS = 30_000
-/** maximum bytes of the catalog's state in an answer */
-const SNAPSHOT_BYTES_MAX = 12 * 1024 * 1024
 /** A segment's seal contains the next descriptor, which may take up this fraction of the segment. */
 const DESCRIPTOR_PART_OF_SEGMENT = 16
 
@@ -432,7 +431,7 @@ export class NodeAdminService implements AdminService {
       : {
         end: decodeState(state).end,
         hash: sha256(state),
-        ...(from == null ? {} : { state: state.subarray(from, from + SNAPSHOT_BYTES_MAX) })
+        ...(from == null ? {} : { state: state.subarray(from, from + SNAPSHOT_PART_BYTES) })
       }
   }
 

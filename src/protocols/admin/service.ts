@@ -13,6 +13,9 @@ export interface CatalogSnapshotRequest {
   readonly from?: number
 }
 
+/** size of each part of the catalog's state except the last */
+export const SNAPSHOT_PART_BYTES = 12 * 1024 * 1024
+
 /** The catalog's state at the beginning of its newest segment, as a node has it. */
 export interface CatalogSnapshotPart {
   /** height after the last block that it includes */

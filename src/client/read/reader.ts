@@ -104,7 +104,7 @@ export class Reader {
   /**
    * Yields verified frames in order until the plan is complete.
    *
-   * @throws {BrokenChainError} naming height and node, if no node has a valid chain
+   * @throws {BrokenChainError} naming height and node, if no node has sent a valid chain before the deadline
    * @throws {StreamUnavailableError} if no node could serve the read before the deadline
    * @throws {UnconfirmedError} after all confirmed blocks, if until the deadline no majority confirmed the next ones
    * @throws {NotKnownYetError} after all known blocks, if until the deadline no node knew whether there are more

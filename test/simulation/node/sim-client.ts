@@ -367,8 +367,11 @@ export class SimClient {
     // a client with no time to wait for the other nodes gets the error of the only available copy
     const isOfOnlyCopy = err instanceof BrokenChainError && machines.some(({ damage }) => damage.size > 0) &&
       machines.some(({ life }) => life == null)
+    const isOfForger = err instanceof BrokenChainError && this.#isImpatient &&
+      err.reason.endsWith(`(from ${this.#world.network.forger})`)
     const isOfLoss = calledMs <= this.#world.losses.lastMs
-    const isExpected = err instanceof CatenaryError && (isOfLoss || isOfOnlyCopy || !unexpected.includes(err.name))
+    const isExpected = err instanceof CatenaryError &&
+      (isOfLoss || isOfOnlyCopy || isOfForger || !unexpected.includes(err.name))
     this.#world.trace?.(`client ${this.#index}: ${String(err)}`)
     if (!isExpected) {
       this.#world.fail(err)

@@ -403,7 +403,6 @@ describe('reading a stream', () => {
     cluster.erasures = [{ ...erasure, ranges: [{ from: 14, to: 15 }], nodes: [liar!.peerId] }]
 
     expect(await rejection(read(12, 5))).to.be.instanceOf(BrokenChainError).with.property('height', 12)
-    await expectUndecided(collect(all.stream.stream({ from: 12, limit: 5, trust: 'node' })), 14)
   })
 
   it('does not believe an erasure that one node lists together with a real one', async () => {

@@ -3,7 +3,7 @@
  * readers, who can't read the catalog.
  */
 import { erasedRanges, headersOf, majority } from '../../chain/index.js'
-import { BrokenChainError, BusyError, CatenaryError } from '../../base/errors.js'
+import { BrokenChainError, CatenaryError, UnconfirmedError } from '../../base/errors.js'
 import { without } from '../../groups/heights.js'
 import { erasureVotes, rangesOfErasures } from './erasure-pages.js'
 import type { HeightRange } from '../../chain/index.js'
@@ -24,12 +24,17 @@ export class ErasureCheck {
 
   /**
    * Returns how many bytes of the frames a reader may accept: all, unless they lack data whose erasure isn't confirmed
-   * by a majority of the stream's shards. Then the error says why, and the bytes end before it.
+   * by a majority of the stream's shards. Then the error says why, and the bytes end before it. With
+   * `trust: 'node'`, the sender's word is enough.
    */
   async accept (
     frames: Uint8Array,
     signal: AbortSignal
   ): Promise<{ readonly bytes: number, readonly error?: CatenaryError }> {
+    const { options, trust = options.trust } = this.#context
+    if (trust === 'node') {
+      return { bytes: frames.length }
+    }
     let bytes = 0
     for (const { length, erased } of erasedByFrame(frames)) {
       const unconfirmed = without(erased, this.#confirmed)
@@ -60,11 +65,16 @@ export class ErasureCheck {
       return undefined
     }
 
-    return lists.length - confirming.length >= majority(lists.length + silent)
-      ? new BrokenChainError("the node left out data that wasn't erased", from)
-      : new BusyError(
-        `${confirming.length} nodes confirm that the data at height ${from} was erased. That takes ${needed}, and the others don't answer`
-      )
+    if (lists.length - confirming.length >= majority(lists.length + silent)) {
+      return new BrokenChainError("the node left out data that wasn't erased", from)
+    }
+    const { metadata, proven, stream } = this.#context
+    const { segment, descriptor } = proven.lastKnown(stream) ?? await proven.newest(this.#context, signal)
+    const shards = descriptor.shards.map(({ peerId }) => peerId)
+    const missing = shards.filter(peerId => metadata.nodeHealth.troubles.has(peerId))
+    const reason = `fewer than ${needed} nodes confirm that the data at height ${from} was erased`
+
+    return new UnconfirmedError(stream, missing, [reason], shards.length, from, segment)
   }
 }
 

@@ -9,7 +9,7 @@ import { openStreamOfGroup, streamNameOfGroup } from '../kafka/groups/group-stre
 import type { Height, StreamId } from '../chain/index.js'
 import type { Client, Stream } from '../client/index.js'
 import type { EntryRun, GroupSnapshot, KeyedDeadLetter } from '../groups/types.js'
-import type { Offset } from '../kafka/groups/coordinator.js'
+import type { Offset } from '../kafka/groups/offset-codec.js'
 import type { HeightMap } from './height-map.js'
 import type { BackedUpGroup, BackedUpKafkaGroup } from './manifest.js'
 

@@ -86,7 +86,10 @@ export interface Checkpoints {
 export interface InternalOptions {
   /** proofs continue from these segments, and fail with `HistoryMismatchError` for a history without them */
   readonly checkpoints?: Checkpoints | undefined
-  /** throw `UnconfirmedError` and `HistoryMismatchError` after one attempt, not at the deadline @default false */
+  /**
+   * throw `UnconfirmedError`, `NotKnownYetError` and `HistoryMismatchError` after one attempt, not at the deadline
+   * @default false
+   */
   readonly failsFast?: boolean | undefined
 }
 

@@ -27,6 +27,8 @@ import { Pipes, PIPES_MAX } from '../../src/console/pipes.js'
 import { startConsole } from '../../src/console/server.js'
 import { consoleHashes, HTTP_CONNECTIONS_MAX } from '../../src/console/site.js'
 import { Client, overLibp2p } from '../../src/client-over-libp2p.js'
+import { openStreamOfGroup } from '../../src/kafka/groups/group-streams.js'
+import { addOffsets } from '../../src/kafka/groups/offsets.js'
 import { CATALOG_SEGMENT_BYTES } from '../../src/node/cluster-file.js'
 import { NodeReadService } from '../../src/node/services/read-service.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
@@ -469,6 +471,98 @@ describe('the console', () => {
     expect(browser.messages).to.deep.equal([])
   })
 
+  it('shows JSON unchanged, collapses it, and shows who has erased it (requires Chromium)', async function () {
+    if (browser == null) {
+      return this.skip()
+    }
+    const operator = await cluster.operator()
+    const people = await operator.createStream('people', { content: 'records' })
+    const { token } = await people.append({ key: 'ada', value: '{"id":1669859068457630012,"paid":[20.10]}' })
+    await people.append({ key: 'bob', value: undefined })
+    const value = async (): Promise<string> => await browser!.run("document.querySelector('pre').textContent")
+
+    await browser.open(`${server.url}#/stream/people?block=${token}`)
+    await browser.textWith(/Block 0 ◆ verified[^]*tombstone/)
+    expect(await value()).to.equal('{\n  "id": 1669859068457630012,\n  "paid": [\n    20.10\n  ]\n}')
+    await browser.run("document.querySelectorAll('.fold')[1].click()")
+    await browser.textWith('[ … ]')
+    expect(await value()).to.equal('{\n  "id": 1669859068457630012,\n  "paid": [ … ]\n}')
+    expect(await browser.violations()).to.deep.equal([])
+
+    await people.erase([0], { delayMs: 0, reference: 'TICKET-9' })
+    for (const isReloaded of [false, true]) {
+      await (isReloaded ? browser.open(`${server.url}?again#/stream/people?block=${token}`) : undefined)
+      const text = await browser.textWith(/Its data was erased[^]*tombstone[^]*erased[^]*1, at height 0[^]*TICKET-9/)
+      expect(text).to.not.contain('1669859068457630012').and.not.contain('ada')
+    }
+    await browser.run("location.hash = '#/events'")
+    await browser.textWith(
+      /requested erasure \d+ of 1 block in people at height 0, due immediately, reference TICKET-9/
+    )
+    await browser.run("location.hash = '#/'")
+    await browser.textWith(/unusual erasure was requested in people[^]*catenary stream erasures people/)
+    await people.remove()
+  })
+
+  it('lists the groups of Kafka clients, and takes no dead-letter stream for a pipeline (requires Chromium)', async function () {
+    if (browser == null) {
+      return this.skip()
+    }
+    const operator = await cluster.operator()
+    const jobs = await operator.createStream('jobs')
+    await jobs.append('bad')
+    const stop = new AbortController()
+    const consuming = jobs.group('workers', { from: 'start', maxDeliveries: 1, deadLetters: 'jobs.dead' })
+      .consume(async () => expect.fail(), { onError: () => {}, signal: stop.signal }).catch(() => {})
+    await eventually(
+      'the writer of dead letters has begun',
+      async () =>
+        await operator.openStream('jobs.dead').then(async dead => await dead.pipeline('jobs.workers').info())
+          .then(({ isDeadLetters }) => isDeadLetters, () => false)
+    )
+    stop.abort()
+    await consuming
+    await addOffsets(
+      await openStreamOfGroup(operator, 'reporting'),
+      new Map([['reporting', new Map([[orders.id, { offset: 777, committedMs: Date.now() }]])]]),
+      systemClock.timeout(60_000)
+    )
+    const own = await startConsole(operator)
+
+    try {
+      await browser.open(own.link)
+      await browser.textWith('3 nodes')
+      await browser.run("location.hash = '#/groups'")
+      await browser.textWith(/workers[^]*Groups of Kafka clients[^]*reporting\s+orders\s+777\s+~2\d\d blocks/)
+      await browser.run("location.hash = '#/group/jobs/workers'")
+      await browser.textWith('Members move each dead letter to jobs.dead.')
+      await browser.run("location.hash = '#/pipelines'")
+      await browser.textWith('0 pipelines')
+    } finally {
+      await browser.open('about:blank')
+      await own.stop()
+    }
+  })
+
+  it('shows the page that was chosen before its worker had started (requires Chromium)', async function () {
+    if (browser == null) {
+      return this.skip()
+    }
+    const { identifier } = await browser.send<{ identifier: string }>('Page.addScriptToEvaluateOnNewDocument', {
+      source: `addEventListener('DOMContentLoaded', () => {
+        history.replaceState(null, '', '#/streams')
+        dispatchEvent(new Event('hashchange'))
+      })`
+    })
+
+    try {
+      await browser.open(`${server.url}?early`)
+      await browser.textWith(/\d streams?[^]*orders/)
+    } finally {
+      await browser.send('Page.removeScriptToEvaluateOnNewDocument', { identifier })
+    }
+  })
+
   it('names the missing permission, and continues once it is granted to the key of the browser (requires Chromium)', async function () {
     if (browser == null) {
       return this.skip()
@@ -517,9 +611,12 @@ describe('the console', () => {
     const failing = await LocalCluster.start(3)
     const operator = await failing.operator()
     const ledger = await operator.createStream('ledger')
+    await ledger.append('pay 99 to eve')
+    await ledger.erase([0], { delayMs: 0 })
+    await eventually('the erasure has sealed the segment', async () => (await ledger.info()).segments.length === 2)
     const { token } = await ledger.append('pay 10 to ada')
     for (const { peerId: node } of failing.file.nodes) {
-      await ledger.stream({ follow: true, limit: 1, node }).next() // each node knows that it is committed
+      await ledger.stream({ from: token, follow: true, limit: 1, node }).next() // each node knows that it is committed
     }
     const own = await startConsole(operator)
     const marks = async (): Promise<string[]> =>
@@ -529,18 +626,20 @@ describe('the console', () => {
       await browser.open(own.link)
       await browser.textWith('3 nodes, 1 stream')
       await Promise.all([failing.stopNode(1), failing.stopNode(2)])
-      await browser.open(`${own.url}#/stream/ledger?block=${token}`)
-      await browser.textWith(/The name is not confirmed[^]*No majority has confirmed 1 block[^]*Block 0 ◇ linked/)
-      expect(await marks()).to.deep.equal(['linked'])
-      await browser.open(`${own.url}#/stream/ledger?text=ada`)
+      await browser.open(`${own.url}?again#/stream/ledger?block=${token}`)
+      await browser.textWith(
+        /✖ no majority[^]*The name is not confirmed[^]*No majority has confirmed [12] blocks?[^]*Block \d ◇ linked/
+      )
+      expect((await marks())[0]).to.equal('linked')
+      await browser.open(`${own.url}?again#/stream/ledger?text=ada`)
       await browser.textWith('1 block found')
       expect(await marks()).to.deep.equal(['linked'])
 
-      await browser.open(`${own.url}#/stream/ledger`)
+      await browser.open(`${own.url}?again#/stream/ledger`)
       await browser.textWith(/Live: [^]*pay 10/)
       await failing.startNode(1)
-      await browser.textWith(/^(?![^]*(not confirmed|No majority))[^]*Verified up to height/)
-      expect(await marks()).to.deep.equal(['verified'])
+      await browser.textWith(/^(?![^]*(not confirmed|No majority))[^]*● open[^]*Verified up to height/)
+      expect(await marks()).to.deep.equal(['verified', 'verified'])
     } finally {
       await browser.open('about:blank')
       browser.messages.length = 0 // the lost connections

@@ -1,9 +1,12 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
+import fc from 'fast-check'
+import { jsonLines } from '../../src/console/page/json-lines.js'
 import { hashOf, placeOf } from '../../src/console/page/view/address.js'
 import { columnsOf, placeIn } from '../../src/console/page/view/chain-layout.js'
 import { problemsIn } from '../../src/console/page/view/problems.js'
+import { streamStateOf } from '../../src/console/page/view/stream-state.js'
 import { formatOf, formatted, preview } from '../../src/console/page/value.js'
 import { healthOf } from '../../src/console/page/worker/health.js'
 import { overviewOf } from '../../src/console/page/worker/overview.js'
@@ -23,11 +26,51 @@ describe("the console's page", () => {
       )
     ).to.deep.equal(['json', 'text', 'text', 'hex', 'hex', 'hex'])
     expect(formatOf(cut, false)).to.equal('text')
-    expect(formatted(bytes('{"a":1}'), 'json')).to.equal('{\n  "a": 1\n}')
-    expect(formatted(bytes('no JSON'), 'json')).to.equal('no JSON')
     expect(formatted(Uint8Array.of(0xff, 0x41), 'text')).to.equal('000000  ff 41                    .A')
-    expect(preview(bytes('a\n\n  b'))).to.equal('a b')
-    expect(preview(new Uint8Array(100_000)).length).to.be.lessThan(200)
+    expect(preview(bytes('1'.repeat(161)))).to.equal(`${'1'.repeat(160)}…`)
+    expect(preview(new Uint8Array(100_000))).to.equal(`${'00 '.repeat(39)}00…`)
+  })
+
+  it('indents JSON, and changes none of its numbers, keys and escapes', () => {
+    const json = '{"id":1669859068457630012, "2":[20.10,1E400,-0,{ }],"1":"\\u00e4 ,{\\"  ","id":null}'
+
+    expect(jsonLines(json).map(({ indent, text, end }) => [indent + text, end])).to.deep.equal([
+      ['{', 10],
+      ['  "id": 1669859068457630012,', undefined],
+      ['  "2": [', 7],
+      ...['20.10,', '1E400,', '-0,', '{}'].map(text => [`    ${text}`, undefined]),
+      ['  ],', undefined],
+      ['  "1": "\\u00e4 ,{\\"  ",', undefined],
+      ['  "id": null', undefined],
+      ['}', undefined]
+    ])
+    fc.assert(fc.property(fc.jsonValue(), value => {
+      expect(jsonLines(JSON.stringify(value)).map(({ indent, text }) => indent + text).join('\n'))
+        .to.equal(JSON.stringify(value, undefined, 2))
+    }))
+    expect(jsonLines(`${'['.repeat(1_000)}1${']'.repeat(1_000)}`)[1_000]!.indent).to.have.length(64)
+  })
+
+  it('calls a stream open only if it has a master and a majority', () => {
+    const stateOf = (answering: string, copies: StreamRow['copies'], locked = false): string =>
+      streamStateOf(
+        { id: 's', locked, master: 'a', segments: [{ nodes: ['a', 'b', 'c'] } as never] },
+        {
+          nodes: ['a', 'b', 'c', 'd'].map(peerId =>
+            ({ peerId, error: answering.includes(peerId) ? undefined : 'refused' }) as NodeRow
+          ),
+          streams: [{ id: 's', copies } as StreamRow]
+        }
+      )
+
+    expect([
+      stateOf('ab', { a: 'master' }),
+      stateOf('abc', { a: 'copy' }),
+      stateOf('bc', {}),
+      stateOf('ad', { a: 'master' }),
+      stateOf('', { a: 'master' }),
+      stateOf('a', {}, true)
+    ]).to.deep.equal(['open', 'no master', 'no master', 'no majority', 'unknown', 'locked'])
   })
 
   it('has an address for everything that it shows', () => {
@@ -178,7 +221,14 @@ describe("the console's page", () => {
       erasureSeconds: 4_000,
       unusualErasures: 1
     }
-    expect(problemsIn([node('a', { health: healthy })], [], [], [pipeline, { ...pipeline, end: 9, isRunning: true }]))
+    expect(
+      problemsIn(
+        [node('a', { health: healthy })],
+        [],
+        [],
+        [pipeline, { ...pipeline, end: 9, isRunning: true }, { ...pipeline, end: 9, isDeadLetters: true }]
+      )
+    )
       .to.deep.equal([])
     const found = [
       ...problemsIn(

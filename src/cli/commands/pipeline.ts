@@ -75,14 +75,14 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
 })
 
 function rowOf (
-  { name, isRunning, upTo, end, openErasures, runs, peer, notedAt }: PipelineReport,
+  { name, isRunning, isDeadLetters, upTo, end, openErasures, runs, peer, notedAt }: PipelineReport,
   output: Output
 ): Array<string | number> {
   return [
     name,
-    isRunning ? 'running' : 'stopped',
-    upTo,
-    end == null ? '?' : end - upTo,
+    ...isDeadLetters === true
+      ? ['dead letters', '-', '-']
+      : [isRunning ? 'running' : 'stopped', upTo, end == null ? '?' : end - upTo],
     openErasures,
     runs,
     peerInTable(peer, output),

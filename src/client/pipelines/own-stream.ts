@@ -8,6 +8,9 @@ import type { PipedStream, StreamsOfCluster } from './streams.js'
 const SEGMENT_BYTES = 1024 * 1024
 const KEPT_BYTES = 4 * 1024 * 1024
 
+/** the run in the checkpoint of a dead-letter stream; those of pipelines are random */
+export const DEAD_LETTERS_RUN = '00'.repeat(16)
+
 export interface OwnStreamOptions {
   readonly target: PipedStream
   /** of the pipeline */
@@ -65,7 +68,7 @@ export async function recordOrigin (
     return
   }
   const checkpoint = {
-    run: '00'.repeat(16),
+    run: DEAD_LETTERS_RUN,
     peer: signer.peerId,
     source,
     target,

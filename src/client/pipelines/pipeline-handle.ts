@@ -5,6 +5,7 @@ import { CALL_OPTIONS } from '../options.js'
 import { SILENT_MS } from './pipeline-lock.js'
 import { checkLineage } from './lineage.js'
 import { decodePipelineCheckpoint } from './checkpoint.js'
+import { DEAD_LETTERS_RUN } from './own-stream.js'
 import type { Clock } from '../../base/clock.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height, CatalogChange, StreamId, Timestamp } from '../../chain/index.js'
@@ -25,6 +26,8 @@ export interface PipelineReport {
   readonly end?: Height
   /** false if it was stopped, or hasn't written a checkpoint for so long that another instance may take over */
   readonly isRunning: boolean
+  /** true if a group copies its dead letters this way. Then nothing runs, and `upTo` stays 0 @default false */
+  readonly isDeadLetters?: boolean
   /** peer id of the current or last instance */
   readonly peer: string
   /** number of starts and changes of the instance */
@@ -95,6 +98,7 @@ export class PipelineHandle {
       upTo,
       ...end == null ? {} : { end },
       isRunning,
+      ...checkpoint.run === DEAD_LETTERS_RUN ? { isDeadLetters: true } : {},
       peer,
       runs,
       openErasures,

@@ -136,7 +136,7 @@ export class Failover {
       if (current != null && !(isLate && [...this.#copies.troubles].length >= LATE_FAILURES_MAX)) {
         return current
       }
-      const { failsFast = false } = this.#context.options
+      const { clock, failsFast = false } = this.#context.options
       const isUnconfirmed = [...this.#copies.troubles].some(err => err instanceof UnconfirmedError)
       // a master that has sent blocks has shown that the read isn't at the end
       if (this.#consistency.isOverdue && !isUnconfirmed) {
@@ -146,7 +146,9 @@ export class Failover {
         this.ignoresHint = true
       } else if (this.#copies.hasFailed) {
         this.ignoresHint = false
-        const verdict = this.#copies.verdict(isLate || (failsFast && isUnconfirmed))
+        const isEndUnknown = clock.nowMs() >= this.#waitUntil &&
+          [...this.#copies.troubles].some(err => err instanceof NotKnownYetError)
+        const verdict = this.#copies.verdict(isLate || (failsFast && (isUnconfirmed || isEndUnknown)))
         if (verdict != null) {
           throw verdict
         }

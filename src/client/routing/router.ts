@@ -7,6 +7,7 @@ import {
   CatenaryError,
   DeadlineError,
   HistoryMismatchError,
+  NotKnownYetError,
   NotMasterError,
   StreamUnavailableError,
   UnconfirmedError
@@ -196,7 +197,8 @@ export class Router {
       { signal, late: () => failure ?? makeError() },
       async signal =>
         await this.repeat(signal, work, err => {
-          const isFinal = failsFast && (err instanceof UnconfirmedError || err instanceof HistoryMismatchError)
+          const isFinal = failsFast &&
+            [UnconfirmedError, NotKnownYetError, HistoryMismatchError].some(kind => err instanceof kind)
           if (isFinal || (asksOnce && !isKnownElsewhere(err))) {
             throw err
           }

@@ -1,7 +1,7 @@
 /** What the page and its worker send each other. */
 import type { Settings } from '../../chain/index.js'
-import type { DeadLetter, GroupMember, GroupReport } from '../../client/index.js'
-import type { AccessEntry } from '../../protocols/admin/service.js'
+import type { DeadLetter, GroupMember, GroupReport, PipelineReport } from '../../client/index.js'
+import type { AccessEntry, Erasure } from '../../protocols/admin/service.js'
 import type { Series, StreamSize } from '../../protocols/observe/service.js'
 import type { Place } from './view/address.js'
 import type { NodeRow, StreamRow } from './worker/overview.js'
@@ -35,10 +35,12 @@ export interface BlockRow {
   /** microseconds since 1970 */
   readonly timestamp: number
   readonly key: string | undefined
-  /** the beginning of the value, on one line */
+  /** the beginning of the value */
   readonly preview: string
   /** length of the value */
   readonly bytes: number
+  /** why it has no value; undefined if it has one */
+  readonly absent: 'erased' | 'tombstone' | undefined
   readonly token: string
   readonly mark: Mark
 }
@@ -74,6 +76,8 @@ export interface StreamView {
   /** the newest blocks, the newest first; for a search from a position, the blocks after it in order */
   readonly rows: readonly BlockRow[]
   readonly end: number
+  /** true if it has no data blocks. Otherwise `rows` may be empty because they haven't arrived yet */
+  readonly isEmpty: boolean
   /** undefined until a majority has confirmed a block */
   readonly verified: {
     readonly to: number,
@@ -105,6 +109,8 @@ export interface FullCheck {
   readonly isDone: boolean
   /** why it ended early; undefined if it didn't */
   readonly reason: string | undefined
+  /** true if the reason is invalid data, and not, for example, that nodes don't answer */
+  readonly isInvalid?: boolean
 }
 
 /** The result of verifying a proof file. */
@@ -120,6 +126,24 @@ export interface ProvenFile {
   readonly preview: string
 }
 
+/** The rows of a list. */
+export interface Listing<Row> {
+  readonly rows: readonly Row[]
+  /** number of entries that are missing, because they could not be read or there are too many */
+  readonly unread: number
+}
+
+/** The position that a group of Kafka clients has committed in one stream. */
+export interface KafkaGroupRow {
+  readonly group: string
+  /** name of the stream */
+  readonly of: string
+  /** height of the next block to read */
+  readonly offset: number
+  /** milliseconds since 1970 */
+  readonly committedMs: number
+}
+
 export interface GroupRow extends GroupReport {
   /** name of the stream that the group reads */
   readonly of: string
@@ -131,22 +155,15 @@ export interface GroupDetail {
   readonly info: GroupRow
   readonly members: readonly GroupMember[]
   readonly deadLetters: readonly DeadLetter[]
+  /** names of the streams to which its members move dead letters */
+  readonly deadLetterStreams: readonly string[]
 }
 
 /** A pipeline at its last checkpoint. */
-export interface PipelineRow {
-  readonly name: string
+export interface PipelineRow extends PipelineReport {
   /** name of the stream that it reads, or its id if that isn't a stream of this cluster */
   readonly source: string
   readonly target: string
-  /** height in the source below which all blocks are done */
-  readonly upTo: number
-  /** end of the source */
-  readonly end: number | undefined
-  readonly isRunning: boolean
-  readonly peer: string
-  /** microseconds since 1970 */
-  readonly notedAt: number
 }
 
 export interface EventRow {
@@ -168,7 +185,7 @@ export interface EventRow {
 
 /** The result of verifying that a pipeline has created its blocks from those of its source. */
 export interface Lineage {
-  readonly state: 'running' | 'valid' | 'failed'
+  readonly state: 'running' | 'valid' | 'invalid' | 'unfinished'
   readonly text: string
 }
 
@@ -181,8 +198,8 @@ export type ToWorker =
   | { readonly type: 'stop' }
   /** reads nothing, because the page is hidden */
   | { readonly type: 'rest' }
-  | { readonly type: 'block', readonly token: string, readonly whole: boolean }
-  | { readonly type: 'prove', readonly token: string }
+  | { readonly type: 'block', readonly stream: string, readonly token: string, readonly whole: boolean }
+  | { readonly type: 'prove', readonly stream: string, readonly token: string }
   /** verifies every block of a stream from its genesis, until the user opens another page */
   | { readonly type: 'check', readonly name: string }
   | { readonly type: 'lineage', readonly target: string, readonly name: string }
@@ -215,15 +232,23 @@ export type FromWorker =
   /** the user's rights, by the name of the stream */
   | { readonly type: 'permissions', readonly permissions: Readonly<Partial<Record<string, string>>> }
   | { readonly type: 'sizes', readonly sizes: readonly StreamSize[] }
-  /** the newest commands of the catalog, the newest first */
-  | { readonly type: 'recent', readonly events: readonly EventRow[] }
+  /** the newest commands of the catalog, the newest first, and the streams with an unusual erasure within 24 hours */
+  | { readonly type: 'recent', readonly events: readonly EventRow[], readonly unusuallyErased: readonly string[] }
+  /** `due`: those that a majority lists as due */
+  | {
+    readonly type: 'erasures',
+    readonly stream: string,
+    readonly erasures: readonly Erasure[],
+    readonly due: readonly Erasure[]
+  }
   | { readonly type: 'lineage', readonly key: string, readonly lineage: Lineage }
   /** the page's key lacks a permission for a part of the page */
   | { readonly type: 'missing', readonly what: 'rates', readonly command: string }
   /** `of`: these are only the groups of one stream */
-  | { readonly type: 'groups', readonly of?: string, readonly groups: readonly GroupRow[] }
+  | { readonly type: 'groups', readonly of?: string } & Listing<GroupRow>
+  | { readonly type: 'kafka-groups' } & Listing<KafkaGroupRow>
   | { readonly type: 'group', readonly detail: GroupDetail }
-  | { readonly type: 'pipelines', readonly pipelines: readonly PipelineRow[] }
+  | { readonly type: 'pipelines' } & Listing<PipelineRow>
   /** `from`: the height from which the catalog was read */
   | { readonly type: 'events', readonly events: readonly EventRow[], readonly from: number }
   | { readonly type: 'access', readonly stream: string, readonly entries: readonly AccessEntry[] }

@@ -1,9 +1,10 @@
 /** How the data of blocks is shown: as JSON, text or hexadecimal digits. The page only inserts the result as text. */
+import { isJson } from './json-lines.js'
 
 export type Format = 'json' | 'text' | 'hex'
 
-/** maximum number of characters of a value in a row */
-const PREVIEW_CHARACTERS = 160
+/** maximum number of bytes of a value in a row */
+const PREVIEW_BYTES = 160
 const BYTES_PER_LINE = 8
 /** control characters that don't occur in text */
 const CONTROLS = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/
@@ -15,22 +16,20 @@ export function formatOf (value: Uint8Array, isWhole = true): Format {
     return 'hex'
   }
 
-  return isWhole && asJson(text) != null ? 'json' : 'text'
+  return isWhole && isJson(text) ? 'json' : 'text'
 }
 
-/** Returns the data in a format. Falls back to text, and then to hexadecimal digits, if it has another one. */
+/** Returns the data as text, unchanged, or as hexadecimal digits if they are wanted or it isn't text. */
 export function formatted (value: Uint8Array, format: Format, isWhole = true): string {
-  const text = format === 'hex' ? undefined : asText(value, isWhole)
-
-  return text == null ? hexLines(value) : (format === 'json' ? asJson(text) : undefined) ?? text
+  return (format === 'hex' ? undefined : asText(value, isWhole)) ?? hexLines(value)
 }
 
-/** Returns the beginning of the data on one line. */
-export function preview (value: Uint8Array): string {
-  const first = value.subarray(0, PREVIEW_CHARACTERS)
-  const text = asText(first, first.length === value.length)
+/** Returns the beginning of the data, with an ellipsis if there is more. */
+export function preview (value: Uint8Array, bytesMax = PREVIEW_BYTES): string {
+  const text = asText(value.subarray(0, bytesMax), value.length <= bytesMax)
+  const shownBytes = text == null ? bytesMax / 4 : bytesMax
 
-  return text?.replaceAll(/\s+/g, ' ') ?? hexOf(first.subarray(0, PREVIEW_CHARACTERS / 4))
+  return `${text ?? hexOf(value.subarray(0, shownBytes))}${value.length > shownBytes ? '…' : ''}`
 }
 
 function asText (value: Uint8Array, isWhole: boolean): string | undefined {
@@ -40,17 +39,6 @@ function asText (value: Uint8Array, isWhole: boolean): string | undefined {
     return CONTROLS.test(text) ? undefined : text
   } catch {
     return undefined // it isn't UTF-8
-  }
-}
-
-function asJson (text: string): string | undefined {
-  if (!/^\s*[[{"]/.test(text)) {
-    return undefined
-  }
-  try {
-    return JSON.stringify(JSON.parse(text), undefined, 2)
-  } catch {
-    return undefined // it only begins like JSON
   }
 }
 

@@ -1,14 +1,15 @@
 /** Coordinates the groups whose state is in one stream, as long as this node is the stream's master. */
 import { onAbort } from '../../base/abort.js'
-import { toSafeInteger } from '../../chain/index.js'
 import { KAFKA, KafkaError } from '../errors.js'
 import { commitError, emptyGroup, nextTickMs, step } from './classic.js'
-import { KafkaGroup, KafkaOffset } from './pb/kafka-group.pb.js'
+import { decodeOffset, encodeOffset, SEPARATOR } from './offset-codec.js'
+import { KafkaGroup } from './pb/kafka-group.pb.js'
 import type { Clock } from '../../base/clock.js'
-import type { Height, StreamId } from '../../chain/index.js'
+import type { StreamId } from '../../chain/index.js'
 import type { CommittedPosition } from '../../groups/types.js'
 import type { Answer, ClassicGroup, GroupEvent, Member, Sender } from './classic.js'
 import type { Change, KeyedLog } from './keyed-log.js'
+import type { Offset } from './offset-codec.js'
 
 /** most bytes of all groups in one stream: the next master has to read about twice as much */
 const STATE_BYTES_MAX = 15 * 1024 * 1024
@@ -19,14 +20,6 @@ export const GROUP_BYTES_MAX = 896 * 1024
 /** how long a group without members keeps its offsets, in ms */
 const OFFSETS_KEPT_MS = 7 * 24 * 60 * 60_000
 const CLEAN_EVERY_MS = 60_000
-/** separates a group's name and a stream's id in the key of an offset */
-export const SEPARATOR = '\0'
-
-export interface Offset {
-  readonly offset: Height
-  readonly metadata?: string
-  readonly committedMs: number
-}
 
 /** An event without the number of its request, which the coordinator assigns. */
 export type Request = {
@@ -320,14 +313,4 @@ function decodeGroup (bytes: Uint8Array, nowMs: number): ClassicGroup {
     phase: members.length === 0 ? 'empty' : 'stable',
     members: new Map(members.map(member => [member.id, { ...member, joinVersion: 0, heardMs: nowMs }]))
   }
-}
-
-export function encodeOffset ({ offset, metadata, committedMs }: Offset): Uint8Array {
-  return KafkaOffset.encode({ offset: BigInt(offset), metadata, committedMs: BigInt(committedMs) })
-}
-
-export function decodeOffset (bytes: Uint8Array): Offset {
-  const { offset, metadata, committedMs } = KafkaOffset.decode(bytes)
-
-  return { offset: toSafeInteger(offset, 'offset'), metadata, committedMs: toSafeInteger(committedMs, 'committedMs') }
 }

@@ -1,9 +1,9 @@
-/** Reads and writes the positions of groups without coordinating them, for backups. */
+/** Reads and writes the positions of groups without coordinating them, for backups and displays. */
 import { systemClock } from '../../base/clock.js'
-import { decodeOffset, encodeOffset, SEPARATOR } from './coordinator.js'
+import { decodeOffset, encodeOffset, SEPARATOR } from './offset-codec.js'
 import { KeyedLog } from './keyed-log.js'
 import type { StreamId } from '../../chain/index.js'
-import type { Offset } from './coordinator.js'
+import type { Offset } from './offset-codec.js'
 import type { LogStream } from './keyed-log.js'
 
 /** Returns the positions of all groups in one of their streams, by group and stream. */

@@ -6,6 +6,7 @@ import { Chart, minuteOf } from './chart.js'
 import { Command } from './command.js'
 import { Dashboard } from './dashboard.js'
 import { address, ago, count, counted, day, DAY_MS, duration, shortPeer, size } from './format.js'
+import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
 import { moveFocus } from './move-focus.js'
 import { hasTooFewCopies, problemsIn } from './problems.js'
@@ -44,12 +45,13 @@ const PROBLEMS_SHOWN = 4
 export function ClusterPage (
   { state }: { readonly state: State }
 ): JSX.Element {
-  const { cluster, rates, pipelines, groups = [] } = state
+  const { cluster, rates, pipelines, recent } = state
+  const groups = state.groups?.rows ?? []
   if (cluster == null) {
     return (
       <main>
         <h1>Cluster</h1>
-        <p class='quiet'>Connecting …</p>
+        <Loading state={state} />
       </main>
     )
   }
@@ -70,7 +72,7 @@ export function ClusterPage (
             }/s`}
         </span>
       </h1>
-      <Problems problems={problemsIn(nodes, streams, groups, pipelines)} />
+      <Problems problems={problemsIn(nodes, streams, groups, pipelines?.rows, recent?.unusuallyErased)} />
       <div class='columns'>
         <div>
           {PHONE.matches
@@ -118,7 +120,7 @@ export function Problems ({ problems }: { readonly problems: readonly Problem[] 
             <strong>{link == null ? title : <a href={link}>{title}</a>}</strong> {text}{' '}
             {mark == null ? '' : <MarkOf mark={mark} />}
           </span>
-          <Command text={command} />
+          {command == null ? '' : <Command text={command} />}
           {runbook == null ? '' : <Runbook name={runbook} />}
         </div>
       ))}

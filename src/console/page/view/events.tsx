@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks'
 import { streamHash } from './address.js'
 import { count, counted, day, shortPeer, time, withNames } from './format.js'
+import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
 import { Table } from './table.js'
 import type { JSX } from 'preact'
@@ -9,7 +10,8 @@ import type { State } from './state.js'
 
 const KINDS = { all: 'Everything', command: 'Commands', log: 'Log of the nodes', error: 'Errors' } as const
 
-export function EventsPage ({ state: { events, isUtc } }: { readonly state: State }): JSX.Element {
+export function EventsPage ({ state }: { readonly state: State }): JSX.Element {
+  const { events, isUtc } = state
   const [kind, setKind] = useState<keyof typeof KINDS>('all')
   const [wanted, setWanted] = useState('')
   const text = wanted.toLowerCase()
@@ -54,7 +56,7 @@ export function EventsPage ({ state: { events, isUtc } }: { readonly state: Stat
           labelledBy='list'
           rows={found}
           keyOf={({ key }) => key}
-          empty={events == null ? 'Reading …' : 'Nothing like this has happened.'}
+          empty={events == null ? <Loading state={state} /> : 'None of the recent events matches.'}
           columns={[
             {
               title: 'Time',

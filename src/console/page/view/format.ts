@@ -15,6 +15,19 @@ export const count = (value: number): string => `${Math.round(value)}`.replace(/
 export const counted = (value: number, noun: string): string =>
   `${count(value)} ${noun}${Math.round(value) === 1 ? '' : 's'}`
 
+/** number of ranges of heights that a sentence names */
+const RANGES_MAX = 3
+
+/** Returns ranges of heights, such as `height 1` and `heights 1, 5 to 9`. */
+export function heights (ranges: ReadonlyArray<{ readonly from: number, readonly to: number }>): string {
+  const named = ranges.slice(0, RANGES_MAX).map(({ from, to }) =>
+    to - from === 1 ? count(from) : `${count(from)} to ${count(to - 1)}`
+  )
+  const isOne = ranges.length === 1 && ranges[0]!.to - ranges[0]!.from === 1
+
+  return `${isOne ? 'height' : 'heights'} ${named.join(', ')}${ranges.length > RANGES_MAX ? ' and more' : ''}`
+}
+
 export function size (bytes: number): string {
   const unit = Math.min(UNITS.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
   const value = bytes / 1024 ** unit

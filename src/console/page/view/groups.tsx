@@ -2,36 +2,89 @@ import { hashOf, streamHash } from './address.js'
 import { Chart, Sparkline } from './chart.js'
 import { Command } from './command.js'
 import { ago, count, counted, duration, shortPeer } from './format.js'
+import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
 import { Table } from './table.js'
+import { Unread } from './unread.js'
 import type { JSX } from 'preact'
-import type { GroupDetail, GroupRow } from '../messages.js'
+import type { GroupDetail, GroupRow, KafkaGroupRow, Listing } from '../messages.js'
+import type { StreamRow } from '../worker/overview.js'
 import type { State } from './state.js'
 
 /** a shorter lag doesn't fill a chart */
 const LAG_SECONDS_MIN = 1
 
-export function GroupsPage ({ state: { groups, lags } }: { readonly state: State }): JSX.Element {
+export function GroupsPage ({ state }: { readonly state: State }): JSX.Element {
+  const { groups, kafkaGroups } = state
+  const kafkaNames = new Set(kafkaGroups?.rows.map(({ group }) => group))
+
   return (
     <main>
       <h1 id='list'>
-        {groups == null ? 'Consumer groups' : counted(groups.length, 'consumer group')} <MarkOf mark='reported' />
+        {groups == null || kafkaGroups == null || groups.unread + kafkaGroups.unread > 0
+          ? 'Consumer groups'
+          : counted(groups.rows.length + kafkaNames.size, 'consumer group')} <MarkOf mark='reported' />
       </h1>
-      <section>
-        <GroupTable groups={groups} lags={lags} />
-      </section>
+      <Unread of={groups} noun='group' />
+      {groups?.rows.length === 0 && groups.unread + kafkaNames.size + (kafkaGroups?.unread ?? 0) > 0 ? '' : (
+        <section>
+          <GroupTable state={state} />
+        </section>
+      )}
+      {kafkaGroups == null || kafkaGroups.rows.length + kafkaGroups.unread === 0
+        ? ''
+        : <KafkaGroups {...kafkaGroups} streams={state.cluster?.streams ?? []} />}
     </main>
   )
 }
 
-function GroupTable ({ groups, lags }: Pick<State, 'groups' | 'lags'>): JSX.Element {
+function KafkaGroups (
+  { rows, unread, streams }: Listing<KafkaGroupRow> & { readonly streams: readonly StreamRow[] }
+): JSX.Element {
+  const ends = new Map(streams.map(({ name, end }) => [name, end]))
+  const lagOf = ({ of, offset }: KafkaGroupRow): number => Math.max(0, (ends.get(of) ?? 0) - offset)
+
+  return (
+    <section>
+      <h2 id='kafka'>
+        Groups of Kafka clients <span class='quiet'>their committed positions</span>
+      </h2>
+      <Table
+        labelledBy='kafka'
+        rows={rows}
+        keyOf={({ group, of }) => `${of} ${group}`}
+        empty=''
+        columns={[
+          { title: 'Group', value: ({ group }) => group, cell: ({ group }) => group },
+          { title: 'Stream', value: ({ of }) => of, cell: ({ of }) => <a href={streamHash(of)}>{of}</a> },
+          { title: 'Offset', isNumber: true, value: ({ offset }) => offset, cell: ({ offset }) => count(offset) },
+          // the heights include the few blocks that aren't records
+          { title: 'Lag', isNumber: true, value: lagOf, cell: row => `~${counted(lagOf(row), 'block')}` },
+          {
+            title: 'Committed',
+            isNumber: true,
+            value: ({ committedMs }) => committedMs,
+            cell: ({ committedMs }) => ago(committedMs * 1000, Date.now())
+          }
+        ]}
+      />
+      {unread === 0
+        ? ''
+        : <p class='lacking'>Some could not be read: nodes don’t answer, or you may not read all streams.</p>}
+    </section>
+  )
+}
+
+function GroupTable ({ state }: { readonly state: State }): JSX.Element {
+  const { groups, kafkaGroups, lags } = state
+
   return (
     <Table
       labelledBy='list'
-      rows={groups ?? []}
+      rows={groups?.rows ?? []}
       keyOf={({ stream }) => stream}
-      empty={groups == null
-        ? 'Reading …'
+      empty={groups == null || kafkaGroups == null
+        ? <Loading state={state} />
         : (
           <>
             No groups. Consume a stream with others: <Command text='catenary consume orders --group billing' />
@@ -84,7 +137,7 @@ function stateOf ({ paused, full, members }: GroupRow): string {
 }
 
 export function GroupPage (
-  { state: { group, lags }, stream, name }: {
+  { state, stream, name }: {
     readonly state: State,
     readonly stream: string,
     readonly name: string
@@ -98,12 +151,14 @@ export function GroupPage (
           reads <a href={streamHash(stream)}>{stream}</a>
         </span>
       </h1>
-      {group == null ? <p class='quiet'>Reading …</p> : <Group {...group} lags={lags} />}
+      {state.group == null ? <Loading state={state} /> : <Group {...state.group} lags={state.lags} />}
     </main>
   )
 }
 
-function Group ({ info, members, deadLetters, lags }: GroupDetail & Pick<State, 'lags'>): JSX.Element {
+function Group (
+  { info, members, deadLetters, deadLetterStreams, lags }: GroupDetail & Pick<State, 'lags'>
+): JSX.Element {
   const { of, group, paused, resumesItself, full, lagBlocks, oldestMs, floor, end, leased, lost } = info
 
   return (
@@ -193,12 +248,19 @@ function Group ({ info, members, deadLetters, lags }: GroupDetail & Pick<State, 
         />
       </section>
       <section>
-        <h2 id='letters'>{counted(deadLetters.length, 'dead letter')}</h2>
+        <h2 id='letters'>
+          {deadLetterStreams.length === 0 ? counted(deadLetters.length, 'dead letter') : 'Dead letters'}
+        </h2>
+        {deadLetterStreams.map(name => (
+          <p key={name}>
+            Members move each dead letter to <a href={streamHash(name)}>{name}</a>.
+          </p>
+        ))}
         <Table
           labelledBy='letters'
           rows={deadLetters}
           keyOf={({ height }) => `${height}`}
-          empty='Every block was handled.'
+          empty='None is waiting in the group.'
           columns={[
             {
               title: 'Height',
@@ -218,8 +280,8 @@ function Group ({ info, members, deadLetters, lags }: GroupDetail & Pick<State, 
         />
         {deadLetters.length === 0 ? '' : (
           <p class='actions'>
-            <Command text={`catenary group retry ${of} ${group}`} />{' '}
-            <Command text={`catenary group skip ${of} ${group}`} />
+            <Command text={`catenary group retry ${of} ${group} --all`} />{' '}
+            <Command text={`catenary group skip ${of} ${group} ${deadLetters[0]!.height}`} />
           </p>
         )}
       </section>

@@ -3,6 +3,7 @@ import { Problems, STATES } from './cluster.js'
 import { Command } from './command.js'
 import { Dashboard } from './dashboard.js'
 import { address, counted, duration, shortPeer } from './format.js'
+import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
 import { METRICS } from './metrics.js'
 import { problemsOfNode } from './problems.js'
@@ -10,14 +11,15 @@ import type { JSX } from 'preact'
 import type { State } from './state.js'
 
 export function NodePage (
-  { state: { cluster, metrics, session }, peerId }: { readonly state: State, readonly peerId: string }
+  { state: page, peerId }: { readonly state: State, readonly peerId: string }
 ): JSX.Element {
+  const { cluster, metrics, session } = page
   const node = cluster?.nodes.find(node => node.peerId === peerId)
   if (cluster == null || node == null) {
     return (
       <main>
         <h1>Node {shortPeer(peerId)}</h1>
-        <p class='quiet'>{cluster == null ? 'Connecting …' : `The cluster has no node ${peerId}.`}</p>
+        <p class='quiet'>{cluster == null ? <Loading state={page} /> : `The cluster has no node ${peerId}.`}</p>
       </main>
     )
   }
@@ -42,7 +44,11 @@ export function NodePage (
       </h1>
       <Problems problems={problemsOfNode(node, cluster.nodes, cluster.streams)} />
       {metrics == null
-        ? <p class='quiet'>Reading …</p>
+        ? (
+          <p class='quiet'>
+            {node.error == null ? <Loading state={page} /> : 'It doesn’t answer, so it has no metrics.'}
+          </p>
+        )
         : Object.entries(METRICS).map(([part, shown]) =>
           !shown.some(([name]) => metrics.values.has(name)) ? '' : (
             <section key={part} aria-labelledby={part}>

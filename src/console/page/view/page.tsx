@@ -69,7 +69,7 @@ function showPlace (): void {
     watch()
   }
   if (place.page === 'stream' && place.token != null) {
-    ask({ type: 'block', token: place.token, whole: false })
+    ask({ type: 'block', stream: place.name, token: place.token, whole: false })
   }
 }
 
@@ -194,13 +194,13 @@ function Console ({ state }: { readonly state: State }): JSX.Element {
               update({ ...state, isUtc })
             }}
             showAll={token => {
-              ask({ type: 'block', token, whole: true })
+              ask({ type: 'block', stream: place.name, token, whole: true })
             }}
             checkAll={name => {
               ask({ type: 'check', name })
             }}
             saveProof={token => {
-              ask({ type: 'prove', token })
+              ask({ type: 'prove', stream: place.name, token })
             }}
             stopSearch={() => {
               ask({ type: 'stop' })
@@ -354,7 +354,7 @@ worker.addEventListener('message', ({ data }: MessageEvent<FromWorker>) => {
     watch()
     const { place } = state
     if (place.page === 'stream' && place.token != null) {
-      ask({ type: 'block', token: place.token, whole: false })
+      ask({ type: 'block', stream: place.name, token: place.token, whole: false })
     }
   }
   if (data.type === 'connected') {

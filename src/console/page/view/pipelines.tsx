@@ -1,29 +1,36 @@
 import { streamHash } from './address.js'
 import { Command } from './command.js'
 import { ago, count, counted, shortPeer } from './format.js'
+import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
+import { Unread } from './unread.js'
 import type { JSX } from 'preact'
 import type { Lineage, PipelineRow } from '../messages.js'
 import type { State } from './state.js'
 
 export function PipelinesPage (
-  { state: { pipelines, lineages, cluster }, verify }: {
+  { state, verify }: {
     readonly state: State,
     readonly verify: (pipeline: PipelineRow) => void
   }
 ): JSX.Element {
+  const { lineages, cluster } = state
+  // a group's page names its dead-letter stream
+  const pipelines = state.pipelines?.rows.filter(({ isDeadLetters }) => isDeadLetters !== true)
+
   return (
     <main>
       <h1>
         {pipelines == null ? 'Pipelines' : counted(pipelines.length, 'pipeline')} <MarkOf mark='reported' />
       </h1>
+      <Unread of={state.pipelines} noun='pipeline' />
       {pipelines == null
-        ? <p class='quiet'>Reading …</p>
-        : pipelines.length === 0
+        ? <Loading state={state} />
+        : pipelines.length + state.pipelines!.unread === 0
         ? (
           <section>
             <p class='quiet'>
-              No pipelines. Copy a stream to another: <Command text='catenary pipe orders archive' />
+              No pipelines. Copy a stream to another: <Command text='catenary pipe orders archive --name copy' />
             </p>
           </section>
         )
@@ -85,6 +92,8 @@ function Pipeline (
           <span role='status'>
             {lineage.state === 'running'
               ? <progress aria-label='Verification' />
+              : lineage.state === 'unfinished'
+              ? '▲ Could not finish:'
               : <MarkOf mark={lineage.state === 'valid' ? 'verified' : 'invalid'} bare />} {lineage.text}
           </span>
         )}

@@ -9,7 +9,7 @@ export interface Problem {
   readonly title: string
   readonly text: string
   /** shows more, or solves it */
-  readonly command: string
+  readonly command: string | undefined
   /** the alert whose section in docs/operations.md says what to do */
   readonly runbook: string | undefined
   /** how it is known, unless a node reports it about itself */
@@ -25,11 +25,13 @@ const OLDEST_MS_MAX = 15 * 60_000
 const SYNC_SECONDS_MAX = 0.5
 const ERASURE_SECONDS_MAX = 3_600
 
+/** @param unusuallyErased - names of the streams with such an erasure, as far as the catalog was read */
 export function problemsIn (
   nodes: readonly NodeRow[],
   streams: readonly StreamRow[],
   groups: readonly GroupRow[],
-  pipelines: readonly PipelineRow[] = []
+  pipelines: readonly PipelineRow[] = [],
+  unusuallyErased: readonly string[] = []
 ): readonly Problem[] {
   if (nodes.length > 0 && nodes.every(({ state }) => state === 'unreachable')) {
     return [{
@@ -44,12 +46,15 @@ export function problemsIn (
 
   return [
     ...nodes.flatMap(node => problemsOfNode(node, nodes, streams)),
-    ...nodes.some(({ health }) => (health?.unusualErasures ?? 0) > 0)
+    ...unusuallyErased.length > 0 || nodes.some(({ health }) => (health?.unusualErasures ?? 0) > 0)
       ? [{
         isSevere: false,
-        title: 'An unusual erasure was requested within the last 24 hours.',
+        title: `An unusual erasure was requested${
+          unusuallyErased.length === 0 ? '' : ` in ${listed(unusuallyErased)}`
+        } within the last 24 hours.`,
         text: 'It could not be canceled, or covers more than 10,000 blocks. If it is unexpected, a key was stolen.',
-        command: 'catenary stream erasures STREAM',
+        command: unusuallyErased.length === 0 ? undefined : `catenary stream erasures ${unusuallyErased[0]}`,
+        link: hashOf({ page: 'events' }),
         runbook: 'CatenaryErasureUnusual'
       }]
       : [],
@@ -63,7 +68,11 @@ export function problemsIn (
     ...ofStreams(
       streams.filter(({ copies }) => Object.keys(copies).length > 0 && !Object.values(copies).includes('master')),
       ['has no master.', 'have no master.'],
-      { isSevere: true, text: 'Reads continue, and writers wait until one is elected', runbook: 'CatenaryQuorumLost' }
+      {
+        isSevere: true,
+        text: 'Writers wait for an election. That takes a majority of the nodes, as do reads of the newest blocks',
+        runbook: 'CatenaryQuorumLost'
+      }
     ),
     ...ofStreams(
       streams.filter(({ copies }) => Object.values(copies).includes('quarantined')),
@@ -89,7 +98,9 @@ export function problemsIn (
         link: hashOf({ page: 'group', stream: group.of, name: group.group })
       }))
     ),
-    ...pipelines.filter(({ isRunning, upTo, end = upTo }) => !isRunning && end > upTo).map((
+    ...pipelines.filter(({ isRunning, isDeadLetters, upTo, end = upTo }) =>
+      !isRunning && isDeadLetters !== true && end > upTo
+    ).map((
       { name, target, source, upTo, end = upTo }
     ) => ({
       isSevere: false,
@@ -227,9 +238,13 @@ function ofStreams (
     title: names.length === 1 ? `Stream ${names[0]} ${one}` : `${counted(names.length, 'stream')} ${several}`,
     text: names.length === 1
       ? `${text}.`
-      : `${text}: ${names.slice(0, NAMED_MAX).join(', ')}${names.length > NAMED_MAX ? ' …' : '.'}`,
+      : `They are ${listed(names)}. ${text}.`,
     command: `catenary stream info ${names[0]}`
   }]
+}
+
+function listed (names: readonly string[]): string {
+  return `${names.slice(0, NAMED_MAX).join(', ')}${names.length > NAMED_MAX ? ' and more' : ''}`
 }
 
 function ofGroup ({ of, group, paused, deadLetters, oldestMs = 0 }: GroupRow): Problem[] {

@@ -16,7 +16,8 @@ export interface State {
   readonly permissions: Message<'permissions'>['permissions']
   /** the command that grants the permission to see the rates */
   readonly ratesCommand: string | undefined
-  readonly groups: Message<'groups'>['groups'] | undefined
+  readonly groups: Message<'groups'> | undefined
+  readonly kafkaGroups: Message<'kafka-groups'> | undefined
   /** those of the stream that is shown */
   readonly streamGroups: Message<'groups'> | undefined
   readonly lags: Series | undefined
@@ -28,7 +29,8 @@ export interface State {
   /** by target and name of the pipeline */
   readonly lineages: Readonly<Partial<Record<string, Lineage>>>
   readonly group: Message<'group'>['detail'] | undefined
-  readonly pipelines: Message<'pipelines'>['pipelines'] | undefined
+  readonly pipelines: Message<'pipelines'> | undefined
+  readonly erasures: Message<'erasures'> | undefined
   readonly events: Message<'events'> | undefined
   readonly access: Message<'access'> | undefined
   readonly stream: StreamView | undefined
@@ -53,6 +55,8 @@ export function initialState (place: Place): State {
     permissions: {},
     ratesCommand: undefined,
     groups: undefined,
+    kafkaGroups: undefined,
+    erasures: undefined,
     streamGroups: undefined,
     lags: undefined,
     metrics: undefined,
@@ -114,8 +118,12 @@ export function received (state: State, message: FromWorker): State {
       return { ...state, ratesCommand: message.command }
     case 'groups':
       return message.of == null
-        ? { ...state, groups: message.groups, failed: read }
+        ? { ...state, groups: message, failed: read }
         : { ...state, streamGroups: message }
+    case 'kafka-groups':
+      return { ...state, kafkaGroups: message }
+    case 'erasures':
+      return { ...state, erasures: message }
     case 'group': {
       const { of, group } = message.detail.info
       return place.page === 'group' && place.stream === of && place.name === group
@@ -123,7 +131,7 @@ export function received (state: State, message: FromWorker): State {
         : state
     }
     case 'pipelines':
-      return { ...state, pipelines: message.pipelines, failed: read }
+      return { ...state, pipelines: message, failed: read }
     case 'events':
       return { ...state, events: message, failed: read }
     case 'access':

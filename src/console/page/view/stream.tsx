@@ -6,15 +6,19 @@ import { Sparkline } from './chart.js'
 import { Command } from './command.js'
 import { Table } from './table.js'
 import { textsOf } from './texts.js'
-import { ago, count, counted, day, kept, shortPeer, size, time } from './format.js'
+import { ago, count, counted, day, heights, kept, shortPeer, size, time } from './format.js'
+import { JsonValue } from './json-value.js'
+import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
 import { moveFocus } from './move-focus.js'
+import { streamStateOf } from './stream-state.js'
 import type { ComponentChildren, JSX, TargetedSubmitEvent } from 'preact'
 import type { BlockDetail, BlockRow, StreamView } from '../messages.js'
-import type { AccessEntry } from '../../../protocols/admin/service.js'
+import type { AccessEntry, Erasure } from '../../../protocols/admin/service.js'
 import type { Format } from '../value.js'
 import type { Place, Search } from './address.js'
 import type { State } from './state.js'
+import type { StreamState } from './stream-state.js'
 
 type StreamPlace = Extract<Place, { page: 'stream' }>
 
@@ -33,6 +37,15 @@ export interface StreamPageProps {
 }
 
 const SUMMARY_MS = 10_000
+/** data that has one of these formats can also be shown in the later ones */
+const FORMATS: readonly Format[] = ['json', 'text', 'hex']
+const PILLS: Readonly<Record<StreamState, readonly [kind: string, text: string]>> = {
+  locked: ['', 'locked'],
+  open: ['good', '● open'],
+  'no master': ['bad', '✖ no master'],
+  'no majority': ['bad', '✖ no majority'],
+  unknown: ['', 'state unknown']
+}
 
 export function StreamPage (props: StreamPageProps): JSX.Element {
   const { state: { stream, block, invalid, rates, access, sizes, streamGroups, cluster }, place, go } = props
@@ -41,17 +54,20 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
     return (
       <main>
         <h1>{place.name}</h1>
-        <p class='quiet'>{props.state.failed.page == null ? 'Opening …' : ''}</p>
+        <Loading state={props.state} />
       </main>
     )
   }
   const { name, locked, settings: { content = 'bytes', replication, retention }, blocksPerSecond, end } = stream
   const bytes = sizes.get(stream.id)?.bytes
+  const condition = streamStateOf(stream, cluster)
+  const [kind, text] = PILLS[condition]
+  const { erasures = [], due = [] } = props.state.erasures?.stream === stream.id ? props.state.erasures : {}
 
   return (
     <main>
       <h1>
-        {name} <span class={`pill ${locked ? '' : 'good'}`}>{locked ? 'locked' : '● open'}</span>
+        {name} <span class={`pill ${kind}`}>{text}</span>
         <span class='quiet'>
           {content} · {replication === 1 ? '1 copy' : `${replication} copies`} · keeps {kept(retention)} ·{' '}
           {counted(end, 'block')}
@@ -90,6 +106,17 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
       {place.hasAccess !== true
         ? ''
         : <Permissions name={name} entries={access?.stream === place.name ? access.entries : undefined} />}
+      {kind !== 'bad' ? '' : (
+        <div class='banner bad' role='alert'>
+          <span>
+            <span aria-hidden='true'>✖</span> <strong>The stream can’t be written to.</strong>{' '}
+            {condition === 'no master'
+              ? 'Writers wait until a master is elected.'
+              : 'It needs a majority of its nodes, and too few of them answer this page.'}
+          </span>
+          <Command text={`catenary stream info ${name}`} />
+        </div>
+      )}
       <Verdict stream={stream} invalid={invalid}>
         <CheckAll
           check={props.state.check}
@@ -100,14 +127,60 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
       </Verdict>
       <Chain
         stream={stream}
-        groups={streamGroups?.of === name ? streamGroups.groups : []}
+        groups={streamGroups?.of === name ? streamGroups.rows : []}
         nodes={cluster?.nodes ?? []}
       />
       <div class={place.token == null ? '' : 'columns'}>
-        {place.token == null ? '' : <Detail {...props} block={block} token={place.token} />}
-        <Blocks {...props} stream={stream} />
+        {place.token == null
+          ? ''
+          : <Detail {...props} block={block && withoutErased(block, due)} token={place.token} />}
+        <Blocks {...props} stream={{ ...stream, rows: stream.rows.map(row => withoutErased(row, due)) }} />
       </div>
+      {erasures.length === 0 ? '' : <Erasures name={name} erasures={erasures} />}
     </main>
+  )
+}
+
+/** Hides the data of a block that was erased after the page has read it. */
+function withoutErased<Row extends BlockRow> (row: Row, due: readonly Erasure[]): Row {
+  const isErased = due.some(({ ranges }) => ranges.some(({ from, to }) => from <= row.height && row.height < to))
+
+  return isErased ? { ...row, key: undefined, preview: '', bytes: 0, absent: 'erased' } : row
+}
+
+function Erasures ({ name, erasures }: { readonly name: string, readonly erasures: readonly Erasure[] }): JSX.Element {
+  const at = (micros: number): string => `${day(micros, false)} ${time(micros, false).slice(0, 5)}`
+
+  return (
+    <section aria-labelledby='erasures'>
+      <h2 id='erasures'>
+        Erasures <MarkOf mark='reported' />
+      </h2>
+      <Table
+        labelledBy='erasures'
+        rows={erasures.toReversed()}
+        keyOf={({ height }) => `${height}`}
+        empty=''
+        columns={[
+          { title: 'Erasure', cell: ({ height }) => height },
+          {
+            title: 'Blocks',
+            cell: ({ blocks, ranges }) => `${count(blocks)}${ranges.length === 0 ? '' : `, at ${heights(ranges)}`}`
+          },
+          {
+            title: 'State',
+            cell: ({ canceled, due, dueAt }) =>
+              canceled != null ? 'canceled' : due != null ? 'in effect' : `can be canceled until ${at(dueAt)}`
+          },
+          { title: 'Requested', cell: ({ requestedAt }) => at(requestedAt) },
+          { title: 'By', cell: ({ by }) => <span title={by}>{shortPeer(by)}</span> },
+          { title: 'Reference', cell: ({ reference }) => reference }
+        ]}
+      />
+      <p class='actions'>
+        <Command text={`catenary stream erasures ${name} --wait`} />
+      </p>
+    </section>
   )
 }
 
@@ -196,7 +269,7 @@ function Summary ({ text }: { readonly text: string }): JSX.Element {
 
 /** One sentence that says how far the stream is verified, and one for each node that has sent invalid data. */
 function Verdict (
-  { stream: { name, isNameConfirmed, verified, end, rows }, invalid, children }: {
+  { stream: { name, isNameConfirmed, verified, rows }, invalid, children }: {
     readonly stream: StreamView,
     readonly invalid: State['invalid'],
     readonly children: ComponentChildren
@@ -233,15 +306,7 @@ function Verdict (
         </div>
       )}
       {verified == null
-        ? linked > 0 ? '' : (
-          <div class='banner'>
-            <span>
-              <MarkOf mark='linked' /> {end === 0
-                ? 'The stream has no blocks yet.'
-                : 'Waiting until most of the responsible nodes confirm the newest block.'}
-            </span>
-          </div>
-        )
+        ? ''
         : (
           <div class='banner verified'>
             <span>
@@ -265,12 +330,12 @@ function CheckAll (
   if (check == null) {
     return <button type='button' onClick={start}>Verify all blocks</button>
   }
-  const { height, end, isDone, reason } = check
+  const { height, end, isDone, reason, isInvalid } = check
 
   return (
     <span class='check' role='status'>
       {reason != null
-        ? `✖ Invalid after height ${count(height)}: ${reason}`
+        ? `${isInvalid === true ? '✖ Invalid' : '▲ Could not continue'} after height ${count(height)}: ${reason}`
         : isDone
         ? `◆ All blocks below ${count(end)} are valid.`
         : `Verifying: ${count(height)} of ${count(end)}`}
@@ -280,8 +345,9 @@ function CheckAll (
 }
 
 function Blocks (
-  { stream, place, state: { isUtc }, go, setUtc, stopSearch }: StreamPageProps & { readonly stream: StreamView }
+  { stream, place, state, go, setUtc, stopSearch }: StreamPageProps & { readonly stream: StreamView }
 ): JSX.Element {
+  const { isUtc } = state
   const { search, skipped, settings: { content } } = stream
   const isRecord = content === 'records'
   /** the rows that were shown when the pointer reached them: moving rows can't be clicked */
@@ -349,14 +415,27 @@ function Blocks (
           </tbody>
         </table>
       </div>
-      {rows.length === 0 && search == null
-        ? (
-          <p class='quiet'>
-            No blocks yet. <Command text={`catenary append ${stream.name} --data hello`} />
-          </p>
-        )
-        : ''}
+      {rows.length === 0 && place.search == null ? <NoRows stream={stream} state={state} /> : ''}
     </section>
+  )
+}
+
+function NoRows (
+  { stream: { name, end, isEmpty, locked }, state }: { readonly stream: StreamView, readonly state: State }
+): JSX.Element {
+  return (
+    <p class='quiet'>
+      {!isEmpty
+        ? <Loading state={state} />
+        : locked
+        ? 'The stream has no blocks.'
+        : (
+          <>
+            {end === 0 ? 'The stream has no blocks yet.' : 'The stream has no blocks with data now.'}{' '}
+            <Command text={`echo hello | catenary append ${name}`} />
+          </>
+        )}
+    </p>
   )
 }
 
@@ -424,7 +503,7 @@ function BlockLine (
     readonly isChosen: boolean
   }
 ): JSX.Element {
-  const { height, timestamp, key, preview, bytes, mark } = row
+  const { height, timestamp, key, preview, bytes, absent, mark } = row
 
   return (
     <tr class={isChosen ? 'chosen' : ''}>
@@ -432,9 +511,13 @@ function BlockLine (
         <a href={href} aria-current={isChosen ? 'true' : undefined}>{count(height)}</a> <MarkOf mark={mark} bare />
       </th>
       <td class='mono'>{time(timestamp, isUtc)}</td>
-      {isRecord ? <td class='key'>{key ?? <span class='quiet'>none</span>}</td> : ''}
-      <td class='mono value'>{preview}</td>
-      <td class='number'>{count(bytes)}</td>
+      {isRecord ? <td class='key'>{key ?? <span class='quiet'>{absent === 'erased' ? '' : 'none'}</span>}</td> : ''}
+      {absent == null ? <td class='mono value'>{preview}</td> : (
+        <td>
+          <span class='pill'>{absent}</span>
+        </td>
+      )}
+      <td class='number'>{absent == null ? count(bytes) : ''}</td>
     </tr>
   )
 }
@@ -461,10 +544,11 @@ function Detail (
       </section>
     )
   }
-  const { height, timestamp, key, headers, value, bytes, mark, producer, sequence, previous } = block
-  const isWhole = value.length === bytes
+  const { height, timestamp, key, headers, value, bytes, absent, mark, producer, sequence, previous } = block
+  const isWhole = absent != null || value.length === bytes
   const problem = failed.proof?.name === token ? failed.proof.message : undefined
-  const shown = format ?? formatOf(value, isWhole)
+  const suited = formatOf(value, isWhole)
+  const shown = format ?? suited
 
   return (
     <section class='detail' aria-labelledby='block'>
@@ -472,7 +556,7 @@ function Detail (
         Block {count(height)} <MarkOf mark={mark} />
       </h2>
       <p class='formats'>
-        {(['json', 'text', 'hex'] as const).map(each => (
+        {(absent == null ? FORMATS.slice(FORMATS.indexOf(suited)) : []).map(each => (
           <button
             type='button'
             key={each}
@@ -486,7 +570,17 @@ function Detail (
         ))}
         <button type='button' class='close' onClick={close}>Close</button>
       </p>
-      <pre class={shown} tabIndex={0} aria-label='Value'>{formatted(value, shown, isWhole)}</pre>
+      {absent != null
+        ? (
+          <p>
+            {absent === 'erased'
+              ? 'Its data was erased. Its hash remains in the chain.'
+              : 'It is a tombstone: its key has no value.'}
+          </p>
+        )
+        : shown === 'json' && suited === 'json'
+        ? <JsonValue key={token} json={formatted(value, 'text')} />
+        : <pre class={shown} tabIndex={0} aria-label='Value'>{formatted(value, shown, isWhole)}</pre>}
       {isWhole ? '' : (
         <p class='quiet'>
           The first {size(value.length)} of {size(bytes)}.{' '}
@@ -506,8 +600,11 @@ function Detail (
           {day(timestamp, isUtc)} {time(timestamp, isUtc)}
           {isUtc ? ' UTC' : ''} <span class='fact'>{ago(timestamp, Date.now())}</span>
         </dd>
-        {key == null ? '' : [<dt key='k'>Key</dt>, <dd key='v'>{key}</dd>]}
-        {headers.map(([name, value]) => [<dt key={`${name} k`}>{name}</dt>, <dd key={`${name} v`}>{value}</dd>])}
+        {key == null ? '' : [<dt key='k'>Key</dt>, <dd key='v' class='data'>{key}</dd>]}
+        {(absent === 'erased' ? [] : headers).map((
+          [name, value],
+          at
+        ) => [<dt key={`${at} k`}>{name}</dt>, <dd key={`${at} v`} class='data'>{value}</dd>])}
         <dt>Producer</dt>
         <dd class='mono'>{producer.slice(0, 12)}…{sequence === 0 ? '' : `, block ${count(sequence)}`}</dd>
         <dt>Previous</dt>
@@ -520,22 +617,26 @@ function Detail (
         <dd>
           <Command text={new URL(streamHash(place.name, token), location.href).href} />
         </dd>
-        <dt>Read it</dt>
-        <dd>
-          <Command text={`catenary fetch ${token}`} />
-        </dd>
-        <dt>Prove it</dt>
-        <dd>
-          <button
-            type='button'
-            onClick={() => {
-              saveProof(token)
-            }}
-          >
-            Save proof
-          </button>
-          {problem == null ? '' : <span class='quiet' role='status'> {problem}</span>}
-        </dd>
+        {absent === 'erased' ? '' : (
+          <>
+            <dt>Read it</dt>
+            <dd>
+              <Command text={`catenary fetch ${token}`} />
+            </dd>
+            <dt>Prove it</dt>
+            <dd>
+              <button
+                type='button'
+                onClick={() => {
+                  saveProof(token)
+                }}
+              >
+                Save proof
+              </button>
+              {problem == null ? '' : <span class='quiet' role='status'> {problem}</span>}
+            </dd>
+          </>
+        )}
       </dl>
     </section>
   )

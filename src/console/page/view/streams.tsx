@@ -3,15 +3,16 @@ import { hashOf, streamHash } from './address.js'
 import { Sparkline } from './chart.js'
 import { Command } from './command.js'
 import { count, counted, kept, shortPeer, size } from './format.js'
+import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
 import { Table } from './table.js'
 import type { JSX } from 'preact'
 import type { StreamRow } from '../worker/overview.js'
 import type { State } from './state.js'
 
-export function StreamsPage (
-  { state: { cluster, rates, byteRates, permissions, sizes, groups = [] } }: { readonly state: State }
-): JSX.Element {
+export function StreamsPage ({ state }: { readonly state: State }): JSX.Element {
+  const { cluster, rates, byteRates, permissions, sizes } = state
+  const groups = state.groups?.rows ?? []
   const [wanted, setWanted] = useState('')
   const streams = cluster?.streams ?? []
   const found = streams.filter(({ name }) => name.toLowerCase().includes(wanted.toLowerCase()))
@@ -44,7 +45,7 @@ export function StreamsPage (
           rows={found}
           keyOf={({ id }) => id}
           empty={cluster == null
-            ? 'Connecting …'
+            ? <Loading state={state} />
             : wanted !== ''
             ? 'No stream has this text in its name.'
             : (

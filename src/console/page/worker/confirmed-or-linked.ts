@@ -1,5 +1,5 @@
 /** Reads what a majority vouches for. Without a majority, takes the word of one node, and the page says so. */
-import { UnconfirmedError } from '../../../base/errors.js'
+import { NotKnownYetError, UnconfirmedError } from '../../../base/errors.js'
 import type { Client, ReadOptions, Stream, Trust, VerifiedBatch } from '../../../client/index.js'
 import type { Mark } from '../messages.js'
 
@@ -24,20 +24,35 @@ export async function openStream (client: Client, name: string, signal?: AbortSi
   }))
 }
 
-/** Yields the confirmed batches of a range, and then the rest as one node has it. */
+/** Returns the end of a stream as one node has it, and whether there are no data blocks before it. */
+export async function endOf (stream: Stream, signal: AbortSignal): Promise<{ end: number, isEmpty: boolean }> {
+  try {
+    const { end, token } = await stream.tail({ fresh: false, trust: 'node', signal })
+    return { end, isEmpty: token == null }
+  } catch (err) {
+    if (!(err instanceof NotKnownYetError)) {
+      throw err
+    }
+    return { end: err.end, isEmpty: false }
+  }
+}
+
+/** Yields the confirmed batches of a range, and then the rest as far as one node knows that it is committed. */
 export async function* batchesOf (
   stream: Stream,
   range: Pick<ReadOptions, 'from' | 'signal' | 'until'>
 ): AsyncGenerator<VerifiedBatch, void, undefined> {
   let { from } = range
-  try {
-    for await (const batch of stream.frames(range)) {
-      from = batch.to
-      yield batch
+  for (const options of [{}, { trust: 'node', fresh: false }] as const) {
+    try {
+      for await (const batch of stream.frames({ ...range, ...options, from })) {
+        from = batch.to
+        yield batch
+      }
+      return
+    } catch (err) {
+      rethrowUnlessUnconfirmed(err)
     }
-  } catch (err) {
-    rethrowUnlessUnconfirmed(err)
-    yield* stream.frames({ ...range, from, fresh: false, trust: 'node' })
   }
 }
 
@@ -45,8 +60,9 @@ export function markOf ({ confirmedBy }: VerifiedBatch): Mark {
   return confirmedBy > 0 ? 'verified' : 'linked'
 }
 
+/** A node that has lost its master may not even know how far its blocks are committed. */
 export function rethrowUnlessUnconfirmed (err: unknown): void {
-  if (!(err instanceof UnconfirmedError)) {
+  if (!(err instanceof UnconfirmedError || err instanceof NotKnownYetError)) {
     throw err
   }
 }

@@ -2,12 +2,16 @@
 import { ALL } from '../../../access/rules.js'
 import { inheritedState } from '../../../cluster/catalog-snapshot.js'
 import { applyBlock, decodeState, foundCatalog, partOf } from '../../../cluster/state/catalog-state.js'
+import { ERASURE_DELAY_MS, erasures } from '../../../cluster/state/erasures.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { decodeGenesis, hashToId, isInternalStreamName, readCommand, streamIdOf } from '../../../chain/index.js'
-import { batchesOf, confirmedOrLinked, markOf } from './confirmed-or-linked.js'
+import { GROUP_STREAMS } from '../../../kafka/groups/group-streams.js'
+import { counted, duration, heights } from '../view/format.js'
+import { batchesOf, markOf, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import type { CatalogCommand, AnyCatalogChange, Genesis } from '../../../chain/index.js'
 import type { Client, NodeConnector, Stream, VerifiedBatch } from '../../../client/index.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
+import type { Erasure } from '../../../cluster/state/erasures.js'
 import type { PeerAddresses } from '../../../protocols/directory/service.js'
 import type { EventRow } from '../messages.js'
 import type { NodePool } from './node-pool.js'
@@ -32,7 +36,7 @@ interface ReadCatalog {
   readonly state: CatalogState
   /** the oldest first */
   events: EventRow[]
-  /** the end that nodes had reported before the last read */
+  /** height after the last block of any kind that was read */
   asOf: number
   /** false if the state contains blocks on the word of one node */
   isConfirmed: boolean
@@ -67,11 +71,21 @@ export class CatalogEvents {
     if (end > catalog.asOf) {
       for await (const batch of batchesOf(catalog.stream, { from: catalog.state.end, signal })) {
         await this.#apply(batch, catalog)
+        catalog.asOf = batch.to
       }
-      catalog.asOf = end
     }
 
     return catalog.events.toReversed()
+  }
+
+  /** Returns the names of the streams with an erasure of the last 24 hours that only an admin may request. */
+  unusuallyErased (nowMicros: number): string[] {
+    const all = this.#catalog == null ? [] : [...partOf(this.#catalog.state, erasures).all.values()]
+    const unusual = all.filter(({ needsAdmin, requestedAt }) =>
+      needsAdmin && requestedAt >= nowMicros - ERASURE_DELAY_MS * 1000
+    )
+
+    return [...new Set(unusual.map(({ stream }) => this.#names.get(stream) ?? stream))]
   }
 
   async #open (signal: AbortSignal): Promise<ReadCatalog> {
@@ -112,7 +126,11 @@ export class CatalogEvents {
       const command = await readCommand(data, cluster, connector.verify).catch(() => undefined)
       // the read for the previous page may have got further in the meantime
       if (height >= state.end && applyBlock(state, { height, timestamp, command }) == null && command != null) {
-        const event = eventOf(command, this.#names)
+        const { erasureRequested, erasureCanceled } = command.change
+        const erasure = erasureRequested == null && erasureCanceled == null
+          ? undefined
+          : partOf(state, erasures).all.get(Number(erasureCanceled?.erasure ?? height))
+        const event = erasure == null ? eventOf(command, this.#names) : erasureEventOf(command, erasure, this.#names)
         if (event != null) {
           catalog.events.push({ ...event, key: `${height}`, timestamp, kind: 'command', mark })
         }
@@ -124,9 +142,9 @@ export class CatalogEvents {
 
 /** Returns true if a majority confirms the end of a stream. */
 async function hasMajority (stream: Stream, signal: AbortSignal): Promise<boolean> {
-  return await confirmedOrLinked(async trust => {
-    await stream.tail({ fresh: false, trust, signal })
-    return trust === 'majority'
+  return await stream.tail({ fresh: false, signal }).then(() => true, (err: unknown) => {
+    rethrowUnlessUnconfirmed(err)
+    return false
   })
 }
 
@@ -189,13 +207,28 @@ function eventOf (
   return text == null ? undefined : { by: signed?.author ?? '', text, stream: name, isAboutNodes }
 }
 
+function erasureEventOf (
+  { signed }: CatalogCommand,
+  { height, stream: id, runs, blocks, reference, requestedAt, dueAt, canceled }: Erasure,
+  names: ReadonlyMap<string, string>
+): Pick<EventRow, 'by' | 'text' | 'stream'> {
+  const stream = names.get(id) ?? id
+  const what = `erasure ${height} of ${counted(blocks, 'block')} in ${stream}`
+  const when = dueAt === requestedAt ? 'immediately' : `in ${duration((dueAt - requestedAt) / 1000)}`
+  const text = canceled == null ? `requested ${what} at ${heights(runs)}, due ${when}` : `canceled ${what}`
+
+  return { by: signed?.author ?? '', text: reference === '' ? text : `${text}, reference ${reference}`, stream }
+}
+
 function created ({ descriptor: { settings: { name } } }: Genesis): string {
   const [, target, kind, own] = /^(.+)\/(groups|pipelines)\/(.+)$/.exec(name) ?? []
 
   return kind === 'groups'
     ? `created group ${own} on ${target}`
     : kind === 'pipelines'
-    ? `created pipeline ${own} to ${target}`
+    ? `created pipeline or dead-letter writer ${own} to ${target}`
+    : GROUP_STREAMS.includes(name)
+    ? 'created a stream for the groups of Kafka clients'
     : `created stream ${name}`
 }
 

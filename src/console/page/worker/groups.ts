@@ -1,46 +1,33 @@
 /** Reads the state of consumer groups for the page. */
-import { isGroupStreamName } from '../../../chain/index.js'
+import { pipelineStreamName } from '../../../chain/index.js'
+import { readEach } from './read-each.js'
 import type { Client } from '../../../client/index.js'
-import type { GroupDetail, GroupRow } from '../messages.js'
+import type { GroupDetail, GroupRow, Listing } from '../messages.js'
 
-/** limit of groups that are shown, and of concurrent requests for them */
-const GROUPS_MAX = 100
-const CONCURRENT_MAX = 8
-
-/** @param names - of all streams */
+/** @param names - of streams, among which are those of the groups */
 export async function readGroups (
   client: Client,
   names: readonly string[],
   signal: AbortSignal
-): Promise<GroupRow[]> {
-  const wanted = names.filter(isGroupStreamName).sort().slice(0, GROUPS_MAX)
-  const groups: GroupRow[] = []
-  for (let at = 0; at < wanted.length; at += CONCURRENT_MAX) {
-    const some = await Promise.all(
-      wanted.slice(at, at + CONCURRENT_MAX).map(async name => {
-        const [, stream = name, group = ''] = /^(.+)\/groups\/(.+)$/.exec(name) ?? []
-        try {
-          return [{
-            ...await (await client.openStream(stream, { signal })).group(group).info({ signal }),
-            of: stream,
-            group
-          }]
-        } catch {
-          return [] // it was removed, its coordinator is changing, or its stream may not be read
-        }
-      })
-    )
-    groups.push(...some.flat())
-  }
+): Promise<Listing<GroupRow>> {
+  const found = names.toSorted().flatMap(name => {
+    const [, of, group] = /^(.+)\/groups\/(.+)$/.exec(name) ?? []
+    return of == null || group == null ? [] : [{ of, group }]
+  })
 
-  return groups
+  return await readEach(found, signal, async ({ of, group }, signal) => [
+    { ...await (await client.openStream(of, { signal })).group(group).info({ signal }), of, group }
+  ])
 }
 
-/** @throws {StreamNotFoundError} if the group doesn't exist */
+/**
+ * @param names - of all streams
+ * @throws {StreamNotFoundError} if the group doesn't exist
+ */
 export async function readGroup (
   client: Client,
-  of: string,
-  name: string,
+  { stream: of, name }: { readonly stream: string, readonly name: string },
+  names: readonly string[],
   signal: AbortSignal
 ): Promise<GroupDetail> {
   const group = (await client.openStream(of, { signal })).group(name)
@@ -49,6 +36,8 @@ export async function readGroup (
     group.members({ signal }),
     group.deadLetters({ signal })
   ])
+  const suffix = pipelineStreamName('', `${of}.${name}`)
+  const deadLetterStreams = names.flatMap(other => other.endsWith(suffix) ? other.slice(0, -suffix.length) : [])
 
-  return { info: { ...info, of, group: name }, members, deadLetters }
+  return { info: { ...info, of, group: name }, members, deadLetters, deadLetterStreams }
 }

@@ -4,8 +4,10 @@ import { NotAllowedError } from '../../../base/errors.js'
 import { sourceOfGroupStream } from '../../../chain/index.js'
 import { HISTORY_EVERY_MS, METRICS_EVERY_MS } from '../../../protocols/observe/intervals.js'
 import { RECENT_EVENTS } from '../messages.js'
+import { openStream } from './confirmed-or-linked.js'
 import { CatalogEvents, NodeLogs } from './events.js'
 import { readGroup, readGroups } from './groups.js'
+import { KafkaGroups } from './kafka-groups.js'
 import { permissionsOf } from './permissions.js'
 import { readPipelines } from './pipelines.js'
 import { merged } from './series.js'
@@ -30,6 +32,7 @@ export class Pages {
   readonly #connected: Connected
   readonly #cluster: ClusterWatch
   readonly #catalog: CatalogEvents
+  readonly #kafka: KafkaGroups
   /** the lag of all groups, and how far each node has reported it */
   #lags: Series | undefined
   readonly #lagsEndMs = new Map<string, number>()
@@ -38,6 +41,7 @@ export class Pages {
     this.#connected = connected
     this.#cluster = cluster
     this.#catalog = new CatalogEvents(connected)
+    this.#kafka = new KafkaGroups(connected.client)
   }
 
   /** Reads for a page until the signal aborts, and sends it what has changed. */
@@ -62,11 +66,11 @@ export class Pages {
     const { client, connector, pool } = this.#connected
     const groups: Source[1] = async ({ names }, signal) => ({
       type: 'groups',
-      groups: await readGroups(client, [...names.values()], signal)
+      ...await readGroups(client, [...names.values()], signal)
     })
     const pipelines: Source[1] = async ({ names }, signal) => ({
       type: 'pipelines',
-      pipelines: await readPipelines(client, names, signal)
+      ...await readPipelines(client, names, signal)
     })
     const sizes: Source[1] = async (_, signal) => ({
       type: 'sizes',
@@ -92,18 +96,25 @@ export class Pages {
       case 'stream':
         return [
           [ASIDE_MS, sizes],
+          this.#erasuresOf(place.name),
           [MAIN_MS, async ({ names }, signal) => {
             const stream = names.get(place.name) ?? place.name
             const own = [...names.values()].filter(name => sourceOfGroupStream(name) === stream)
-            return { type: 'groups', of: stream, groups: await readGroups(client, own, signal) }
+            return { type: 'groups', of: stream, ...await readGroups(client, own, signal) }
           }]
         ]
       case 'groups':
-        return [[MAIN_MS, groups], lags]
+        return [[MAIN_MS, groups], lags, [
+          MAIN_MS,
+          async ({ names }, signal) => ({ type: 'kafka-groups', ...await this.#kafka.read(names, signal) })
+        ]]
       case 'group':
         return [[
           MAIN_MS,
-          async (_, signal) => ({ type: 'group', detail: await readGroup(client, place.stream, place.name, signal) })
+          async ({ names }, signal) => ({
+            type: 'group',
+            detail: await readGroup(client, place, [...names.values()], signal)
+          })
         ], lags]
       case 'pipelines':
         return [[MAIN_MS, pipelines]]
@@ -117,7 +128,8 @@ export class Pages {
       const events = await this.#catalog.read(catalogEnd, signal)
       return {
         type: 'recent',
-        events: events.filter(({ isAboutNodes }, at) => at < RECENT_EVENTS || isAboutNodes === true)
+        events: events.filter(({ isAboutNodes }, at) => at < RECENT_EVENTS || isAboutNodes === true),
+        unusuallyErased: this.#catalog.unusuallyErased(systemClock.nowMicros())
       }
     } catch {
       return undefined // the rest of the page names the missing right, or the nodes that don't answer
@@ -162,6 +174,26 @@ export class Pages {
       // nodes tell the user's permissions to a page with another key only if it may observe the cluster
       const entries = [...userAccess, ...await client.access.list({ peer: user, signal })]
       return { type: 'permissions', permissions: permissionsOf(entries, streams.map(({ name }) => name)) }
+    }]
+  }
+
+  #erasuresOf (name: string): Source {
+    let readAsOf = -1
+
+    return [MAIN_MS, async ({ catalogEnd }, signal) => {
+      if (catalogEnd === readAsOf) {
+        return undefined
+      }
+      try {
+        const { stream } = await openStream(this.#connected.client, name, signal)
+        const erasures = await stream.erasures.list({ signal })
+        const dueCount = erasures.filter(({ due }) => due != null).length
+        const due = dueCount === 0 ? [] : await stream.erasures.confirmedDue(signal).catch(() => [])
+        readAsOf = due.length < dueCount ? -1 : catalogEnd // other nodes may learn of it later
+        return { type: 'erasures', stream: stream.id, erasures, due }
+      } catch {
+        return undefined // the rest of the page names the missing right, or the nodes that don't answer
+      }
     }]
   }
 

@@ -1,6 +1,8 @@
 /** What the page shows of a block. */
 import { toHex } from '../../../chain/index.js'
+import { VerifiedBatch } from '../../../client/read/block.js'
 import { preview } from '../value.js'
+import type { StreamRecord } from '../../../chain/index.js'
 import type { StreamBlock } from '../../../client/index.js'
 import type { BlockDetail, BlockRow, Mark } from '../messages.js'
 
@@ -9,14 +11,15 @@ const VALUE_BYTES = 16 * 1024
 const NOTHING = new Uint8Array(0)
 
 export function rowOf (block: StreamBlock, isRecord: boolean, mark: Mark): BlockRow {
-  const { key, value = NOTHING } = isRecord ? block.record() : { key: undefined, value: block.data }
+  const { key, value } = contentOf(block, isRecord)
 
   return {
     height: block.height,
     timestamp: block.timestamp,
     key: key == null ? undefined : preview(key),
-    preview: preview(value),
-    bytes: value.length,
+    preview: preview(value ?? NOTHING),
+    bytes: value?.length ?? 0,
+    absent: block.isErased ? 'erased' : value == null ? 'tombstone' : undefined,
     token: block.token,
     mark
   }
@@ -24,13 +27,14 @@ export function rowOf (block: StreamBlock, isRecord: boolean, mark: Mark): Block
 
 /** @param isWhole - include all of the value, however long */
 export function detailOf (block: StreamBlock, isRecord: boolean, mark: Mark, isWhole: boolean): BlockDetail {
-  const { value = NOTHING, headers = [] } = isRecord ? block.record() : { value: block.data }
+  const { key, value = NOTHING, headers = [] } = contentOf(block, isRecord)
 
   return {
     ...rowOf(block, isRecord, mark),
+    key: key == null ? undefined : preview(key, VALUE_BYTES),
     // a copy, because the data aliases a frame of up to 1 MiB
     value: value.slice(0, isWhole ? undefined : VALUE_BYTES),
-    headers: headers.map(({ name, value }) => [name, preview(value ?? NOTHING)]),
+    headers: headers.map(({ name, value }) => [name, preview(value ?? NOTHING, VALUE_BYTES)]),
     producer: toHex(block.producer),
     sequence: block.sequence,
     previous: toHex(block.prevHash)
@@ -48,8 +52,17 @@ export function matcher (key: string, text: string, isRecord: boolean): (block: 
     wanted === '' || (data != null && decoder.decode(data).toLowerCase().includes(wanted))
 
   return block => {
-    const { key, value } = isRecord ? block.record() : { key: undefined, value: block.data }
+    const { key, value } = contentOf(block, isRecord)
 
     return has(key, wantedKey) && has(value, wantedText)
   }
+}
+
+/** Yields the data blocks of a batch, including those whose data was erased. */
+export function blocksOf (batch: VerifiedBatch): Iterable<StreamBlock> {
+  return new VerifiedBatch({ ...batch, withErased: true }).blocks()
+}
+
+function contentOf (block: StreamBlock, isRecord: boolean): Partial<StreamRecord> {
+  return block.isErased ? {} : isRecord ? block.record() : { value: block.data }
 }

@@ -3,11 +3,11 @@ import { systemClock } from '../../../base/clock.js'
 import { withTimeout } from '../../../base/deadline.js'
 import { StreamUnavailableError, TrimmedError } from '../../../base/errors.js'
 import { decodeSeal, parseFrame, SealReason } from '../../../chain/index.js'
-import { batchesOf, confirmedOrLinked, markOf, openStream, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
-import { matcher, rowOf } from './rows.js'
+import { batchesOf, endOf, markOf, openStream, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
+import { blocksOf, matcher, rowOf } from './rows.js'
 import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
 import type { Seal } from '../../../chain/index.js'
-import type { Client, Stream, StreamBlock, StreamInfo, Trust, VerifiedBatch } from '../../../client/index.js'
+import type { Client, Stream, StreamBlock, StreamInfo, VerifiedBatch } from '../../../client/index.js'
 import type { Mark, StreamView } from '../messages.js'
 import type { Search } from '../view/address.js'
 import type { OpenedStream } from './confirmed-or-linked.js'
@@ -62,6 +62,7 @@ export class StreamWatch {
   #isNameConfirmed: boolean
   #info: StreamInfo | undefined
   #end = 0
+  #isEmpty = false
   #skipped = 0
   /** number of blocks that were verified since the last update */
   #newlyVerified = 0
@@ -95,11 +96,12 @@ export class StreamWatch {
   }
 
   async #learn (): Promise<void> {
-    const [info, { end }] = await Promise.all([
+    const [info, { end, isEmpty }] = await Promise.all([
       this.#stream.info({ signal: this.#signal }),
-      this.#stream.tail({ fresh: false, trust: 'node', signal: this.#signal })
+      endOf(this.#stream, this.#signal)
     ])
     this.#info = info
+    this.#isEmpty = isEmpty
     this.#end = Math.max(this.#end, end)
     this.#update()
   }
@@ -152,29 +154,37 @@ export class StreamWatch {
   async #follow (): Promise<void> {
     for (let hasEnded = false; !hasEnded;) {
       try {
-        hasEnded = await this.#readTail('majority')
+        hasEnded = await this.#followConfirmed()
       } catch (err) {
         rethrowUnlessUnconfirmed(err)
-        await this.#readTail('node')
+        await this.#readNewest()
         await systemClock.delay(INFO_MS, this.#signal)
       }
     }
   }
 
-  /** Replaces the shown blocks with the newest ones. Returns false if it has fallen behind. */
-  async #readTail (trust: Trust): Promise<boolean> {
-    const follow = trust === 'majority'
+  /** Shows the newest blocks that any node has. Those that were verified before stay so. */
+  async #readNewest (): Promise<void> {
     const verified = new Set(this.#kept.flatMap(({ block, mark }) => mark === 'verified' ? block.token : []))
+    const from = Math.max(this.#info!.segments[0]!.baseHeight, this.#end - LIVE_ROWS_MAX)
+    const kept: Kept[] = []
+    for await (const batch of batchesOf(this.#stream, { from, until: this.#end, signal: this.#signal })) {
+      for (const block of blocksOf(batch)) {
+        kept.push({ height: block.height, block, mark: verified.has(block.token) ? 'verified' : markOf(batch) })
+      }
+    }
+    this.#kept = kept.length === 0 ? this.#kept : kept
+    this.#update()
+  }
+
+  /** Replaces the shown blocks with the newest ones, as they arrive. Returns false if it has fallen behind. */
+  async #followConfirmed (): Promise<boolean> {
+    const batches = this.#stream.frames({ last: LIVE_ROWS_MAX, fresh: false, follow: true, signal: this.#signal })
     let isFirst = true
-    for await (
-      const batch of this.#stream.frames({ last: LIVE_ROWS_MAX, fresh: false, follow, trust, signal: this.#signal })
-    ) {
+    for await (const batch of batches) {
       this.#kept = isFirst ? [] : this.#kept
       isFirst = false
       this.#take(batch, () => true)
-      if (!follow) {
-        this.#kept = this.#kept.map(kept => verified.has(kept.block.token) ? { ...kept, mark: 'verified' } : kept)
-      }
       const left = batch.commitEnd - batch.to
       if (left > BEHIND_BLOCKS && systemClock.nowMicros() - batch.frames.at(-1)!.timestamp > BEHIND_MS * 1000) {
         this.#skipped += left
@@ -204,9 +214,7 @@ export class StreamWatch {
 
   /** Searches from the end of the stream to its start, part by part. */
   async #findBackward (isWanted: (block: StreamBlock) => boolean): Promise<void> {
-    let { end: until } = await confirmedOrLinked(async trust =>
-      await this.#stream.tail({ fresh: false, trust, signal: this.#signal })
-    )
+    let { end: until } = await endOf(this.#stream, this.#signal)
     for (
       let size = SEARCH_BLOCKS_FIRST;
       until > 0 && this.#kept.length < ROWS_MAX;
@@ -253,7 +261,7 @@ export class StreamWatch {
     // of a live tail only the newest blocks are shown
     const shown = this.#search == null ? batch.after(Math.max(batch.from, batch.to - LIVE_ROWS_MAX)) : batch
     const found: Kept[] = []
-    for (const block of shown.blocks()) {
+    for (const block of blocksOf(shown)) {
       if (isWanted(block)) {
         found.push({ height: block.height, block, mark })
         if (this.#isForward && this.#kept.length + found.length >= ROWS_MAX) {
@@ -313,6 +321,7 @@ export class StreamWatch {
       }),
       rows: this.#isForward ? rows : rows.reverse(),
       end: this.#end,
+      isEmpty: this.#isEmpty && rows.length === 0,
       verified: this.#verified,
       blocksPerSecond: this.#rate(),
       isSample: this.#sample.isSample,

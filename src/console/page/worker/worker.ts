@@ -4,6 +4,7 @@ import { AnySignal } from '../../../base/abort.js'
 import { CatenaryError, HistoryMismatchError, NotAllowedError } from '../../../base/errors.js'
 import { systemClock } from '../../../base/clock.js'
 import { decodeRecord, encodeProof, verifyProofFiles } from '../../../chain/index.js'
+import { isInvalidData } from '../../../client/read/invalid-data.js'
 import { verifySignature } from '../../../transport/signatures.js'
 import { preview } from '../value.js'
 import { counted } from '../view/format.js'
@@ -11,7 +12,7 @@ import { ClusterWatch } from './cluster-watch.js'
 import { confirmedOrLinked, markOf, openStream } from './confirmed-or-linked.js'
 import { connect, OtherClusterError } from './connect.js'
 import { Pages } from './pages.js'
-import { detailOf } from './rows.js'
+import { blocksOf, detailOf } from './rows.js'
 import { StreamWatch } from './stream-watch.js'
 import type { Proven } from '../../../chain/index.js'
 import type { FromWorker, FullCheck, Invalid, Lineage, ToWorker } from '../messages.js'
@@ -29,7 +30,8 @@ interface Session extends Connected {
 }
 
 const invalid = new Map<string, Invalid>()
-let connected: Promise<Session> | undefined
+/** the page may ask for something before it has asked to connect */
+const { promise: connected, resolve: onConnected } = Promise.withResolvers<Session>()
 /** ends what is read for the current page */
 let page = new AbortController()
 /** ends what is read for all pages; undefined while the page is hidden */
@@ -67,7 +69,7 @@ async function grantFor (err: unknown, stream?: string): Promise<string | undefi
   if (!(err instanceof NotAllowedError)) {
     return undefined
   }
-  const { user } = await connected!
+  const { user } = await connected
 
   return stream == null
     ? `catenary grant ${user} observe,read '*'`
@@ -102,7 +104,7 @@ async function repeat (
   while (!signal.aborted) {
     const attempt = new AnySignal(signal)
     try {
-      await work(await connected!, attempt.signal)
+      await work(await connected, attempt.signal)
       return
     } catch (err) {
       attempt.abort(err as Error) // ends the other reads of this attempt
@@ -135,12 +137,29 @@ async function open (base: URL, pinned: string | undefined): Promise<Session> {
   return { ...connected, clusterWatch, pages: new Pages(connected, clusterWatch) }
 }
 
+async function keepConnecting (base: URL, pinned: string | undefined): Promise<void> {
+  for (;; await systemClock.delay(RETRY_MS)) {
+    try {
+      const session = await open(base, pinned)
+      const { client, cluster, dashboard } = session
+      postToPage({ type: 'connected', cluster, peerId: client.peerId, dashboard })
+      onConnected(session)
+      return
+    } catch (err) {
+      if (err instanceof OtherClusterError) {
+        postToPage({ type: 'other-cluster', cluster: err.cluster, pinned: pinned! })
+        return
+      }
+      await fail('connection', '', err)
+    }
+  }
+}
+
 async function readStream (
   { name, search, hasAccess }: Extract<Place, { page: 'stream' }>,
   { client }: Connected,
   signal: AbortSignal
 ): Promise<void> {
-  openedStream = name
   if (hasAccess === true) {
     postToPage({ type: 'access', stream: name, entries: await client.access.list({ pattern: name, signal }) })
   }
@@ -160,6 +179,7 @@ function watch (place: Place): void {
   if (place.page !== 'stream' || place.name !== openedStream) {
     checking.abort()
   }
+  openedStream = place.page === 'stream' ? place.name : ''
   page = new AbortController()
   const { signal } = page
   if (visible == null) {
@@ -177,32 +197,33 @@ function watch (place: Place): void {
   })
 }
 
-async function showBlock (token: string, isWhole: boolean): Promise<void> {
+async function showBlock (name: string, token: string, isWhole: boolean): Promise<void> {
   try {
-    const { client } = await connected!
-    const { stream } = await openStream(client, openedStream)
+    const { client } = await connected
+    const { stream } = await openStream(client, name)
     const isRecord = stream.settings.content === 'records'
     await confirmedOrLinked(async trust => {
       for await (const batch of stream.frames({ from: token, limit: 1, trust })) {
-        for (const block of batch.blocks()) {
+        for (const block of blocksOf(batch)) {
           postToPage({ type: 'block', block: detailOf(block, isRecord, markOf(batch), isWhole) })
+          return // an erased block doesn't count for the limit
         }
       }
     })
   } catch (err) {
-    await fail('block', token, err, openedStream)
+    await fail('block', token, err, name)
   }
 }
 
 /** Collects the signatures and hashes that prove a block to others. */
-async function prove (token: string): Promise<void> {
+async function prove (name: string, token: string): Promise<void> {
   try {
-    const { client } = await connected!
+    const { client } = await connected
     const stream = await client.openStreamOf(token)
     const { height } = await stream.fetch(token)
     postToPage({ type: 'proof', height, file: encodeProof(await stream.prove({ height })) })
   } catch (err) {
-    await fail('proof', token, err, openedStream)
+    await fail('proof', token, err, name)
   }
 }
 
@@ -215,7 +236,7 @@ async function checkAll (name: string): Promise<void> {
   let toldMs = systemClock.nowMs()
   postToPage({ type: 'check', check })
   try {
-    const { client } = await connected!
+    const { client } = await connected
     const { to } = await (await client.openStream(name, { signal })).verify({
       signal,
       onProgress: ({ height, end }) => {
@@ -229,7 +250,10 @@ async function checkAll (name: string): Promise<void> {
     postToPage({ type: 'check', check: { ...check, height: to, end: to, isDone: true } })
   } catch (err) {
     if (!signal.aborted) {
-      postToPage({ type: 'check', check: { ...check, isDone: true, reason: (err as Error).message } })
+      postToPage({
+        type: 'check',
+        check: { ...check, isDone: true, reason: (err as Error).message, isInvalid: isInvalidData(err) }
+      })
     }
   }
 }
@@ -242,7 +266,7 @@ async function checkLineage (target: string, name: string): Promise<void> {
   }
   tell('running', 'Verifying both streams …')
   try {
-    const { client } = await connected!
+    const { client } = await connected
     const { blocks, notCheckable, erased } = await (await client.openStream(target, { signal })).pipeline(name).verify({
       signal
     })
@@ -252,7 +276,7 @@ async function checkLineage (target: string, name: string): Promise<void> {
     tell('valid', `The lineage of ${counted(blocks, 'block')} is valid.${unchecked}`)
   } catch (err) {
     if (!signal.aborted) {
-      tell('failed', (err as Error).message)
+      tell(isInvalidData(err) ? 'invalid' : 'unfinished', (err as Error).message)
     }
   }
 }
@@ -280,7 +304,7 @@ async function verifyFile (name: string, file: Uint8Array): Promise<void> {
 
 async function find (token: string): Promise<void> {
   try {
-    const { client } = await connected!
+    const { client } = await connected
     postToPage({ type: 'found', name: (await client.openStreamOf(token)).name, token })
   } catch (err) {
     await fail('page', token, err)
@@ -290,25 +314,16 @@ async function find (token: string): Promise<void> {
 addEventListener('message', ({ data }: MessageEvent<ToWorker>) => {
   switch (data.type) {
     case 'connect':
-      connected = open(new URL(data.base), data.pinned)
-      connected.then(({ client, cluster, dashboard }) => {
-        postToPage({ type: 'connected', cluster, peerId: client.peerId, dashboard })
-      }, (err: Error) => {
-        postToPage(
-          err instanceof OtherClusterError
-            ? { type: 'other-cluster', cluster: err.cluster, pinned: data.pinned! }
-            : { type: 'failed', where: 'connection', name: '', message: err.message, command: undefined }
-        )
-      })
+      void keepConnecting(new URL(data.base), data.pinned)
       break
     case 'watch':
       watch(data.place)
       break
     case 'block':
-      void showBlock(data.token, data.whole)
+      void showBlock(data.stream, data.token, data.whole)
       break
     case 'prove':
-      void prove(data.token)
+      void prove(data.stream, data.token)
       break
     case 'check':
       void checkAll(data.name)

@@ -65,12 +65,13 @@ describe("the console's page", () => {
 
     expect([
       stateOf('ab', { a: 'master' }),
+      stateOf('abc', { b: 'copy' }),
       stateOf('abc', { a: 'copy' }),
       stateOf('bc', {}),
       stateOf('ad', { a: 'master' }),
       stateOf('', { a: 'master' }),
       stateOf('a', {}, true)
-    ]).to.deep.equal(['open', 'no master', 'no master', 'no majority', 'unknown', 'locked'])
+    ]).to.deep.equal(['open', 'open', 'no master', 'no master', 'no majority', 'unknown', 'locked'])
   })
 
   it('has an address for everything that it shows', () => {

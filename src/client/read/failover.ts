@@ -142,7 +142,7 @@ export class Failover {
       if (this.#consistency.isOverdue && !isUnconfirmed) {
         return undefined
       }
-      if (this.#copies.hasFailed && wanted.isHint && !this.ignoresHint) {
+      if (this.#copies.hasFailed && wanted.isHint && !this.ignoresHint && !(failsFast && isUnconfirmed)) {
         this.ignoresHint = true
       } else if (this.#copies.hasFailed) {
         this.ignoresHint = false

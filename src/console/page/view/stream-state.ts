@@ -16,8 +16,9 @@ export function streamStateOf (
     return 'no majority'
   }
   // a node may remember a master that has stepped down, so each node's report about itself comes first
-  const copies = Object.values(cluster?.streams.find(stream => stream.id === id)?.copies ?? {})
-  const hasMaster = copies.length > 0 ? copies.includes('master') : answering.has(master ?? '')
+  const copies = cluster?.streams.find(stream => stream.id === id)?.copies ?? {}
+  const hasMaster = Object.values(copies).includes('master') ||
+    (master != null && answering.has(master) && copies[master] == null)
 
   return hasMaster ? 'open' : 'no master'
 }

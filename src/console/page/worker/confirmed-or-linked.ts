@@ -40,7 +40,7 @@ export async function endOf (stream: Stream, signal: AbortSignal): Promise<{ end
 /** Yields the confirmed batches of a range, and then the rest as far as one node knows that it is committed. */
 export async function* batchesOf (
   stream: Stream,
-  range: Pick<ReadOptions, 'from' | 'signal' | 'until'>
+  range: Pick<ReadOptions, 'from' | 'signal' | 'trust' | 'until'>
 ): AsyncGenerator<VerifiedBatch, void, undefined> {
   let { from } = range
   for (const options of [{}, { trust: 'node', fresh: false }] as const) {

@@ -1,13 +1,13 @@
 /** Reads a stream for the page: its newest blocks as they arrive, or those that the user searches for. */
 import { systemClock } from '../../../base/clock.js'
 import { withTimeout } from '../../../base/deadline.js'
-import { StreamUnavailableError, TrimmedError } from '../../../base/errors.js'
+import { StreamUnavailableError, TrimmedError, UnconfirmedError } from '../../../base/errors.js'
 import { decodeSeal, parseFrame, SealReason } from '../../../chain/index.js'
 import { batchesOf, endOf, markOf, openStream, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import { blocksOf, matcher, rowOf } from './rows.js'
 import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
 import type { Seal } from '../../../chain/index.js'
-import type { Client, Stream, StreamBlock, StreamInfo, VerifiedBatch } from '../../../client/index.js'
+import type { Client, Stream, StreamBlock, StreamInfo, Trust, VerifiedBatch } from '../../../client/index.js'
 import type { Mark, StreamView } from '../messages.js'
 import type { Search } from '../view/address.js'
 import type { OpenedStream } from './confirmed-or-linked.js'
@@ -157,18 +157,18 @@ export class StreamWatch {
         hasEnded = await this.#followConfirmed()
       } catch (err) {
         rethrowUnlessUnconfirmed(err)
-        await this.#readNewest()
+        await this.#readNewest(err instanceof UnconfirmedError ? 'node' : 'majority')
         await systemClock.delay(INFO_MS, this.#signal)
       }
     }
   }
 
   /** Shows the newest blocks that any node has. Those that were verified before stay so. */
-  async #readNewest (): Promise<void> {
+  async #readNewest (trust: Trust): Promise<void> {
     const verified = new Set(this.#kept.flatMap(({ block, mark }) => mark === 'verified' ? block.token : []))
     const from = Math.max(this.#info!.segments[0]!.baseHeight, this.#end - LIVE_ROWS_MAX)
     const kept: Kept[] = []
-    for await (const batch of batchesOf(this.#stream, { from, until: this.#end, signal: this.#signal })) {
+    for await (const batch of batchesOf(this.#stream, { from, until: this.#end, trust, signal: this.#signal })) {
       for (const block of blocksOf(batch)) {
         kept.push({ height: block.height, block, mark: verified.has(block.token) ? 'verified' : markOf(batch) })
       }

@@ -58,7 +58,7 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
   } catch (err) {
     throw err instanceof CatenaryError
       ? new InvalidBackupError(
-        `stream ${name} can't be verified: ${err.message}. If the cluster still exists, delete the folder streams/${id} and run catenary backup. Otherwise restore an earlier run`,
+        `stream ${name} can't be verified: ${err.message}. If the cluster still exists, move the folder streams/${id} elsewhere and run catenary backup. Otherwise restore an earlier run`,
         { cause: err }
       )
       : err

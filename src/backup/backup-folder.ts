@@ -3,23 +3,19 @@
  * file of an open segment only grows. A run ends with its manifest, so an interrupted one leaves earlier ones intact.
  */
 import { mkdir, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
-import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { systemClock } from '../base/clock.js'
 import { InvalidArgumentError, InvalidBackupError } from '../base/errors.js'
-import { isRunning, thisProcess } from '../base/process-mark.js'
 import { concat, decodeSeals, encodeSeals, fromText, idToHash, toText } from '../chain/index.js'
 import { writeInstead } from '../storage/disk/fresh-file.js'
 import { renameFile, syncPath } from '../storage/disk/portable-files.js'
 import { failedFile } from './failed-file.js'
 import { framesIn } from './frame-file.js'
 import { BACKUP_VERSION, checkVersion, decodeManifest, encodeManifest } from './manifest.js'
-import type { ProcessMark } from '../base/process-mark.js'
 import type { CertifiedSeal, Frame, Height, StreamId } from '../chain/index.js'
 import type { Manifest } from './manifest.js'
 
 const FORMAT_FILE = 'catenary-backup.json'
-const LOCK_FILE = 'in-use.json'
 const CATALOG_FILE = 'catalog.state'
 const RUNS = 'runs'
 const STREAMS = 'streams'
@@ -88,30 +84,6 @@ export class BackupFolder {
     }
 
     return folder
-  }
-
-  /**
-   * Reserves the directory for this process until the returned function is called. @throws {InvalidArgumentError} if
-   * another process is writing to it
-   */
-  async lock (): Promise<() => Promise<void>> {
-    const path = join(this.path, LOCK_FILE)
-    const bytes = await readIfThere(path)
-    const { host, ...mark } = (bytes == null ? {} : formatOf(bytes)) as Partial<ProcessMark> & {
-      readonly host?: string
-    }
-    if (mark.pid != null && (host !== hostname() || await isRunning(mark as ProcessMark))) {
-      throw new InvalidArgumentError(
-        `process ${mark.pid} on ${
-          String(host)
-        } is writing to ${this.path}. Wait for it, or if it no longer runs, delete ${path}`
-      )
-    }
-    await write(path, fromText(`${JSON.stringify({ host: hostname(), ...await thisProcess() })}\n`))
-
-    return async () => {
-      await rm(path, { force: true })
-    }
   }
 
   /** Returns the numbers of the completed runs, ascending. */
@@ -220,7 +192,7 @@ export class BackupFolder {
       throw new InvalidBackupError(
         `${path} is damaged: ${
           (err as Error).message
-        }. If the cluster still exists, delete the file and run catenary backup`
+        }. If the cluster still exists, move the file elsewhere and run catenary backup`
       )
     }
   }

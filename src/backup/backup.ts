@@ -1,5 +1,7 @@
 import { isInternalStreamName } from '../chain/index.js'
+import { AnySignal } from '../base/abort.js'
 import { systemClock } from '../base/clock.js'
+import { DeadlineError, NotKnownYetError, StreamUnavailableError } from '../base/errors.js'
 import { abortSignal, callback, Options, whole } from '../base/options.js'
 import { clusterAsOperator } from './as-operator.js'
 import { access } from '../cluster/state/access.js'
@@ -19,12 +21,14 @@ import {
 } from './cluster-state.js'
 import { copyStream, cutStream } from './copy-stream.js'
 import { eraseInFiles } from './erase-files.js'
+import { lockFolder } from './folder-lock.js'
 import { inParallel } from './in-parallel.js'
 import { BACKUP_VERSION } from './manifest.js'
 import { Pace } from './pace.js'
 import type { OptionTable } from '../base/options.js'
 import type { StreamId } from '../chain/index.js'
 import type { Client } from '../client/index.js'
+import type { NamedStream } from '../cluster/state/streams.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
 import type { StreamCut } from './copy-stream.js'
 
@@ -33,6 +37,8 @@ const CUTS_AT_ONCE = 32
 const COPIES_AT_ONCE = 4
 const RATE_DEFAULT = 16 * 1024 * 1024
 const KEPT_DEFAULT = 30
+
+type StateReader<T> = (client: Client, named: readonly NamedStream[], signal: AbortSignal) => Promise<T[]>
 
 export interface BackupProgress {
   /** number of streams that are completely copied, and of all */
@@ -80,31 +86,49 @@ export interface BackupReport {
  *
  * @throws {NotAllowedError} unless the client's key has the right `operate`
  * @throws {InvalidArgumentError} if the directory contains anything else, or another process writes to it
+ * @throws {StreamUnavailableError} naming the streams that couldn't be read, after completing a run with all others
  * @throws {StorageError} {@link InvalidBackupError} naming the file and what to do
  */
 export async function backup (client: Client, directory: string, options: BackupOptions = {}): Promise<BackupReport> {
-  const { bytesPerSecond, keep, onProgress, signal = new AbortController().signal } = BACKUP_OPTIONS.of(options)
-  const cluster = await clusterAsOperator(client, 'back up', signal)
+  const { bytesPerSecond, keep, onProgress, signal: given = new AbortController().signal } = BACKUP_OPTIONS.of(options)
+  const cluster = await clusterAsOperator(client, 'back up', given)
   const folder = await BackupFolder.claim(directory, cluster)
-  const unlock = await folder.lock()
+  const lock = await lockFolder(directory)
+  const stop = new AnySignal(given, lock.lost)
+  const { signal } = stop
   try {
     const last = (await folder.runs()).at(-1)
-    const before = last == null ? undefined : await folder.manifest(last)
-    const known = new Map(before?.streams.map(stream => [stream.id, stream]))
+    const known = await newestStreams(folder)
     const moment = new Date(systemClock.nowMicros() / 1000)
 
     // groups before streams, so that the streams contain all blocks that groups have processed
     const state = await readCatalog(client, folder, signal)
     const named = namedStreams(state)
-    const groups = await readGroups(client, named, signal)
-    const kafkaGroups = await readKafkaGroups(client, named, signal)
-    const pipelines = await readPipelines(client, named, signal)
+    const unavailable = new Map<string, Error>()
+    const unlessUnavailable = async <T>(name: string, work: () => Promise<T[]>): Promise<T[]> =>
+      await work().catch((err: unknown) => {
+        signal.throwIfAborted()
+        if (!isOutage(err)) {
+          throw err
+        }
+        unavailable.set(name, err)
+        return []
+      })
+    const readEach = async <T>(read: StateReader<T>): Promise<T[]> =>
+      (await inParallel(
+        named.filter(({ name }) => isInternalStreamName(name)),
+        COPIES_AT_ONCE,
+        async stream => await unlessUnavailable(stream.name, async () => await read(client, [stream], signal))
+      )).flat()
+    const groups = await readEach(readGroups)
+    const kafkaGroups = await readEach(readKafkaGroups)
+    const pipelines = await readEach(readPipelines)
 
     const removed: string[] = []
-    /** Leaves out a stream that is removed during the backup. */
-    const unlessRemoved = async <T>(name: string, id: StreamId, work: () => Promise<T>): Promise<T[]> => {
+    /** Leaves out a stream that is unavailable, or is removed during the backup. */
+    const unlessGone = async <T>(name: string, id: StreamId, work: () => Promise<T>): Promise<T[]> => {
       try {
-        return [await work()]
+        return await unlessUnavailable(name, async () => [await work()])
       } catch (err) {
         if (!isGone(err) || !await wasRemoved(client, state, id, signal)) {
           throw err
@@ -117,7 +141,7 @@ export async function backup (client: Client, directory: string, options: Backup
       named.filter(({ name }) => !isInternalStreamName(name)),
       CUTS_AT_ONCE,
       async ({ name, stream }) =>
-        await unlessRemoved(
+        await unlessGone(
           name,
           stream,
           async () => await cutStream(await client.openStream(stream, { signal }), known.get(stream), signal)
@@ -137,12 +161,16 @@ export async function backup (client: Client, directory: string, options: Backup
         report()
       }
     }
+    // the nodes hide such data, but files of earlier runs may contain it
+    const eraseDue = async (id: StreamId): Promise<BackedUpStream['erased']> => {
+      const due = partOf(state, erasures).due.get(id) ?? []
+      const done = (known.get(id)?.erased ?? []).map(([from, to]) => ({ from, to }))
+      await eraseInFiles(folder, id, without(due, done), 'report')
+      return due.map(({ from, to }) => [from, to])
+    }
     const copy = async (cut: StreamCut): Promise<BackedUpStream> => {
       const stream = await copyStream(cut, known.get(cut.stream.id), context)
-      // the nodes hide such data, but files of earlier runs may contain it
-      const due = partOf(state, erasures).due.get(stream.id) ?? []
-      const done = (known.get(stream.id)?.erased ?? []).map(([from, to]) => ({ from, to }))
-      await eraseInFiles(folder, stream.id, without(due, done), 'report')
+      const erased = await eraseDue(stream.id)
       copied++
       report()
       const { name, writers, readers, admins } = partOf(state, access).lists.get(stream.id)!
@@ -150,15 +178,20 @@ export async function backup (client: Client, directory: string, options: Backup
         name,
         ...stream,
         settings: { ...stream.settings, writers, readers, admins },
-        erased: due.map(({ from, to }) => [from, to] as const)
+        erased
       }
     }
     const streams = (await inParallel(
       cuts,
       COPIES_AT_ONCE,
-      async cut => await unlessRemoved(cut.stream.name, cut.stream.id, async () => await copy(cut))
+      async cut => await unlessGone(cut.stream.name, cut.stream.id, async () => await copy(cut))
     )).flat()
 
+    for (const { stream } of named.filter(({ name }) => unavailable.has(name))) {
+      await eraseDue(stream)
+    }
+
+    const missing = [...unavailable.keys()].sort()
     const ids = new Set<StreamId>(streams.map(({ id }) => id))
     const manifest: Manifest = {
       version: BACKUP_VERSION,
@@ -167,12 +200,26 @@ export async function backup (client: Client, directory: string, options: Backup
       moment: moment.toISOString(),
       finished: new Date(systemClock.nowMicros() / 1000).toISOString(),
       streams,
+      ...missing.length === 0 ? {} : { missing },
       groups: groups.filter(({ stream }) => ids.has(stream)),
       kafkaGroups,
       pipelines,
       ...permissionsIn(state)
     }
+    await lock.renew()
     await folder.writeManifest(manifest)
+    if (missing.length > 0) { // nothing is pruned, because only earlier runs have these streams
+      const cause = unavailable.get(missing[0]!)!
+      throw new StreamUnavailableError(
+        missing[0]!,
+        [],
+        [
+          `run ${manifest.run} has all streams except ${missing.join(', ')}. Back up again when their nodes are back`,
+          cause.message
+        ],
+        { cause }
+      )
+    }
     await folder.prune(keep)
 
     return {
@@ -184,6 +231,24 @@ export async function backup (client: Client, directory: string, options: Backup
       removed
     }
   } finally {
-    await unlock()
+    stop.release()
+    await lock.release()
   }
+}
+
+/** Returns each stream as of the newest run that has it, from the last complete run and those after it. */
+async function newestStreams (folder: BackupFolder): Promise<Map<StreamId, BackedUpStream>> {
+  const manifests: Manifest[] = []
+  for (const run of (await folder.runs()).reverse()) {
+    manifests.unshift(await folder.manifest(run))
+    if (manifests[0]!.missing == null) {
+      break
+    }
+  }
+
+  return new Map(manifests.flatMap(({ streams }) => streams.map(stream => [stream.id, stream])))
+}
+
+function isOutage (err: unknown): err is Error {
+  return err instanceof StreamUnavailableError || err instanceof NotKnownYetError || err instanceof DeadlineError
 }

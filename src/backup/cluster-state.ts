@@ -20,6 +20,7 @@ import { snapshotOf } from '../groups/snapshot.js'
 import { readOffsets } from '../kafka/groups/offsets.js'
 import { verifySignature } from '../transport/signatures.js'
 import { eraseInFiles } from './erase-files.js'
+import { lostBlocks } from './lost-blocks.js'
 import type { GrantedRight } from '../access/rules.js'
 import type { CatalogCommand, StreamId } from '../chain/index.js'
 import type { Client, Stream } from '../client/index.js'
@@ -33,11 +34,16 @@ import type { BackedUpGroup, BackedUpKafkaGroup, BackedUpPermission, BackedUpPip
  * one. Before that, destroys erased data in the files of streams that no longer exist, which earlier runs still use.
  *
  * @throws {NotAllowedError} naming the right `operate`
+ * @throws {InvalidBackupError} if the catalog is shorter than at the last run
  */
 export async function readCatalog (client: Client, folder: BackupFolder, signal: AbortSignal): Promise<CatalogState> {
   const catalog = await client.openStream(folder.cluster, { signal })
   const saved = await folder.catalog()
   const state = (saved == null ? undefined : savedState(saved, folder.cluster)) ?? foundCatalog(catalog.genesis!)
+  const end = Math.max(await catalog.witnessedEnd(signal), (await catalog.tail({ signal })).end)
+  if (end < state.end) {
+    throw lostBlocks('the catalog', `it ends at height ${end}, and the backup at ${state.end}`)
+  }
   // kept separately from the state, which forgets the erasures of a stream when it is purged
   const due = new Map(partOf(state, erasures).due)
   const done = new Map(withoutStream(due, state))

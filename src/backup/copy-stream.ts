@@ -13,7 +13,9 @@ import {
   toBase64
 } from '../chain/index.js'
 import { BrokenChainError, InvalidBackupError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
+import { hashAt } from '../client/read/hash-at.js'
 import { findEnd, startOf } from './backup-folder.js'
+import { lostBlocks } from './lost-blocks.js'
 import type { StreamLists } from '../access/rules.js'
 import type { CertifiedSeal, Descriptor, Height, Receipt, Settings } from '../chain/index.js'
 import type { Stream, VerifiedBatch } from '../client/index.js'
@@ -54,6 +56,7 @@ export type CopiedStream = Omit<BackedUpStream, 'name' | 'settings' | 'erased'> 
  * shards has signed it. A single node can't shorten the stream, or invent a trim, a lock or other settings.
  *
  * @param before - the stream in the previous run
+ * @throws {InvalidBackupError} if the cluster has lost blocks of that run
  */
 export async function cutStream (
   stream: Stream,
@@ -65,6 +68,9 @@ export async function cutStream (
     throw new StreamUnavailableError(stream.name)
   }
   const end = Math.max(await stream.witnessedEnd(signal), (await stream.tail({ signal })).end)
+  if (before != null && end < before.end) {
+    throw lostBlocks(stream.name, `it ends at height ${end}, and the backup at ${before.end}`)
+  }
   const { segments: [first], settings, locked } = await stream.info({ signal })
   const reported = { firstSegment: first!.number, from: first!.baseHeight, settings: segmentSettingsOf(settings) }
   const known = before == null
@@ -78,6 +84,12 @@ export async function cutStream (
   }
 
   try {
+    if (before?.receipt != null && before.end > start.from) {
+      const hash = await hashAt(stream, before.end - 1, signal)
+      if (hash == null || !bytesEqual(hash, decodeCertificate(fromBase64(before.receipt)).hash)) {
+        throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`)
+      }
+    }
     const isUnchanged = before?.receipt != null && before.end === end
     const receipt = isUnchanged
       ? decodeCertificate(fromBase64(before.receipt))
@@ -209,7 +221,10 @@ async function copyMissing (
   }
 
   const known = last == null ? undefined : await endOf(last, before, stream)
-  if (at >= end) {
+  if (at > end) { // an interrupted run has copied them
+    throw lostBlocks(stream.name, `it ends at height ${end}, and ${last!.path} at ${at}`)
+  }
+  if (at === end) {
     return known?.bytes ?? 0
   }
 
@@ -294,8 +309,6 @@ async function copyRange (
 /** @throws {InvalidBackupError} if the cluster has lost blocks that the backup contains */
 function checkFollows (batch: VerifiedBatch, prevHash: Uint8Array, { file, hash }: FileEnd, stream: Stream): void {
   if (Buffer.compare(prevHash, hash) !== 0) {
-    throw new InvalidBackupError(
-      `${file.path} contains blocks of ${stream.name} that the cluster has lost since, before height ${batch.from}. Keep this backup, and use another directory from now on`
-    )
+    throw lostBlocks(stream.name, `its blocks below height ${batch.from} are not those in ${file.path}`)
   }
 }

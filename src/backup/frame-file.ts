@@ -85,6 +85,6 @@ function checked (
 
 export function damaged (path: string, reason: string): InvalidBackupError {
   return new InvalidBackupError(
-    `${path} is damaged: ${reason}. If the cluster still exists, delete the file and run catenary backup, which copies it again. Otherwise restore an earlier run, or leave out the stream`
+    `${path} is damaged: ${reason}. If the cluster still exists, move the file elsewhere and run catenary backup, which copies it again. Otherwise restore an earlier run, or leave out the stream`
   )
 }

@@ -3,6 +3,8 @@ import '../base/polyfill.js'
 
 export { backup } from './backup.js'
 export type { BackupOptions, BackupProgress, BackupReport } from './backup.js'
+export { listBackupRuns } from './list-runs.js'
+export type { BackupRun } from './list-runs.js'
 export { verifyBackup } from './verify-backup.js'
 export type { VerifiedBackup, VerifyBackupOptions } from './verify-backup.js'
 export { restore } from './restore.js'

@@ -73,6 +73,8 @@ export interface Manifest {
   readonly moment: string
   readonly finished: string
   readonly streams: readonly BackedUpStream[]
+  /** names of the streams that were unavailable; absent if there were none */
+  readonly missing?: readonly string[]
   readonly groups: readonly BackedUpGroup[]
   readonly kafkaGroups: readonly BackedUpKafkaGroup[]
   readonly pipelines: readonly BackedUpPipeline[]

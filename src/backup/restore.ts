@@ -66,6 +66,8 @@ export interface RestoreReport {
   readonly groups: number
   /** number of restored permissions; 0 if only some streams were restored, or under other names */
   readonly permissions: number
+  /** names of the streams that this run lacks, because they were unavailable; none if some streams were chosen */
+  readonly missing: readonly string[]
   /**
    * pipelines between restored streams, which have to be started at `from` again: at the start they would write every
    * result a second time
@@ -134,6 +136,7 @@ export async function restore (
     streams: chosen.length,
     groups: groups.length + kafkaGroups.length,
     permissions,
+    missing: names == null ? manifest.missing ?? [] : [],
     pipelines: await pipelinesOf(manifest, restored)
   }
 

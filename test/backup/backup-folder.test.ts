@@ -1,8 +1,9 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { BackupFolder } from '../../src/backup/backup-folder.js'
+import { lockFolder } from '../../src/backup/folder-lock.js'
 import { InvalidArgumentError, InvalidBackupError, StorageError } from '../../src/base/errors.js'
 import { failureOf } from '../cluster/eventually.js'
 import { needs } from '../needs.js'
@@ -37,13 +38,38 @@ describe("a backup's directory", () => {
     await rm(path, { recursive: true })
   })
 
-  it('belongs to one cluster, and to one process at a time', async () => {
-    const folder = await BackupFolder.claim(path, CLUSTER)
+  it('belongs to one cluster', async () => {
+    await BackupFolder.claim(path, CLUSTER)
     expect(await failureOf(BackupFolder.claim(path, OTHER))).to.be.instanceOf(InvalidArgumentError)
-    const unlock = await folder.lock()
-    expect((await failureOf(folder.lock())).message).to.include(`process ${process.pid}`)
-    await unlock()
-    await (await folder.lock())()
+  })
+
+  it('is locked by one of several concurrent callers, also after the lock of another host has expired', async () => {
+    const abandoned = join(path, 'in-use-1.json')
+    await writeFile(abandoned, JSON.stringify({ host: 'another pod', pid: 7 }))
+    expect((await failureOf(lockFolder(path))).message).to.include('process 7 on another pod is writing')
+
+    const earlier = Date.now() / 1000 - 46
+    await utimes(abandoned, earlier, earlier)
+    for (const name of ['in-use-2.json', 'in-use-1.json']) {
+      const attempts = await Promise.allSettled(Array.from({ length: 8 }, async () => await lockFolder(path)))
+      const locks = attempts.flatMap(attempt => attempt.status === 'fulfilled' ? [attempt.value] : [])
+      expect(locks).to.have.length(1)
+      expect(await readdir(path)).to.deep.equal([name])
+      expect((await failureOf(lockFolder(path))).message).to.include(`process ${process.pid}`)
+      await locks[0]!.release()
+    }
+  })
+
+  it("tells a process that its lock was taken over, which leaves the new holder's lock alone", async () => {
+    const first = await lockFolder(path)
+    await rm(join(path, 'in-use-1.json'))
+    const second = await lockFolder(path)
+
+    expect(await failureOf(first.renew())).to.be.instanceOf(InvalidArgumentError).and.equal(first.lost.reason)
+    await first.release()
+    await second.renew()
+    await second.release()
+    expect(await readdir(path)).to.deep.equal([])
   })
 
   it('keeps the newest runs, and names a damaged manifest', async () => {

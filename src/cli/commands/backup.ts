@@ -1,9 +1,10 @@
 import { resolve } from 'node:path'
-import { backup, verifyBackup } from '../../backup/index.js'
+import { backup, listBackupRuns, verifyBackup } from '../../backup/index.js'
 import { numberOption, sizeOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { Progress } from '../progress.js'
 import { formatCount, formatSize } from '../sizes.js'
+import { makeTable } from '../table.js'
 import type { Argv } from 'yargs'
 
 const RATE_MAX = 2 ** 40
@@ -26,6 +27,19 @@ export const command = defineCommand(
   'back up all streams, groups and permissions of a running cluster: what changed since the last backup there',
   {
     commands: [
+      defineCommand('list <directory>', 'list the runs of a backup, which needs no cluster', {
+        options: directoryArgument,
+        runLocally: ({ directory }) => async ({ terminal, output }) => {
+          const runs = await listBackupRuns(resolve(terminal.cwd, directory))
+          const table = makeTable(['run', 'as of', 'streams', 'groups', 'missing'])
+          table.push(...runs.map(run =>
+            'error' in run
+              ? [run.run, { content: run.error, colSpan: 4 }]
+              : [run.run, run.moment.toISOString(), run.streams, run.groups, run.missing.join(', ')]
+          ))
+          await output.result(runs, runs.length === 0 ? 'no completed runs' : table.toString())
+        }
+      }),
       defineCommand('verify <directory>', 'verify a backup, which needs no cluster', {
         options: cli => directoryArgument(cli).option('run', runOption),
         runLocally: ({ directory, run: chosen }) => async ({ terminal, output }) => {

@@ -40,11 +40,14 @@ export const command = defineCommand(
         }).finally(() => {
           progress.stop()
         })
-        const { run, moment, streams, groups, permissions, pipelines } = report
+        const { run, moment, streams, groups, permissions, missing, pipelines } = report
         await output.summary(report, [
           `restored ${formatCount(streams, 'stream')}, ${formatCount(groups, 'group')} and ${
             formatCount(permissions, 'permission')
           } as of ${moment.toISOString()}, from run ${run}`,
+          ...missing.map(name =>
+            `${name} was unavailable during run ${run}, and was not restored. To find an earlier run: catenary backup list ${directory}`
+          ),
           ...pipelines.map(({ name, source, target, from }) =>
             `to continue pipeline ${name}, start it with --from ${from}: catenary pipe ${source} ${target} --name ${name} --from ${from}`
           )

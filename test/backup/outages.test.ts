@@ -1,0 +1,125 @@
+import { cp, mkdtemp, rename, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { backup, listBackupRuns, restore, verifyBackup } from '../../src/backup/index.js'
+import { InvalidBackupError, StreamUnavailableError } from '../../src/base/errors.js'
+import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { filesWith } from '../cluster/data-files.js'
+import { failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+
+describe('a backup of a cluster in trouble', () => {
+  let root: string
+  let folder: string
+  let cluster: LocalCluster
+
+  beforeEach(async () => {
+    root = await mkdtemp(join(tmpdir(), 'catenary-outages-'))
+    folder = join(root, 'backup')
+  })
+  afterEach(async () => {
+    await cluster.stop()
+    await rm(root, { recursive: true })
+  })
+
+  /** Copies the only node's disk, and returns a function that takes the node back to that copy. */
+  async function snapshot (): Promise<() => Promise<void>> {
+    await cluster.stopNode(0)
+    await cp(cluster.data(0), join(root, 'older'), { recursive: true })
+    await cluster.startNode(0)
+
+    return async () => {
+      await cluster.stopNode(0)
+      await rm(cluster.data(0), { recursive: true })
+      await rename(join(root, 'older'), cluster.data(0))
+      await cluster.startNode(0)
+    }
+  }
+
+  it('fails, and stays valid, if a stream has lost blocks, whatever was appended since', async () => {
+    cluster = await LocalCluster.start(1)
+    const orders = await (await cluster.operator()).createStream('orders')
+    await orders.append('kept')
+    const rollBack = await snapshot()
+    await orders.append('lost')
+    await backup(await cluster.operator(), folder)
+    await rollBack()
+
+    const client = await cluster.operator()
+    const differs = 'its block at height 1 is not the one in the backup'
+    for (const evidence of ['it ends at height 1, and the backup at 2', differs, differs]) {
+      expect(await failureOf(backup(client, folder))).to.be.instanceOf(InvalidBackupError)
+        .with.property('message').that.includes(`the cluster has lost blocks of orders: ${evidence}`)
+      await (await client.openStream('orders')).append('new')
+    }
+    expect(await verifyBackup(folder)).to.deep.include({ run: 1, errors: [] })
+  })
+
+  it("doesn't mistake a seal, a lock or a trim at a stream's end for a loss", async () => {
+    cluster = await LocalCluster.start(1)
+    const client = await cluster.operator()
+    const [altered, locked, trimmed] = await Promise.all(['altered', 'locked', 'trimmed'].map(async name => {
+      const stream = await client.createStream(name)
+      await stream.append('a record')
+      await stream.alter({ erasable: false })
+      return stream
+    }))
+    await backup(client, folder)
+    await locked!.lock()
+    await trimmed!.trim({ before: (await trimmed!.tail()).end })
+    await backup(client, folder)
+
+    expect(await backup(client, folder)).to.include({ run: 3, streams: 3, bytes: 0 })
+    await altered!.append('another record')
+    await backup(client, folder)
+    expect(await verifyBackup(folder)).to.deep.include({ run: 4, errors: [] })
+  })
+
+  it('fails if the catalog has lost a stream', async () => {
+    cluster = await LocalCluster.start(1)
+    const rollBack = await snapshot()
+    await (await cluster.operator()).createStream('orders')
+    await backup(await cluster.operator(), folder)
+    await rollBack()
+
+    expect(await failureOf(backup(await cluster.operator(), folder))).to.be.instanceOf(InvalidBackupError)
+      .with.property('message').that.includes('the cluster has lost blocks of the catalog')
+  })
+
+  it('has all streams but an unavailable one, which it names, keeps in earlier runs, and erases there', async () => {
+    cluster = await LocalCluster.start(3)
+    const client = await cluster.operator()
+    const orders = await client.createStream('orders')
+    const scratch = await client.createStream('scratch', { replication: 1 })
+    const { token } = await scratch.append('a secret')
+    await scratch.append('a note')
+    await backup(client, folder)
+    expect(await filesWith(folder, 'a secret')).to.have.length(1)
+    await scratch.erase([token], { delayMs: 0 })
+    const info = JSON.stringify((await scratch.info()).segments)
+    const holder = cluster.file.nodes.findIndex(({ peerId }) => info.includes(peerId))
+    await cluster.stopNode(holder)
+    await orders.append('an order')
+    await client.createStream('later', { replication: 2 }) // once it exists, the catalog has a master again
+
+    const impatient = await cluster.connect(undefined, {
+      keyFile: join(cluster.dir, OPERATOR_KEY_FILE),
+      deadlineMs: 8_000
+    })
+    expect(await failureOf(backup(impatient, folder, { keep: 1 }))).to.be.instanceOf(StreamUnavailableError)
+      .with.property('message').that.includes('run 2 has all streams except scratch')
+    expect((await listBackupRuns(folder)).map(run => ({ ...run, moment: 0 }))).to.deep.equal([
+      { run: 1, moment: 0, streams: 2, groups: 0, missing: [] },
+      { run: 2, moment: 0, streams: 2, groups: 0, missing: ['scratch'] }
+    ])
+    expect(await filesWith(folder, 'a secret')).to.deep.equal([])
+
+    await cluster.startNode(holder)
+    expect(await restore(client, folder, { prefix: 'new/' })).to.deep.include({ streams: 2, missing: ['scratch'] })
+    await restore(client, folder, { run: 1, prefix: 'new/', streams: ['scratch'] })
+    const textsOf = async (name: string): Promise<string[]> =>
+      (await (await client.openStream(name)).poll({ fresh: true })).map(block => block.text())
+    expect([await textsOf('new/orders'), await textsOf('new/scratch')]).to.deep.equal([['an order'], ['a note']])
+  })
+})

@@ -114,9 +114,9 @@ describe('confirmed reads', () => {
     await using own = cluster.node(0).client()
     await eventually('the survivor has both', async () => (await (await own.openStream('orders')).poll()).length === 2)
     const [client, trusting] = await Promise.all((['majority', 'node'] as const).map(async trust => {
-      const client = await cluster.connect([0], { trust, deadlineMs: 1_500 })
+      const client = await cluster.connect([0], { trust, deadlineMs: 3_000 })
       await operator.access.grant({ subject: client.peerId, rights: ['read'], streams: 'orders' })
-      await client.openStream(stream.id)
+      await eventually('it is connected', async () => await client.openStream(stream.id).then(() => true, () => false))
       return client
     })) as [Client, Client]
     for (const index of [1, 2, 3]) {

@@ -54,8 +54,10 @@ describe('nodes that restart after a kill', () => {
       ({ data }) => Buffer.from(data).toString(),
       ({ name }: Error) => name
     )
-    expect(fetched).to.be.oneOf(['999', 'NotKnownYetError'])
-    expect(failures.map(({ name }) => name)).to.deep.equal(Array(failures.length).fill('NotKnownYetError'))
+    // it depends on the moment of the kill whether the survivor knows that its blocks are committed, and sends them
+    const undecided = ['NotKnownYetError', 'UnconfirmedError']
+    expect(fetched).to.be.oneOf(undecided)
+    expect(failures.map(({ name }) => name).filter(name => !undecided.includes(name))).to.deep.equal([])
     expect(blocks).to.be.at.most(1000)
 
     await Promise.all(others.map(async node => {

@@ -80,7 +80,7 @@ describe('examples', () => {
       CATENARY_PEERS: cluster.file.nodes.flatMap(({ addresses }) => addresses).join()
     }
     const parts = ['shop', 'worker', 'invoices'].map(name =>
-      spawn(process.execPath, [WITHOUT_ADDON, join(FOLDER, 'orders', `${name}.js`)], {
+      spawn(process.execPath, [...WITHOUT_ADDON, join(FOLDER, 'orders', `${name}.js`)], {
         env,
         stdio: ['ignore', 'ignore', 'pipe']
       })
@@ -150,7 +150,7 @@ describe('examples', () => {
           outfile,
           logLevel: 'silent'
         })
-        expect(await outputOf(cluster, [WITHOUT_ADDON, outfile], folder), format).to.deep.equal(['0'])
+        expect(await outputOf(cluster, [...WITHOUT_ADDON, outfile], folder), format).to.deep.equal(['0'])
       }
     } finally {
       await rm(folder, { recursive: true })

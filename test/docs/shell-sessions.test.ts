@@ -11,7 +11,7 @@ import { snippetsOf, WITHOUT_ADDON } from './snippets.js'
 import type { Client } from '../../src/client/index.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
-const CATENARY = `"${process.execPath}" ${WITHOUT_ADDON} "${join(ROOT, 'dist/src/bin/catenary.js')}"`
+const CATENARY = `"${process.execPath}" ${WITHOUT_ADDON.join(' ')} "${join(ROOT, 'dist/src/bin/catenary.js')}"`
 /** matches a stream's id or a token, whole or shortened */
 const ID = /\bb[a-z2-7]{12,}…?(?:\.b[a-z2-7]{12,}…?)?/g
 /** commands of the tour that run until they are killed, or whose output depends on the machine */
@@ -114,7 +114,9 @@ describe('the shell commands in the documents', () => {
       'data sales.csv matches',
       'stream ID',
       'block height 0, TIME, 7 bytes, ID',
+      ' {"data":"book,20"}',
       'block height 1, TIME, 7 bytes, ID',
+      ' {"data":"apple,1"}',
       'committed below height 2, in epoch N of segment 0',
       'signed by NODES'
     ].join('\n'))

@@ -9,8 +9,8 @@ import type { LocalCluster } from '../cluster/local-cluster.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
 
-/** This option of Node.js hides the one warning that a program without the native addon is meant to print. */
-export const WITHOUT_ADDON = '--disable-warning=CATENARY_NO_ADDON'
+/** These options of Node.js hide the warnings that a program without native code is meant to print. */
+export const WITHOUT_ADDON = ['--disable-warning=CATENARY_NO_ADDON', '--disable-warning=CATENARY_NO_MAPS']
 
 /** Returns the code blocks in one language of a page, whose path is relative to the repository. */
 export function snippetsOf (page: string, language: string): string[] {
@@ -24,7 +24,7 @@ export function snippetsOf (page: string, language: string): string[] {
  * program exits with 0 and leaves its standard error empty.
  */
 export async function outputOf (cluster: LocalCluster, args: readonly string[], cwd?: string): Promise<string[]> {
-  const options = addonProblem == null ? [] : [WITHOUT_ADDON]
+  const options = addonProblem == null ? [] : WITHOUT_ADDON
   const { stdout, stderr } = await promisify(execFile)(process.execPath, [...options, ...args], {
     cwd,
     env: { ...process.env, CATENARY_PEERS: cluster.file.nodes.flatMap(({ addresses }) => addresses).join() },

@@ -18,6 +18,7 @@ import { Client } from '../../../src/client/index.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'
 import { dialCalls } from '../../../src/protocols/wire/calls.js'
 import { OPEN } from '../../../src/protocols/open/calls.js'
+import { judgeOptions } from './blame.js'
 import { forgeSegment } from './forgery.js'
 import { OPERATOR, peerIdOf, signerOf, verify } from './keys.js'
 import { oneOf } from './machine.js'
@@ -62,6 +63,7 @@ export class SimOperator {
     world.network.attach(host)
     this.#connector = wireConnector(signerOf(OPERATOR), host, verify, async () => {})
     this.#client = new Client(this.#connector, {
+      ...judgeOptions(world),
       peers: world.machines.map(({ peerId }) => ({ peerId, addresses: [] })),
       requestTimeoutMs: 500,
       deadlineMs: 5_000,

@@ -56,7 +56,7 @@ describe('a backup of a cluster in trouble', () => {
     expect(await verifyBackup(folder)).to.deep.include({ run: 1, errors: [] })
   })
 
-  it("doesn't mistake a seal, a lock or a trim at a stream's end for a loss", async () => {
+  it("doesn't mistake a seal, a lock, a trim or an erasure at a stream's end for a loss", async () => {
     cluster = await LocalCluster.start(1)
     const client = await cluster.operator()
     const [altered, locked, trimmed] = await Promise.all(['altered', 'locked', 'trimmed'].map(async name => {
@@ -65,12 +65,15 @@ describe('a backup of a cluster in trouble', () => {
       await stream.alter({ erasable: false })
       return stream
     }))
+    const erased = await client.createStream('erased')
+    const { token } = await erased.append('a secret')
     await backup(client, folder)
+    await erased.erase([token], { delayMs: 0 })
     await locked!.lock()
     await trimmed!.trim({ before: (await trimmed!.tail()).end })
     await backup(client, folder)
 
-    expect(await backup(client, folder)).to.include({ run: 3, streams: 3, bytes: 0 })
+    expect(await backup(client, folder)).to.include({ run: 3, streams: 4, bytes: 0 })
     await altered!.append('another record')
     await backup(client, folder)
     expect(await verifyBackup(folder)).to.deep.include({ run: 4, errors: [] })

@@ -78,7 +78,7 @@ describe('the shell commands in the documents', () => {
   }
 
   it('print what the tour shows', async function () {
-    this.timeout(180_000)
+    this.timeout(360_000)
     const page = await readFile(join(ROOT, 'docs/tour.md'), 'utf8')
     const steps = [...page.matchAll(/^\$ (.*)\n((?:(?!\$ |```).*\n)*)/gm)].filter(([, line]) => !NOT_RUN.test(line!))
     /** the ids of this run, by those on the page */

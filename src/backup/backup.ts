@@ -126,7 +126,7 @@ export async function backup (client: Client, directory: string, options: Backup
 
     const removed: string[] = []
     /** Leaves out a stream that is unavailable, or is removed during the backup. */
-    const unlessGone = async <T>(name: string, id: StreamId, work: () => Promise<T>): Promise<T[]> => {
+    const unlessMissing = async <T>(name: string, id: StreamId, work: () => Promise<T>): Promise<T[]> => {
       try {
         return await unlessUnavailable(name, async () => [await work()])
       } catch (err) {
@@ -141,7 +141,7 @@ export async function backup (client: Client, directory: string, options: Backup
       named.filter(({ name }) => !isInternalStreamName(name)),
       CUTS_AT_ONCE,
       async ({ name, stream }) =>
-        await unlessGone(
+        await unlessMissing(
           name,
           stream,
           async () => await cutStream(await client.openStream(stream, { signal }), known.get(stream), signal)
@@ -184,7 +184,7 @@ export async function backup (client: Client, directory: string, options: Backup
     const streams = (await inParallel(
       cuts,
       COPIES_AT_ONCE,
-      async cut => await unlessGone(cut.stream.name, cut.stream.id, async () => await copy(cut))
+      async cut => await unlessMissing(cut.stream.name, cut.stream.id, async () => await copy(cut))
     )).flat()
 
     for (const { stream } of named.filter(({ name }) => unavailable.has(name))) {

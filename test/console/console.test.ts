@@ -471,7 +471,7 @@ describe('the console', () => {
     expect(browser.messages).to.deep.equal([])
   })
 
-  it('shows JSON unchanged, collapses it, and shows who has erased it (requires Chromium)', async function () {
+  it('shows JSON unchanged, collapses it, and shows the author of its erasure (requires Chromium)', async function () {
     if (browser == null) {
       return this.skip()
     }

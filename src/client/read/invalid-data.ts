@@ -18,7 +18,7 @@ export function reportInvalidData (options: ResolvedClientOptions, node: string,
   } else if (!nodes.has(node)) {
     warned.set(options, nodes.add(node))
     warn(
-      `Node ${node} sent invalid data, so other nodes are asked: ${err.message}. Check its disk and who has access to it`,
+      `Node ${node} sent invalid data, so other nodes are asked: ${err.message}. Check its disk and its security`,
       'CATENARY_INVALID_DATA'
     )
   }

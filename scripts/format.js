@@ -8,7 +8,7 @@ import { createFromBuffer } from '@dprint/formatter'
 import { getPath } from '@dprint/typescript'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
-const GENERATED = /\.pb\.ts$|^test\/fixtures\//
+const GENERATED = /^test\/fixtures\//
 /** https://dprint.dev/plugins/typescript/config/ */
 const STYLE = {
   semicolons: 'asi',

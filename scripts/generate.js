@@ -1,40 +1,49 @@
-// Generates a `.pb.ts` next to every `.proto` of src/.
+// Generates a `.pb.ts` next to every `.proto` of src/, unless it is up to date. The build runs this first, and git
+// ignores the results.
 //
-//   node scripts/generate.js [--check]
-//
-// --check writes nothing, and ends with 1 if a file isn't what would be generated
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+//   node scripts/generate.js
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { generate } from 'protons'
 
 const source = fileURLToPath(new URL('../src/', import.meta.url))
-const folder = mkdtempSync(join(tmpdir(), 'catenary-generated-'))
-const outdated = []
-try {
-  for (const file of readdirSync(source, { recursive: true }).filter(file => file.endsWith('.proto')).sort()) {
-    const proto = join(source, file)
-    const made = proto.replace(/\.proto$/, '.pb.ts')
-    const code = await generated(proto)
-    if (!process.argv.includes('--check')) {
-      writeFileSync(made, code)
-    } else if (readFileSync(made, 'utf8') !== code) {
-      outdated.push(made)
+const files = readdirSync(source, { recursive: true }).map(file => join(source, file))
+const generatorChangedAt = Math.max(
+  changedAt(new URL(import.meta.url)),
+  changedAt(new URL('../package-lock.json', import.meta.url))
+)
+
+for (const file of files) {
+  if (file.endsWith('.proto')) {
+    const output = file.replace(/\.proto$/, '.pb.ts')
+    if (changedAt(output) <= Math.max(changedAt(file), generatorChangedAt)) {
+      writeFileSync(output, await generated(file))
     }
+  } else if (file.endsWith('.pb.ts') && !existsSync(file.replace(/\.pb\.ts$/, '.proto'))) {
+    // Otherwise, imports of a removed file would compile here and fail in a fresh clone.
+    rmSync(file)
   }
-} finally {
-  rmSync(folder, { recursive: true })
 }
-if (outdated.length > 0) {
-  console.error(`not what their .proto files say, see npm run generate:\n${outdated.join('\n')}`)
-  process.exitCode = 1
+
+function changedAt (file) {
+  return statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0
+}
+
+async function runProtons (proto) {
+  const { generate } = await import('protons')
+  const folder = mkdtempSync(join(tmpdir(), 'catenary-generated-'))
+  try {
+    await generate(proto, { output: folder })
+
+    return readFileSync(join(folder, basename(proto, '.proto') + '.ts'), 'utf8')
+  } finally {
+    rmSync(folder, { recursive: true })
+  }
 }
 
 async function generated (proto) {
-  await generate(proto, { output: folder })
-
-  return withoutStreams(readFileSync(join(folder, basename(proto, '.proto') + '.ts'), 'utf8'))
+  return withoutStreams(await runProtons(proto))
     // bytes may come from any buffer, a mapped one too: the narrower type would force a copy or a cast on every caller
     .replaceAll('Uint8Array<ArrayBuffer>', 'Uint8Array')
     // what every message begins with: nothing can be written into no bytes, so that all may share them

@@ -6,7 +6,7 @@ import { expect } from 'chai'
 
 const root = join(import.meta.dirname, '../../..')
 const WIDTH = 120
-const SCRIPTS = ['*.ts', '*.tsx', '*.js', '*.cjs', ':!*.pb.ts', ':!test/fixtures']
+const SCRIPTS = ['*.ts', '*.tsx', '*.js', '*.cjs', ':!test/fixtures']
 
 const tracked = (...patterns: string[]): string[] =>
   execFileSync('git', ['ls-files', ...patterns], { cwd: root, encoding: 'utf8' }).trim().split('\n')

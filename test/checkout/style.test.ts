@@ -54,8 +54,10 @@ describe('the code', () => {
     expect(await complaints('node_modules/typescript-7/bin/tsc', '-p', 'src/console/page')).to.equal('')
   })
 
-  it('is generated from the .proto files as they are', async () => {
-    expect(await complaints('scripts/generate.js', '--check')).to.equal('')
+  it('has no generated codecs in git, where they could differ from the .proto files', async () => {
+    const { stdout } = await promisify(execFile)('git', ['ls-files', '*.pb.ts'], { cwd: root })
+
+    expect(stdout).to.equal('')
   })
 
   it('has no numbers in messages that others pack: protons 9 misreads them', async () => {

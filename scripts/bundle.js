@@ -24,7 +24,7 @@ const output = join(root, 'dist/src/bin')
 const commonJsOutput = join(root, 'dist/src/commonjs')
 const webOutput = join(root, 'dist/src/web')
 const consolePage = join(root, 'src/console/page')
-const runbookFile = join(root, 'docs/operations.md')
+const runbookFile = join(root, 'docs/operations/runbooks.md')
 const entry = join(output, 'catenary.js')
 /** The package's entry points, as package.json names them. */
 const LIBRARY = {

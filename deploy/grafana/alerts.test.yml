@@ -11,7 +11,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryNodeDown
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning, job: "catenary" }, exp_annotations: { summary: "Node a:9464 does not answer", runbook: "docs/operations.md#catenarynodedown" } }
+          - { exp_labels: { instance: "a:9464", severity: warning, job: "catenary" }, exp_annotations: { summary: "Node a:9464 does not answer", runbook: "docs/operations/runbooks.md#catenarynodedown" } }
   - name: CatenaryMemberAway fires
     interval: 1m
     input_series:
@@ -21,7 +21,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryMemberAway
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning, connected: "no" }, exp_annotations: { summary: "a:9464 is not connected to 1 members", runbook: "docs/operations.md#catenarymemberaway" } }
+          - { exp_labels: { instance: "a:9464", severity: warning, connected: "no" }, exp_annotations: { summary: "a:9464 is not connected to 1 members", runbook: "docs/operations/runbooks.md#catenarymemberaway" } }
   - name: CatenaryQuorumLost fires
     interval: 1m
     input_series:
@@ -31,7 +31,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryQuorumLost
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "2 shards of a:9464 have no master with a majority", runbook: "docs/operations.md#catenaryquorumlost" } }
+          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "2 shards of a:9464 have no master with a majority", runbook: "docs/operations/runbooks.md#catenaryquorumlost" } }
   - name: CatenaryShortOfShards fires
     interval: 1m
     input_series:
@@ -41,7 +41,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryShortOfShards
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "1 segments that a:9464 is master of have fewer shards than they should", runbook: "docs/operations.md#catenaryshortofshards" } }
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "1 segments that a:9464 is master of have fewer shards than they should", runbook: "docs/operations/runbooks.md#catenaryshortofshards" } }
   - name: CatenaryShardQuarantined fires
     interval: 1m
     input_series:
@@ -51,7 +51,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryShardQuarantined
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: critical, state: "quarantined" }, exp_annotations: { summary: "1 shards of a:9464 are damaged, and could not be replaced by copies", runbook: "docs/operations.md#catenaryshardquarantined" } }
+          - { exp_labels: { instance: "a:9464", severity: critical, state: "quarantined" }, exp_annotations: { summary: "1 shards of a:9464 are damaged, and could not be replaced by copies", runbook: "docs/operations/runbooks.md#catenaryshardquarantined" } }
   - name: CatenarySegmentsMissing fires
     interval: 1m
     input_series:
@@ -61,7 +61,7 @@ tests:
       - eval_time: 25m
         alertname: CatenarySegmentsMissing
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "1 segments that a:9464 should hold are not available on any node", runbook: "docs/operations.md#catenarysegmentsmissing" } }
+          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "1 segments that a:9464 should hold are not available on any node", runbook: "docs/operations/runbooks.md#catenarysegmentsmissing" } }
   - name: CatenaryBlocksLost fires
     interval: 1m
     input_series:
@@ -71,7 +71,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryBlocksLost
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "a:9464 has committed blocks of 1 segments that the other shards have lost", runbook: "docs/operations.md#catenaryblockslost" } }
+          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "a:9464 has committed blocks of 1 segments that the other shards have lost", runbook: "docs/operations/runbooks.md#catenaryblockslost" } }
   - name: CatenaryForkedStream fires
     interval: 1m
     input_series:
@@ -81,7 +81,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryForkedStream
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "a:9464 has seen two certified histories of 1 streams", runbook: "docs/operations.md#catenaryforkedstream" } }
+          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "a:9464 has seen two certified histories of 1 streams", runbook: "docs/operations/runbooks.md#catenaryforkedstream" } }
   - name: CatenaryInvalidData fires
     interval: 1m
     input_series:
@@ -91,7 +91,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryInvalidData
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", sender: b, severity: critical }, exp_annotations: { summary: "b has sent invalid data to a:9464", runbook: "docs/operations.md#catenaryinvaliddata" } }
+          - { exp_labels: { instance: "a:9464", sender: b, severity: critical }, exp_annotations: { summary: "b has sent invalid data to a:9464", runbook: "docs/operations/runbooks.md#catenaryinvaliddata" } }
       - eval_time: 2h
         alertname: CatenaryInvalidData
         exp_alerts: []
@@ -104,7 +104,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryErasureLate
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 still has data that should have been destroyed an hour ago", runbook: "docs/operations.md#catenaryerasurelate" } }
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 still has data that should have been destroyed an hour ago", runbook: "docs/operations/runbooks.md#catenaryerasurelate" } }
   - name: CatenaryErasureUnusual fires
     interval: 1m
     input_series:
@@ -114,7 +114,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryErasureUnusual
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "1 erasures of the last day could not be canceled, or were of over 10,000 blocks", runbook: "docs/operations.md#catenaryerasureunusual" } }
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "1 erasures of the last day could not be canceled, or were of over 10,000 blocks", runbook: "docs/operations/runbooks.md#catenaryerasureunusual" } }
   - name: CatenaryRoomLow fires with a tenth of a large disk left
     interval: 1m
     input_series:
@@ -126,7 +126,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryRoomLow
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations.md#catenaryroomlow" } }
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" } }
   - name: CatenaryRoomLow fires without room for a large segment
     interval: 1m
     input_series:
@@ -138,7 +138,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryRoomLow
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations.md#catenaryroomlow" } }
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" } }
   - name: CatenaryRoomLow fires when the room ends within a day
     interval: 1m
     input_series:
@@ -150,7 +150,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryRoomLow
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations.md#catenaryroomlow" } }
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" } }
   - name: CatenaryRoomLow is silent with half of the chart's disk left, and in the first hour of a cluster that makes streams
     interval: 1m
     input_series:
@@ -175,7 +175,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryDiskSlow
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "One in a hundred syncs of a:9464 takes longer than half a second", runbook: "docs/operations.md#catenarydiskslow" } }
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "One in a hundred syncs of a:9464 takes longer than half a second", runbook: "docs/operations/runbooks.md#catenarydiskslow" } }
   - name: CatenaryAppendsRefused fires
     interval: 1m
     input_series:
@@ -185,7 +185,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryAppendsRefused
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 rejects appends because its disk is too slow", runbook: "docs/operations.md#catenaryappendsrefused" } }
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 rejects appends because its disk is too slow", runbook: "docs/operations/runbooks.md#catenaryappendsrefused" } }
   - name: CatenaryGroupBehind fires
     interval: 1m
     input_series:
@@ -195,7 +195,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryGroupBehind
         exp_alerts:
-          - { exp_labels: { severity: warning, stream: "orders", group: "billing" }, exp_annotations: { summary: "Group billing of orders is 1h 0m 0s behind", runbook: "docs/operations.md#catenarygroupbehind" } }
+          - { exp_labels: { severity: warning, stream: "orders", group: "billing" }, exp_annotations: { summary: "Group billing of orders is 1h 0m 0s behind", runbook: "docs/operations/runbooks.md#catenarygroupbehind" } }
   - name: CatenaryGroupPaused fires
     interval: 1m
     input_series:
@@ -205,7 +205,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryGroupPaused
         exp_alerts:
-          - { exp_labels: { severity: warning, stream: "orders", group: "billing" }, exp_annotations: { summary: "Group billing of orders is paused", runbook: "docs/operations.md#catenarygrouppaused" } }
+          - { exp_labels: { severity: warning, stream: "orders", group: "billing" }, exp_annotations: { summary: "Group billing of orders is paused", runbook: "docs/operations/runbooks.md#catenarygrouppaused" } }
   - name: CatenaryGroupDeadLetters fires
     interval: 1m
     input_series:
@@ -215,7 +215,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryGroupDeadLetters
         exp_alerts:
-          - { exp_labels: { severity: warning, stream: "orders", group: "billing" }, exp_annotations: { summary: "Group billing of orders has 3 dead letters to retry or skip", runbook: "docs/operations.md#catenarygroupdeadletters" } }
+          - { exp_labels: { severity: warning, stream: "orders", group: "billing" }, exp_annotations: { summary: "Group billing of orders has 3 dead letters to retry or skip", runbook: "docs/operations/runbooks.md#catenarygroupdeadletters" } }
   - name: none fires when all is well
     interval: 1m
     input_series:

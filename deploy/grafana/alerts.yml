@@ -1,4 +1,4 @@
-# Alerts of a Catenary cluster, for Prometheus. Each has its section in docs/operations.md. The nodes are scraped as job "catenary".
+# Alerts of a Catenary cluster, for Prometheus. Each has its section in docs/operations/runbooks.md. The nodes are scraped as job "catenary".
 groups:
   - name: catenary
     rules:
@@ -6,54 +6,54 @@ groups:
         expr: up{job="catenary"} == 0
         for: 1m
         labels: { severity: warning }
-        annotations: { summary: "Node {{ $labels.instance }} does not answer", runbook: "docs/operations.md#catenarynodedown" }
+        annotations: { summary: "Node {{ $labels.instance }} does not answer", runbook: "docs/operations/runbooks.md#catenarynodedown" }
       - alert: CatenaryMemberAway
         expr: catenary_members{connected="no"} > 0
         for: 2m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} is not connected to {{ $value }} members", runbook: "docs/operations.md#catenarymemberaway" }
+        annotations: { summary: "{{ $labels.instance }} is not connected to {{ $value }} members", runbook: "docs/operations/runbooks.md#catenarymemberaway" }
       - alert: CatenaryQuorumLost
         expr: catenary_masterless_shards > 0
         for: 2m
         labels: { severity: critical }
-        annotations: { summary: "{{ $value }} shards of {{ $labels.instance }} have no master with a majority", runbook: "docs/operations.md#catenaryquorumlost" }
+        annotations: { summary: "{{ $value }} shards of {{ $labels.instance }} have no master with a majority", runbook: "docs/operations/runbooks.md#catenaryquorumlost" }
       - alert: CatenaryShortOfShards
         expr: catenary_short_segments > 0
         for: 10m
         labels: { severity: warning }
-        annotations: { summary: "{{ $value }} segments that {{ $labels.instance }} is master of have fewer shards than they should", runbook: "docs/operations.md#catenaryshortofshards" }
+        annotations: { summary: "{{ $value }} segments that {{ $labels.instance }} is master of have fewer shards than they should", runbook: "docs/operations/runbooks.md#catenaryshortofshards" }
       - alert: CatenaryShardQuarantined
         expr: catenary_shards{state="quarantined"} > 0
         for: 5m
         labels: { severity: critical }
-        annotations: { summary: "{{ $value }} shards of {{ $labels.instance }} are damaged, and could not be replaced by copies", runbook: "docs/operations.md#catenaryshardquarantined" }
+        annotations: { summary: "{{ $value }} shards of {{ $labels.instance }} are damaged, and could not be replaced by copies", runbook: "docs/operations/runbooks.md#catenaryshardquarantined" }
       - alert: CatenarySegmentsMissing
         expr: catenary_missing_segments > 0
         for: 10m
         labels: { severity: critical }
-        annotations: { summary: "{{ $value }} segments that {{ $labels.instance }} should hold are not available on any node", runbook: "docs/operations.md#catenarysegmentsmissing" }
+        annotations: { summary: "{{ $value }} segments that {{ $labels.instance }} should hold are not available on any node", runbook: "docs/operations/runbooks.md#catenarysegmentsmissing" }
       - alert: CatenaryBlocksLost
         expr: catenary_last_copies > 0
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.instance }} has committed blocks of {{ $value }} segments that the other shards have lost", runbook: "docs/operations.md#catenaryblockslost" }
+        annotations: { summary: "{{ $labels.instance }} has committed blocks of {{ $value }} segments that the other shards have lost", runbook: "docs/operations/runbooks.md#catenaryblockslost" }
       - alert: CatenaryForkedStream
         expr: catenary_forks > 0
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.instance }} has seen two certified histories of {{ $value }} streams", runbook: "docs/operations.md#catenaryforkedstream" }
+        annotations: { summary: "{{ $labels.instance }} has seen two certified histories of {{ $value }} streams", runbook: "docs/operations/runbooks.md#catenaryforkedstream" }
       - alert: CatenaryInvalidData
         # The series of a sender begins with its first invalid answer, which `increase` doesn't see.
         expr: increase(catenary_invalid_data_total[1h]) > 0 or (catenary_invalid_data_total unless catenary_invalid_data_total offset 1h)
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.sender }} has sent invalid data to {{ $labels.instance }}", runbook: "docs/operations.md#catenaryinvaliddata" }
+        annotations: { summary: "{{ $labels.sender }} has sent invalid data to {{ $labels.instance }}", runbook: "docs/operations/runbooks.md#catenaryinvaliddata" }
       - alert: CatenaryErasureLate
         expr: catenary_erasures_oldest_seconds > 3600
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} still has data that should have been destroyed an hour ago", runbook: "docs/operations.md#catenaryerasurelate" }
+        annotations: { summary: "{{ $labels.instance }} still has data that should have been destroyed an hour ago", runbook: "docs/operations/runbooks.md#catenaryerasurelate" }
       - alert: CatenaryErasureUnusual
         expr: catenary_erasures_immediate > 0
         labels: { severity: warning }
-        annotations: { summary: "{{ $value }} erasures of the last day could not be canceled, or were of over 10,000 blocks", runbook: "docs/operations.md#catenaryerasureunusual" }
+        annotations: { summary: "{{ $value }} erasures of the last day could not be canceled, or were of over 10,000 blocks", runbook: "docs/operations/runbooks.md#catenaryerasureunusual" }
       - alert: CatenaryRoomLow
         # A tenth of the disk, or not enough for one segment of the largest size. A new cluster promises much in its first hours:
         # what is left in a day is only predicted once half of the disk is promised.
@@ -63,29 +63,29 @@ groups:
           or (predict_linear(catenary_room_bytes[6h], 24 * 3600) < 0 and catenary_room_bytes < 0.5 * catenary_capacity_bytes)
         for: 15m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} will soon have no disk space for new segments", runbook: "docs/operations.md#catenaryroomlow" }
+        annotations: { summary: "{{ $labels.instance }} will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" }
       - alert: CatenaryDiskSlow
         expr: histogram_quantile(0.99, rate(catenary_sync_seconds_bucket[5m])) > 0.5
         for: 10m
         labels: { severity: warning }
-        annotations: { summary: "One in a hundred syncs of {{ $labels.instance }} takes longer than half a second", runbook: "docs/operations.md#catenarydiskslow" }
+        annotations: { summary: "One in a hundred syncs of {{ $labels.instance }} takes longer than half a second", runbook: "docs/operations/runbooks.md#catenarydiskslow" }
       - alert: CatenaryAppendsRefused
         expr: rate(catenary_busy_total[5m]) > 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} rejects appends because its disk is too slow", runbook: "docs/operations.md#catenaryappendsrefused" }
+        annotations: { summary: "{{ $labels.instance }} rejects appends because its disk is too slow", runbook: "docs/operations/runbooks.md#catenaryappendsrefused" }
       - alert: CatenaryGroupBehind
         expr: max by (stream, group) (catenary_group_lag_seconds) > 900
         for: 10m
         labels: { severity: warning }
-        annotations: { summary: "Group {{ $labels.group }} of {{ $labels.stream }} is {{ $value | humanizeDuration }} behind", runbook: "docs/operations.md#catenarygroupbehind" }
+        annotations: { summary: "Group {{ $labels.group }} of {{ $labels.stream }} is {{ $value | humanizeDuration }} behind", runbook: "docs/operations/runbooks.md#catenarygroupbehind" }
       - alert: CatenaryGroupPaused
         expr: max by (stream, group) (catenary_group_paused) > 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "Group {{ $labels.group }} of {{ $labels.stream }} is paused", runbook: "docs/operations.md#catenarygrouppaused" }
+        annotations: { summary: "Group {{ $labels.group }} of {{ $labels.stream }} is paused", runbook: "docs/operations/runbooks.md#catenarygrouppaused" }
       - alert: CatenaryGroupDeadLetters
         expr: max by (stream, group) (catenary_group_dead_letters) > 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "Group {{ $labels.group }} of {{ $labels.stream }} has {{ $value }} dead letters to retry or skip", runbook: "docs/operations.md#catenarygroupdeadletters" }
+        annotations: { summary: "Group {{ $labels.group }} of {{ $labels.stream }} has {{ $value }} dead letters to retry or skip", runbook: "docs/operations/runbooks.md#catenarygroupdeadletters" }

@@ -1,4 +1,4 @@
-# A cluster of three nodes. It needs a secret first (docs/operations.md):
+# A cluster of three nodes. It needs a secret first (docs/operations/kubernetes.md):
 #
 #   kubectl create secret generic catenary --from-literal=join-secret=$(openssl rand -hex 32) \
 #     --from-literal=operator=$(catenary key new catenary-operator.key)

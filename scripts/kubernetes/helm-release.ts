@@ -1,4 +1,4 @@
-/** The operations of docs/operations.md on a release of the chart. */
+/** The operations of docs/operations/kubernetes.md on a release of the chart. */
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { ROOT } from './images.js'

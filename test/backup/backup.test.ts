@@ -36,10 +36,10 @@ const SEGMENT_BYTES = 64 * 1024
 const BLOCK_BYTES = 1024
 const SIGNAL = new AbortController().signal
 
-/** Returns the blocks of shell commands in a section of the operations page. */
+/** Returns the blocks of shell commands in a section of the page about backups. */
 async function commandsIn (heading: string): Promise<string[]> {
-  const page = await readFile(join(ROOT, 'docs/operations.md'), 'utf8')
-  const [, section] = page.split(`\n${heading}\n`)
+  const page = await readFile(join(ROOT, 'docs/operations/backup.md'), 'utf8')
+  const [, section] = `\n${page}`.split(`\n${heading}\n`)
 
   return [...section!.split(/\n##/, 1)[0]!.matchAll(/```sh\n(.*?)```/gs)].map(([, commands]) => commands!)
 }
@@ -333,8 +333,8 @@ describe('a backup of a cluster', () => {
 
   it('restores everything into a cluster of another size, by the commands in the documents', async function () {
     needs(this, 'a Unix shell')
-    const [backUp, verify] = await commandsIn('## Backup')
-    const [recover] = await commandsIn('### Disaster recovery')
+    const [backUp, verify] = await commandsIn('# Backup')
+    const [recover] = await commandsIn('## Disaster recovery')
     const home = await mkdtemp(join(tmpdir(), 'catenary-recovery-'))
     await writeFile(
       join(home, 'catenary'),

@@ -103,7 +103,7 @@ describe('suggested commands', () => {
   })
 
   it('exist in the runbooks', async () => {
-    const sections = (await readFile(join(ROOT, 'docs/operations.md'), 'utf8')).split(/^#+ /m)
+    const sections = (await readFile(join(ROOT, 'docs/operations/runbooks.md'), 'utf8')).split(/^#+ /m)
     const commands = sections.filter(section => section.startsWith('Catenary')).flatMap(section =>
       [...section.matchAll(/`catenary\s([^`]+)`/g)].map(([, command]) =>
         [withSamples(command!.replaceAll('\n', ' ')), section.split('\n')[0]!] as const

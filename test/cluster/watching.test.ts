@@ -85,7 +85,7 @@ describe('monitoring a cluster', () => {
   it('provides every metric that the alerts and the dashboard use, and a section for each alert', async () => {
     const [text = ''] = await scrape()
     const [alerts, dashboard, page] = await Promise.all(
-      ['deploy/grafana/alerts.yml', 'deploy/grafana/dashboard.json', 'docs/operations.md'].map(async file =>
+      ['deploy/grafana/alerts.yml', 'deploy/grafana/dashboard.json', 'docs/operations/runbooks.md'].map(async file =>
         readFile(new URL(`../../../${file}`, import.meta.url), 'utf8')
       )
     )
@@ -97,7 +97,7 @@ describe('monitoring a cluster', () => {
       )
     ).to.deep.equal([])
 
-    const headings = [...alerts!.matchAll(/alert: (\w+)/g)].map(([, name]) => `#### ${name}\n`)
+    const headings = [...alerts!.matchAll(/alert: (\w+)/g)].map(([, name]) => `## ${name}\n`)
     expect(headings.filter(heading => !page!.includes(heading))).to.deep.equal([])
   })
 

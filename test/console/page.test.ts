@@ -289,7 +289,10 @@ describe("the console's page", () => {
     const alerts = readFileSync(fileURLToPath(new URL('../../../deploy/grafana/alerts.yml', import.meta.url)), 'utf8')
     expect(found.map(({ runbook }) => runbook)).to.include.members(alerts.match(/(?<=alert: )\w+/g)!)
     // the build takes them from there
-    const operations = readFileSync(fileURLToPath(new URL('../../../docs/operations.md', import.meta.url)), 'utf8')
-    expect(found.filter(({ runbook }) => !operations.includes(`\n#### ${runbook}\n`))).to.deep.equal([])
+    const operations = readFileSync(
+      fileURLToPath(new URL('../../../docs/operations/runbooks.md', import.meta.url)),
+      'utf8'
+    )
+    expect(found.filter(({ runbook }) => !operations.includes(`\n## ${runbook}\n`))).to.deep.equal([])
   })
 })

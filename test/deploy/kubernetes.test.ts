@@ -15,7 +15,7 @@ const HEAD = `# WHAT
 #
 # This file is generated from the chart in deploy/helm, which has values for everything that may differ.
 `
-const CLUSTER = 'A cluster of three nodes. It needs a secret first (docs/operations.md):'
+const CLUSTER = 'A cluster of three nodes. It needs a secret first (docs/operations/kubernetes.md):'
 const CREATE_SECRET = [
   'kubectl create secret generic catenary --from-literal=join-secret=$(openssl rand -hex 32) \\',
   '  --from-literal=operator=$(catenary key new catenary-operator.key)'
@@ -29,7 +29,8 @@ const ENV: Readonly<Record<string, string>> = {
   OPERATOR: somePeer(1)
 }
 
-// oxlint-disable-next-line typescript/no-explicit-any -- fields of Kubernetes' objects and of command lines: what isn't there fails the test
+// oxlint-disable-next-line typescript/no-explicit-any -- fields of Kubernetes' objects and of command lines: what isn't
+// there fails the test
 type Fields = Record<string, any>
 
 /** As much of Kubernetes' objects as is looked at. */

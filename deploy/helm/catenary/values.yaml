@@ -1,4 +1,4 @@
-# docs/operations.md#kubernetes explains the common tasks. values.schema.json rejects values that aren't listed here.
+# docs/operations/kubernetes.md explains the common tasks. values.schema.json rejects values that aren't listed here.
 
 # The number of nodes. The first three create the cluster together, and all others join it. Before you lower it, drain
 # and remove the nodes with the highest numbers.

@@ -103,7 +103,7 @@ export class SimErasures {
         this.#checkDisk(peerId, due.filter(erasure => erasure.due! < asOf).flatMap(({ ranges }) => ranges))
       }
       for (const { peerId, reason } of report.missing) {
-        // as docs/operations.md asks of an operator: a file without a valid header may belong to any stream
+        // as the runbook asks of an operator: a file without a valid header may belong to any stream
         for (const [, path] of reason.matchAll(/ (quarantined\/[^,]+)/g)) {
           this.#world.machines.find(machine => machine.peerId === peerId)!.disk.files.delete(path!)
         }

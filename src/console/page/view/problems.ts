@@ -10,7 +10,7 @@ export interface Problem {
   readonly text: string
   /** shows more, or solves it */
   readonly command: string | undefined
-  /** the alert whose section in docs/operations.md says what to do */
+  /** the alert whose section in docs/operations/runbooks.md says what to do */
   readonly runbook: string | undefined
   /** how it is known, unless a node reports it about itself */
   readonly mark?: Mark

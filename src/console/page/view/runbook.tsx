@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 
-/** sections of docs/operations.md by the name of their alert, in Markdown: the build puts them here as JSON */
+/** sections of docs/operations/runbooks.md by the name of their alert, in Markdown: the build puts them here as JSON */
 declare const RUNBOOKS: string
 const SECTIONS = JSON.parse(RUNBOOKS) as Readonly<Partial<Record<string, string>>>
 

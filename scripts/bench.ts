@@ -4,14 +4,14 @@
  */
 import '../src/base/polyfill.js'
 import { readFile, writeFile } from 'node:fs/promises'
-import yargs from 'yargs'
-import { hideBin } from 'yargs/helpers'
+import { numberOption } from '../src/cli/arguments.js'
 import { CASES } from './bench/cases/index.js'
 import { replaceFigures } from './bench/harness/document.js'
 import { Fleet } from './bench/harness/fleet.js'
 import { describeGuarantees, describeMachine } from './bench/harness/machine.js'
 import { Report } from './bench/harness/report.js'
 import { besideBuild, SUBJECTS, WATCHED } from './bench/peers/index.js'
+import { scriptArguments } from './script-arguments.js'
 
 const RUNS = 3
 const SECONDS = 2
@@ -21,34 +21,45 @@ const QUICK_SECONDS = 1
 const list = CASES.map(({ name, summary, onlyByName }) =>
   `  ${name.padEnd(12)} ${summary}${onlyByName === true ? ' (only if named)' : ''}`
 )
-const options = await yargs(hideBin(process.argv))
-  .scriptName('bench')
-  .usage(
-    `$0 [case...]\n\nCases, all of them if none is named:\n${
-      list.join('\n')
-    }\n\nCATENARY_BEFORE: the folder of another build, to be measured in turns with this one, instead of peers`
-  )
-  .option('quick', {
-    type: 'boolean',
-    default: false,
-    describe: `${QUICK_RUNS} counted run of ${QUICK_SECONDS} s each, and fewer settings`
-  })
-  .option('runs', { type: 'number', describe: `counted runs of each figure, after one that is not [default: ${RUNS}]` })
-  .option('seconds', { type: 'number', describe: `length of a run [default: ${SECONDS}]` })
-  .option('minutes', { type: 'number', describe: 'length of the cases that are about time' })
-  .option('peers', { type: 'boolean', default: true, describe: 'measure the peers that are installed, too' })
-  .option('scraped', {
-    type: 'boolean',
-    default: false,
-    describe: 'compare with the same case while metrics are scraped every second, instead of with peers'
-  })
-  .option('json', { type: 'boolean', default: false, describe: 'a line of JSON for each figure, instead of tables' })
-  .option('write', { type: 'string', describe: 'a document whose figures are replaced, such as docs/performance.md' })
-  .strictOptions()
-  .version(false)
-  .parseAsync()
+const options = scriptArguments(
+  `Cases, all of them if none is named:\n${
+    list.join('\n')
+  }\n\nCATENARY_BEFORE: the folder of another build, to be measured in turns with this one, instead of peers`,
+  cli =>
+    cli
+      .positional('cases', { array: true, default: [], describe: 'the cases to run' })
+      .option('quick', {
+        type: 'boolean',
+        default: false,
+        describe: `${QUICK_RUNS} counted run of ${QUICK_SECONDS} s each, and fewer settings`
+      })
+      .option(
+        'runs',
+        numberOption(
+          { min: 1, max: Number.MAX_SAFE_INTEGER, whole: true },
+          `counted runs of each figure, after one that is not [default: ${RUNS}]`
+        )
+      )
+      .option('seconds', numberOption({ min: 0.001, max: 100_000 }, `length of a run [default: ${SECONDS}]`))
+      .option('minutes', numberOption({ min: 0.001, max: 100_000 }, 'length of the cases that are about time'))
+      .option('peers', { type: 'boolean', default: true, describe: 'measure the peers that are installed, too' })
+      .option('scraped', {
+        type: 'boolean',
+        default: false,
+        describe: 'compare with the same case while metrics are scraped every second, instead of with peers'
+      })
+      .option('json', {
+        type: 'boolean',
+        default: false,
+        describe: 'a line of JSON for each figure, instead of tables'
+      })
+      .option('write', {
+        type: 'string',
+        describe: 'a document whose figures are replaced, such as docs/performance.md'
+      })
+)
 
-const names = options._.map(String)
+const names = options.cases
 const unknown = names.filter(name => !CASES.some(known => known.name === name))
 if (unknown.length > 0) {
   process.stderr.write(`There is no case ${unknown.join(', ')}:\n${list.join('\n')}\n`)

@@ -15,7 +15,7 @@ import {
   writeFileSync
 } from 'node:fs'
 import { basename, dirname, join, relative, sep } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -45,12 +45,6 @@ const KEPT_MS = 24 * 60 * 60 * 1000
 const LIGHTER = {
   name: 'lighter',
   setup (build) {
-    // yargs measures text by ICU's segmenter, which takes a tenth of a command's start to load
-    build.onResolve(
-      { filter: /^string-width$/ },
-      ({ kind, resolveDir }) =>
-        kind === 'import-statement' ? build.resolve('fast-string-width', { kind, resolveDir }) : undefined
-    )
     // half a megabyte of numbers by which the DHT looks into the far corners of a network of millions; browsers have a
     // quarter of them
     build.onResolve({ filter: /\/generated-prefix-list\.js$/ }, ({ resolveDir }) => ({
@@ -106,6 +100,7 @@ async function bundle () {
   })
   const files = new Map(outputFiles.map(({ path, contents }) => [basename(path), contents]))
   files.set('LICENSES.txt', licensesOf([...Object.keys(metafile.inputs), ...await writeConsole()]))
+  files.set('help.txt', await help())
 
   mkdirSync(output, { recursive: true })
   readdirSync(output).map(name => join(output, name)).filter(path => statSync(path).mtimeMs < Date.now() - KEPT_MS)
@@ -227,6 +222,13 @@ async function writeConsole () {
   }
 
   return Object.keys(metafile.inputs)
+}
+
+/** Returns the output of `catenary --help`, which would otherwise have to load every command. */
+async function help () {
+  const { parse } = await import(pathToFileURL(join(root, 'dist/src/cli/parse.js')).href)
+
+  return `${(await parse(['--help'])).help}\n`
 }
 
 function withSlashes (path) {

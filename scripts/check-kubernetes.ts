@@ -11,35 +11,31 @@ import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import yargs from 'yargs'
-import { hideBin } from 'yargs/helpers'
 import { createCgroups, removeCgroups } from './kubernetes/cgroups.js'
 import { buildImages } from './kubernetes/images.js'
 import { installTools, missingRequirement } from './kubernetes/requirements.js'
 import { SCENARIOS } from './kubernetes/scenarios.js'
+import { scriptArguments } from './script-arguments.js'
 
 const RUN_TIMEOUT_MS = 90 * 60_000
 /** This shell script moves itself into the cgroups that its first argument lists, and runs the other arguments. */
 const IN_CGROUPS = 'for group in $0; do echo $$ > "$group/cgroup.procs"; done; exec "$@"'
 
-const options = await yargs(hideBin(process.argv))
-  .usage('$0 [options]')
-  .option('scenario', {
-    type: 'string',
-    array: true,
-    choices: Object.keys(SCENARIOS),
-    default: Object.keys(SCENARIOS),
-    defaultDescription: 'all',
-    describe: 'The scenarios to run, in this order'
-  })
-  .option('cache', {
-    type: 'string',
-    default: join(homedir(), '.cache/catenary/kubernetes'),
-    describe: 'The directory that keeps Kubernetes and the base image between runs'
-  })
-  .strict()
-  .version(false)
-  .parseAsync()
+const options = scriptArguments('Operates the chart on Kubernetes while a client writes.', cli =>
+  cli
+    .option('scenario', {
+      type: 'string',
+      array: true,
+      choices: Object.keys(SCENARIOS),
+      default: Object.keys(SCENARIOS),
+      defaultDescription: 'all',
+      describe: 'A scenario to run; can be repeated'
+    })
+    .option('cache', {
+      type: 'string',
+      default: join(homedir(), '.cache/catenary/kubernetes'),
+      describe: 'The directory that keeps Kubernetes and the base image between runs'
+    }))
 
 const missing = await missingRequirement()
 if (missing != null) {

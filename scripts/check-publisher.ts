@@ -13,11 +13,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import yargs from 'yargs'
-import { hideBin } from 'yargs/helpers'
+import { numberOption } from '../src/cli/arguments.js'
 import { folder, publish } from '../src/tlog/index.js'
 import { ProcessCluster } from '../test/cluster/process-cluster.js'
 import { currentFiles } from '../test/tlog/published-files.js'
+import { scriptArguments } from './script-arguments.js'
 import type { Stream } from '../src/client/index.js'
 
 const MAIN = fileURLToPath(new URL('../src/bin/catenary.js', import.meta.url))
@@ -28,12 +28,12 @@ const SILENT_MS = 10_000
 const WRITE_EVERY_MS = 50
 const BLOCKS_PER_WRITE = 400
 
-const { kills } = await yargs(hideBin(process.argv))
-  .usage('$0 [options]')
-  .option('kills', { type: 'number', default: 20, describe: 'How often the publisher is killed' })
-  .strict()
-  .version(false)
-  .parseAsync()
+const { kills } = scriptArguments('Kills a publisher, and verifies its log.', cli =>
+  cli
+    .option('kills', {
+      ...numberOption({ min: 0, max: Number.MAX_SAFE_INTEGER, whole: true }, 'How often the publisher is killed'),
+      default: 20
+    }))
 
 const directory = await mkdtemp(join(tmpdir(), 'catenary-publisher-'))
 const keyFile = join(directory, 'log.key')

@@ -6,11 +6,11 @@ import '../src/base/polyfill.js'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import yargs from 'yargs'
-import { hideBin } from 'yargs/helpers'
+import { numberOption } from '../src/cli/arguments.js'
 import { tryOne } from '../test/fuzz/fuzz.js'
 import { TARGETS } from '../test/fuzz/targets.js'
 import { sanitized } from './fuzz/sanitized.js'
+import { scriptArguments } from './script-arguments.js'
 import type { Finding } from '../test/fuzz/fuzz.js'
 
 /** of the time, for the native code under sanitizers, where there is a compiler */
@@ -21,18 +21,18 @@ const TURN = 500
 const FIRST_SEED = 1_000
 const FINDINGS_MAX = 10
 
-const args = await yargs(hideBin(process.argv))
-  .usage('$0 [options]')
-  .option('minutes', { type: 'number', default: 1, describe: 'How long to go on' })
-  .option('seed', { type: 'number', default: FIRST_SEED, describe: 'The first of them; each input has its own' })
-  .option('target', { type: 'string', describe: 'Only the decoders whose names contain this' })
-  .option('native', { type: 'boolean', default: true, describe: 'Also the native code under sanitizers' })
-  .check(({ minutes, seed }) =>
-    (minutes > 0 && Number.isSafeInteger(seed) && seed >= 0) || 'minutes must be more than 0, and seed a whole number'
-  )
-  .strict()
-  .version(false)
-  .parseAsync()
+const args = scriptArguments('Feeds random input to the decoders.', cli =>
+  cli
+    .option('minutes', { ...numberOption({ min: 0.001, max: 100_000 }, 'How long to go on'), default: 1 })
+    .option('seed', {
+      ...numberOption(
+        { min: 0, max: Number.MAX_SAFE_INTEGER, whole: true },
+        'The first of them; each input has its own'
+      ),
+      default: FIRST_SEED
+    })
+    .option('target', { type: 'string', describe: 'Only the decoders whose names contain this' })
+    .option('native', { type: 'boolean', default: true, describe: 'Also the native code under sanitizers' }))
 
 const targets = TARGETS.filter(({ name }) => name.includes(args.target ?? ''))
 if (targets.length === 0) {

@@ -1,9 +1,10 @@
 /** Explores all that can happen to the real core within bounds: every scenario, or every rule broken on purpose. */
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
-import yargs from 'yargs'
+import { numberOption } from '../src/cli/arguments.js'
 import { BROKEN_RULES, scenarioOf } from '../test/model/broken.js'
 import { explore } from '../test/model/explore.js'
 import { missed, SCENARIOS } from '../test/model/scenarios.js'
+import { scriptArguments } from './script-arguments.js'
 import type { Exploration } from '../test/model/explore.js'
 import type { Bounds, Scenario } from '../test/model/scenarios.js'
 import type { BrokenName } from '../test/simulation/core/profile.js'
@@ -25,20 +26,20 @@ if (isMainThread) {
 
 async function main (): Promise<number> {
   const names = SCENARIOS.map(({ name }) => name)
-  const { scenario, broken, workers } = await yargs(process.argv.slice(2))
-    .usage('$0 [options]')
-    .option('scenario', { choices: names, describe: 'Explore only this one' })
-    .option('broken', { choices: ['all', ...BROKEN_RULES], describe: 'Break a rule, which must be noticed' })
-    .option('workers', {
-      type: 'number',
-      default: 2,
-      describe: 'How many scenarios at a time, each on a core of its own'
-    })
-    .conflicts('scenario', 'broken')
-    .strict()
-    .parseAsync()
+  const { scenario, broken, workers } = scriptArguments('Explores the states of three shards.', cli =>
+    cli
+      .option('scenario', { choices: names, describe: 'Explore only this one' })
+      .option('broken', { choices: ['all', ...BROKEN_RULES], describe: 'Break a rule, which must be noticed' })
+      .option('workers', {
+        ...numberOption(
+          { min: 1, max: Number.MAX_SAFE_INTEGER, whole: true },
+          'How many scenarios at a time, each on a core of its own'
+        ),
+        default: 2
+      })
+      .conflicts('scenario', 'broken'))
 
-  const rules = broken == null ? [] : broken === 'all' ? BROKEN_RULES : [broken as BrokenName]
+  const rules = broken == null ? [] : broken === 'all' ? BROKEN_RULES : [broken]
   const jobs: Job[] = broken == null
     ? SCENARIOS.filter(({ name }) => scenario == null || name === scenario).map(wanted => ({ scenario: wanted }))
     : rules.map(rule => ({ scenario: scenarioOf(rule), broken: rule }))

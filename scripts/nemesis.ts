@@ -9,12 +9,12 @@ import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import yargs from 'yargs'
-import { hideBin } from 'yargs/helpers'
+import { numberOption } from '../src/cli/arguments.js'
 import { nodeFolder } from '../src/node/cluster-file.js'
 import { Network } from './nemesis/network.js'
 import { SmallDisk } from './nemesis/small-disk.js'
 import { SCENARIOS } from './nemesis/inside-options.js'
+import { scriptArguments } from './script-arguments.js'
 import type { InsideOptions, Scenario } from './nemesis/inside-options.js'
 
 /** what runs among the clients, and which programs of the machine its network needs; on loopback without a list */
@@ -33,28 +33,31 @@ const STOP_TIMEOUT_MS = 30_000
 /** the nodes' debug log, which is kept if a run fails. Pods get this setting on their command line */
 const NODES_LOG = 'catenary:node,catenary:members,catenary:*:error'
 
-const args = await yargs(hideBin(process.argv))
-  .usage('$0 [options]')
-  .option('minutes', { type: 'number', default: 5, describe: 'How long to inject faults' })
-  .option('scenario', {
-    choices: SCENARIOS,
-    default: 'faults' as const,
-    describe:
-      'faults: faults of five nodes; groups: also of the members of a group and pipelines; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed'
-  })
-  .option('seed', { type: 'number', describe: 'Chooses the faults; by chance if not given' })
-  .option('faults', {
-    type: 'string',
-    array: true,
-    default: [],
-    describe: 'Only faults whose kind begins so, such as kill or partition'
-  })
-  .option('loopback', { type: 'boolean', default: false, describe: 'No network namespaces, even where there could be' })
-  .option('json', { type: 'boolean', default: false, describe: 'The report as one line of JSON' })
-  .check(({ minutes }) => minutes > 0 || 'minutes must be more than 0')
-  .strict()
-  .version(false)
-  .parseAsync()
+const args = scriptArguments('Injects faults into real nodes, and checks the results.', cli =>
+  cli
+    .option('minutes', { ...numberOption({ min: 0.001, max: 100_000 }, 'How long to inject faults'), default: 5 })
+    .option('scenario', {
+      choices: SCENARIOS,
+      default: 'faults' as const,
+      describe:
+        'faults: faults of five nodes; groups: also of the members of a group and pipelines; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed'
+    })
+    .option(
+      'seed',
+      numberOption({ min: 0, max: Number.MAX_SAFE_INTEGER, whole: true }, 'Chooses the faults; by chance if not given')
+    )
+    .option('faults', {
+      type: 'string',
+      array: true,
+      default: [],
+      describe: 'Only faults whose kind begins so, such as kill or partition; can be repeated'
+    })
+    .option('loopback', {
+      type: 'boolean',
+      default: false,
+      describe: 'No network namespaces, even where there could be'
+    })
+    .option('json', { type: 'boolean', default: false, describe: 'The report as one line of JSON' }))
 
 process.exitCode = await nemesis()
 

@@ -7,29 +7,32 @@ import { randomInt } from 'node:crypto'
 import { mkdir, mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import yargs from 'yargs'
-import { hideBin } from 'yargs/helpers'
+import { numberOption } from '../src/cli/arguments.js'
 import { runPowercuts } from './powercut/run.js'
 import { buildLibrary, whyNoPowercut } from './powercut/unsynced.js'
+import { scriptArguments } from './script-arguments.js'
 
 const CUTS_MAX = 10_000
 
-const args = await yargs(hideBin(process.argv))
-  .usage('$0 [options]')
-  .option('cuts', { type: 'number', default: 10, describe: 'How often the power fails' })
-  .option('seed', { type: 'number', describe: 'Determines which node loses what; random by default' })
-  .option('lying-disks', {
-    type: 'boolean',
-    default: false,
-    describe: 'Syncs keep nothing: the run must fail, which shows that it would notice'
-  })
-  .option('json', { type: 'boolean', default: false, describe: 'The report as one line of JSON' })
-  .check(({ cuts }) =>
-    (Number.isInteger(cuts) && cuts >= 1 && cuts <= CUTS_MAX) || `cuts must be an integer from 1 to ${CUTS_MAX}`
-  )
-  .strict()
-  .version(false)
-  .parseAsync()
+const args = scriptArguments('Cuts the power of nodes, and checks that no acknowledged block is lost.', cli =>
+  cli
+    .option('cuts', {
+      ...numberOption({ min: 1, max: CUTS_MAX, whole: true }, 'How often the power fails'),
+      default: 10
+    })
+    .option(
+      'seed',
+      numberOption(
+        { min: 0, max: Number.MAX_SAFE_INTEGER, whole: true },
+        'Determines which node loses what; random by default'
+      )
+    )
+    .option('lying-disks', {
+      type: 'boolean',
+      default: false,
+      describe: 'Syncs keep nothing: the run must fail, which shows that it would notice'
+    })
+    .option('json', { type: 'boolean', default: false, describe: 'The report as one line of JSON' }))
 
 process.exitCode = await powercut()
 

@@ -4,25 +4,25 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import yargs from 'yargs'
-import { hideBin } from 'yargs/helpers'
+import { numberOption } from '../src/cli/arguments.js'
 import { Network } from './nemesis/network.js'
 import { NAMESPACES } from './siege/options.js'
+import { scriptArguments } from './script-arguments.js'
 import type { SiegeOptions } from './siege/options.js'
 
 const INSIDE = fileURLToPath(new URL('siege/inside.js', import.meta.url))
 /** a run that overruns its planned time by this much counts as hanging */
 const GRACE_MS = 10 * 60_000
 
-const args = await yargs(hideBin(process.argv))
-  .usage('$0 [options]')
-  .option('minutes', { type: 'number', default: 5, describe: 'How long to go on' })
-  .option('only', { type: 'string', describe: 'Only the attacks whose names contain this' })
-  .option('loopback', { type: 'boolean', default: false, describe: 'No network namespaces, even where there could be' })
-  .check(({ minutes }) => minutes > 0 || 'minutes must be more than 0')
-  .strict()
-  .version(false)
-  .parseAsync()
+const args = scriptArguments('Attacks a cluster while a client uses it.', cli =>
+  cli
+    .option('minutes', { ...numberOption({ min: 0.001, max: 100_000 }, 'How long to go on'), default: 5 })
+    .option('only', { type: 'string', describe: 'Only the attacks whose names contain this' })
+    .option('loopback', {
+      type: 'boolean',
+      default: false,
+      describe: 'No network namespaces, even where there could be'
+    }))
 
 // from before anything is made that has to be removed
 const interrupt = new AbortController()

@@ -3,7 +3,7 @@
  * purpose. Many seeds, one with a trace, or with a rule broken.
  */
 import '../src/base/polyfill.js'
-import yargs from 'yargs'
+import { numberOption } from '../src/cli/arguments.js'
 import { BROKEN, findBroken, SEEDS_UNTIL_NOTICED } from '../test/simulation/core/broken.js'
 import {
   BROKEN_NODES,
@@ -14,6 +14,7 @@ import { simulate } from '../test/simulation/core/simulation.js'
 import { EVENTS, FAULTS } from '../test/simulation/node/coverage.js'
 import { simulateNodes } from '../test/simulation/node/simulation.js'
 import { runInThreads } from '../test/simulation/threads.js'
+import { scriptArguments } from './script-arguments.js'
 import type { BrokenName, ProfileName } from '../test/simulation/core/profile.js'
 import type { BrokenNode } from '../test/simulation/node/world.js'
 import type { Task } from '../test/simulation/worker.js'
@@ -35,36 +36,29 @@ const SEEDS_PER_NEWS = 1000
 /** with so many seeds of whole nodes everything must have happened: the rarest event occurs in one of 80 */
 const SEEDS_FOR_EVERYTHING = 1000
 
-const args = await yargs(process.argv.slice(2))
-  .usage('$0 [options]')
-  .option('seeds', { type: 'number', default: 1000, describe: 'How many seeds to run at each level' })
-  .option('start', { type: 'number', default: 0, describe: 'The first of them' })
-  .option('seed', { type: 'number', describe: 'Run this one, and print all that happens' })
-  .option('level', {
-    choices: LEVELS,
-    describe: 'Whole nodes, or the core of replication alone; both if not given, whole nodes for --seed'
-  })
-  .option('profile', { choices: PROFILES, describe: 'The kind of trouble for the core; by seed if not given' })
-  .option('broken', {
-    type: 'string',
-    describe: `Break a rule of the core, or make a mistake around whole nodes, which must be noticed: all, ${
-      [...RULES, ...BROKEN_NODES].join(', ')
-    }`
-  })
-  .check(({ broken, seeds, start, seed }) => {
-    if (broken != null && broken !== 'all' && !RULES.includes(broken as BrokenName) && !isOfNodes(broken)) {
-      throw new Error(`No rule ${broken}; there are ${[...RULES, ...BROKEN_NODES].join(', ')}`)
-    }
-    for (const number of [seeds, start, seed]) {
-      if (number != null && (!Number.isSafeInteger(number) || number < 0)) {
-        throw new Error(`${number} is not a whole number`)
-      }
-    }
-    return true
-  })
-  .strict()
-  .exitProcess(true)
-  .parseAsync()
+const args = scriptArguments('Simulates clusters on a virtual clock, network and disk.', cli =>
+  cli
+    .option('seeds', {
+      ...numberOption({ min: 0, max: Number.MAX_SAFE_INTEGER, whole: true }, 'How many seeds to run at each level'),
+      default: 1000
+    })
+    .option('start', {
+      ...numberOption({ min: 0, max: Number.MAX_SAFE_INTEGER, whole: true }, 'The first of them'),
+      default: 0
+    })
+    .option(
+      'seed',
+      numberOption({ min: 0, max: Number.MAX_SAFE_INTEGER, whole: true }, 'Run this one, and print all that happens')
+    )
+    .option('level', {
+      choices: LEVELS,
+      describe: 'Whole nodes, or the core of replication alone; both if not given, whole nodes for --seed'
+    })
+    .option('profile', { choices: PROFILES, describe: 'The kind of trouble for the core; by seed if not given' })
+    .option('broken', {
+      choices: ['all', ...RULES, ...BROKEN_NODES],
+      describe: 'Break a rule of the core, or make a mistake around whole nodes, which must be noticed'
+    }))
 
 process.exitCode = args.seed != null
   ? await replay(args.seed)

@@ -32,6 +32,21 @@ export function durationOf (text: string): number | undefined {
   return Number.isSafeInteger(ms) && ms > 0 ? ms : undefined
 }
 
+/** The units of {@link lengthOf}, for errors and descriptions of options. */
+export const UNIT_WORDS = 'ms, s, min, h, d and w'
+
+/**
+ * Returns the length of a setting such as `250ms`, `2.5s` or `7d`, rounded to ms. Only zero needs no unit. Undefined
+ * for other text.
+ */
+export function lengthOf (text: string): number | undefined {
+  const [, digits, unit = ''] = /^(\d+(?:\.\d+)?) ?([a-z]+)$/.exec(text) ?? []
+  const unitMs = unit === 'ms' ? 1 : Object.hasOwn(DURATION_UNITS_MS, unit) ? DURATION_UNITS_MS[unit]! : Number.NaN
+  const ms = text === '0' ? 0 : Math.round(Number(digits) * unitMs)
+
+  return Number.isSafeInteger(ms) ? ms : undefined
+}
+
 /**
  * Parses a date or a time; fractions of a millisecond are cut off. Undefined for text that doesn't begin like a date.
  *

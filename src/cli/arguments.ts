@@ -1,5 +1,5 @@
-/** Definitions of options and arguments. Their errors name the option and the value given. */
-import { TIME_WORDS } from '../base/times.js'
+/** Definitions of options and arguments. Their errors name the value, and the parser adds the option. */
+import { lengthOf, TIME_WORDS, UNIT_WORDS } from '../base/times.js'
 import { parsePlace, parseUntil, POSITION_WORDS } from './place.js'
 import { formatSize, parseSize } from './sizes.js'
 import { UsageError } from './usage-error.js'
@@ -8,53 +8,63 @@ import type { From } from '../client/index.js'
 export interface NumberRange {
   readonly min: number
   readonly max: number
-  /** unit, such as `ms` @default none */
+  /** unit, such as `blocks` @default none */
   readonly unit?: string
   /** @default false */
   readonly whole?: boolean
 }
 
+/** The shortest and the longest duration, such as `100ms` and `1d`. */
+export interface DurationRange {
+  readonly min: string
+  readonly max: string
+  /** The unit that the error suggests for a number without one. @default 's' */
+  readonly unit?: string
+}
+
 export interface ValueOption<T> {
   readonly describe: string
-  readonly requiresArg: true
-  readonly coerce: (given: unknown) => T
+  readonly value: string
+  readonly coerce: (text: string) => T
 }
 
 /** A number in a range. */
-export function numberOption (name: string, range: NumberRange, describe: string): ValueOption<number> {
-  const { min, max, unit, whole = false } = range
+export function numberOption ({ min, max, unit, whole = false }: NumberRange, describe: string): ValueOption<number> {
   const what = `a ${whole ? 'whole ' : ''}number ${unit == null ? '' : `of ${unit} `}from ${min} to ${max}`
-
-  return {
-    describe,
-    requiresArg: true,
-    coerce: once(name, text => {
-      const value = Number(text)
-      if (text === '' || !(value >= min && value <= max) || (whole && !Number.isInteger(value))) {
-        throw new UsageError(`--${name}: invalid value ${text === '' ? "''" : text}: expected ${what}`)
-      }
-      return value
-    })
+  const coerce = (text: string): number => {
+    const value = Number(text)
+    if (!(value >= min && value <= max) || (whole && !Number.isInteger(value))) {
+      throw new UsageError(`invalid value ${text}: expected ${what}`)
+    }
+    return value
   }
+
+  return { describe, value: 'number', coerce }
 }
 
-/** Text that is converted by `parse`. The option's name is added to a {@link UsageError} that it throws. */
-export function textOption<T = string> (
-  name: string,
-  describe: string,
-  parse?: (text: string) => T
-): ValueOption<T> & { readonly type: 'string' } {
-  return {
-    type: 'string',
-    describe,
-    requiresArg: true,
-    coerce: once(name, text => {
-      if (text === '') {
-        throw new UsageError(`--${name} is empty`)
-      }
-      return named(`--${name}`, () => parse == null ? text as T : parse(text))
-    })
+/** A duration with a unit, such as `30s` or `7d`. Its value is in ms. */
+export function durationOption ({ min, max, unit = 's' }: DurationRange, describe: string): ValueOption<number> {
+  const coerce = (text: string): number => {
+    const ms = lengthOf(text)
+    if (ms == null && /^\d+(\.\d+)?$/.test(text)) {
+      throw new UsageError(`${text} has no unit: write ${text}${unit}, for example. The units are ${UNIT_WORDS}`)
+    }
+    if (ms == null || ms < lengthOf(min)! || ms > lengthOf(max)!) {
+      const units = ms == null ? `, in ${UNIT_WORDS}` : ''
+      throw new UsageError(`invalid value ${text}: expected a duration from ${min} to ${max}${units}`)
+    }
+    return ms
   }
+
+  return { describe, value: 'duration', coerce }
+}
+
+/** Text that is converted by `parse`, which throws a {@link UsageError} if it is invalid. */
+export function textOption<T = string> (
+  describe: string,
+  parse = (text: string) => text as T
+): ValueOption<NoInfer<T>> {
+  return { describe, value: 'value', coerce: parse }
 }
 
 /** Checks an argument. @throws {UsageError} that begins with the argument's name */
@@ -78,114 +88,32 @@ export function checkedBy (check: (text: string) => unknown): (text: string) => 
   }
 }
 
-/** Rejects an option that is given twice, since it is unclear which value was meant. */
-function once<T> (name: string, parse: (text: string) => T): (given: unknown) => T {
-  return given => {
-    if (Array.isArray(given)) {
-      throw new UsageError(`--${name} was given ${given.length} times, and accepts one value`)
-    }
-    return parse(String(given))
-  }
-}
-
 /** A number of bytes, such as `64MiB`. */
-export function sizeOption (
-  name: string,
-  min: number,
-  max: number,
-  describe: string
-): ReturnType<typeof textOption<number>> {
-  return textOption(name, describe, text => {
+export function sizeOption (min: number, max: number, describe: string): ValueOption<number> {
+  const coerce = (text: string): number => {
     const bytes = parseSize(text)
     if (bytes < min || bytes > max) {
       throw new UsageError(`invalid size ${text}: expected ${formatSize(min)} to ${formatSize(max)}`)
     }
     return bytes
-  })
+  }
+
+  return { describe, value: 'size', coerce }
 }
 
-/** how often output is refreshed */
-export const everyOption = {
-  ...numberOption('every', { min: 0.1, max: 3_600, unit: 'seconds' }, 'seconds between refreshes'),
-  default: 2
-}
+/** How often output is refreshed. */
+export const everyOption = { ...durationOption({ min: '100ms', max: '1h' }, 'time between refreshes'), default: '2s' }
 
 /** A position in a stream, such as where a read, a group or a pipeline begins. */
-export function positionOption (name: string, describe: string): ReturnType<typeof textOption<From>> {
-  return textOption<From>(name, `${describe}: ${POSITION_WORDS}`, parsePlace)
+export function positionOption (describe: string): ValueOption<From> {
+  return { describe: `${describe}: ${POSITION_WORDS}`, value: 'position', coerce: parsePlace }
 }
 
 /** When something ends. */
-export function untilOption (name: string, describe: string): ReturnType<typeof textOption<Date>> {
-  return textOption<Date>(name, `${describe}: a duration from now such as 90d, or ${TIME_WORDS}`, parseUntil)
-}
-
-/**
- * Rewrites an error message of yargs with the names that users know.
- *
- * @param usage - the command as far as it was parsed, such as `stream create <name>`
- */
-export function explain (message: string, usage: string, args: readonly string[]): string {
-  const text = message.replaceAll(/\s*\n\s*/g, ' ').trim()
-  const few = /^Not enough non-option arguments: got (\d+)/.exec(text)
-  if (few != null) {
-    const needed = usage.match(/<[^>]+>/g) ?? []
-    return `${needed[Number(few[1])] ?? 'an argument'} is missing: catenary ${usage}`
+export function untilOption (describe: string): ValueOption<Date> {
+  return {
+    describe: `${describe}: a duration from now such as 90d, or ${TIME_WORDS}`,
+    value: 'time',
+    coerce: parseUntil
   }
-  const required = /^Missing required arguments?: (.*)$/.exec(text)
-  if (required != null) {
-    return `${listed(optionsOf(required[1]))} missing: catenary ${usage}`
-  }
-  const unknown = /^Unknown (?:argument|command)s?: (.*)$/.exec(text)
-  if (unknown != null) {
-    return unknownOf(namesOf(unknown[1]), usage, args)
-  }
-  const following = /^Not enough arguments following: (.*)$/.exec(text)
-  if (following != null) {
-    return `${optionsOf(following[1]).join(', ')} requires a value`
-  }
-  const choices = /Argument: (\S+), Given: (.*), Choices: (.*)$/.exec(text)
-  if (choices != null) {
-    return `--${choices[1]}: invalid value ${unquoted(choices[2])}: expected ${unquoted(choices[3])}`
-  }
-  const meant = /^Did you mean (.*)\?$/.exec(text)
-
-  return meant == null ? text : `unknown command; did you mean ${meant[1]}?`
-}
-
-/** Describes unknown arguments as the user wrote them: yargs also names options in camel case. */
-function unknownOf (names: readonly string[], usage: string, args: readonly string[]): string {
-  const options = args.filter(arg => arg.startsWith('-')).map(arg =>
-    arg.replace(/^-+(?:no-)?/, '').replace(/=.*$/s, '')
-  )
-  const written = names.filter(name =>
-    args.includes(name) || options.includes(name) ||
-    (name.length === 1 && options.some(option => option.includes(name)))
-  )
-  const said = (written.length > 0 ? written : names).map(name =>
-    args.includes(name) ? name : `${name.length === 1 ? '-' : '--'}${name}`
-  )
-  if (said.every(name => name.startsWith('-'))) {
-    return `unknown option ${said.join(', ')}`
-  }
-
-  return usage === '' || !/[<[]/.test(usage)
-    ? `unknown command ${[usage, ...said].filter(part => part !== '').join(' ')}`
-    : `unexpected argument ${said.join(' ')}: catenary ${usage}`
-}
-
-function optionsOf (names: string | undefined): string[] {
-  return namesOf(names).map(name => `--${name}`)
-}
-
-function namesOf (names: string | undefined): string[] {
-  return (names ?? '').split(', ')
-}
-
-function listed (names: readonly string[]): string {
-  return names.length === 1 ? `${names[0]} is` : `${names.slice(0, -1).join(', ')} and ${names.at(-1)} are`
-}
-
-function unquoted (text: string | undefined): string {
-  return (text ?? '').replaceAll('"', '')
 }

@@ -1,8 +1,9 @@
 /** How the commands of the command line are defined. Each has a file in `commands/`. */
-import type { ArgumentsCamelCase, Argv } from 'yargs'
+import { Syntax } from './syntax.js'
 import type { Client, Trust } from '../client/index.js'
 import type { ClusterChoice } from '../find-cluster.js'
 import type { Backend } from './backend.js'
+import type { SyntaxCommand } from './syntax-command.js'
 import type { Output, Terminal } from './terminal.js'
 
 export interface CommonOptions extends ClusterChoice {
@@ -23,8 +24,8 @@ export interface LocalContext {
   readonly terminal: Terminal
   readonly output: Output
   readonly backend: Backend
-  /** returns the help of a command, by its words */
-  readonly helpOf: (path: readonly string[]) => Promise<string>
+  /** returns the program with all its commands */
+  readonly commandTree: () => Promise<SyntaxCommand>
 }
 
 /** What a command with a client runs with. */
@@ -59,13 +60,13 @@ export type Command =
   | { readonly needs: ClientNeeds, readonly run: (context: ClusterContext) => Promise<unknown> }
   | { readonly needs?: undefined, readonly run: (context: LocalContext) => Promise<unknown> }
 
-type Given<T> = ArgumentsCamelCase<T> & { readonly json: boolean }
+type Given<T> = T & { readonly json: boolean }
 
 export interface CommandOptions<T> {
   /** required options, for errors about missing arguments */
   readonly required?: string
   readonly commands?: readonly Definition[]
-  readonly options?: (cli: Argv) => Argv<T>
+  readonly options?: (cli: Syntax) => Syntax<T>
   /** Checks the arguments, and returns the function that runs the command. @throws {UsageError} */
   readonly run?: (given: Given<T>) => (context: ClusterContext) => Promise<unknown>
   readonly needs?: (given: Given<T>) => ClientNeeds
@@ -73,16 +74,15 @@ export interface CommandOptions<T> {
   readonly runLocally?: (given: Given<T>) => ((context: LocalContext) => Promise<unknown>) | undefined
 }
 
-/** What the parser and the commands share while a line is parsed. */
-export interface Line {
-  /** the command as far as it was parsed, in the form of its usage: `stream create <name>` */
-  usage: string
-  /** Ends the parsing. Never returns. */
-  readonly choose: (command: Command) => never
+export interface Definition {
+  /** the name and the required arguments, as in `trim <name> --before <position>` */
+  readonly words: string
+  readonly describe: string
+  readonly commands: readonly Definition[]
+  readonly syntax: () => Syntax
+  /** Checks the parsed values, and returns what they run. Undefined if the command only has subcommands. */
+  readonly choose: ((given: Given<object>) => Command) | undefined
 }
-
-/** Adds a command to the parser. `path` has the words before it, such as `stream`. */
-export type Definition = (cli: Argv, line: Line, path?: readonly string[]) => void
 
 /** @param words - name and arguments, as in `create <name>` */
 export function defineCommand<T = object> (
@@ -90,28 +90,18 @@ export function defineCommand<T = object> (
   describe: string,
   { required, commands = [], options, run, needs, runLocally }: CommandOptions<T>
 ): Definition {
-  return (cli, line, path = []) => {
-    const name = words.split(' ')[0]!
-    const build = (cli: Argv): Argv<T> => {
-      line.usage = [...path, words, ...required == null ? [] : [required]].join(' ')
-      commands.forEach(add => {
-        add(cli, line, [...path, name])
-      })
-      if (run == null && runLocally == null) {
-        cli.demandCommand(1, `a command is missing: catenary ${[...path, name].join(' ')} --help lists them`)
-      }
-      return options?.(cli) ?? cli as Argv<T>
-    }
-    const handle = (given: ArgumentsCamelCase<T>): void => {
-      const checked = given as Given<T>
-      const local = runLocally?.(checked)
-      if (local != null) {
-        line.choose({ run: local })
-      }
-      if (run != null) {
-        line.choose({ run: run(checked), needs: needs?.(checked) ?? {} })
-      }
-    }
-    cli.command<T>(words, describe, build, handle)
+  const choose = (values: Given<object>): Command => {
+    const given = values as Given<T>
+    const local = runLocally?.(given)
+
+    return local == null ? { run: run!(given), needs: needs?.(given) ?? {} } : { run: local }
+  }
+
+  return {
+    words: required == null ? words : `${words} ${required}`,
+    describe,
+    commands,
+    syntax: () => (options?.(new Syntax()) ?? new Syntax()) as Syntax,
+    choose: (run ?? runLocally) == null ? undefined : choose
   }
 }

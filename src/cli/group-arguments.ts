@@ -1,7 +1,7 @@
 /** What the commands `group` and `consume` share. */
-import { numberOption, positionOption } from './arguments.js'
-import type { Argv } from 'yargs'
+import { durationOption, numberOption, positionOption } from './arguments.js'
 import type { From, GroupOptions, GroupReport } from '../client/index.js'
+import type { Syntax } from './syntax.js'
 
 interface NewGroup {
   readonly order: 'any' | 'key' | 'strict' | undefined
@@ -12,20 +12,18 @@ interface NewGroup {
 
 export const maxDeliveriesOption = (min: number, about: string): ReturnType<typeof numberOption> =>
   numberOption(
-    'max-deliveries',
     { min, max: 1_000, whole: true },
     `deliveries after which a failed block becomes a dead letter${about}`
   )
 
 export const sessionTimeoutOption = (about = ''): ReturnType<typeof numberOption> =>
-  numberOption(
-    'session-timeout',
-    { min: 1, max: 86_400, unit: 'seconds' },
-    `seconds of silence after which the blocks of a member are redelivered to others${about}`
+  durationOption(
+    { min: '1s', max: '1d' },
+    `time of silence after which the blocks of a member are redelivered to others${about}`
   )
 
 /** Adds the settings of a new group. */
-export const withGroupOptions = <T>(cli: Argv<T>): Argv<T & NewGroup> =>
+export const withGroupOptions = <T>(cli: Syntax<T>): Syntax<T & NewGroup> =>
   cli
     .option('order', {
       choices: ['any', 'key', 'strict'] as const,
@@ -33,17 +31,17 @@ export const withGroupOptions = <T>(cli: Argv<T>): Argv<T & NewGroup> =>
         'order of a new group; any: to any free member; key: the blocks of each key in order; strict: all blocks in order [default: any]'
     })
     .option('max-deliveries', maxDeliveriesOption(1, ' [default: no limit]'))
-    .option('session-timeout', sessionTimeoutOption(' [default: 30]'))
+    .option('session-timeout', sessionTimeoutOption(' [default: 30s]'))
     .option('from', {
-      ...positionOption('from', 'where a new group starts'),
+      ...positionOption('where a new group starts'),
       default: 'end' as const
-    }) as unknown as Argv<T & NewGroup>
+    })
 
 export function groupOptionsOf ({ order, maxDeliveries, sessionTimeout, from }: NewGroup): GroupOptions {
   return {
     order,
     maxDeliveries,
-    sessionTimeoutMs: sessionTimeout == null ? undefined : Math.round(sessionTimeout * 1000),
+    sessionTimeoutMs: sessionTimeout,
     from
   }
 }

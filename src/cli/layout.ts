@@ -74,7 +74,7 @@ function addressOf (host: string, port: number): string {
 /** @throws {UsageError} if the zone is too long */
 export function checkZone (zone: string): string {
   if (Buffer.byteLength(zone) > NODE_ZONE_BYTES_MAX) {
-    throw new UsageError(`--zone ${zone} is too long: the maximum is ${NODE_ZONE_BYTES_MAX} bytes`)
+    throw new UsageError(`${zone} is too long: the maximum is ${NODE_ZONE_BYTES_MAX} bytes`)
   }
 
   return zone

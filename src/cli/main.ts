@@ -185,7 +185,7 @@ if (asksForJsonLog(args)) {
 }
 process.exitCode = await atOnce(args) ?? await (await import('./run.js')).run(args, terminal, backend)
 
-/** Handles a single --version or --help without loading the command line parser. */
+/** Handles a single --version or --help without loading any command. The build saves the help in a file. */
 async function atOnce ([word, ...more]: readonly string[]): Promise<number | undefined> {
   if (more.length === 0 && (word === '--version' || word === '-v')) {
     const [{ showVersion }, { Output }] = await Promise.all([import('./version.js'), import('./terminal.js')])
@@ -193,7 +193,7 @@ async function atOnce ([word, ...more]: readonly string[]): Promise<number | und
     return 0
   }
   if (more.length === 0 && (word === '--help' || word === '-h')) {
-    process.stdout.write(`${(await import('./help.js')).HELP}\n`)
+    process.stdout.write(await readFile(new URL('../bin/help.txt', import.meta.url)))
     return 0
   }
 

@@ -7,7 +7,6 @@ import type { Terminal } from './terminal.js'
 
 /** of the commands `pipe` and `pipeline verify` */
 export const mapOption = textOption(
-  'map',
   'JavaScript module whose default export returns the new data for a block, or undefined to leave the block out'
 )
 

@@ -1,22 +1,11 @@
 /** Parses command lines, without running anything. */
-import yargs from 'yargs'
-import { explain, numberOption, textOption } from './arguments.js'
+import { durationOption, textOption } from './arguments.js'
 import { commandsNamedIn } from './commands/index.js'
+import { Syntax } from './syntax.js'
+import { camelCase, HelpRequested, SyntaxCommand } from './syntax-command.js'
 import { UsageError } from './usage-error.js'
-import type { Trust } from '../client/index.js'
-import type { Command, CommonOptions, Line, LocalContext } from './command.js'
-
-const VERSION = ['--version', '-v']
-/** a character that no argument of a process can contain */
-const OPERAND_MARK = '\0'
-/** maximum of `--timeout`: a day */
-const TIMEOUT_S_MAX = 86_400
-
-/**
- * Thrown once the command is known. Otherwise yargs would format help that isn't needed, which takes four times as long
- * as everything else.
- */
-class CommandKnown extends Error {}
+import type { Command, CommonOptions, Definition } from './command.js'
+import type { Environment } from './syntax-command.js'
 
 export interface Parsed {
   readonly command: Command
@@ -25,6 +14,45 @@ export interface Parsed {
   readonly help?: string
 }
 
+/** The options that every command accepts, before or after its name. */
+const COMMON = new Syntax()
+  .option('json', { type: 'boolean', default: false, describe: 'print each result as a line of JSON' })
+  .option('peer', {
+    array: true,
+    value: 'address',
+    describe: 'HOST:PORT of a node, a multiaddr, or a cluster.json file; can be repeated'
+  })
+  .option('testnet', {
+    ...textOption(
+      'directory of a testnet to connect to [default: CATENARY_PEERS, else the current context, else ./testnet]'
+    ),
+    value: 'directory'
+  })
+  .option('key', {
+    ...textOption(
+      'file of your private key [default: CATENARY_KEY, else the key of the context, of ./testnet, or of key new, else a temporary one]'
+    ),
+    value: 'file'
+  })
+  .option('context', {
+    ...textOption('context to use, as saved by context add [default: CATENARY_CONTEXT, else the current one]'),
+    value: 'name'
+  })
+  .option(
+    'timeout',
+    durationOption(
+      { min: '100ms', max: '1d' },
+      'how long to keep trying while the cluster is unavailable or starting [default: 30s, and 60s for appends]'
+    )
+  )
+  .option('trust', {
+    choices: ['majority', 'node'],
+    describe: "node: accept one node's word for blocks and names, if too few others are left [default: majority]"
+  })
+
+/** Thrown to end the parsing at `--version`, which needs no complete command. */
+class VersionRequested extends Error {}
+
 const version: Command = {
   run: async ({ backend, output }) => {
     await (await import('./version.js')).showVersion(await backend.version(), output)
@@ -32,165 +60,77 @@ const version: Command = {
 }
 
 /**
- * @param columns - maximum width of help; null for one line per option, however long
+ * @param env - the variables that stand in for options
  * @throws {UsageError} naming the problem, if the arguments are invalid
  */
-export async function parse (args: readonly string[], columns: number | null = 100): Promise<Parsed> {
-  // yargs would require a command as well
-  if (args.some(arg => VERSION.includes(arg)) && args.every(arg => VERSION.includes(arg) || arg === '--json')) {
-    return { command: version, options: { json: args.includes('--json') } }
-  }
+export async function parse (args: readonly string[], env: Environment = {}): Promise<Parsed> {
+  let parsed: Parsed | undefined
+  const program = await commandTree(args, (command, { choose }) => {
+    const { timeout, ...options } = command.valuesOf(COMMON, args, env)
+    const values = command.valuesOf(command.syntax, args, env)
+    parsed = { command: choose!({ ...values, json: options.json }), options: { ...options, timeoutMs: timeout } }
+  })
 
-  let command: Command | undefined
-  let options: {
-    json?: boolean,
-    peer?: string[],
-    testnet?: string,
-    key?: string,
-    context?: string,
-    timeout?: number,
-    trust?: Trust,
-    version?: boolean
-  } = {}
-  const line: Line = {
-    usage: '',
-    choose: chosen => {
-      command = chosen
-      throw new CommandKnown()
-    }
-  }
-
-  const words = withOperandsMarked(args)
-  const cli = yargs(words)
-    .scriptName('catenary')
-    .version(false)
-    .usage('$0 <command>\n\nA distributed, append-only, hash-chained log.')
-    .option('json', { type: 'boolean', default: false, describe: 'print each result as a line of JSON', global: true })
-    .option('peer', {
-      type: 'string',
-      array: true,
-      nargs: 1,
-      describe: 'HOST:PORT of a node, a multiaddr, or a cluster.json file; can be repeated',
-      global: true
-    })
-    .option('testnet', {
-      ...textOption(
-        'testnet',
-        'directory of a testnet to connect to [default: CATENARY_PEERS, else the current context, else ./testnet]'
-      ),
-      global: true
-    })
-    .option('key', {
-      ...textOption(
-        'key',
-        'file of your private key [default: CATENARY_KEY, else the key of the context, of ./testnet, or of key new, else a temporary one]'
-      ),
-      global: true
-    })
-    .option('context', {
-      ...textOption(
-        'context',
-        'context to use, as saved by context add [default: CATENARY_CONTEXT, else the current one]'
-      ),
-      global: true
-    })
-    .option('timeout', {
-      ...numberOption(
-        'timeout',
-        { min: 0.1, max: TIMEOUT_S_MAX, unit: 'seconds' },
-        'seconds to keep trying while the cluster is unavailable or starting [default: 30, and 60 for appends]'
-      ),
-      global: true
-    })
-    .option('trust', {
-      choices: ['majority', 'node'] as const,
-      describe: "node: accept one node's word for blocks and names, if too few others are left [default: majority]",
-      requiresArg: true,
-      global: true
-    })
-    .option('version', {
-      alias: 'v',
-      type: 'boolean',
-      describe: 'show the versions of Catenary, Node.js and the protocols',
-      global: true
-    })
-    .strict()
-    .demandCommand(1, 'which command? catenary --help lists them')
-    .exitProcess(false)
-    .help('help', 'show help')
-    .alias('help', 'h')
-    .wrap(columns)
-    .recommendCommands()
-    .middleware(unmarkOperands, true)
-    .middleware(argv => {
-      options = argv
-    })
-    .epilogue('Exit codes: 0 success, 1 failure, 2 invalid usage.')
-    .fail((message, err) => {
-      throw err instanceof UsageError
-        ? err
-        : new UsageError(explain((message ?? err.message).replaceAll(OPERAND_MARK, ''), line.usage, args), {
-          cause: err
-        })
-    })
-  for (const add of await commandsNamedIn(args)) {
-    add(cli, line)
-  }
-
-  let help = ''
   try {
-    options = await cli.parseAsync(words, {}, (_err, _argv, output) => {
-      help = output
-    })
+    program.parse(args[0] === 'help' ? [...args.slice(1), '--help'] : args, { from: 'user' })
   } catch (err) {
-    if (!(err instanceof CommandKnown)) {
-      throw err
+    const options = { json: args.includes('--json') }
+    if (err instanceof VersionRequested) {
+      return { command: version, options }
     }
-  }
-  if (help !== '') {
-    command = {
-      run: async ({ output }: LocalContext) => {
-        await output.write(`${help}\n`)
-      }
+    if (err instanceof HelpRequested) {
+      const help = err.message
+      return { command: { run: async ({ output }) => await output.write(`${help}\n`) }, options, help }
     }
-  } else if (options.version === true) {
-    command = version
+    throw err
   }
-  if (command == null) {
-    throw new UsageError('which command? catenary --help lists them')
-  }
-  const { json = false, peer, testnet, key, context, timeout, trust } = options
 
-  return {
-    command,
-    options: {
-      json,
-      peer,
-      testnet,
-      key,
-      context,
-      ...trust == null ? {} : { trust },
-      timeoutMs: timeout == null ? undefined : Math.round(timeout * 1000)
-    },
-    help: help === '' ? undefined : help
-  }
+  return parsed!
 }
 
 /**
- * Arguments after `--` are never options, whatever they start with. yargs would return them separately from the
- * positional arguments, so each is marked with a character that no argument can contain, and the mark is removed after
- * parsing.
+ * Returns the program with its commands.
+ *
+ * @param args - if they name a command, the others may be left out
+ * @param onChosen - called with the command that a parsed line selects
  */
-function withOperandsMarked (args: readonly string[]): string[] {
-  const at = args.indexOf('--')
+export async function commandTree (
+  args: readonly string[] = [],
+  onChosen?: (command: SyntaxCommand, definition: Definition) => void
+): Promise<SyntaxCommand> {
+  const build = (definition: Definition): SyntaxCommand => {
+    const command = new SyntaxCommand(definition.words, definition.describe, definition.syntax())
+    command.addFlags(COMMON, 'Common options:')
+    addVersion(command, 'Common options:')
+    definition.commands.forEach(each => command.addCommand(build(each)))
+    command.hook('preSubcommand', () => {
+      rejectOwnOptions(command)
+    })
 
-  return at === -1 ? [...args] : [...args.slice(0, at), ...args.slice(at + 1).map(arg => `${OPERAND_MARK}${arg}`)]
+    return definition.choose == null ? command : command.action(() => onChosen?.(command, definition))
+  }
+  const program = new SyntaxCommand('catenary', 'A distributed, append-only, hash-chained log.', new Syntax())
+  program.addFlags(COMMON)
+  addVersion(program, 'Options:')
+  program.addHelpText('after', '\nExit codes: 0 success, 1 failure, 2 invalid usage.')
+  for (const definition of await commandsNamedIn(args)) {
+    program.addCommand(build(definition))
+  }
+
+  return program
 }
 
-function unmarkOperands (argv: Record<string, unknown>): void {
-  const unmarked = (value: unknown): unknown =>
-    typeof value === 'string' && value.startsWith(OPERAND_MARK) ? value.slice(OPERAND_MARK.length) : value
-  for (const [name, value] of Object.entries(argv)) {
-    argv[name] = Array.isArray(value) ? value.map(unmarked) : unmarked(value)
+function addVersion (command: SyntaxCommand, heading: string): void {
+  const describe = 'show the versions of Catenary, Node.js and the protocols'
+  command.addOption(command.createOption('-v, --version', describe).helpGroup(heading)).on('option:version', () => {
+    throw new VersionRequested()
+  })
+}
+
+/** A subcommand ignores the options of its parent: in `node --cluster c list`, it would seem to select a cluster. */
+function rejectOwnOptions (parent: SyntaxCommand): void {
+  const name = [...parent.syntax.flags.keys()].find(name => parent.getOptionValue(camelCase(name)) !== undefined)
+  if (name != null) {
+    throw new UsageError(`unknown option --${name}: it belongs to ${parent.path}, not to its subcommands`)
   }
 }

@@ -27,5 +27,5 @@ export function rightsOption<Right extends string> (
   known: readonly Right[],
   describe: string
 ): ReturnType<typeof textOption<Right[]>> {
-  return textOption<Right[]>('rights', describe, text => parseRights(text, known))
+  return textOption<Right[]>(describe, text => parseRights(text, known))
 }

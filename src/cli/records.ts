@@ -18,13 +18,11 @@ export interface RecordOptions {
 /** the options that turn lines into records */
 export const recordOptions = {
   'key-separator': textOption(
-    'key-separator',
     'text between key and value in each line, for a stream of records; a line without it has no key'
   ),
   header: {
     type: 'string',
     array: true,
-    nargs: 1,
     default: [] as string[],
     describe: 'header for each record, as name=value; can be repeated'
   },

@@ -39,16 +39,6 @@ function parseOne (text: string): [name: keyof RetentionOptions, value: number] 
   return [unit?.startsWith('segment') === true ? 'segments' : ms == null ? 'bytes' : 'ageMs', value]
 }
 
-/** Parses a duration such as `12h` or `7d`. Returns ms. @throws {UsageError} */
-export function parseDuration (text: string): number {
-  const ms = durationOf(text)
-  if (ms == null) {
-    throw new UsageError(`invalid duration ${text}: expected one such as 30min, 24h or 7d`)
-  }
-
-  return ms
-}
-
 /** Formats a retention as options accept it: `7d, 50.0 GiB`. */
 export function formatRetention (retention: Settings['retention']): string {
   const { bytes = 0, ageMs = 0, segments = 0 } = retention ?? {}

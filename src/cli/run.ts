@@ -2,7 +2,7 @@ import { DELAY_MS_MAX } from '../base/clock.js'
 import { CatenaryError, HistoryMismatchError, NotAllowedError } from '../base/errors.js'
 import { introduceNodes } from './introduce-nodes.js'
 import { asksForJsonLog, jsonLogTo } from './json-log.js'
-import { parse } from './parse.js'
+import { commandTree, parse } from './parse.js'
 import { exitCodeOf, Output } from './terminal.js'
 import { orUsageError, UsageError } from './usage-error.js'
 import type { Client } from '../client/index.js'
@@ -17,7 +17,7 @@ export async function run (args: readonly string[], terminal: Terminal, backend:
   let output = new Output(terminal, args.includes('--json'), log)
 
   try {
-    const { command, options } = await parse(args)
+    const { command, options } = await parse(args, terminal.env)
     output = new Output(terminal, options.json, log)
     await execute(command, options, terminal, output, backend)
     return 0
@@ -34,7 +34,7 @@ async function execute (
   output: Output,
   backend: Backend
 ): Promise<void> {
-  const local = { options, terminal, output, backend, helpOf }
+  const local = { options, terminal, output, backend, commandTree }
   if (command.needs == null) {
     await command.run(local)
     return
@@ -143,8 +143,4 @@ function reportTroubles (client: Client, output: Output): () => void {
   return () => {
     clearTimeout(timer)
   }
-}
-
-async function helpOf (path: readonly string[]): Promise<string> {
-  return (await parse([...path, '--help'], null)).help ?? ''
 }

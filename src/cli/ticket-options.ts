@@ -8,7 +8,6 @@ const EXPIRES_MS_MAX = 365 * 24 * 60 * 60_000
 
 /** when a ticket expires, in ms from now */
 export const expiresOption = textOption(
-  'expires',
   `when it expires: a duration from now such as 30min or 7d, or ${TIME_WORDS} [default: 1h]`,
   text => {
     const ms = durationOf(text) ?? parseUntil(text).getTime() - Date.now()

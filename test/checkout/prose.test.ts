@@ -79,7 +79,7 @@ describe('the documents', () => {
   })
 
   it('and the help use plain words', () => {
-    const names = tracked('*.md', 'src/cli/help.ts')
+    const names = tracked('*.md')
 
     expect(stumbles('Whoever asks\n```\nanew\n```\n`at once` is for good')).to.have.length(2)
     expect(names.flatMap(name => stumbles(read(name)).map(found => `${name}:${found}`))).to.deep.equal([])

@@ -72,6 +72,24 @@ describe('the command line', () => {
         ['stream trim x --before 2030-02-30T10:00', '--before: invalid date 2030-02-30'],
         ['group reset x g --to 2030-02-30', '--to: invalid date 2030-02-30'],
         ['read x --timeout 0', '--timeout: invalid value 0'],
+        ['read x --timeout 30', '--timeout: 30 has no unit: write 30s,'],
+        ['read x --timeout 5m', '--timeout: invalid value 5m: expected a duration from 100ms to 1d, in ms, s, min,'],
+        ['read x --timeout 2d', '--timeout: invalid value 2d'],
+        ['append x --linger 5', '--linger: 5 has no unit: write 5ms,'],
+        ['status --every 2', '--every: 2 has no unit: write 2s,'],
+        ['publish x d --origin o --every 10', '--every: 10 has no unit: write 10s,'],
+        ['consume x --group g --session-timeout 60', '--session-timeout: 60 has no unit: write 60s,'],
+        ['stream remove x --grace 24', '--grace: 24 has no unit: write 24h,'],
+        ['--key a read x --key b', '--key was given 2 times'],
+        ['append x --proof --tokens file', '--proof requires a value'],
+        ['append x --proof=', '--proof is empty'],
+        ['append x --tokens=true', '--tokens takes no value'],
+        ['read x --limti 1', 'unknown option --limti; did you mean --limit?'],
+        ['read x --last 1 --from 2', 'option --last cannot be used with option --from'],
+        ['prove x 1 --log l', '--log requires --out'],
+        ['credential issue x --for p', '--rights and --until are missing'],
+        ['node --cluster c list', 'option --cluster'],
+        ['node lsit', 'unknown command node lsit'],
         ['read x --from 1 --from 2', '--from'],
         ['read x --from 99999999999999999999', '--from: invalid height: 99999999999999999999'],
         ['read x --limit some', '--limit: invalid value some'],
@@ -136,6 +154,7 @@ describe('the command line', () => {
     }
 
     expect((await shell.run('-h')).stdout).to.equal(stdout)
+    expect((await shell.run('help')).stdout).to.equal(stdout)
     expect((await shell.run('stream create -h')).stdout).to.equal((await shell.run('stream create --help')).stdout)
 
     const create = (await shell.run('stream create --help')).stdout
@@ -592,11 +611,11 @@ describe('the command line', () => {
       for (const node of shell.cluster.nodes) {
         node.isDown = true
       }
-      const { code, stdout, stderr } = await shell.run('stream create orders --timeout 2.5')
+      const { code, stdout, stderr } = await shell.run('stream create orders --timeout 2.5s')
 
       expect({ code, stdout }).to.deep.equal({ code: 1, stdout: '' })
       expect(stderr).to.match(/^.*3 of 3 nodes.*connection refused\ncatenary: ClusterUnavailable: /)
-      expect((await shell.run('stream create orders --timeout 0.1')).stderr).to.match(
+      expect((await shell.run('stream create orders --timeout 100ms')).stderr).to.match(
         /^catenary: ClusterUnavailable: /m
       )
     })

@@ -1,11 +1,10 @@
 /** What is printed without loading the code that would generate it, and what an import may load. */
 import { execFile } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { parse } from '../../src/cli/parse.js'
-import { HELP } from '../../src/cli/help.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { APPEND_PROTOCOL } from '../../src/protocols/append/codec.js'
 import { BOOTSTRAP } from '../../src/protocols/bootstrap/calls.js'
@@ -21,7 +20,6 @@ import { RESERVE } from '../../src/protocols/reserve/calls.js'
 
 const run = promisify(execFile)
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
-const SOURCE = fileURLToPath(new URL('../../../src/cli/help.ts', import.meta.url))
 /** prints every module that is loaded */
 const TELLER = `data:text/javascript,${
   encodeURIComponent(`import { register } from 'node:module'
@@ -35,12 +33,7 @@ async function loadedBy (...args: readonly string[]): Promise<string> {
 describe('what is quick to start', () => {
   it('prints the same help as the parser', async () => {
     const { help: text = '' } = await parse(['--help'])
-    if (process.env.REWRITE === '1') {
-      const escaped = text.replaceAll(/[\\`]|\$\{/g, '\\$&')
-      writeFileSync(SOURCE, readFileSync(SOURCE, 'utf8').replace(/`(?:[^`\\]|\\.)*`\n$/, () => `\`${escaped}\`\n`))
-    } else {
-      expect(HELP, 'REWRITE=1 updates src/cli/help.ts').to.equal(text)
-    }
+    expect(text).to.contain('catenary stream')
     expect((await run(process.execPath, [MAIN, '--help'])).stdout).to.equal(`${text}\n`)
   })
 
@@ -91,7 +84,7 @@ describe('what is quick to start', () => {
       `\n${'-'.repeat(120)}\n\n`
     )
     const named = texts.map(text => /^(\S+) \d+\.\S+, (.+)\n\n./.exec(text)?.slice(1) ?? [text])
-    expect(named).to.deep.include(['libp2p', 'Apache-2.0 OR MIT']).and.to.deep.include(['yargs', 'MIT'])
+    expect(named).to.deep.include(['libp2p', 'Apache-2.0 OR MIT']).and.to.deep.include(['commander', 'MIT'])
     expect(named.every(found => found.length === 2)).to.equal(true)
   })
 

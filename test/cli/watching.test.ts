@@ -25,7 +25,7 @@ describe('watching on the command line', () => {
   })
 
   it('shows the status until it is interrupted, also while no node answers', async () => {
-    const watching = shell.run('status --watch --every 0.1 --json')
+    const watching = shell.run('status --watch --every 100ms --json')
     const polls = (): number => shell.cluster.nodes[0]!.asked
     while (polls() < 2) {
       await new Promise(resolve => setImmediate(resolve))

@@ -16,7 +16,7 @@ export const command = defineCommand('access [about]', 'show effective permissio
       })
       .option(
         'at',
-        positionOption('at', 'show earlier permissions, as of this position in the catalog; only for operators')
+        positionOption('show earlier permissions, as of this position in the catalog; only for operators')
       ),
   run: ({ about, at }) => async ({ client, terminal, output }) => {
     const isGroup = about != null && isGroupName(about)

@@ -12,7 +12,7 @@ import {
   TooLargeError
 } from '../../base/errors.js'
 import { DELAY_MS_MAX } from '../../base/clock.js'
-import { numberOption, textOption } from '../arguments.js'
+import { durationOption, numberOption, textOption } from '../arguments.js'
 import { closerOf } from '../closing.js'
 import { defineCommand } from '../command.js'
 import { BlockInput, checkTarget, findSources, InterruptedError } from '../input.js'
@@ -28,8 +28,6 @@ import type { Client, Writer } from '../../client/index.js'
 import type { RecordOptions } from '../records.js'
 import type { Output, Terminal } from '../terminal.js'
 
-const LINGER_MS_MAX = 60_000
-
 export const command = defineCommand('append <name> [files..]', 'append lines from files or standard input', {
   options: cli =>
     cli
@@ -38,14 +36,12 @@ export const command = defineCommand('append <name> [files..]', 'append lines fr
       .option(
         'follow',
         textOption(
-          'follow',
           'log file to ship as it grows, until Ctrl-C; each line exactly once, also after rotations and restarts'
         )
       )
       .option(
         'state',
         textOption(
-          'state',
           'with --follow: file that stores the position in the log file [default: one in the configuration directory]'
         )
       )
@@ -61,7 +57,6 @@ export const command = defineCommand('append <name> [files..]', 'append lines fr
       })
       .option('skip-lines', {
         ...numberOption(
-          'skip-lines',
           { min: 0, max: Number.MAX_SAFE_INTEGER, whole: true },
           'lines, or records, to skip at the start'
         ),
@@ -75,14 +70,13 @@ export const command = defineCommand('append <name> [files..]', 'append lines fr
         describe: 'whose acknowledgement to wait for'
       })
       .option('tokens', { type: 'boolean', default: false, describe: 'print the token of each block' })
-      .option('proof', textOption('proof', 'file to write a proof of the appended blocks to'))
+      .option('proof', textOption('file to write a proof of the appended blocks to'))
       .option('linger', {
-        ...numberOption(
-          'linger',
-          { min: 0, max: LINGER_MS_MAX, unit: 'ms', whole: true },
-          'ms that a block may wait for others to share its frame, while earlier frames are in flight'
+        ...durationOption(
+          { min: '0s', max: '1min', unit: 'ms' },
+          'time that a block may wait for others to share its frame, while earlier frames are in flight'
         ),
-        default: 2
+        default: '2ms'
       }),
   // a log is shipped for as long as the machine runs, whether the cluster serves already or not
   needs: ({ follow }) =>

@@ -5,22 +5,20 @@ import { defineCommand } from '../command.js'
 import { Progress } from '../progress.js'
 import { formatCount, formatSize } from '../sizes.js'
 import { makeTable } from '../table.js'
-import type { Argv } from 'yargs'
+import type { Syntax } from '../syntax.js'
 
 const RATE_MAX = 2 ** 40
 
-export const directoryArgument = (cli: Argv): Argv<{ directory: string }> =>
+export const directoryArgument = (cli: Syntax): Syntax<{ directory: string }> =>
   cli.positional('directory', { type: 'string', demandOption: true, describe: 'directory of the backup' })
 
 export const runOption = numberOption(
-  'run',
   { min: 1, max: Number.MAX_SAFE_INTEGER, whole: true },
   'number of an earlier run [default: the newest one]'
 )
 
 /** an option for the rate of a transfer */
-export const rateOption = (describe: string): ReturnType<typeof sizeOption> =>
-  sizeOption('rate', 1024, RATE_MAX, describe)
+export const rateOption = (describe: string): ReturnType<typeof sizeOption> => sizeOption(1024, RATE_MAX, describe)
 
 export const command = defineCommand(
   'backup <directory>',
@@ -81,7 +79,6 @@ export const command = defineCommand(
         .option(
           'keep',
           numberOption(
-            'keep',
             { min: 1, max: 1_000_000, whole: true },
             'number of runs to keep, each of which can be restored [default: 30]'
           )

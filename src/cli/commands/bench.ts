@@ -18,26 +18,24 @@ export const command = defineCommand(
       cli
         .option('blocks', {
           ...numberOption(
-            'blocks',
             { min: 1, max: 100_000_000, whole: true },
             'number of blocks to append and read back'
           ),
           default: 100_000
         })
         .option('size', {
-          ...sizeOption('size', 1, BLOCK_BYTES_MAX, 'bytes of each block, up to 64KiB'),
+          ...sizeOption(1, BLOCK_BYTES_MAX, 'bytes of each block, up to 64KiB'),
           default: '100'
         })
         .option('singles', {
           ...numberOption(
-            'singles',
             { min: 1, max: 1_000_000, whole: true },
             'number of blocks to append one at a time, to measure latency'
           ),
           default: 500
         })
         .option('replication', {
-          ...numberOption('replication', { min: 1, max: SHARDS_MAX, whole: true }, 'shards of each segment'),
+          ...numberOption({ min: 1, max: SHARDS_MAX, whole: true }, 'shards of each segment'),
           default: 3
         })
         .option('durability', {

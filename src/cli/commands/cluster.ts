@@ -3,7 +3,7 @@ import { PEERS_MAX } from '../../chain/index.js'
 import { CLUSTER_FILE, initCluster, nodeFolder } from '../../node/cluster-file.js'
 import { OPERATOR_KEY_FILE } from '../../transport/keys.js'
 import { shortAddress } from '../addresses.js'
-import { named, numberOption } from '../arguments.js'
+import { numberOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { followContext } from '../contexts.js'
 import { checkHost, checkZone, layoutOf, NODES_MAX } from '../layout.js'
@@ -22,7 +22,6 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
           .option(
             'nodes',
             numberOption(
-              'nodes',
               { min: 1, max: NODES_MAX, whole: true },
               'number of nodes [default: one per host, or 3]'
             )
@@ -30,15 +29,13 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
           .option('host', {
             type: 'string',
             array: true,
-            nargs: 1,
             describe:
               'name or IP address of a host for a node; repeat it for each host [default: free ports of 127.0.0.1]',
-            coerce: (hosts: string[]) => hosts.map(host => named('--host', () => checkHost(host)))
+            coerce: (hosts: string[]) => hosts.map(checkHost)
           })
           .option(
             'port',
             numberOption(
-              'port',
               { min: 1, max: 65_535, whole: true },
               'port of the first node on each host; further nodes there use the following ports [default: 4001 with --host]'
             )
@@ -46,7 +43,6 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
           .option('zone', {
             type: 'string',
             array: true,
-            nargs: 1,
             describe: 'failure domain, e.g. rack or site; once per host or per node [default: the host]',
             coerce: (zones: string[]) => zones.map(checkZone)
           })
@@ -67,7 +63,7 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
         cli
           .option(
             'uses',
-            numberOption('uses', { min: 1, max: PEERS_MAX, whole: true }, 'number of nodes that it admits [default: 1]')
+            numberOption({ min: 1, max: PEERS_MAX, whole: true }, 'number of nodes that it admits [default: 1]')
           )
           .option('expires', expiresOption),
       run: ({ uses, expires: expiresMs }) => async context => {

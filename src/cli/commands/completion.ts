@@ -1,15 +1,16 @@
 import { defineCommand } from '../command.js'
+import type { SyntaxCommand } from '../syntax-command.js'
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const
 
-/** Prints a completion script, which is generated from the help of all commands. */
+/** Prints a completion script, which is generated from the tree of all commands. */
 export const command = defineCommand(
   'completion <shell>',
   'print a completion script for a shell: source <(catenary completion bash)',
   {
     options: cli => cli.positional('shell', { choices: SHELLS, demandOption: true, describe: 'the shell' }),
-    runLocally: ({ shell }) => async ({ helpOf, output }) => {
-      const levels = await levelsBelow([], helpOf)
+    runLocally: ({ shell }) => async ({ commandTree, output }) => {
+      const levels = levelsOf(await commandTree())
       const script = shell === 'fish'
         ? fish(levels)
         : shell === 'zsh'
@@ -33,26 +34,19 @@ interface Level {
   readonly options: readonly Word[]
 }
 
-async function levelsBelow (
-  path: readonly string[],
-  helpOf: (path: readonly string[]) => Promise<string>
-): Promise<Level[]> {
-  const [help = ''] = (await helpOf(path)).split(/^Examples:$/m)
-  const prefix = ['catenary', ...path, ''].join(' ')
-  const commands = [...help.matchAll(new RegExp(`^ {2}${prefix}([a-z-]+)\\b[^\\n]*? {2,}([^\\n]*)$`, 'gm'))].map((
-    [, name, about]
-  ) => wordOf(name!, about!))
-  const options = [...help.matchAll(/^ {2,}(?:-\w, )?((?:--[\w-]+(?:, )?)+) {2,}([^\n]*)$/gm)].flatMap((
-    [, names, about]
-  ) => names!.split(', ').map(name => wordOf(name, about!)))
-  const below = await Promise.all(commands.map(async ({ name }) => levelsBelow([...path, name], helpOf)))
+function levelsOf (command: SyntaxCommand): Level[] {
+  const level = {
+    path: command.path.split(' ').slice(1).join(' '),
+    commands: command.subcommands.map(each => ({ name: each.name(), about: each.description() })),
+    options: command.createHelp().visibleOptions(command).flatMap(({ long, short, description }) =>
+      // commander stores an alias as the short name
+      [long, short].flatMap(name =>
+        name?.startsWith('--') === true ? [{ name, about: description.split(' [')[0]! }] : []
+      )
+    )
+  }
 
-  return [{ path: path.join(' '), commands, options }, ...below.flat()]
-}
-
-/** Removes the type of the value, which yargs adds to each description. */
-function wordOf (name: string, about: string): Word {
-  return { name, about: about.trim().replace(/\s*\[.*$/, '') }
+  return [level, ...command.subcommands.flatMap(levelsOf)]
 }
 
 function bash (levels: readonly Level[]): string {

@@ -8,16 +8,15 @@ export const command = defineCommand('console', 'serve a web page that shows the
     cli
       .option(
         'port',
-        numberOption('port', { min: 1, max: 65_535, whole: true }, 'port on this machine [default: a free one]')
+        numberOption({ min: 1, max: 65_535, whole: true }, 'port on this machine [default: a free one]')
       )
       .option(
         'page',
-        textOption('page', "directory of a web page to serve instead of the console's; its scripts import ./client.js")
+        textOption("directory of a web page to serve instead of the console's; its scripts import ./client.js")
       )
       .option(
         'dashboard',
         textOption(
-          'dashboard',
           'address of a dashboard that the page links to for more than an hour',
           checkedBy(checkWebAddress)
         )

@@ -37,36 +37,33 @@ export const command = defineCommand('consume <stream>', 'process blocks as a me
       cli.positional('stream', { type: 'string', demandOption: true, describe: "the stream's name or id" })
     )
       .option('group', {
-        ...textOption('group', 'name of the group, which is created if it does not exist'),
+        ...textOption('name of the group, which is created if it does not exist'),
         demandOption: true
       })
       .option(
         'dead-letters',
         textOption(
-          'dead-letters',
           'stream that dead letters are copied to, with reason and origin; it is created if it does not exist'
         )
       )
       .option(
         'exec',
         textOption(
-          'exec',
           'shell command that gets each block on standard input; if it fails, the block is redelivered later'
         )
       )
       .option('concurrency', {
-        ...numberOption('concurrency', { min: 1, max: 4_096, whole: true }, 'number of blocks to process concurrently'),
+        ...numberOption({ min: 1, max: 4_096, whole: true }, 'number of blocks to process concurrently'),
         default: 1
       })
       .option('limit', {
         ...numberOption(
-          'limit',
           { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'blocks', whole: true },
           'maximum number of blocks; 0: no limit'
         ),
         default: 0
       })
-      .option('format', textOption('format', `format of a line: ${FORMAT_WORDS}`, checkFormat)),
+      .option('format', textOption(`format of a line: ${FORMAT_WORDS}`, checkFormat)),
   run: ({ stream, group, exec, concurrency, limit, format, deadLetters, json, ...settings }) => {
     if (exec != null && format != null) {
       throw new UsageError(

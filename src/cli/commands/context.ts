@@ -4,11 +4,11 @@ import { defineCommand } from '../command.js'
 import { writeContexts } from '../contexts.js'
 import { makeTable } from '../table.js'
 import { orUsageError, UsageError } from '../usage-error.js'
-import type { Argv } from 'yargs'
 import type { Context, Contexts } from '../../find-cluster.js'
 import type { Terminal } from '../terminal.js'
+import type { Syntax } from '../syntax.js'
 
-const withName = (cli: Argv): Argv<{ name: string }> =>
+const withName = (cli: Syntax): Syntax<{ name: string }> =>
   cli.positional('name', { type: 'string', demandOption: true, describe: 'name of the context' })
 
 export const command = defineCommand('context', 'save the addresses and keys of clusters under names', {

@@ -11,14 +11,14 @@ export const command = defineCommand('credential', 'issue temporary credentials 
         cli
           .positional('streams', streams)
           .option('for', {
-            ...textOption('for', 'peer id of the key that can use it, as printed by key new'),
+            ...textOption('peer id of the key that can use it, as printed by key new'),
             demandOption: true
           })
           .option('rights', {
             ...rightsOption(PASSED_ON, `separated by commas: ${PASSED_ON.join(', ')}`),
             demandOption: true
           })
-          .option('until', { ...untilOption('until', 'when it expires, at most 30 days from now'), demandOption: true })
+          .option('until', { ...untilOption('when it expires, at most 30 days from now'), demandOption: true })
           .example(
             "$0 credential issue 'orders.*' --for 12D3Koo… --rights read --until 1h",
             'its holder sets CATENARY_CREDENTIAL, and uses the key'

@@ -12,11 +12,11 @@ import { isConfirmed } from '../confirm.js'
 import { formatCount, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
 import { UsageError } from '../usage-error.js'
-import type { Argv } from 'yargs'
 import type { Client, ErasureReport, Stream } from '../../client/index.js'
 import type { Height } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { Output, Terminal } from '../terminal.js'
+import type { Syntax } from '../syntax.js'
 
 /** most blocks in one request, if they may all be separate */
 const BLOCKS_AT_ONCE = 16_384
@@ -49,7 +49,7 @@ interface FoundBlock {
   readonly token?: string
 }
 
-const withName = (cli: Argv): Argv<{ name: string }> =>
+const withName = (cli: Syntax): Syntax<{ name: string }> =>
   cli.positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
 
 export const erasureCommands = [
@@ -58,21 +58,20 @@ export const erasureCommands = [
       cli
         .positional('name', { type: 'string', describe: "the stream's name or id" })
         .positional('blocks', { type: 'string', array: true, describe: 'tokens or heights of the blocks' })
-        .option('list', textOption('list', 'file with tokens or heights, one per line'))
+        .option('list', textOption('file with tokens or heights, one per line'))
         .option(
           'record-key',
-          textOption('record-key', 'all records with this key up to now; also of all partitions of a Kafka topic')
+          textOption('all records with this key up to now; also of all partitions of a Kafka topic')
         )
         .option(
           'again',
           textOption(
-            'again',
             'what was erased according to this backup: repeats it after all nodes were restored from older disks'
           )
         )
         .option(
           'reference',
-          textOption('reference', 'your own reference, e.g. the number of a ticket; no personal data')
+          textOption('your own reference, e.g. the number of a ticket; no personal data')
         )
         .option('now', {
           type: 'boolean',
@@ -87,7 +86,6 @@ export const erasureCommands = [
         .option(
           'cancel',
           numberOption(
-            'cancel',
             { min: 0, max: Number.MAX_SAFE_INTEGER, whole: true },
             'cancel the erasure with this number'
           )
@@ -126,7 +124,7 @@ export const erasureCommands = [
           default: false,
           describe: 'wait until all of them are due, and every node has destroyed the data'
         })
-        .option('statement', textOption('statement', "write the nodes' signed statements to this file")),
+        .option('statement', textOption("write the nodes' signed statements to this file")),
     run: ({ name, wait, statement }) => async ({ client, terminal, output }) => {
       await showErasures(client, { name, wait, statement }, terminal, output)
     }

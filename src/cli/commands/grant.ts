@@ -14,11 +14,10 @@ export const command = defineCommand('grant <subject> <rights> <streams>', 'gran
         describe: `separated by commas: ${GRANTED_RIGHTS.join(', ')}`
       })
       .positional('streams', streams)
-      .option('until', untilOption('until', 'when the grant expires'))
+      .option('until', untilOption('when the grant expires'))
       .option(
         'room',
         sizeOption(
-          'room',
           0,
           Number.MAX_SAFE_INTEGER,
           'with create: maximum storage of the streams that it creates, over all nodes'
@@ -27,7 +26,6 @@ export const command = defineCommand('grant <subject> <rights> <streams>', 'gran
       .option(
         'streams-max',
         numberOption(
-          'streams-max',
           { min: 0, max: Number.MAX_SAFE_INTEGER, whole: true },
           'with create: maximum number of streams that it creates'
         )
@@ -35,7 +33,6 @@ export const command = defineCommand('grant <subject> <rights> <streams>', 'gran
       .option(
         'bytes-per-second',
         sizeOption(
-          'bytes-per-second',
           1,
           Number.MAX_SAFE_INTEGER,
           'with append or read: maximum bytes per second, at each node'
@@ -44,7 +41,6 @@ export const command = defineCommand('grant <subject> <rights> <streams>', 'gran
       .option(
         'blocks-per-second',
         numberOption(
-          'blocks-per-second',
           { min: 1, max: Number.MAX_SAFE_INTEGER, whole: true },
           'with append: maximum blocks per second, at each node'
         )

@@ -16,10 +16,10 @@ import { formatCount, formatDuration, formatSize } from '../sizes.js'
 import { makeTable } from '../table.js'
 import { UsageError } from '../usage-error.js'
 import { eachLook } from '../watch.js'
-import type { Argv } from 'yargs'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { Group, GroupReport, Stream } from '../../client/index.js'
 import type { ClusterContext } from '../command.js'
+import type { Syntax } from '../syntax.js'
 
 /**
  * Returns the groups of Kafka clients that have a position in a stream; none if the caller may not read their state.
@@ -45,11 +45,11 @@ async function kafkaGroupsOf (
 /** characters of a session's id that tell it from others */
 const SESSION_SHOWN = 8
 
-const withStream = (cli: Argv): Argv<{ stream: string }> =>
+const withStream = (cli: Syntax): Syntax<{ stream: string }> =>
   cli.positional('stream', { type: 'string', demandOption: true, describe: "the stream's name or id" })
-const withGroup = (cli: Argv): Argv<{ stream: string, group: string }> =>
+const withGroup = (cli: Syntax): Syntax<{ stream: string, group: string }> =>
   withStream(cli).positional('group', { type: 'string', demandOption: true, describe: "the group's name" })
-const withHeights = (cli: Argv): Argv<{ stream: string, group: string, heights: string[], all: boolean }> =>
+const withHeights = (cli: Syntax): Syntax<{ stream: string, group: string, heights: string[], all: boolean }> =>
   withGroup(cli)
     .positional('heights', { type: 'string', array: true, default: [], describe: 'heights of the blocks' })
     .option('all', { type: 'boolean', default: false, describe: 'all dead letters' })
@@ -97,7 +97,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       run: ({ stream, group, watch, every }) => async context => {
         const handle = await groupOf(context, stream, group)
         await eachLook(
-          { everyMs: every * 1000, looks: watch ? 0 : 1 },
+          { everyMs: every, looks: watch ? 0 : 1 },
           context.terminal,
           context.output,
           async signal => {
@@ -158,7 +158,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
     defineCommand('reset <stream> <group>', "move a group's position; blocks that members hold are taken from them", {
       options: cli =>
         withGroup(cli)
-          .option('to', { ...positionOption('to', 'where the group continues'), demandOption: true })
+          .option('to', { ...positionOption('where the group continues'), demandOption: true })
           .option('dry-run', { type: 'boolean', default: false, describe: 'only show what would change' }),
       run: ({ stream: name, group, to, dryRun }) => async ({ client, terminal: { interrupt: signal }, output }) => {
         const stream = await client.openStream(name, { signal })
@@ -190,7 +190,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
         const handle = await groupOf(context, stream, group)
         if (maxDeliveries != null || sessionTimeout != null) {
           await handle.update(
-            { maxDeliveries, sessionTimeoutMs: sessionTimeout == null ? undefined : Math.round(sessionTimeout * 1000) },
+            { maxDeliveries, sessionTimeoutMs: sessionTimeout },
             { signal }
           )
         }

@@ -11,7 +11,7 @@ export const command = defineCommand('kafka', 'log Kafka clients in', {
       options: cli =>
         cli
           .option('until', {
-            ...untilOption('until', 'when the password expires, at most a year from now'),
+            ...untilOption('when the password expires, at most a year from now'),
             demandOption: true
           })
           .example('$0 kafka login --key shipper.key --until 90d', 'for a client with the permissions of shipper.key'),

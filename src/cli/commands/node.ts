@@ -14,11 +14,11 @@ import { makeTable } from '../table.js'
 import { expiresOption } from '../ticket-options.js'
 import { UnfinishedError } from '../unfinished-error.js'
 import { UsageError } from '../usage-error.js'
-import type { Argv, Options } from 'yargs'
 import type { Client, StopOptions } from '../../client/index.js'
 import type { NodeArguments } from '../backend.js'
 import type { ClusterContext } from '../command.js'
 import type { Output } from '../terminal.js'
+import type { Syntax } from '../syntax.js'
 
 const DAY_MS = 24 * 60 * 60_000
 const SCRUB_DAYS_DEFAULT = 7
@@ -33,7 +33,7 @@ const TRIM_DELAY_S_MAX = 7 * 86_400
 
 const checkHttpAddress = checkedBy(parseHttpAddress)
 
-const withNode = (cli: Argv): Argv<{ id: string }> =>
+const withNode = (cli: Syntax): Syntax<{ id: string }> =>
   cli.positional('id', {
     type: 'string',
     demandOption: true,
@@ -139,57 +139,49 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       }
     })
   ],
-  options: cli => cli.options(ownOptions({
-    cluster: textOption('cluster', 'cluster file, as created by cluster init [default: the one in the data directory]'),
-    data: textOption('data', "the node's data directory"),
+  options: cli => cli.options({
+    cluster: textOption('cluster file, as created by cluster init [default: the one in the data directory]'),
+    data: textOption("the node's data directory"),
     init: { type: 'boolean', default: false, describe: 'first create a cluster with only this node' },
-    join: textOption('join', 'first join a cluster with this ticket, as printed by cluster ticket'),
+    join: textOption('first join a cluster with this ticket, as printed by cluster ticket'),
     expect: textOption(
-      'expect',
       'create a cluster once all expected nodes run with the same options: how many, if their names end in numbers, or their names, separated by commas',
       checkExpected
     ),
     name: textOption(
-      'name',
       "name of this node; a new node with the name of an unreachable one takes over its copies [default: the name that it has; for a new node with --expect the machine's host name, otherwise node-1, node-2 and so on]",
       checkName
     ),
     'join-secret': textOption(
-      'join-secret',
       'file of a secret shared by the nodes of the cluster; any node that has it can join'
     ),
     bootstrap: {
       type: 'string',
       array: true,
-      nargs: 1,
       describe:
         'where to look for other nodes: a multiaddr, dns:NAME, etcd:URL, or mdns for the local network; can be repeated'
     },
     zone: textOption(
-      'zone',
       'failure domain, e.g. rack or site; only for a new node, and with --expect at each start',
       checkZone
     ),
     listen: {
       type: 'string',
       array: true,
-      nargs: 1,
       describe:
         "multiaddr to listen on; can be repeated [default: the node's addresses in the cluster file; with --init, --join or --expect a free port of 127.0.0.1]"
     },
     announce: {
       type: 'string',
       array: true,
-      nargs: 1,
       describe:
         'address at which others reach the node, if it differs from --listen, as behind a published port or NAT: HOST:PORT or a multiaddr; can be repeated'
     },
     'etcd-ca': textOption(
-      'etcd-ca',
       'file of the CA certificates that verify the certificate of etcd [default: those that Node.js trusts]'
     ),
-    'etcd-cert': textOption('etcd-cert', 'file of the client certificate for etcd'),
-    'etcd-key': textOption('etcd-key', 'file of the private key of --etcd-cert'),
+    'etcd-cert': textOption('file of the client certificate for etcd'),
+    'etcd-key': textOption('file of the private key of --etcd-cert'),
     'new-directory': {
       type: 'boolean',
       default: false,
@@ -204,7 +196,6 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     },
     'scrub-days': {
       ...numberOption(
-        'scrub-days',
         { min: 0, max: SCRUB_DAYS_MAX, unit: 'days' },
         'days in which each sealed segment is verified once; 0: only by the command scrub'
       ),
@@ -212,7 +203,6 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     },
     'repair-delay': {
       ...numberOption(
-        'repair-delay',
         { min: 1, max: REPAIR_DELAY_S_MAX, unit: 'seconds' },
         'seconds that a shard may be unavailable before its segment continues without it'
       ),
@@ -220,7 +210,6 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     },
     'repair-rate': {
       ...sizeOption(
-        'repair-rate',
         REPAIR_RATE_MIN,
         Number.MAX_SAFE_INTEGER,
         'maximum bytes per second for copying segments that are missing on the node'
@@ -229,7 +218,6 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     },
     'lost-after': {
       ...numberOption(
-        'lost-after',
         { min: 1, max: LOST_AFTER_MINUTES_MAX, unit: 'minutes' },
         'minutes of silence after which other nodes take over the data of a node'
       ),
@@ -237,47 +225,39 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     },
     'trim-delay': {
       ...numberOption(
-        'trim-delay',
         { min: 1, max: TRIM_DELAY_S_MAX, unit: 'seconds' },
         'seconds until the files of trimmed segments are deleted, unless their disk space is needed earlier'
       ),
       default: TRIM_DELAY_S_DEFAULT
     },
     http: textOption(
-      'http',
       'port, or host:port, that serves /livez, /readyz, /can-stop and /metrics; without a host on loopback',
       checkHttpAddress
     ),
     kafka: {
       type: 'string',
       array: true,
-      nargs: 1,
       describe:
         'address that serves Kafka clients: PORT for loopback, or HOST:PORT; after =, the HOST:PORT at which clients reach it, if that differs; can be repeated'
     },
     'kafka-cert': textOption(
-      'kafka-cert',
       'PEM file of the certificate for Kafka clients that use TLS; replace it at any time'
     ),
-    'kafka-key': textOption('kafka-key', 'PEM file of the private key of --kafka-cert'),
+    'kafka-key': textOption('PEM file of the private key of --kafka-cert'),
     console: textOption(
-      'console',
       'port, or host:port, that serves the web console; without a host on loopback',
       checkHttpAddress
     ),
     'console-host': {
       type: 'string',
       array: true,
-      nargs: 1,
       describe: 'host name under which browsers may open the console, for example behind a proxy; can be repeated'
     },
     'console-dashboard': textOption(
-      'console-dashboard',
       'address of a dashboard that the console links to for more than an hour',
       checkedBy(checkWebAddress)
     ),
     operator: textOption(
-      'operator',
       'with --expect: peer id of the key that has all permissions in the new cluster',
       text => {
         if (!isPeerId(text)) {
@@ -296,7 +276,7 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       default: 'error' as const,
       describe: 'error: problems that need attention; info: also what the node does; debug: all details'
     }
-  })),
+  }),
   runLocally: (
     {
       cluster,
@@ -393,14 +373,6 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     }
   }
 })
-
-/**
- * The options of `node` are for starting one. Its subcommands must not accept them, or `--cluster` would seem to select
- * a cluster.
- */
-function ownOptions<T extends Readonly<Record<string, Options>>> (options: T): T {
-  return Object.fromEntries(Object.entries(options).map(([name, option]) => [name, { ...option, global: false }])) as T
-}
 
 /**
  * Returns a function that runs `work` with the node's peer id.

@@ -21,23 +21,21 @@ export const command = defineCommand(
         .positional('source', { type: 'string', demandOption: true, describe: 'the source stream' })
         .positional('target', { type: 'string', demandOption: true, describe: 'the target stream' })
         .option('name', {
-          ...textOption('name', 'name of the pipeline; an existing one resumes where it stopped'),
+          ...textOption('name of the pipeline; an existing one resumes where it stopped'),
           demandOption: true
         })
         .option('map', mapOption)
         .option(
           'exec',
           textOption(
-            'exec',
             'shell command that replies to each block, or value of a record, with a new one, or an empty one to leave it out; each is preceded by its length (4 bytes, little-endian)'
           )
         )
         .conflicts('map', 'exec')
-        .option('from', { ...positionOption('from', 'where a new pipeline starts'), default: 'start' as const })
+        .option('from', { ...positionOption('where a new pipeline starts'), default: 'start' as const })
         .option(
           'to',
           textOption(
-            'to',
             "nodes of the target's cluster, if it is another one: HOST:PORT or multiaddrs, separated by commas"
           )
         ),

@@ -5,13 +5,13 @@ import { defineCommand } from '../command.js'
 import { loadMap, mapOption } from '../map-module.js'
 import { formatCount, formatDuration } from '../sizes.js'
 import { makeTable } from '../table.js'
-import type { Argv } from 'yargs'
 import type { Client, PipelineReport } from '../../client/index.js'
 import type { Output, Terminal } from '../terminal.js'
+import type { Syntax } from '../syntax.js'
 
-const withStream = (cli: Argv): Argv<{ stream: string }> =>
+const withStream = (cli: Syntax): Syntax<{ stream: string }> =>
   cli.positional('stream', { type: 'string', demandOption: true, describe: 'the target stream' })
-const withPipeline = (cli: Argv): Argv<{ stream: string, pipeline: string }> =>
+const withPipeline = (cli: Syntax): Syntax<{ stream: string, pipeline: string }> =>
   withStream(cli).positional('pipeline', { type: 'string', demandOption: true, describe: 'name of the pipeline' })
 
 export const command = defineCommand('pipeline', 'list, verify and delete pipelines', {
@@ -47,7 +47,6 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
             .option(
               'of',
               textOption(
-                'of',
                 "nodes of the source's cluster, if it is another one: HOST:PORT or multiaddrs, separated by commas"
               )
             ),

@@ -22,18 +22,16 @@ export const command = defineCommand(
         .option(
           'log',
           textOption(
-            'log',
             'URL or directory of a published log: write a proof that the log contains the block, for verification with other tools'
           )
         )
         .option(
           'out',
           textOption(
-            'out',
             'with --log: file for the data of the block. The proof is written to the same name with .tlog-proof'
           )
         )
-        .implies({ log: 'out', out: 'log' })
+        .requires('log', 'out').requires('out', 'log')
         .conflicts('log', 'seals'),
     run: ({ stream: name, block, seals, log, out }) => {
       const wanted = /^\d{1,15}$/.test(block) ? { height: Number(block) } : named('<block>', () => checkToken(block))

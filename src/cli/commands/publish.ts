@@ -1,9 +1,8 @@
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.js'
-import { textOption } from '../arguments.js'
+import { durationOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
-import { parseDuration } from '../retention.js'
 import { formatCount } from '../sizes.js'
 import { folder, publish } from '../../tlog/index.js'
 
@@ -21,21 +20,20 @@ export const command = defineCommand(
           describe: 'directory for the log, which can be public: it contains hashes only'
         })
         .option('origin', {
-          ...textOption('origin', "the log's permanent, unique name, such as example.com/orders"),
+          ...textOption("the log's permanent, unique name, such as example.com/orders"),
           demandOption: true
         })
         .option(
           'log-key',
-          textOption('log-key', "file of the log's private key, created on the first run [default: <directory>.key]")
+          textOption("file of the log's private key, created on the first run [default: <directory>.key]")
         )
         .option(
           'policy',
           textOption(
-            'policy',
             'tlog-policy file with the witnesses that sign each checkpoint, and the quorum that must sign it'
           )
         )
-        .option('every', { ...textOption('every', 'time between checkpoints', parseDuration), default: '10s' })
+        .option('every', { ...durationOption({ min: '1s', max: '3w' }, 'time between checkpoints'), default: '10s' })
         .option('once', { type: 'boolean', default: false, describe: "stop at the stream's current end" }),
     run:
       ({ stream: name, directory, origin, logKey, policy, every, once }) =>

@@ -19,23 +19,21 @@ export function readingCommand (words: string, describe: string, follow: boolean
       cli
         .positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
         .option('from', {
-          ...positionOption('from', 'first block to read'),
+          ...positionOption('first block to read'),
           defaultDescription: follow ? 'end' : 'start'
         })
-        .option('until', positionOption('until', 'where to stop; that block is not read'))
-        .option('after', textOption('after', 'token of the last block that was read, to resume after it', checkToken))
+        .option('until', positionOption('where to stop; that block is not read'))
+        .option('after', textOption('token of the last block that was read, to resume after it', checkToken))
         .option(
           'last',
           numberOption(
-            'last',
             { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'blocks', whole: true },
             'number of blocks before the end to start at'
           )
         )
-        .conflicts({ after: ['from', 'last'], last: 'from' })
+        .conflicts('after', 'from', 'last').conflicts('last', 'from')
         .option('limit', {
           ...numberOption(
-            'limit',
             { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'blocks', whole: true },
             'maximum number of blocks; 0: no limit'
           ),
@@ -51,7 +49,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
           default: false,
           describe: 'print raw blocks, each preceded by its length (4 bytes, little-endian)'
         })
-        .option('format', textOption('format', `format of a line: ${FORMAT_WORDS}`, checkFormat)),
+        .option('format', textOption(`format of a line: ${FORMAT_WORDS}`, checkFormat)),
     run: ({ name, from, until, after, last, limit, tokens, binary, format, json }) => {
       if (format != null && (tokens || binary || json)) {
         throw new UsageError(`--format can't be combined with ${tokens ? '--tokens' : binary ? '--binary' : '--json'}`)

@@ -16,12 +16,11 @@ export const command = defineCommand(
         .option('stream', {
           type: 'string',
           array: true,
-          nargs: 1,
           describe: 'name of a stream to restore with its groups; can be repeated [default: all, and all permissions]'
         })
         .option(
           'prefix',
-          textOption('prefix', 'text before the names of restored streams, such as restored/, to keep existing ones')
+          textOption('text before the names of restored streams, such as restored/, to keep existing ones')
         )
         .option('rate', rateOption('bytes to write per second at most [default: unlimited]')),
     run:

@@ -10,7 +10,6 @@ export const command = defineCommand('scrub', 'verify all sealed segments on dis
       .option('node', {
         type: 'string',
         array: true,
-        nargs: 1,
         describe: 'name or peer id of a node; can be repeated [default: all nodes]'
       }),
   run: ({ node: nodes }) => async ({ client, terminal, output }) => {

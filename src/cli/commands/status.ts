@@ -16,7 +16,7 @@ export const command = defineCommand('status', 'show the state of nodes and shar
       .option('watch', { type: 'boolean', default: false, describe: 'refresh until Ctrl-C' })
       .option('every', everyOption),
   run: ({ watch, every }) => async ({ client, terminal, output }) => {
-    await eachLook({ everyMs: every * 1000, looks: watch ? 0 : 1 }, terminal, output, async signal => {
+    await eachLook({ everyMs: every, looks: watch ? 0 : 1 }, terminal, output, async signal => {
       const reports = await client.status({ signal })
       if (!watch && reports.every(report => report.status == null)) {
         throw new ClusterUnavailableError(

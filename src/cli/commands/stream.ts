@@ -12,47 +12,41 @@ import {
   STREAM_NAME_WORDS
 } from '../../chain/index.js'
 import { describeTime } from '../../base/times.js'
-import { named, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
+import { durationOption, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
 import { nodeInTable } from '../addresses.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
 import { logPlace } from '../place.js'
 import { Progress } from '../progress.js'
 import { listRemoved, listStreams } from '../stream-list.js'
-import { formatRetention, parseDuration, parseRetention } from '../retention.js'
+import { formatRetention, parseRetention } from '../retention.js'
 import { formatCount, formatSize, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
 import { UsageError } from '../usage-error.js'
 import { erasureCommands } from './erase.js'
 import { verifyPipelines } from './pipeline.js'
-import type { Argv } from 'yargs'
-import type { Client, From, RetentionOptions } from '../../client/index.js'
+import type { Client, From } from '../../client/index.js'
 import type { Settings } from '../../chain/index.js'
 import type { Output, Terminal } from '../terminal.js'
+import type { Syntax } from '../syntax.js'
 
 /** least bytes of a frame: a block of eight bytes */
 const FRAME_BYTES_MIN = FRAME_HEADER_BYTES + 8
 
-const withName = (cli: Argv): Argv<{ name: string }> =>
+const withName = (cli: Syntax): Syntax<{ name: string }> =>
   cli.positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
-const peers = (
-  name: string,
-  describe: string
-): { type: 'string', array: true, nargs: number, describe: string, coerce: (given: string[]) => string[] } => ({
-  type: 'string',
+const peers = (describe: string): { array: true, value: string, describe: string, coerce: typeof peerList } => ({
   array: true,
-  nargs: 1,
+  value: 'peer',
   describe,
-  coerce: given => given == null ? given : peerList(name, given)
+  coerce: peerList
 })
 const retention = {
   type: 'string' as const,
   array: true as const,
-  nargs: 1,
   describe:
     'minimum retention: an age such as 7d, a size such as 50GiB, a number such as 20segments, or all; can be repeated',
-  coerce: (given: string[]): RetentionOptions | undefined =>
-    given == null ? undefined : named('--retention', () => parseRetention(given))
+  coerce: parseRetention
 }
 
 export const command = defineCommand('stream', 'create, list, change, trim, lock, remove and verify streams', {
@@ -67,18 +61,17 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           })
           .option('replication', {
             ...numberOption(
-              'replication',
               { min: 1, max: SHARDS_MAX, whole: true },
               `shards of each segment, 1 to ${SHARDS_MAX}`
             ),
             default: 3
           })
           .option('segment-size', {
-            ...sizeOption('segment-size', SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX, 'bytes of a segment, 64KiB to 1GiB'),
+            ...sizeOption(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX, 'bytes of a segment, 64KiB to 1GiB'),
             default: '64MiB'
           })
           .option('frame-size', {
-            ...sizeOption('frame-size', FRAME_BYTES_MIN, FRAME_BYTES_MAX, 'maximum bytes of a frame, up to 1MiB'),
+            ...sizeOption(FRAME_BYTES_MIN, FRAME_BYTES_MAX, 'maximum bytes of a frame, up to 1MiB'),
             default: '1MiB'
           })
           .option('durability', {
@@ -96,9 +89,9 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             default: true,
             describe: "the data of single blocks may be erased later; --no-erasable guarantees that it can't"
           })
-          .option('writers', peers('writers', 'peer id that can append, or * for everyone; can be repeated'))
-          .option('readers', peers('readers', 'peer id that may read, or *'))
-          .option('admins', peers('admins', 'peer id that may change and lock it, or *'))
+          .option('writers', peers('peer id that can append, or * for everyone; can be repeated'))
+          .option('readers', peers('peer id that may read, or *'))
+          .option('admins', peers('peer id that may change and lock it, or *'))
           .option('retention', retention),
       run: (
         {
@@ -153,19 +146,17 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           .option(
             'replication',
             numberOption(
-              'replication',
               { min: 1, max: SHARDS_MAX, whole: true },
               `shards of each segment, 1 to ${SHARDS_MAX}`
             )
           )
           .option(
             'segment-size',
-            sizeOption('segment-size', SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX, 'bytes of a segment, 64KiB to 1GiB')
+            sizeOption(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX, 'bytes of a segment, 64KiB to 1GiB')
           )
           .option(
             'frame-size',
             sizeOption(
-              'frame-size',
               FRAME_BYTES_MIN,
               FRAME_BYTES_MAX,
               'maximum bytes of a frame, up to 1MiB; it can only be increased'
@@ -181,13 +172,10 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           })
           .option(
             'writers',
-            peers(
-              'writers',
-              'peer id that can append, or * for everyone; can be repeated, and replaces the previous list'
-            )
+            peers('peer id that can append, or * for everyone; can be repeated, and replaces the previous list')
           )
-          .option('readers', peers('readers', 'peer id that may read, or *'))
-          .option('admins', peers('admins', 'peer id that may change and lock it, or *'))
+          .option('readers', peers('peer id that may read, or *'))
+          .option('admins', peers('peer id that may change and lock it, or *'))
           .option('retention', retention),
       run:
         ({ name, replication, segmentSize, frameSize, durability, erasable, writers, readers, admins, retention }) =>
@@ -218,7 +206,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
       options: cli =>
         withName(cli)
           .option('before', {
-            ...positionOption('before', 'all segments that end before it are deleted'),
+            ...positionOption('all segments that end before it are deleted'),
             demandOption: true
           })
           .option('yes', {
@@ -266,10 +254,9 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
       options: cli =>
         withName(cli)
           .option('grace', {
-            ...textOption(
-              'grace',
-              'how long it can be restored, e.g. 24h or 7d; 0: not at all',
-              text => text === '0' ? 0 : parseDuration(text)
+            ...durationOption(
+              { min: '0s', max: '365d', unit: 'h' },
+              'how long it can be restored, e.g. 24h or 7d; 0: not at all'
             ),
             default: '24h'
           }),
@@ -334,7 +321,6 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           .option(
             'log',
             textOption(
-              'log',
               'URL or directory of a published log, which must contain the hash of every block up to its checkpoint'
             )
           ),
@@ -511,15 +497,15 @@ async function verifyPublished (
   )
 }
 
-function peerList (name: string, peers: readonly string[]): string[] {
+function peerList (peers: readonly string[]): string[] {
   const wrong = peers.find(peer => peer !== '*' && !isPeerId(peer))
   if (wrong != null) {
     throw new UsageError(
-      `--${name}: invalid peer id ${wrong === '' ? "''" : wrong}: expected a peer id, or * for everyone`
+      `invalid peer id ${wrong === '' ? "''" : wrong}: expected a peer id, or * for everyone`
     )
   }
   if (peers.length > PEERS_MAX) {
-    throw new UsageError(`--${name} has ${peers.length} peers: the maximum is ${PEERS_MAX}`)
+    throw new UsageError(`${peers.length} peers are too many: the maximum is ${PEERS_MAX}`)
   }
 
   return [...peers]

@@ -8,11 +8,11 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
     cli
       .option(
         'nodes',
-        numberOption('nodes', { min: 1, max: NODES_MAX, whole: true }, 'number of nodes of a new cluster [default: 3]')
+        numberOption({ min: 1, max: NODES_MAX, whole: true }, 'number of nodes of a new cluster [default: 3]')
       )
       .option(
         'data',
-        textOption('data', 'directory of the cluster and its data [default: ./testnet, with --demo a temporary one]')
+        textOption('directory of the cluster and its data [default: ./testnet, with --demo a temporary one]')
       )
       .option('demo', {
         type: 'boolean',
@@ -24,7 +24,7 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
         default: false,
         describe: 'also serve Kafka clients, at the ports from 9092 on if they are free'
       })
-      .option('input', textOption('input', 'file whose lines the demo appends'))
+      .option('input', textOption('file whose lines the demo appends'))
       .option('console', {
         type: 'boolean',
         default: false,

@@ -11,12 +11,11 @@ export const command = defineCommand('top', 'show the busiest streams until Ctrl
     cli
       .option('every', everyOption)
       .option('count', {
-        ...numberOption('count', { min: 1, max: 1_000, whole: true }, 'maximum number of streams to show'),
+        ...numberOption({ min: 1, max: 1_000, whole: true }, 'maximum number of streams to show'),
         default: 20
       })
       .option('times', {
         ...numberOption(
-          'times',
           { min: 0, max: Number.MAX_SAFE_INTEGER, whole: true },
           'number of refreshes; 0: until Ctrl-C'
         ),
@@ -26,7 +25,7 @@ export const command = defineCommand('top', 'show the busiest streams until Ctrl
     let before: { readonly atMs: number, readonly streams: ReadonlyMap<string, Seen> } | undefined
 
     // the first look has nothing to compare with
-    await eachLook({ everyMs: every * 1000, looks: times === 0 ? 0 : times + 1 }, terminal, output, async signal => {
+    await eachLook({ everyMs: every, looks: times === 0 ? 0 : times + 1 }, terminal, output, async signal => {
       const streams = streamsOf(await client.status({ signal }))
       const atMs = performance.now()
       const busy = before == null

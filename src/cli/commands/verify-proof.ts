@@ -21,18 +21,16 @@ export const command = defineCommand(
     options: cli =>
       cli
         .positional('file', { type: 'string', demandOption: true, describe: 'file of the proof' })
-        .option('stream', textOption('stream', 'expected id of the stream; without it, only consistency is checked'))
+        .option('stream', textOption('expected id of the stream; without it, only consistency is checked'))
         .option('seals', { type: 'string', describe: 'file of seals, if the proof was made with --seals' })
-        .option('out', textOption('out', 'file to save the data of the one proven block to; of a record, its value'))
+        .option('out', textOption('file to save the data of the one proven block to; of a record, its value'))
         .option('data', {
           type: 'string',
           array: true,
-          nargs: 1,
           describe: 'appended file, which must match the blocks; repeat it for each file, in order'
         })
         .option('skip-lines', {
           ...numberOption(
-            'skip-lines',
             { min: 0, max: Number.MAX_SAFE_INTEGER, whole: true },
             'lines, or records, that append skipped at the start'
           ),

@@ -1,0 +1,246 @@
+/** Turns a {@link Syntax} into a command of commander, which splits the command line and formats the help. */
+import { Argument, Command, Option } from 'commander'
+import { named } from './arguments.js'
+import { UsageError } from './usage-error.js'
+import type { CommanderError } from 'commander'
+import type { ArgumentSpec, OptionSpec, Syntax } from './syntax.js'
+
+export type Environment = Readonly<Record<string, string | undefined>>
+
+const HELP_COLUMNS = 100
+/** Separates the values in a variable. The comma before a URL is part of an etcd's address. */
+const LIST_SEPARATOR = /\s+|,(?!https?:)/
+
+/** Thrown in place of printing the help. */
+export class HelpRequested extends Error {}
+
+export class SyntaxCommand<T = object> extends Command {
+  readonly syntax: Syntax<T>
+  /** The name and the required arguments, such as `create <name>`. */
+  readonly #words: string
+
+  constructor (words: string, describe: string, syntax: Syntax<T>) {
+    super(words.split(' ')[0])
+    this.syntax = syntax
+    this.#words = words
+    let help = ''
+    this.description(describe)
+      .enablePositionalOptions()
+      .helpCommand(false)
+      .helpOption('-h, --help', 'show help')
+      .configureHelp({
+        commandUsage: () => `${this.synopsis}${this.isGroup ? ' <command>' : ''} [options]`,
+        subcommandTerm: command => (command as SyntaxCommand).synopsis.replace(/ --.*/, ''),
+        optionDescription: ({ description }) => description,
+        minWidthToWrap: 20
+      })
+      .configureOutput({
+        getOutHelpWidth: () => HELP_COLUMNS,
+        writeOut: text => {
+          help += text
+        },
+        writeErr: () => {}
+      })
+      .exitOverride(err => {
+        throw err.code === 'commander.helpDisplayed' ? new HelpRequested(help.trimEnd()) : this.#explained(err)
+      })
+    for (const [name, spec] of syntax.positionals) {
+      const word = `${name}${spec.array === true ? '...' : ''}`
+      this.addArgument(new Argument(spec.demandOption === true ? `<${word}>` : `[${word}]`, describeSpec(spec)))
+    }
+    this.addFlags(syntax)
+    if (syntax.examples.length > 0) {
+      this.addHelpText('after', () => {
+        const lines = this.examples.map(({ line, about }) => `  # ${about}\n  ${line}`)
+        return `\nExamples:\n${lines.join('\n')}`
+      })
+    }
+  }
+
+  /** The words that lead to this command, such as `catenary stream create`. */
+  get path (): string {
+    return this.parent instanceof SyntaxCommand ? `${this.parent.path} ${this.name()}` : this.name()
+  }
+
+  /** The path and the arguments, such as `catenary stream create <name>`. */
+  get synopsis (): string {
+    return this.path + this.#words.slice(this.name().length)
+  }
+
+  get subcommands (): readonly SyntaxCommand[] {
+    return this.commands as SyntaxCommand[]
+  }
+
+  /** True if the command does nothing without one of its subcommands. */
+  get isGroup (): boolean {
+    return this.commands.length > 0 && this.#words === this.name()
+  }
+
+  get examples (): Syntax['examples'] {
+    return this.syntax.examples.map(({ line, about }) => ({
+      line: line.replace('$0', this.path.split(' ')[0]!),
+      about
+    }))
+  }
+
+  /** Adds options. Commander only collects their texts, which {@link valuesOf} converts. */
+  addFlags ({ flags, conflicting }: Syntax<unknown>, heading = 'Options:'): void {
+    for (const [name, spec] of flags) {
+      const add = (option: Option): void => {
+        this.addOption(option.helpGroup(heading).conflicts((conflicting.get(name) ?? []).map(camelCase)))
+      }
+      if (spec.type === 'boolean') {
+        add(new Option(`--${name}`, describeSpec(spec)))
+        add(new Option(`--no-${name}`, `the opposite of --${name}`).hideHelp(spec.default === false))
+      } else {
+        const names = [spec.alias ?? [], name].flat().map(each => `--${each}`).join(', ')
+        const option = new Option(`${names} <${spec.value ?? 'value'}>`, describeSpec(spec))
+        add(option.argParser((text, before?: string[]) => [...before ?? [], text]))
+      }
+    }
+  }
+
+  /**
+   * Returns the converted values after parsing. Options that precede the command's name count, too.
+   *
+   * Variables aren't left to commander, which only reads `process.env`, and takes any value of a boolean for true.
+   *
+   * @param words - the command line
+   * @throws {UsageError} naming the argument, option or variable
+   */
+  valuesOf<V> (syntax: Syntax<V>, words: readonly string[], env: Environment): V {
+    const values: Record<string, unknown> = {}
+    for (const [index, [name, spec]] of [...syntax.positionals].entries()) {
+      const given = this.processedArgs[index] as string | string[] | undefined
+      values[camelCase(name)] = named(`<${name}>`, () => chosen(spec, given)) ?? spec.default
+    }
+    for (const [name, spec] of syntax.flags) {
+      values[camelCase(name)] = valueOf(name, spec, this.#given(camelCase(name)), words, env)
+    }
+
+    const isSet = (name: string): boolean => values[camelCase(name)] !== undefined
+    const missing = [...syntax.flags].filter(([name, spec]) => spec.demandOption === true && !isSet(name))
+    if (missing.length > 0) {
+      const names = missing.map(([name]) => `--${name}`)
+      const subject = names.length === 1 ? `${names[0]} is` : `${names.slice(0, -1).join(', ')} and ${names.at(-1)} are`
+      throw new UsageError(`${subject} missing: ${this.synopsis}`)
+    }
+    for (const [name, other] of syntax.required) {
+      if (isSet(name) && !isSet(other)) {
+        throw new UsageError(`--${name} requires --${other}`)
+      }
+    }
+
+    return values as V
+  }
+
+  #given (key: string): Array<string | boolean> {
+    const own = this.getOptionValue(key) as string[] | boolean | undefined
+
+    return [this.parent instanceof SyntaxCommand ? this.parent.#given(key) : [], own ?? []].flat()
+  }
+
+  /** Adds the usage to commander's error, and puts it on one line. */
+  #explained (err: CommanderError): Error {
+    const [message, hint] = err.message.replace(/^error: /, '').split('\n') as [string, string?]
+    const quoted = /'(.*)'/.exec(message)?.[1] ?? ''
+    const [flag] = quoted.split(/[ =]/, 1) as [string]
+    const suggestion = hint == null ? '' : `; d${hint.slice(2, -1)}`
+    const excess = this.args.slice(this.registeredArguments.length).join(' ')
+    const unknownCommand = `unknown command ${[...this.path.split(' ').slice(1), this.args[0]].join(' ')}${suggestion}`
+    const messages: Readonly<Record<string, string>> = {
+      'commander.help': `a command is missing: ${this.path} --help lists them`,
+      'commander.unknownCommand': unknownCommand,
+      'commander.unknownOption': this.options.some(({ long }) => long === flag)
+        ? `${flag} takes no value`
+        : `unknown option ${flag}${suggestion}`,
+      'commander.missingArgument': `<${quoted}> is missing: ${this.synopsis}`,
+      'commander.optionMissingArgument': `${flag.replace(/,$/, '')} requires a value`,
+      'commander.excessArguments': this.commands.length > 0 && this.registeredArguments.length === 0
+        ? unknownCommand
+        : `unexpected argument ${excess}: ${this.synopsis}`
+    }
+
+    return new UsageError(messages[err.code] ?? message.replaceAll(/'| <\w+>/g, ''), { cause: err })
+  }
+}
+
+export function camelCase (name: string): string {
+  return name.replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase())
+}
+
+/** Returns the description for the help, with the choices, the default and the variable. */
+export function describeSpec (spec: OptionSpec): string {
+  const { describe, choices, variable, demandOption } = spec
+  const isShown = ['string', 'number'].includes(typeof spec.default) || spec.default === true
+  const byDefault = spec.defaultDescription ?? (isShown ? String(spec.default) : undefined)
+
+  return [
+    describe,
+    ...choices == null ? [] : [`[choices: ${choices.join(', ')}]`],
+    ...byDefault == null || demandOption === true ? [] : [`[default: ${byDefault}]`],
+    ...variable == null ? [] : [`[env: ${variable}]`]
+  ].join(' ')
+}
+
+/** Converts an option's value from the command line, else from its variable, else from its default. */
+function valueOf (
+  name: string,
+  spec: OptionSpec,
+  given: ReadonlyArray<string | boolean>,
+  words: readonly string[],
+  env: Environment
+): unknown {
+  const inVariable = spec.variable == null ? '' : env[spec.variable]?.trim() ?? ''
+  if (given.length === 0 && inVariable !== '') {
+    return named(spec.variable!, () =>
+      spec.type === 'boolean'
+        ? parseBoolean(inVariable)
+        : converted(spec, spec.array === true ? inVariable.split(LIST_SEPARATOR).filter(Boolean) : inVariable))
+  }
+  if (given.length === 0) {
+    const { default: absent, coerce } = spec
+    return absent === undefined || coerce == null
+      ? absent
+      : converted(spec, Array.isArray(absent) ? absent : `${absent as string}`)
+  }
+  if (spec.type === 'boolean') {
+    return given.at(-1)
+  }
+
+  const texts = given as string[]
+  // Commander takes the next word as the value, even if it is another option.
+  if (texts.some(text => /^--[a-z]/.test(text) && words.includes(text))) {
+    throw new UsageError(`--${name} requires a value. To pass one that begins with --, write --${name}=VALUE`)
+  }
+  if (spec.array !== true && texts.length > 1) {
+    throw new UsageError(`--${name} was given ${texts.length} times, and accepts one value`)
+  }
+  if (spec.array !== true && texts[0] === '') {
+    throw new UsageError(`--${name} is empty`)
+  }
+
+  return named(`--${name}`, () => converted(spec, spec.array === true ? texts : texts[0]!))
+}
+
+function converted (spec: OptionSpec, given: string | readonly string[]): unknown {
+  return spec.coerce == null ? chosen(spec, given) : spec.coerce(given as never)
+}
+
+/** Returns the value unchanged. @throws {UsageError} if it isn't one of the choices */
+function chosen<V extends string | readonly string[] | undefined> ({ choices }: ArgumentSpec, given: V): V {
+  const wrong = [given ?? []].flat().find(text => choices?.includes(text as string) === false)
+  if (wrong != null) {
+    throw new UsageError(`invalid value ${wrong as string}: expected ${choices!.join(', ')}`)
+  }
+
+  return given
+}
+
+function parseBoolean (text: string): boolean {
+  if (!/^(true|false|1|0)$/i.test(text)) {
+    throw new UsageError(`invalid value ${text}: expected true or false`)
+  }
+
+  return /^(true|1)$/i.test(text)
+}

@@ -15,7 +15,7 @@ import {
   RECORD_HEADERS_MAX,
   timeOfRecord
 } from '../chain/index.js'
-import { unpack } from './codecs.js'
+import { unpack } from './compression.js'
 import { KAFKA, KafkaError } from './errors.js'
 import type { Content, Frame, Sequence } from '../chain/index.js'
 

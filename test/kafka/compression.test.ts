@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { fromHex, toText } from '../../src/chain/index.js'
-import { unpack, UNPACKED_BYTES_MAX } from '../../src/kafka/codecs.js'
+import { unpack, UNPACKED_BYTES_MAX } from '../../src/kafka/compression.js'
 import { KAFKA } from '../../src/kafka/errors.js'
 import type { KafkaError } from '../../src/kafka/errors.js'
 

@@ -1,7 +1,8 @@
-/** Decodes requests and encodes responses of Kafka's protocol, as `message-table.ts` describes them. */
-import { fromText, toText } from '../chain/index.js'
+/** Decodes requests and encodes responses of Kafka's protocol, as the files in `messages/` declare them. */
+import { fromHex, fromText, toHex, toText } from '../chain/index.js'
 import { ProtocolError } from '../base/errors.js'
-import { MESSAGE_TABLE } from './message-table.js'
+import { hasVersion } from './schema.js'
+import type { Api, Decoded, Encodable, Field, Fields, NamedField, Struct, Wire } from './schema.js'
 
 /** most items in all lists of a request together: two bytes on the wire can become an object in memory */
 export const ITEMS_MAX = 65_536
@@ -10,45 +11,6 @@ const INITIAL_BYTES = 512
 const UUID_BYTES = 16
 const TWO_TO_32 = 2 ** 32
 
-/** A decoded structure, or one to encode. Field names are those of the message table. */
-export type Message = { readonly [field: string]: Value }
-/** `Uint8Array[]` are the parts of records to send, in order. */
-export type Value =
-  | undefined
-  | null
-  | boolean
-  | number
-  | string
-  | Uint8Array
-  | readonly Uint8Array[]
-  | Message
-  | readonly Value[]
-
-/** One kind of request and its response. */
-export interface Api {
-  readonly key: number
-  readonly name: string
-  readonly min: number
-  readonly max: number
-  /** first version with variable-length sizes and tagged fields */
-  readonly flexible: number
-  readonly request: readonly Field[]
-  readonly response: readonly Field[]
-}
-
-type Type = string | { readonly list: Type } | { readonly fields: readonly Field[] }
-
-interface Field {
-  readonly name: string
-  readonly type: Type
-  /** first version in which the field may be null */
-  readonly nullableFrom: number
-  readonly absent: Value
-  /** versions that have the field */
-  readonly min: number
-  readonly max: number
-}
-
 export interface RequestHeader {
   readonly key: number
   readonly version: number
@@ -56,166 +18,100 @@ export interface RequestHeader {
   readonly clientId: string
 }
 
-/** Reads the message table. */
-class TableReader {
-  readonly #text: string
-  #at = 0
-
-  constructor (text: string) {
-    this.#text = text
-  }
-
-  fields (): Field[] {
-    const fields: Field[] = []
-    while (this.#at < this.#text.length && this.#text[this.#at] !== '}') {
-      fields.push(this.#field())
-      this.#match(/ */y)
-    }
-
-    return fields
-  }
-
-  #field (): Field {
-    const name = this.#match(/\w+:/y).slice(0, -1)
-    const type = this.#type()
-    const nullable = this.#match(/\?\d*|/y)
-    const absent = this.#match(/=[-\w]+|/y).slice(1)
-    const [, min = '0', plus = '', max = min] = /^@(\d+)(\+|-)?(\d+)?$/.exec(this.#match(/@[\d+-]+|/y)) ??
-      [undefined, '0', '+']
-
-    return {
-      name,
-      type,
-      nullableFrom: nullable === '' ? Infinity : Number(nullable.slice(1)),
-      absent: absent === '' ? undefined : absent === 'true' ? true : Number(absent),
-      min: Number(min),
-      max: plus === '+' ? Infinity : Number(max)
-    }
-  }
-
-  #type (): Type {
-    if (this.#match(/\[|/y) !== '') {
-      const list = this.#type()
-      this.#match(/\]/y)
-      return { list }
-    }
-    if (this.#match(/\{|/y) !== '') {
-      const fields = this.fields()
-      this.#match(/\}/y)
-      return { fields }
-    }
-
-    return this.#match(/\w+/y)
-  }
-
-  #match (pattern: RegExp): string {
-    pattern.lastIndex = this.#at
-    const found = pattern.exec(this.#text)
-    if (found == null) {
-      throw new ProtocolError(
-        `The message table has no ${pattern.source} at ${this.#text.slice(this.#at, this.#at + 40)}`
-      )
-    }
-    this.#at = pattern.lastIndex
-
-    return found[0]
-  }
-}
-
-/** all requests that the gateway knows, by key */
-export const APIS: ReadonlyMap<number, Api> = new Map(
-  MESSAGE_TABLE.trim().replaceAll('\n  ', ' ').split(/\n(?=\d)/).map(text => {
-    const [head = '', request = '', response = ''] = text.split(/\n[<>] /)
-    const [key, name = '', versions = '', flexible] = head.split(' ')
-    const [min, max] = versions.split('-')
-
-    return [Number(key), {
-      key: Number(key),
-      name,
-      min: Number(min),
-      max: Number(max),
-      flexible: flexible === '-' ? Infinity : Number(flexible),
-      request: new TableReader(request).fields(),
-      response: new TableReader(response).fields()
-    }]
-  })
-)
-
 /** Reads a request's header. @throws {ProtocolError} if it is cut off */
 export function decodeHeader (bytes: Uint8Array): RequestHeader {
-  const reader = new Reader(bytes, false)
+  const reader = new Reader(bytes)
 
   return { key: reader.int(2), version: reader.int(2), correlation: reader.int(4), clientId: reader.text(true) ?? '' }
 }
 
-/** Reads a request's fields. Byte fields alias the input. @throws {ProtocolError} if it is malformed */
-export function decodeRequest (api: Api, version: number, bytes: Uint8Array): Message {
-  const reader = new Reader(bytes, false)
+/**
+ * Reads a request's fields. Byte fields alias the input. Unknown tagged fields are skipped.
+ *
+ * @throws {ProtocolError} if it is malformed
+ */
+export function decodeRequest<Request extends Fields> (
+  api: Api<string, Request>,
+  version: number,
+  bytes: Uint8Array
+): Decoded<Request> {
+  const reader = new Reader(bytes)
   reader.int(8)
   reader.text(true)
-  reader.isFlexible = version >= api.flexible
-  reader.skipTags()
+  reader.isFlexible = hasVersion(api.flexible, version)
+  reader.tags([], version, {})
 
-  return reader.structure(api.request, version)
+  // the reader follows the same declaration from which this type is derived
+  return reader.structure(api.request, version) as Decoded<Request>
 }
 
 /**
  * Encodes a response with its length. Returns the parts to send in order, of which those with records aren't copied,
  * and the error codes in it.
+ *
+ * @throws {TypeError} if the response has a field that the API doesn't declare, or a value of the wrong type
  */
-export function encodeResponse (
-  api: Api,
+export function encodeResponse<Response extends Fields> (
+  api: Api<string, Fields, Response>,
   version: number,
   correlation: number,
-  response: Message
+  response: NoInfer<Encodable<Response>>
 ): { readonly parts: readonly Uint8Array[], readonly errors: readonly number[] } {
-  const isFlexible = version >= api.flexible
-  const writer = new Writer(isFlexible)
+  const isFlexible = hasVersion(api.flexible, version)
+  const writer = new Writer(api.name, version, isFlexible)
   writer.int(0, 4)
   writer.int(correlation, 4)
   if (isFlexible && api.name !== 'ApiVersions') {
     writer.varint(0) // clients read this response before they know the server's versions
   }
-  writer.structure(api.response, version, response)
+  writer.structure(api.response, response)
 
   return { parts: writer.finish(), errors: writer.errors }
 }
 
+type Message = Record<string, unknown>
+
 class Reader {
-  isFlexible: boolean
+  isFlexible = false
   readonly #bytes: Uint8Array
   readonly #view: DataView
   #at = 0
   #items = 0
 
-  constructor (bytes: Uint8Array, isFlexible: boolean) {
+  constructor (bytes: Uint8Array) {
     this.#bytes = bytes
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-    this.isFlexible = isFlexible
   }
 
-  structure (fields: readonly Field[], version: number): Message {
-    const message: Record<string, Value> = {}
-    for (const { name, type, nullableFrom, absent, min, max } of fields) {
-      if (version >= min && version <= max) {
-        const value = this.#value(type, version, version >= nullableFrom)
-        if (name !== '_') {
-          message[name] = value
-        }
-      } else if (name !== '_') {
-        message[name] = absent ?? defaultOf(type, nullableFrom < Infinity)
-      }
+  structure ({ untagged, tagged }: Struct, version: number): Message {
+    const message: Message = {}
+    for (const field of untagged) {
+      message[field.name] = hasVersion(field.versions, version)
+        ? this.#value(field.wire, version, hasVersion(field.nullable, version))
+        : absentValue(field)
     }
-    this.skipTags()
+    for (const field of tagged) {
+      message[field.name] = absentValue(field)
+    }
+    this.tags(tagged, version, message)
 
     return message
   }
 
-  skipTags (): void {
-    if (this.isFlexible) {
-      for (let left = this.#varint(); left > 0; left--) {
-        this.#varint()
-        this.#take(this.#varint())
+  /** Reads the tagged fields at the end of a structure into its message. */
+  tags (known: Struct['tagged'], version: number, message: Message): void {
+    for (let left = this.isFlexible ? this.#varint() : 0; left > 0; left--) {
+      const tag = this.#varint()
+      const size = this.#varint()
+      const field = known.find(field => field.tag === tag && hasVersion(field.versions, version))
+      if (field == null) {
+        this.#take(size)
+        continue
+      }
+      const end = this.#at + size
+      message[field.name] = this.#value(field.wire, version, hasVersion(field.nullable, version))
+      if (this.#at !== end) {
+        throw new ProtocolError(`The tagged field ${field.name} of a request does not have its size of ${size} bytes`)
       }
     }
   }
@@ -242,28 +138,29 @@ class Reader {
     return length === -1 && nullable ? null : toText(this.#take(length))
   }
 
-  #value (type: Type, version: number, nullable: boolean): Value {
-    if (typeof type !== 'string') {
-      return 'list' in type ? this.#list(type.list, version, nullable) : this.structure(type.fields, version)
-    }
-    switch (type) {
-      case 'b':
+  #value (wire: Wire, version: number, nullable: boolean): unknown {
+    switch (wire.kind) {
+      case 'int':
+        return this.int(wire.bytes)
+      case 'bool':
         return this.int(1) !== 0
-      case 's':
+      case 'string':
         return this.text(nullable)
-      case 'u':
-        return Buffer.from(this.#take(UUID_BYTES)).toString('hex')
-      case 'B':
-      case 'R': {
+      case 'uuid':
+        return toHex(this.#take(UUID_BYTES))
+      case 'bytes':
+      case 'records': {
         const length = this.#length(4)
         return length === -1 && nullable ? null : this.#take(length)
       }
-      default:
-        return this.int(Number(type.slice(1)) / 8)
+      case 'array':
+        return this.#array(wire.item, version, nullable)
+      case 'struct':
+        return this.structure(wire, version)
     }
   }
 
-  #list (type: Type, version: number, nullable: boolean): readonly Value[] | null {
+  #array (item: Wire, version: number, nullable: boolean): unknown[] | null {
     const length = this.#length(4)
     if (length === -1 && nullable) {
       return null
@@ -273,7 +170,7 @@ class Reader {
       throw new ProtocolError(`A request has a list of ${length} items at byte ${this.#at} of ${this.#bytes.length}`)
     }
 
-    return Array.from({ length }, () => this.#value(type, version, false))
+    return Array.from({ length }, () => this.#value(item, version, false))
   }
 
   /** Reads a length, -1 for null. Flexible versions have the length plus one as a varint. */
@@ -307,33 +204,34 @@ class Reader {
 
 class Writer {
   readonly errors: number[] = []
+  readonly #api: string
+  readonly #version: number
   readonly #isFlexible: boolean
   readonly #parts: Uint8Array[] = []
   #buffer = Buffer.allocUnsafe(INITIAL_BYTES)
   #at = 0
   #partBytes = 0
 
-  constructor (isFlexible: boolean) {
+  constructor (api: string, version: number, isFlexible: boolean) {
+    this.#api = api
+    this.#version = version
     this.#isFlexible = isFlexible
   }
 
-  structure (fields: readonly Field[], version: number, message: Message): void {
-    for (const { name, type, nullableFrom, absent, min, max } of fields) {
-      if (version >= min && version <= max) {
-        const given = name === '_' ? undefined : message[name]
-        const isNullable = version >= nullableFrom
-        if (name === 'error' && given != null && given !== 0) {
-          this.errors.push(given as number)
-        }
-        this.#value(
-          type,
-          version,
-          (given === null && !isNullable ? undefined : given) ?? absent ?? defaultOf(type, isNullable)
-        )
+  structure ({ fields, untagged, tagged }: Struct, message: Readonly<Message>): void {
+    // the compiler misses a misspelled field in an object that is spread, or returned by a callback
+    for (const name in message) {
+      if (!Object.hasOwn(fields, name)) {
+        throw new TypeError(`A ${this.#api} response has the field ${name}, which is not declared there`)
+      }
+    }
+    for (const field of untagged) {
+      if (hasVersion(field.versions, this.#version)) {
+        this.#field(field, message[field.name])
       }
     }
     if (this.#isFlexible) {
-      this.varint(0)
+      this.#tags(tagged, message)
     }
   }
 
@@ -360,49 +258,72 @@ class Writer {
   /** Returns all parts, after writing their length into the first four bytes. */
   finish (): Uint8Array[] {
     this.#endPart()
-    const [first] = this.#parts as [Buffer]
-    first.writeInt32BE(this.#partBytes - 4, 0)
+    const { buffer, byteOffset } = this.#parts[0]!
+    new DataView(buffer, byteOffset).setInt32(0, this.#partBytes - 4)
 
     return this.#parts
   }
 
-  #value (type: Type, version: number, value: Value): void {
-    if (typeof type !== 'string') {
-      if ('fields' in type) {
-        this.structure(type.fields, version, value as Message)
-        return
-      }
-      const list = value as readonly Value[] | null
-      this.#length(list?.length ?? -1, 4)
-      list?.forEach(item => {
-        this.#value(type.list, version, item)
-      })
-      return
-    }
-    switch (type) {
-      case 'b':
-        this.int(value === true ? 1 : 0, 1)
-        break
-      case 's':
-        this.#sized(value == null ? null : [fromText(value as string)], 2)
-        break
-      case 'u':
-        this.#copy(Buffer.from((value as string).padEnd(2 * UUID_BYTES, '0'), 'hex'))
-        break
-      case 'B':
-        this.#sized(value == null ? null : [value as Uint8Array], 4)
-        break
-      case 'R':
-        this.#sized(value as readonly Uint8Array[] | null, 4)
-        break
-      default:
-        this.int(value as number, Number(type.slice(1)) / 8)
+  /** Writes the tagged fields that are set, each after its tag and its size. */
+  #tags (tagged: Struct['tagged'], message: Readonly<Message>): void {
+    const set = tagged.filter(({ name, versions }) => message[name] != null && hasVersion(versions, this.#version))
+    this.varint(set.length)
+    for (const field of set) {
+      const writer = new Writer(this.#api, this.#version, true)
+      writer.#field(field, message[field.name])
+      writer.#endPart()
+      this.varint(field.tag)
+      this.varint(writer.#partBytes)
+      this.#append(writer.#parts)
+      this.errors.push(...writer.errors)
     }
   }
 
-  #sized (pieces: readonly Uint8Array[] | null, size: number): void {
-    this.#length(pieces?.reduce((sum, { length }) => sum + length, 0) ?? -1, size)
-    for (const piece of pieces ?? []) {
+  #field ({ name, wire, nullable, default: absent }: NamedField, given: unknown): void {
+    const value = given ?? absent
+    if (value == null && hasVersion(nullable, this.#version)) {
+      this.#length(-1, wire.kind === 'string' ? 2 : 4)
+      return
+    }
+    if (name === 'errorCode' && typeof value === 'number' && value !== 0) {
+      this.errors.push(value)
+    }
+    this.#value(name, wire, value ?? (wire.kind === 'records' ? [] : wire.kind === 'struct' ? {} : emptyValue(wire)))
+  }
+
+  #value (name: string, wire: Wire, value: unknown): void {
+    if (wire.kind === 'int' && typeof value === 'number') {
+      this.int(value, wire.bytes)
+    } else if (wire.kind === 'bool' && typeof value === 'boolean') {
+      this.int(value ? 1 : 0, 1)
+    } else if (wire.kind === 'string' && typeof value === 'string') {
+      this.#sized([fromText(value)], 2)
+    } else if (wire.kind === 'uuid' && typeof value === 'string') {
+      this.#copy(fromHex(value.padEnd(2 * UUID_BYTES, '0')))
+    } else if (wire.kind === 'bytes' && value instanceof Uint8Array) {
+      this.#sized([value], 4)
+    } else if (wire.kind === 'records' && Array.isArray(value)) {
+      this.#sized(value, 4)
+    } else if (wire.kind === 'array' && Array.isArray(value)) {
+      this.#length(value.length, 4)
+      for (const item of value) {
+        this.#value(name, wire.item, item)
+      }
+    } else if (wire.kind === 'struct' && isMessage(value)) {
+      this.structure(wire, value)
+    } else {
+      throw new TypeError(`The field ${name} of a ${this.#api} response has a value that is not of type ${wire.kind}`)
+    }
+  }
+
+  #sized (pieces: readonly Uint8Array[], size: number): void {
+    this.#length(pieces.reduce((sum, { length }) => sum + length, 0), size)
+    this.#append(pieces)
+  }
+
+  /** Copies small pieces, and sends large ones as parts of their own. */
+  #append (pieces: readonly Uint8Array[]): void {
+    for (const piece of pieces) {
       if (piece.length < INITIAL_BYTES) {
         this.#copy(piece)
       } else {
@@ -445,21 +366,30 @@ class Writer {
   }
 }
 
-function defaultOf (type: Type, isNullable: boolean): Value {
-  if (isNullable) {
-    return null
-  }
-  if (typeof type !== 'string') {
-    return 'list' in type ? [] : {}
-  }
+function isMessage (value: unknown): value is Message {
+  return typeof value === 'object' && value != null
+}
 
-  return type === 'b'
-    ? false
-    : type === 's' || type === 'u'
-    ? ''
-    : type === 'B'
-    ? new Uint8Array(0)
-    : type === 'R'
-    ? []
-    : 0
+/** Returns the value of a field that a request doesn't have. */
+function absentValue ({ wire, nullable, default: absent }: Field): unknown {
+  return absent ?? (nullable.min < Infinity ? null : emptyValue(wire))
+}
+
+function emptyValue (wire: Wire): unknown {
+  switch (wire.kind) {
+    case 'int':
+      return 0
+    case 'bool':
+      return false
+    case 'string':
+    case 'uuid':
+      return ''
+    case 'bytes':
+    case 'records':
+      return new Uint8Array(0)
+    case 'array':
+      return []
+    case 'struct':
+      return Object.fromEntries(Object.entries(wire.fields).map(([name, field]) => [name, absentValue(field)]))
+  }
 }

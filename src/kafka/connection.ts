@@ -2,16 +2,20 @@
 import { once } from 'node:events'
 import { onAbort, unlessAborted } from '../base/abort.js'
 import { ProtocolError } from '../base/errors.js'
-import { APIS, decodeHeader, decodeRequest, encodeResponse } from './codec.js'
+import { APIS } from './apis.js'
+import { decodeHeader, decodeRequest, encodeResponse } from './codec.js'
 import { KAFKA } from './errors.js'
+import { ApiVersionsApi } from './messages/api-versions.js'
 import { ReceivedBytes } from './received-bytes.js'
+import { hasVersion } from './schema.js'
 import type { Socket } from 'node:net'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
-import type { Api, Message, RequestHeader } from './codec.js'
+import type { ApiName, ApiOf, RequestOf, ResponseOf } from './apis.js'
+import type { RequestHeader } from './codec.js'
 import type { RequestBudget } from './request-budget.js'
 import type { RequestMemory } from './request-memory.js'
-import type { Handler, Session } from './session.js'
+import type { Handlers, Session } from './session.js'
 
 /** a port scan's first bytes look like the length of a gigabyte */
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
@@ -40,7 +44,7 @@ const LAST_RESPONSES_MS = 500
 const LENGTH_BYTES = 4
 const HEADER_BYTES_MIN = 10
 /** processed as they arrive; of all other requests, only one is processed at a time */
-const CONCURRENT = ['Produce', 'Heartbeat']
+const CONCURRENT: readonly ApiName[] = ['Produce', 'Heartbeat']
 
 export interface ConnectionOptions {
   readonly socket: Socket
@@ -48,9 +52,9 @@ export interface ConnectionOptions {
   readonly isPrivate: boolean
   /** peer id of clients that don't log in */
   readonly peer: string
-  readonly handlers: ReadonlyMap<string, Handler>
-  /** returns how long the client has to wait for its quota before this request is processed, in ms */
-  readonly delayMs: (api: string, request: Message, session: Session) => number
+  readonly handlers: Partial<Handlers>
+  /** By API: returns how long the client has to wait for its quota before this request is processed, in ms. */
+  readonly delaysMs: { readonly [Name in ApiName]?: (request: RequestOf<Name>, session: Session) => number }
   /** returns true if the peer has any permission */
   readonly hasAnyRight: (peer: string) => boolean
   readonly memory: RequestMemory
@@ -252,30 +256,30 @@ export class Connection {
     this.#receive()
   }
 
-  /** Processes a request, unless its client has to wait for its quota: then it stays where it is. */
+  /** Passes the next request to the handler of its API. */
   #handle (size: number): void {
-    const { socket, listener, isPrivate, handlers, delayMs } = this.#options
     const bytes = this.#received.peek(size).subarray(LENGTH_BYTES, size)
     const header = decodeHeader(bytes)
     const api = APIS.get(header.key)
-    const handler = api == null ? undefined : handlers.get(api.name)
-    if (api?.name === 'ApiVersions' && header.version > api.max) {
+    if (api?.name === 'ApiVersions' && header.version > api.versions.max) {
+      const response = { errorCode: KAFKA.unsupportedVersion, apiKeys: versionsOf(this.#options.handlers) }
       this.#received.remove(size)
-      this.#send(
-        api,
-        { ...header, version: 0 },
-        Promise.resolve({ error: KAFKA.unsupportedVersion, apis: versionsOf(handlers) }),
-        size
-      )
-      return
+      this.#send<'ApiVersions'>(ApiVersionsApi, { ...header, version: 0 }, Promise.resolve(response), size)
+    } else if (api != null && hasVersion(api.versions, header.version)) {
+      this.#process(api, header, bytes)
+    } else {
+      throw unsupported(header)
     }
-    if (api == null || handler == null || header.version < api.min || header.version > api.max) {
-      throw new ProtocolError(
-        `Client ${header.clientId} sent request ${
-          api?.name ?? header.key
-        } version ${header.version}, which is not supported`
-      )
+  }
+
+  /** Processes a request, unless its client has to wait for its quota: then it stays where it is. */
+  #process<Name extends ApiName> (api: ApiOf<Name>, header: RequestHeader, bytes: Uint8Array): void {
+    const { socket, listener, isPrivate, handlers, delaysMs } = this.#options
+    const handler = handlers[api.name]
+    if (handler == null) {
+      throw unsupported(header)
     }
+    const size = LENGTH_BYTES + bytes.length
     const request = decodeRequest(api, header.version, bytes)
     const number = this.#requests + 1
     const session: Session = {
@@ -294,7 +298,7 @@ export class Connection {
         this.#interrupt = call
       }
     }
-    const waitMs = delayMs(api.name, request, session)
+    const waitMs = delaysMs[api.name]?.(request, session) ?? 0
     if (this.#waits(waitMs)) {
       this.#throttleMs += waitMs
       return
@@ -310,18 +314,18 @@ export class Connection {
       this.#stopTimer()
       socket.setTimeout(IDLE_MS)
     }
-    const run = async (): Promise<Message | undefined> => {
+    const run = async (): Promise<ResponseOf<Name> | undefined> => {
       const response = await handler(request, session)
-      return response == null || throttleMs === 0 ? response : { ...response, throttleMs }
+      return response == null || throttleMs === 0 ? response : { ...response, throttleTimeMs: throttleMs }
     }
     // a response is made only when the ones before were taken, so that a slow client costs no memory
     this.#send(api, header, CONCURRENT.includes(api.name) ? run() : this.#sent.then(run), size)
   }
 
-  #send (
-    api: Api,
+  #send<Name extends ApiName> (
+    api: ApiOf<Name>,
     { version, correlation }: RequestHeader,
-    response: Promise<Message | undefined>,
+    response: Promise<ResponseOf<Name> | undefined>,
     size: number
   ): void {
     const { budget, onResponse } = this.#options
@@ -376,10 +380,15 @@ export class Connection {
   }
 }
 
-/** Returns the requests that are served, with their versions. */
-export function versionsOf (
-  handlers: ReadonlyMap<string, Handler>
-): Array<{ readonly key: number, readonly min: number, readonly max: number }> {
-  return [...APIS.values()].filter(({ name }) => handlers.has(name)).map(({ key, min, max }) => ({ key, min, max }))
-    .sort((a, b) => a.key - b.key)
+/** Returns the APIs that are served, with their versions. */
+export function versionsOf (handlers: Partial<Handlers>): ResponseOf<'ApiVersions'>['apiKeys'] {
+  return [...APIS.values()].filter(({ name }) => name in handlers).sort((a, b) => a.key - b.key).map(
+    ({ key, versions }) => ({ apiKey: key, minVersion: versions.min, maxVersion: versions.max })
+  )
+}
+
+function unsupported ({ key, version, clientId }: RequestHeader): ProtocolError {
+  const name = APIS.get(key)?.name ?? key
+
+  return new ProtocolError(`Client ${clientId} sent request ${name} version ${version}, which is not supported`)
 }

@@ -7,19 +7,19 @@ export function distinct<T> (items: readonly T[], keyOf: (item: T) => string): T
   return items.filter(item => seen.size < seen.add(keyOf(item)).size)
 }
 
-/** Returns the topics with only the first mention of each partition. */
-export function distinctPartitions<P extends number | { readonly partition: number }> (
-  topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly P[] }>
-): Array<{ readonly name: string, readonly partitions: readonly P[] }> {
+/**
+ * Returns a filter for the partitions of one request. Given a topic and some of its partitions, the filter returns
+ * those that the request hasn't mentioned before.
+ */
+export function distinctPartitions<P> (
+  indexOf: (partition: P) => number
+): (topic: string, partitions: readonly P[]) => P[] {
   const seenByTopic = new Map<string, Set<number>>()
 
-  return topics.map(({ name, partitions }) => {
-    const seen = seenByTopic.get(name) ?? new Set()
-    seenByTopic.set(name, seen)
+  return (topic, partitions) => {
+    const seen = seenByTopic.get(topic) ?? new Set()
+    seenByTopic.set(topic, seen)
 
-    return {
-      name,
-      partitions: partitions.filter(one => seen.size < seen.add(typeof one === 'number' ? one : one.partition).size)
-    }
-  })
+    return partitions.filter(partition => seen.size < seen.add(indexOf(partition)).size)
+  }
 }

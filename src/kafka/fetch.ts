@@ -14,9 +14,10 @@ import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Counter } from '../base/meter.js'
 import type { Content, Frame, Height, StreamId } from '../chain/index.js'
 import type { NamedStream } from '../cluster/catalog.js'
-import type { Message } from './codec.js'
+import type { RequestOf, ResponseOf } from './apis.js'
 import type { NodeWatch } from './node-watch.js'
 import type { GatewayRuntime } from './runtime.js'
+import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
 
 /** most bytes of records in a response, besides a first batch that is larger */
@@ -35,27 +36,10 @@ type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'segments'
   readonly services: Pick<GatewayRuntime['services'], 'read'>
 }
 
-interface FetchRequest {
-  readonly maxWaitMs: number
-  readonly minBytes: number
-  readonly maxBytes: number
-  readonly topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly FetchPartition[] }>
-}
-
-interface FetchPartition {
-  readonly partition: number
-  readonly offset: number
-  readonly maxBytes: number
-}
-
-interface ListRequest {
-  readonly topics: ReadonlyArray<
-    {
-      readonly name: string,
-      readonly partitions: ReadonlyArray<{ readonly partition: number, readonly timestamp: number }>
-    }
-  >
-}
+type FetchPartition = ItemOf<ItemOf<RequestOf<'Fetch'>['topics']>['partitions']>
+type FetchedPartition = ItemOf<ItemOf<ResponseOf<'Fetch'>['responses']>['partitions']>
+type ListPartition = ItemOf<ItemOf<RequestOf<'ListOffsets'>['topics']>['partitions']>
+type ListedPartition = ItemOf<ItemOf<ResponseOf<'ListOffsets'>['topics']>['partitions']>
 
 interface Found {
   readonly error?: number
@@ -68,9 +52,9 @@ interface Found {
 const NOTHING: Found = { end: -1, batches: [], bytes: 0 }
 
 export class Fetch {
-  readonly handlers: Handlers = {
-    Fetch: async (request, session) => await this.#fetch(request as unknown as FetchRequest, session),
-    ListOffsets: async (request, session) => await this.#list(request as unknown as ListRequest, session)
+  readonly handlers: Handlers<'Fetch' | 'ListOffsets'> = {
+    Fetch: async (request, session) => await this.#fetch(request, session),
+    ListOffsets: async (request, session) => await this.#list(request, session)
   }
 
   readonly #runtime: Runtime
@@ -102,11 +86,17 @@ export class Fetch {
     this.#cacheBytes = 0
   }
 
-  async #fetch ({ maxWaitMs, minBytes, maxBytes, ...request }: FetchRequest, session: Session): Promise<Message> {
+  async #fetch (request: RequestOf<'Fetch'>, session: Session): Promise<ResponseOf<'Fetch'>> {
+    const { maxWaitMs, minBytes, maxBytes } = request
     const { clock, shards, catalog, access } = this.#runtime
-    const topics = distinctPartitions(request.topics)
-    const asked = topics.flatMap(({ name, partitions }) =>
-      partitions.map(partition => ({ ...partition, named: partitionOf(catalog, name, partition.partition) }))
+    const unseen = distinctPartitions<FetchPartition>(({ partition }) => partition)
+    const topics = request.topics.map(({ topic, partitions }) => ({ topic, partitions: unseen(topic, partitions) }))
+    const asked = topics.flatMap(({ topic, partitions }) =>
+      partitions.map(({ partition, fetchOffset, partitionMaxBytes }) => ({
+        named: partitionOf(catalog, topic, partition),
+        offset: fetchOffset,
+        maxBytes: partitionMaxBytes
+      }))
     )
     const found = new Map<object, Found>()
     const startedMs = clock.nowMs()
@@ -156,12 +146,19 @@ export class Fetch {
 
     let next = 0
     return {
-      throttleMs: Math.ceil(Math.min(quotaMs, clock.nowMs() - startedMs)),
-      topics: topics.map(({ name, partitions }) => ({
-        name,
-        partitions: partitions.map(({ partition }) => {
+      throttleTimeMs: Math.ceil(Math.min(quotaMs, clock.nowMs() - startedMs)),
+      responses: topics.map(({ topic, partitions }) => ({
+        topic,
+        partitions: partitions.map(({ partition }): FetchedPartition => {
           const { error, end, start, batches } = found.get(asked[next++]!)!
-          return { partition, error, end, stableEnd: end, start, records: batches }
+          return {
+            partitionIndex: partition,
+            errorCode: error,
+            highWatermark: end,
+            lastStableOffset: end,
+            logStartOffset: start,
+            records: batches
+          }
         })
       }))
     }
@@ -207,7 +204,7 @@ export class Fetch {
   }
 
   async #partition (
-    { named, offset }: FetchPartition & { readonly named: NamedStream | undefined },
+    { named, offset }: { readonly named: NamedStream | undefined, readonly offset: Height },
     { bytesMax, isFirst, session }: { readonly bytesMax: number, readonly isFirst: boolean, readonly session: Session }
   ): Promise<Found> {
     try {
@@ -390,23 +387,22 @@ export class Fetch {
     return batches
   }
 
-  async #list ({ topics }: ListRequest, session: Session): Promise<Message> {
+  async #list ({ topics }: RequestOf<'ListOffsets'>, session: Session): Promise<ResponseOf<'ListOffsets'>> {
+    const unseen = distinctPartitions<ListPartition>(({ partitionIndex }) => partitionIndex)
+    const list = async (topic: string, { partitionIndex, timestamp }: ListPartition): Promise<ListedPartition> => {
+      try {
+        const named = partitionOf(this.#runtime.catalog, topic, partitionIndex)
+        return { partitionIndex, ...await this.#offsetAt(named, timestamp, session) }
+      } catch (err) {
+        return { partitionIndex, errorCode: readCode(err) }
+      }
+    }
+
     return {
-      topics: await Promise.all(
-        distinctPartitions(topics).map(async ({ name, partitions }) => ({
-          name,
-          partitions: await Promise.all(partitions.map(async ({ partition, timestamp }) => {
-            try {
-              return {
-                partition,
-                ...await this.#offsetAt(partitionOf(this.#runtime.catalog, name, partition), timestamp, session)
-              }
-            } catch (err) {
-              return { partition, error: readCode(err) }
-            }
-          }))
-        }))
-      )
+      topics: await Promise.all(topics.map(async ({ name, partitions }) => ({
+        name,
+        partitions: await Promise.all(unseen(name, partitions).map(async partition => await list(name, partition)))
+      })))
     }
   }
 

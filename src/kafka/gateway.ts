@@ -22,7 +22,7 @@ import type { Logger } from '../base/log.js'
 import type { CertificateFiles } from './certificate-files.js'
 import type { Listener } from './listener.js'
 import type { GatewayRuntime } from './runtime.js'
-import type { Handler } from './session.js'
+import type { Handlers } from './session.js'
 
 /** beyond this, new connections are closed: a client has one to each node, and one to its group's coordinator */
 export const CONNECTIONS_MAX = 4_000
@@ -68,7 +68,7 @@ export class KafkaGateway {
   readonly #connections = new Set<Connection>()
   /** the newest connections that had no permission when they were opened, the oldest first */
   readonly #strangers = new FairBoundedSet<Connection>(STRANGERS_MAX, 'newest')
-  readonly #handlers: ReadonlyMap<string, Handler>
+  readonly #handlers: Handlers
   readonly #produce: Produce
   readonly #groups: Groups
   readonly #nodes: NodeWatch
@@ -115,15 +115,15 @@ export class KafkaGateway {
     runtime.events.on('erasure:due', () => {
       fetch.clearCache()
     })
-    this.#handlers = new Map(Object.entries({
+    this.#handlers = {
       ...metadata.handlers,
       ...this.#produce.handlers,
       ...fetch.handlers,
       ...this.#groups.handlers,
       ...topicAdmin.handlers,
       ...new Login(runtime).handlers,
-      ApiVersions: () => ({ apis: versionsOf(this.#handlers) })
-    }))
+      ApiVersions: () => ({ apiKeys: versionsOf(this.#handlers) })
+    }
 
     meter.gauge('catenary_kafka_connections', 'Connections of Kafka clients', () => this.#connections.size)
     meter.total('catenary_kafka_requests_total', 'Requests of Kafka clients, by kind', () => this.#requests, 'api')
@@ -184,7 +184,7 @@ export class KafkaGateway {
       isPrivate,
       peer: ANONYMOUS,
       handlers: this.#handlers,
-      delayMs: (api, request, session) => api === 'Produce' ? this.#produce.delayMs(request, session) : 0,
+      delaysMs: { Produce: (request, session) => this.#produce.delayMs(request, session) },
       hasAnyRight: peer => access.may(peer, 'describe'),
       memory: this.#memory,
       budget: this.#budget,

@@ -6,7 +6,7 @@ import { concat, fromBase64Url, fromText, idToHash, isPeerId } from '../chain/in
 import { RateLimiter } from '../base/rate-limiter.js'
 import { KAFKA } from './errors.js'
 import type { Signer, StreamId, VerifySignature } from '../chain/index.js'
-import type { Message } from './codec.js'
+import type { RequestOf, ResponseOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { Handlers, Session } from './session.js'
 
@@ -55,10 +55,9 @@ function signedBytes (cluster: StreamId, until: number): Uint8Array {
 }
 
 export class Login {
-  readonly handlers: Handlers = {
-    SaslHandshake: (request, session) => this.#handshake(request as { readonly mechanism: string }, session),
-    SaslAuthenticate: async (request, session) =>
-      await this.#authenticate(request as { readonly authBytes: Uint8Array }, session)
+  readonly handlers: Handlers<'SaslHandshake' | 'SaslAuthenticate'> = {
+    SaslHandshake: (request, session) => this.#handshake(request, session),
+    SaslAuthenticate: async (request, session) => await this.#authenticate(request, session)
   }
 
   readonly #runtime: Pick<GatewayRuntime, 'cluster' | 'verify' | 'clock' | 'logger'>
@@ -69,7 +68,10 @@ export class Login {
     this.#attempts = new RateLimiter({ clock: runtime.clock, perSecond: ATTEMPTS_PER_SECOND, most: ATTEMPTS - 1 })
   }
 
-  #handshake ({ mechanism }: { readonly mechanism: string }, { isPrivate, host, version }: Session): Message {
+  #handshake (
+    { mechanism }: RequestOf<'SaslHandshake'>,
+    { isPrivate, host, version }: Session
+  ): ResponseOf<'SaslHandshake'> {
     if (!isPrivate) {
       this.#runtime.logger('kafka').error(
         'a Kafka client at %s wants to log in without TLS, which would disclose its password. Set a certificate for the listener',
@@ -79,13 +81,16 @@ export class Login {
     // in version 0, the password follows without a header
     const isPossible = isPrivate && mechanism === MECHANISM && version > 0
 
-    return { error: isPossible ? KAFKA.none : KAFKA.unsupportedSaslMechanism, mechanisms: isPrivate ? [MECHANISM] : [] }
+    return {
+      errorCode: isPossible ? KAFKA.none : KAFKA.unsupportedSaslMechanism,
+      mechanisms: isPrivate ? [MECHANISM] : []
+    }
   }
 
   async #authenticate (
-    { authBytes }: { readonly authBytes: Uint8Array },
+    { authBytes }: RequestOf<'SaslAuthenticate'>,
     { isPrivate, host, logIn, signal }: Session
-  ): Promise<Message> {
+  ): Promise<ResponseOf<'SaslAuthenticate'>> {
     const { cluster, verify, clock } = this.#runtime
     const [, user = '', password = ''] = Buffer.from(authBytes).toString().split('\0')
     const mayTry = this.#attempts.backInMs(host) === 0
@@ -95,14 +100,14 @@ export class Login {
       : undefined
     if (leftMs == null) {
       await clock.delay(WRONG_MS, signal)
-      const message = mayTry
+      const errorMessage = mayTry
         ? 'The user name or password is wrong, or has expired. catenary kafka login prints new ones'
         : 'There were too many wrong passwords from this address. Try again in a minute'
-      return { error: KAFKA.saslAuthenticationFailed, message }
+      return { errorCode: KAFKA.saslAuthenticationFailed, errorMessage }
     }
     this.#attempts.use(host, -1)
     logIn(user, leftMs)
 
-    return { lifetimeMs: Math.floor(leftMs) }
+    return { sessionLifetimeMs: Math.floor(leftMs) }
   }
 }

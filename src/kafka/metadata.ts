@@ -5,8 +5,9 @@ import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'
 import { splitAddress } from './listener.js'
 import { isTopicName, partitionName, partitionsOf, topicId, topicNames, topicsById } from './topics.js'
-import type { Message } from './codec.js'
+import type { RequestOf, ResponseOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
+import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
 import type { NamedStream } from '../cluster/catalog.js'
 
@@ -40,14 +41,12 @@ export interface MetadataOptions {
   readonly create: (topic: string, session: Session) => Promise<unknown>
 }
 
-interface MetadataRequest {
-  readonly topics: ReadonlyArray<{ readonly id: string, readonly name: string | null }> | null
-  readonly mayCreate: boolean
-}
+type Broker = Required<ItemOf<ResponseOf<'Metadata'>['brokers']>>
+type TopicResponse = ItemOf<ResponseOf<'Metadata'>['topics']>
 
 export class Metadata {
-  readonly handlers: Handlers = {
-    Metadata: async (request, session) => await this.#metadata(request as unknown as MetadataRequest, session)
+  readonly handlers: Handlers<'Metadata'> = {
+    Metadata: async (request, session) => await this.#metadata(request, session)
   }
 
   readonly #runtime: Runtime
@@ -60,21 +59,16 @@ export class Metadata {
   }
 
   /** Returns the nodes that serve clients of this listener, by peer id. */
-  nodes (
-    listener: number
-  ): Map<
-    string,
-    { readonly node: number, readonly host: string, readonly port: number, readonly rack: string | null }
-  > {
+  nodes (listener: number): Map<string, Broker> {
     const { members, catalog } = this.#runtime
 
     return new Map(
       members.all().flatMap(({ peerId, zone }) => {
         const address = this.#options.listenersOf(peerId)[listener]
-        const node = catalog.member(peerId)?.number
-        return address == null || node == null
+        const nodeId = catalog.member(peerId)?.number
+        return address == null || nodeId == null
           ? []
-          : [[peerId, { node, ...splitAddress(address), rack: zone === '' ? null : zone }]]
+          : [[peerId, { nodeId, ...splitAddress(address), rack: zone === '' ? null : zone }]]
       })
     )
   }
@@ -95,30 +89,33 @@ export class Metadata {
       (session == null ? undefined : (await findMaster(stream, session.peer).catch(() => undefined))?.peerId)
   }
 
-  async #metadata ({ topics, mayCreate }: MetadataRequest, session: Session): Promise<Message> {
+  async #metadata (
+    { topics, allowAutoTopicCreation }: RequestOf<'Metadata'>,
+    session: Session
+  ): Promise<ResponseOf<'Metadata'>> {
     const { self, cluster, catalog, access } = this.#runtime
     const isAll = topics == null || (topics.length === 0 && session.version === 0)
     const nodes = this.nodes(session.listener)
     const listed = isAll
       ? [...topicNames(catalog)].filter(name =>
         partitionsOf(catalog, name).some(({ stream }) => access.may(session.peer, 'find', { stream }))
-      ).map(name => ({ id: '', name }))
-      : distinct(topics, ({ id, name }) => name ?? id)
+      ).map(name => ({ topicId: '', name }))
+      : distinct(topics, ({ topicId, name }) => name ?? topicId)
     const nameOf = topicsById(catalog)
     let lookups = LOOKUPS_MAX
-    const answers = await Promise.all(listed.map(async ({ id, name }) => {
+    const answers = await Promise.all(listed.map(async ({ topicId: id, name }): Promise<TopicResponse> => {
       const topic = name ?? nameOf(id)
       if (topic == null) {
-        return { error: KAFKA.unknownTopicId, id }
+        return { errorCode: KAFKA.unknownTopicId, topicId: id }
       }
-      const partitions = await this.#partitionsFor(topic, mayCreate && !isAll, session)
+      const partitions = await this.#partitionsFor(topic, allowAutoTopicCreation && !isAll, session)
       if (typeof partitions === 'number') {
-        return { error: partitions, name: topic, id }
+        return { errorCode: partitions, name: topic, topicId: id }
       }
 
       return {
         name: topic,
-        id: topicId(partitions),
+        topicId: topicId(partitions),
         partitions: await Promise.all(
           partitions.map(async (named, partition) =>
             this.#partition(named, partition, nodes, lookups-- > 0 ? session : undefined)
@@ -127,7 +124,12 @@ export class Metadata {
       }
     }))
 
-    return { nodes: [...nodes.values()], cluster, controller: nodes.get(self)?.node ?? NO_LEADER, topics: answers }
+    return {
+      brokers: [...nodes.values()],
+      clusterId: cluster,
+      controllerId: nodes.get(self)?.nodeId ?? NO_LEADER,
+      topics: answers
+    }
   }
 
   /** Returns a topic's partitions, or the error that the client gets. */
@@ -160,28 +162,28 @@ export class Metadata {
 
   async #partition (
     { stream }: NamedStream,
-    partition: number,
-    nodes: ReturnType<Metadata['nodes']>,
+    partitionIndex: number,
+    nodes: ReadonlyMap<string, Broker>,
     session: Session | undefined
-  ): Promise<Message> {
+  ): Promise<ItemOf<TopicResponse['partitions']>> {
     const master = await this.leaderOf(stream, session)
-    const leader = master == null ? undefined : nodes.get(master)?.node
+    const leader = master == null ? undefined : nodes.get(master)?.nodeId
     if (master != null && leader == null && this.#runtime.hub.isUp(master)) {
       this.#logOnce(
         `Kafka clients can't use the streams that ${master} masters. Start it with the same number of --kafka options`
       )
     }
     const shards = this.#runtime.shards.tail(stream)?.descriptor.shards.flatMap(({ peerId }) =>
-      nodes.get(peerId)?.node ?? []
+      nodes.get(peerId)?.nodeId ?? []
     )
     const replicas = shards ?? (leader == null ? [] : [leader])
 
     return {
-      error: leader == null ? KAFKA.leaderNotAvailable : KAFKA.none,
-      partition,
-      leader: leader ?? NO_LEADER,
-      replicas,
-      inSync: replicas
+      errorCode: leader == null ? KAFKA.leaderNotAvailable : KAFKA.none,
+      partitionIndex,
+      leaderId: leader ?? NO_LEADER,
+      replicaNodes: replicas,
+      isrNodes: replicas
     }
   }
 

@@ -16,9 +16,10 @@ import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Ack } from '../replication/types.js'
 import type { Counter } from '../base/meter.js'
 import type { Batch, BatchProducer, FramesOptions } from './batch.js'
-import type { Message } from './codec.js'
+import type { RequestOf, ResponseOf } from './apis.js'
 import type { RequestBudget } from './request-budget.js'
 import type { GatewayRuntime } from './runtime.js'
+import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
 
 /** most producers whose highest epoch is remembered */
@@ -46,17 +47,7 @@ export interface ProduceOptions {
   readonly onError: (err: Error, topic: string) => void
 }
 
-interface ProduceRequest {
-  readonly transaction: string | null
-  readonly acks: number
-  readonly timeoutMs: number
-  readonly topics: ReadonlyArray<
-    {
-      readonly name: string,
-      readonly partitions: ReadonlyArray<{ readonly partition: number, readonly records: Uint8Array | null }>
-    }
-  >
-}
+type PartitionResponse = ItemOf<ItemOf<ResponseOf<'Produce'>['responses']>['partitionResponses']>
 
 /** What the batches of one request share. */
 interface Writing {
@@ -66,16 +57,10 @@ interface Writing {
   readonly turns: BatchTurns
 }
 
-interface InitRequest {
-  readonly transaction: string | null
-  readonly producer: number
-  readonly epoch: number
-}
-
 export class Produce {
-  readonly handlers: Handlers = {
-    Produce: async (request, session) => await this.#produce(request as unknown as ProduceRequest, session),
-    InitProducerId: request => this.#init(request as unknown as InitRequest)
+  readonly handlers: Handlers<'Produce' | 'InitProducerId'> = {
+    Produce: async (request, session) => await this.#produce(request, session),
+    InitProducerId: request => this.#init(request)
   }
 
   readonly #runtime: Runtime
@@ -91,41 +76,41 @@ export class Produce {
   }
 
   /** Returns how long a client has to wait for its quota before its next request is processed, in ms. */
-  delayMs (request: Message, { peer }: Session): number {
+  delayMs ({ topicData }: RequestOf<'Produce'>, { peer }: Session): number {
     const { catalog, access } = this.#runtime
-    const streams = (request as unknown as ProduceRequest).topics.flatMap(({ name, partitions }) =>
-      partitions.flatMap(({ partition }) => partitionOf(catalog, name, partition)?.stream ?? [])
+    const streams = topicData.flatMap(({ name, partitionData }) =>
+      partitionData.flatMap(({ index }) => partitionOf(catalog, name, index)?.stream ?? [])
     )
 
     return quotaWaitMs(access.rates, peer, 'append', streams)
   }
 
-  #init ({ transaction, producer, epoch }: InitRequest): Message {
-    if (transaction != null) {
-      return { error: KAFKA.transactionalIdAuthorizationFailed }
+  #init ({ transactionalId, producerId, producerEpoch }: RequestOf<'InitProducerId'>): ResponseOf<'InitProducerId'> {
+    if (transactionalId != null) {
+      return { errorCode: KAFKA.transactionalIdAuthorizationFailed }
     }
-    if (producer >= 0 && epoch >= 0 && epoch < EPOCH_MAX) {
-      this.#epochs.set(producer, Math.max(epoch + 1, this.#epochs.get(producer) ?? 0))
-      return { producer, epoch: this.#epochs.get(producer) }
+    if (producerId >= 0 && producerEpoch >= 0 && producerEpoch < EPOCH_MAX) {
+      this.#epochs.set(producerId, Math.max(producerEpoch + 1, this.#epochs.get(producerId) ?? 0))
+      return { producerId, producerEpoch: this.#epochs.get(producerId) }
     }
 
-    return { producer: Number.parseInt(this.#runtime.clock.randomHex(PRODUCER_ID_BYTES), 16), epoch: 0 }
+    return { producerId: Number.parseInt(this.#runtime.clock.randomHex(PRODUCER_ID_BYTES), 16), producerEpoch: 0 }
   }
 
   // no await before all batches have taken their place in the connection's turns, so that records are written in the
   // order of the requests
   async #produce (
-    { transaction, acks, timeoutMs, topics }: ProduceRequest,
+    { transactionalId, acks, timeoutMs, topicData }: RequestOf<'Produce'>,
     session: Session
-  ): Promise<Message | undefined> {
+  ): Promise<ResponseOf<'Produce'> | undefined> {
     const ack = ACKS.get(acks)
     const turns = this.#turns.get(session.signal) ?? new BatchTurns(this.#runtime.clock, this.#options.budget)
     this.#turns.set(session.signal, turns)
-    const results = topics.map(({ name, partitions }) => ({
+    const results = topicData.map(({ name, partitionData }) => ({
       name,
-      partitions: partitions.map(async ({ partition, records }) => {
+      partitions: partitionData.map(async ({ index, records }): Promise<PartitionResponse> => {
         try {
-          if (transaction != null) {
+          if (transactionalId != null) {
             throw new KafkaError(
               KAFKA.transactionalIdAuthorizationFailed,
               'Transactions are not supported. A pipeline reads and writes exactly once'
@@ -134,26 +119,26 @@ export class Produce {
           if (ack == null) {
             throw new KafkaError(KAFKA.invalidRequiredAcks, `acks is ${acks}, not 0, 1 or all`)
           }
-          const offset = await turns.run(session, async () => {
-            const named = partitionOf(this.#runtime.catalog, name, partition)
+          const baseOffset = await turns.run(session, async () => {
+            const named = partitionOf(this.#runtime.catalog, name, index)
             return await this.#write(named, records, { ack, timeoutMs, session, turns })
           })
-          return { partition, offset }
+          return { index, baseOffset }
         } catch (err) {
           if (session.signal.aborted && err === session.signal.reason) {
-            return { partition, error: KAFKA.requestTimedOut, offset: -1 }
+            return { index, errorCode: KAFKA.requestTimedOut, baseOffset: -1 }
           }
-          return { partition, ...this.#failure(err as Error, name), offset: -1 }
+          return { index, ...this.#failure(err as Error, name), baseOffset: -1 }
         }
       })
     }))
-    const answers = await Promise.all(
-      results.map(async ({ name, partitions }) => ({ name, partitions: await Promise.all(partitions) }))
+    const responses = await Promise.all(
+      results.map(async ({ name, partitions }) => ({ name, partitionResponses: await Promise.all(partitions) }))
     )
     if (ack !== 'none') {
-      return { topics: answers }
+      return { responses }
     }
-    if (answers.some(({ partitions }) => partitions.some(partition => 'error' in partition))) {
+    if (responses.some(({ partitionResponses }) => partitionResponses.some(({ errorCode }) => errorCode != null))) {
       // without an answer, this is the only way to make a client look for the new leader
       throw new KafkaError(KAFKA.unknownServerError, 'A request with acks 0 failed')
     }
@@ -161,13 +146,13 @@ export class Produce {
     return undefined
   }
 
-  #failure (err: Error, topic: string): { readonly error: number, readonly message: string } {
+  #failure (err: Error, topic: string): PartitionResponse {
     const error = produceCode(err)
     if (error == null) {
       this.#options.onError(err, topic)
     }
 
-    return { error: error ?? KAFKA.unknownServerError, message: err.message }
+    return { errorCode: error ?? KAFKA.unknownServerError, errorMessage: err.message }
   }
 
   /** Returns the offset of the first record; -1 if it was written before and isn't known any longer. */

@@ -1,5 +1,5 @@
 /** What the handlers of requests know of their connection. */
-import type { Message } from './codec.js'
+import type { ApiName, RequestOf, ResponseOf } from './apis.js'
 
 export interface Session {
   /** peer id that the client has proven; that of everyone's key if it didn't log in */
@@ -29,7 +29,10 @@ export interface Session {
 }
 
 /** Handles one kind of request. Returns undefined for a request without a response. */
-export type Handler = (request: Message, session: Session) => Promise<Message | undefined> | Message | undefined
+export type Handler<Name extends ApiName> = (
+  request: RequestOf<Name>,
+  session: Session
+) => Promise<ResponseOf<Name> | undefined> | ResponseOf<Name> | undefined
 
-/** Handlers by the name of the API in the message table. */
-export type Handlers = { readonly [api: string]: Handler }
+/** Handlers by the names of their APIs. */
+export type Handlers<Names extends ApiName = ApiName> = { readonly [Name in Names]: Handler<Name> }

@@ -16,10 +16,10 @@ import { KAFKA, KafkaError, readCode } from './errors.js'
 import { configsOf, nodeConfigs, settingsFor } from './topic-configs.js'
 import { isTopicName, partitionName, partitionOf, partitionsOf, topicId, topicsById } from './topics.js'
 import type { StreamSettings } from '../client/options.js'
-import type { Message } from './codec.js'
+import type { RequestOf, ResponseOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
+import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
-import type { Config } from './topic-configs.js'
 
 /** segments of topics that a client has only named, in bytes: there may be many by mistake */
 const SMALL_SEGMENT_BYTES = 16 * 1024 * 1024
@@ -33,19 +33,15 @@ const [TOPIC, NODE] = [2, 4] as const
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'client' | 'clock' | 'services' | 'shards'>
 
-interface NewTopic {
-  readonly name: string
-  readonly partitions: number
-  readonly replication: number
-  readonly assignments: readonly unknown[]
-  readonly configs: readonly Config[]
-}
+type CreatedTopic = ItemOf<ResponseOf<'CreateTopics'>['topics']>
+type DeletedTopic = ItemOf<ResponseOf<'DeleteTopics'>['responses']>
+type DescribedResource = ItemOf<ResponseOf<'DescribeConfigs'>['results']>
 
 export class TopicAdmin {
-  readonly handlers: Handlers = {
-    CreateTopics: async (request, session) => await this.#createTopics(request as never, session),
-    DeleteTopics: async (request, session) => await this.#deleteTopics(request as never, session),
-    DescribeConfigs: (request, session) => this.#describeConfigs(request as never, session)
+  readonly handlers: Handlers<'CreateTopics' | 'DeleteTopics' | 'DescribeConfigs'> = {
+    CreateTopics: async (request, session) => await this.#createTopics(request, session),
+    DeleteTopics: async (request, session) => await this.#deleteTopics(request, session),
+    DescribeConfigs: (request, session) => this.#describeConfigs(request, session)
   }
 
   readonly #runtime: Runtime
@@ -63,16 +59,16 @@ export class TopicAdmin {
   }
 
   async #createTopics (
-    { topics, isTrial }: { readonly topics: readonly NewTopic[], readonly isTrial: boolean },
+    { topics, validateOnly }: RequestOf<'CreateTopics'>,
     session: Session
-  ): Promise<Message> {
+  ): Promise<ResponseOf<'CreateTopics'>> {
     return {
       topics: await Promise.all(
-        distinct(topics, ({ name }) => name).map(async topic => {
+        distinct(topics, ({ name }) => name).map(async (topic): Promise<CreatedTopic> => {
           try {
-            return { name: topic.name, ...await this.#createTopic(topic, isTrial, session) }
+            return { name: topic.name, ...await this.#createTopic(topic, validateOnly, session) }
           } catch (err) {
-            return { name: topic.name, error: creationCode(err), message: (err as Error).message }
+            return { name: topic.name, errorCode: creationCode(err), errorMessage: (err as Error).message }
           }
         })
       )
@@ -80,13 +76,13 @@ export class TopicAdmin {
   }
 
   async #createTopic (
-    { name, partitions, replication, assignments, configs }: NewTopic,
-    isTrial: boolean,
+    { name, numPartitions, replicationFactor, assignments, configs }: ItemOf<RequestOf<'CreateTopics'>['topics']>,
+    validateOnly: boolean,
     session: Session
-  ): Promise<Message> {
+  ): Promise<CreatedTopic> {
     const { access, catalog } = this.#runtime
-    const count = partitions === -1 ? 1 : partitions
-    const copies = replication === -1 ? REPLICATION_DEFAULT : replication
+    const count = numPartitions === -1 ? 1 : numPartitions
+    const copies = replicationFactor === -1 ? REPLICATION_DEFAULT : replicationFactor
     if (!isTopicName(name)) {
       throw new KafkaError(
         KAFKA.invalidTopic,
@@ -123,7 +119,7 @@ export class TopicAdmin {
         }. Remove them, or create the topic with as many partitions`
       )
     }
-    if (!isTrial) {
+    if (!validateOnly) {
       // the first partition comes last, so that the topic exists either completely or not at all
       for (const stream of names.reverse()) {
         if (catalog.byName(stream) == null) {
@@ -131,14 +127,13 @@ export class TopicAdmin {
         }
       }
     }
+    const described = configsOf(resolveSettings(name, { ...settings, content: 'records' }, session.peer))
 
     return {
-      id: topicId(partitionsOf(catalog, name)),
-      partitions: count,
-      replication: copies,
-      configs: configsOf(
-        resolveSettings(name, { ...settings, content: 'records' }, session.peer)
-      ) as unknown as Message[]
+      topicId: topicId(partitionsOf(catalog, name)),
+      numPartitions: count,
+      replicationFactor: copies,
+      configs: described.map(({ name, value, readOnly, configSource }) => ({ name, value, readOnly, configSource }))
     }
   }
 
@@ -155,29 +150,28 @@ export class TopicAdmin {
   }
 
   async #deleteTopics (
-    { topics, names }: {
-      readonly topics: ReadonlyArray<{ readonly name: string | null, readonly id: string }>,
-      readonly names: readonly string[]
-    },
+    { topics, topicNames }: RequestOf<'DeleteTopics'>,
     session: Session
-  ): Promise<Message> {
+  ): Promise<ResponseOf<'DeleteTopics'>> {
     const nameOf = topicsById(this.#runtime.catalog)
-    const asked = session.version >= 6 ? topics : names.map(name => ({ name, id: '' }))
+    const asked = session.version >= 6 ? topics : topicNames.map(name => ({ name, topicId: '' }))
 
     return {
-      topics: await Promise.all(
-        distinct(asked, ({ id, name }) => name ?? id).map(async ({ name, id }) => {
-          const topic = name ?? nameOf(id)
-          try {
-            if (topic == null) {
-              throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
+      responses: await Promise.all(
+        distinct(asked, ({ topicId, name }) => name ?? topicId).map(
+          async ({ name, topicId }): Promise<DeletedTopic> => {
+            const topic = name ?? nameOf(topicId)
+            try {
+              if (topic == null) {
+                throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
+              }
+              await this.#delete(topic, session)
+              return { name: topic, topicId }
+            } catch (err) {
+              return { name: topic, topicId, errorCode: readCode(err), errorMessage: (err as Error).message }
             }
-            await this.#delete(topic, session)
-            return { name: topic, id }
-          } catch (err) {
-            return { name: topic, id, error: readCode(err), message: (err as Error).message }
           }
-        })
+        )
       )
     }
   }
@@ -207,45 +201,42 @@ export class TopicAdmin {
   }
 
   #describeConfigs (
-    { resources }: {
-      readonly resources: ReadonlyArray<
-        { readonly type: number, readonly name: string, readonly keys: readonly string[] | null }
-      >
-    },
+    { resources }: RequestOf<'DescribeConfigs'>,
     { peer }: Session
-  ): Message {
+  ): ResponseOf<'DescribeConfigs'> {
+    const asked = distinct(resources, ({ resourceType, resourceName }) => `${resourceType} ${resourceName}`)
+
+    return { results: asked.map(resource => this.#describeResource(resource, peer)) }
+  }
+
+  #describeResource (
+    { resourceType, resourceName, configurationKeys }: ItemOf<RequestOf<'DescribeConfigs'>['resources']>,
+    peer: string
+  ): DescribedResource {
     const { access, catalog, shards } = this.#runtime
+    const first = resourceType === TOPIC ? partitionOf(catalog, resourceName, 0) : undefined
+    const isVisible = first == null
+      ? resourceType === NODE && access.may(peer, 'describe')
+      : access.may(peer, 'find', { stream: first.stream })
+    if (!isVisible) {
+      const errorCode = resourceType === TOPIC
+        ? first == null && access.may(peer, 'describe')
+          ? KAFKA.unknownTopicOrPartition
+          : KAFKA.topicAuthorizationFailed
+        : resourceType === NODE
+        ? KAFKA.clusterAuthorizationFailed
+        : KAFKA.invalidRequest
+      const errorMessage = 'There are no configurations for this resource, or the client may not read them'
+      return { resourceType, resourceName, errorCode, errorMessage }
+    }
+    const configs = first == null
+      ? nodeConfigs()
+      : configsOf((shards.tail(first.stream) ?? first.genesis).descriptor.settings)
 
     return {
-      results: distinct(resources, ({ type, name }) => `${type} ${name}`).map(({ type, name, keys }) => {
-        const first = type === TOPIC ? partitionOf(catalog, name, 0) : undefined
-        const isVisible = first == null
-          ? type === NODE && access.may(peer, 'describe')
-          : access.may(peer, 'find', { stream: first.stream })
-        if (!isVisible) {
-          const error = type === TOPIC
-            ? first == null && access.may(peer, 'describe')
-              ? KAFKA.unknownTopicOrPartition
-              : KAFKA.topicAuthorizationFailed
-            : type === NODE
-            ? KAFKA.clusterAuthorizationFailed
-            : KAFKA.invalidRequest
-          return {
-            type,
-            name,
-            error,
-            message: 'There are no configurations for this resource, or the client may not read them'
-          }
-        }
-        const configs = first == null
-          ? nodeConfigs()
-          : configsOf((shards.tail(first.stream) ?? first.genesis).descriptor.settings)
-        return {
-          type,
-          name,
-          configs: configs.filter(({ name }) => keys == null || keys.includes(name)) as unknown as Message[]
-        }
-      })
+      resourceType,
+      resourceName,
+      configs: configs.filter(({ name }) => configurationKeys == null || configurationKeys.includes(name))
     }
   }
 }

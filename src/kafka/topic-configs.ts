@@ -43,12 +43,12 @@ export interface Config {
 
 /** A configuration as clients get it. */
 export interface DescribedConfig extends Config {
-  readonly isFixed: boolean
+  readonly readOnly: boolean
   readonly isDefault: boolean
   /** 1: set for this topic, 5: a default */
-  readonly source: 1 | 5
+  readonly configSource: 1 | 5
   /** 1: bool, 2: text, 3: int, 5: long, 7: list */
-  readonly valueType: number
+  readonly configType: number
 }
 
 /** Returns the settings for a new topic's streams. @throws {KafkaError} naming the configuration that isn't possible */
@@ -109,13 +109,13 @@ export function configsOf (
   const bytes = retention?.bytes ?? 0
   // everything is kept, which is more than compaction promises: Kafka Connect accepts its own topics only like this
   const isCompact = content === 'records' && ageMs === 0 && bytes === 0 && (retention?.segments ?? 0) === 0
-  const config = (name: string, value: string | number, valueType: number, isDefault: boolean): DescribedConfig => ({
+  const config = (name: string, value: string | number, configType: number, isDefault: boolean): DescribedConfig => ({
     name,
     value: `${value}`,
-    valueType,
+    configType,
     isDefault,
-    isFixed: true,
-    source: isDefault ? 5 : 1
+    readOnly: true,
+    configSource: isDefault ? 5 : 1
   })
 
   return [
@@ -132,8 +132,15 @@ export function configsOf (
 /** Returns the configurations of a node, from which administration tools decide what to offer. */
 export function nodeConfigs (): DescribedConfig[] {
   return [
-    { name: 'delete.topic.enable', value: 'true', valueType: 1, isDefault: true, isFixed: true, source: 5 },
-    { name: 'inter.broker.protocol.version', value: '4.0', valueType: 2, isDefault: true, isFixed: true, source: 5 }
+    { name: 'delete.topic.enable', value: 'true', configType: 1, isDefault: true, readOnly: true, configSource: 5 },
+    {
+      name: 'inter.broker.protocol.version',
+      value: '4.0',
+      configType: 2,
+      isDefault: true,
+      readOnly: true,
+      configSource: 5
+    }
   ]
 }
 

@@ -25,10 +25,12 @@ import {
 import { formatCluster, parseCluster } from '../../src/cluster/members.js'
 import { decodeState } from '../../src/cluster/state/catalog-state.js'
 import { readTailRecord } from '../../src/directory/tail-record.js'
+import { APIS } from '../../src/kafka/apis.js'
 import { parseBatch, toFrames } from '../../src/kafka/batch.js'
-import { APIS, decodeHeader, decodeRequest } from '../../src/kafka/codec.js'
+import { decodeHeader, decodeRequest } from '../../src/kafka/codec.js'
 import { KafkaError } from '../../src/kafka/errors.js'
 import { checkPassword, makePassword } from '../../src/kafka/login.js'
+import { hasVersion } from '../../src/kafka/schema.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import {
   decodeAppendAnswer,
@@ -128,16 +130,19 @@ function readFrame (bytes: Buffer): void {
 /**
  * a request of each kind with empty fields, in its first and last version: flexible versions have the length plus one
  */
-const kafkaRequests = [...APIS.values()].flatMap(({ key, min, max, flexible }) =>
+const kafkaRequests = [...APIS.values()].flatMap(({ key, versions: { min, max }, flexible }) =>
   [min, max].map(version =>
-    Buffer.concat([Buffer.of(0, key, 0, version, 0, 0, 0, 1, 0, 1, 97), Buffer.alloc(200, version >= flexible ? 1 : 0)])
+    Buffer.concat([
+      Buffer.of(0, key, 0, version, 0, 0, 0, 1, 0, 1, 97),
+      Buffer.alloc(200, hasVersion(flexible, version) ? 1 : 0)
+    ])
   )
 )
 
 function readKafkaRequest (bytes: Buffer): void {
   const { key, version } = decodeHeader(bytes)
   const api = APIS.get(key)
-  if (api != null && version >= api.min && version <= api.max) {
+  if (api != null && hasVersion(api.versions, version)) {
     decodeRequest(api, version, bytes)
   }
 }

@@ -54,7 +54,7 @@ class Script {
 
   /** Joins as a client does: the first answer has the id for the second request. */
   enter (options: Partial<Join> = {}): { readonly id: string, readonly request: number } {
-    const id = this.answers.get(this.join('', options))!.member as string
+    const id = this.answers.get(this.join('', options))!.memberId!
 
     return { id, request: this.join(id, options) }
   }
@@ -70,7 +70,7 @@ class Script {
   }
 
   heartbeat (member: string, generation = this.group.generation): number | undefined {
-    return this.answers.get(this.send({ type: 'heartbeat', generation, member, instance: null }))!.error
+    return this.answers.get(this.send({ type: 'heartbeat', generation, member, instance: null }))!.errorCode
   }
 
   /** Moves the clock, with a tick whenever the group wants one. */
@@ -98,10 +98,10 @@ class Script {
 describe('a classic Kafka group', () => {
   it('gives a new member its id first, and forgets that id after the session timeout', () => {
     const script = new Script()
-    const { error, member } = script.answers.get(script.join(''))!
-    expect(error).to.equal(KAFKA.memberIdRequired)
+    const { errorCode, memberId } = script.answers.get(script.join(''))!
+    expect(errorCode).to.equal(KAFKA.memberIdRequired)
     script.pass(SESSION_MS)
-    expect(script.answers.get(script.join(member as string))!.error).to.equal(KAFKA.unknownMemberId)
+    expect(script.answers.get(script.join(memberId!))!.errorCode).to.equal(KAFKA.unknownMemberId)
   })
 
   it('waits a moment for further members, and only tells the leader who they are', () => {
@@ -110,10 +110,10 @@ describe('a classic Kafka group', () => {
     script.pass(299)
     expect(script.answers.has(one.request)).to.equal(false)
     script.pass(1)
-    const { leader, members, generation } = script.answers.get(one.request)!
-    expect([leader, generation]).to.deep.equal([one.id, 1])
+    const { leader, members, generationId } = script.answers.get(one.request)!
+    expect([leader, generationId]).to.deep.equal([one.id, 1])
     expect(members).to.have.length(2)
-    expect(script.answers.get(two.request)).to.deep.include({ leader: one.id, members: [], protocol: 'range' })
+    expect(script.answers.get(two.request)).to.deep.include({ leader: one.id, members: [], protocolName: 'range' })
   })
 
   it('hands out the assignment once the leader has sent it, and saves it before', () => {
@@ -138,7 +138,7 @@ describe('a classic Kafka group', () => {
       script.heartbeat(follower)
       script.pass(5_000)
     }
-    expect(script.answers.get(next.request)).to.include({ generation: 2, leader })
+    expect(script.answers.get(next.request)).to.include({ generationId: 2, leader })
     expect([...script.group.members.keys()]).to.have.members([leader, next.id])
     expect(script.heartbeat(follower)).to.equal(KAFKA.unknownMemberId)
   })
@@ -166,18 +166,20 @@ describe('a classic Kafka group', () => {
 
   it('is not disturbed by a member that repeats its request, or restarts with the same instance', () => {
     const { script, follower } = Script.stable()
-    expect(script.answers.get(script.join(follower))!.generation).to.equal(1)
+    expect(script.answers.get(script.join(follower))!.generationId).to.equal(1)
     expect(script.group.phase).to.equal('stable')
 
     const fixed = new Script()
     const first = fixed.join('', { instance: 'a' })
     fixed.pass(300)
-    const { member: before } = fixed.answers.get(first)!
-    fixed.sync(before as string, { [before as string]: 'p0' })
-    const { member: after, leader, generation } = fixed.answers.get(fixed.join('', { instance: 'a' }))!
-    expect([generation, leader]).to.deep.equal([1, ''])
-    expect(fixed.answers.get(fixed.sync(after as string))!.assignment).to.deep.equal(Buffer.from('p0'))
-    expect(fixed.answers.get(fixed.send({ type: 'heartbeat', generation: 1, member: before, instance: 'a' }))!.error).to
+    const { memberId: before } = fixed.answers.get(first)!
+    fixed.sync(before!, { [before!]: 'p0' })
+    const { memberId: after, leader, generationId } = fixed.answers.get(fixed.join('', { instance: 'a' }))!
+    expect([generationId, leader]).to.deep.equal([1, ''])
+    expect(fixed.answers.get(fixed.sync(after!))!.assignment).to.deep.equal(Buffer.from('p0'))
+    expect(
+      fixed.answers.get(fixed.send({ type: 'heartbeat', generation: 1, member: before, instance: 'a' }))!.errorCode
+    ).to
       .equal(KAFKA.fencedInstanceId)
     // a later client can be the leader without another assignment
     expect(fixed.answers.get(fixed.join('', { instance: 'a', version: 9 }))).to.include({ skipAssignment: true })
@@ -185,18 +187,21 @@ describe('a classic Kafka group', () => {
 
   it('rejects members with other protocols, wrong timeouts, and too many', () => {
     const { script } = Script.stable()
-    expect(script.answers.get(script.join('', { range: 'other' }))!.error).to.equal(KAFKA.inconsistentGroupProtocol)
-    expect(script.answers.get(script.join('', { kind: 'connect' }))!.error).to.equal(KAFKA.inconsistentGroupProtocol)
-    expect(script.answers.get(script.join('', { sessionMs: 999 }))!.error).to.equal(KAFKA.invalidSessionTimeout)
+    expect(script.answers.get(script.join('', { range: 'other' }))!.errorCode).to.equal(KAFKA.inconsistentGroupProtocol)
+    expect(script.answers.get(script.join('', { kind: 'connect' }))!.errorCode).to.equal(
+      KAFKA.inconsistentGroupProtocol
+    )
+    expect(script.answers.get(script.join('', { sessionMs: 999 }))!.errorCode).to.equal(KAFKA.invalidSessionTimeout)
     for (let count = 2; count < MEMBERS_MAX; count++) {
       script.join('', { version: 0 })
     }
-    expect(script.answers.get(script.join('', { version: 0 }))!.error).to.equal(KAFKA.groupMaxSizeReached)
+    expect(script.answers.get(script.join('', { version: 0 }))!.errorCode).to.equal(KAFKA.groupMaxSizeReached)
   })
 
   it('limits the protocols of a member, and the ids that it has handed out in number and time', () => {
     const script = new Script()
-    const errorOf = (options: Partial<Join>): number | undefined => script.answers.get(script.join('', options))!.error
+    const errorOf = (options: Partial<Join>): number | undefined =>
+      script.answers.get(script.join('', options))!.errorCode
     const protocols = Array.from({ length: PROTOCOLS_MAX + 1 }, (_, at) => ({ name: `${at}`, metadata: Buffer.of() }))
 
     expect(errorOf({ protocols })).to.equal(KAFKA.inconsistentGroupProtocol)

@@ -3,9 +3,6 @@ import { connect, createServer } from 'node:net'
 import { mock } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect } from 'chai'
-import fc from 'fast-check'
-import { ProtocolError } from '../../src/base/errors.js'
-import { APIS, decodeRequest, encodeResponse, ITEMS_MAX } from '../../src/kafka/codec.js'
 import {
   Connection,
   IN_FLIGHT_BYTES_MAX,
@@ -18,7 +15,7 @@ import { RequestMemory } from '../../src/kafka/request-memory.js'
 import { eventually } from '../cluster/eventually.js'
 import { ManualClock } from '../manual-clock.js'
 import type { AddressInfo, Socket } from 'node:net'
-import type { Message } from '../../src/kafka/codec.js'
+import type { ApiName, ResponseOf } from '../../src/kafka/apis.js'
 import type { Handler, Session } from '../../src/kafka/session.js'
 
 const log = Object.assign(() => {}, { error: () => {}, trace: () => {} })
@@ -40,7 +37,7 @@ const HEARTBEAT = 12
 const LIST_GROUPS = 16
 
 describe("a Kafka client's connection", () => {
-  const handlers = new Map<string, Handler>()
+  let handlers: { [Name in ApiName]?: Handler<Name> }
   let clock: ManualClock
   let budget: RequestBudget
   let memory: RequestMemory
@@ -58,8 +55,7 @@ describe("a Kafka client's connection", () => {
     hasAnyRight = true
     delays = []
     connections = []
-    handlers.clear()
-    handlers.set('ApiVersions', () => ({ apis: versionsOf(handlers) }))
+    handlers = { ApiVersions: () => ({ apiKeys: versionsOf(handlers) }) }
     server = createServer(socket => {
       connections.push(new Connection({
         socket,
@@ -67,7 +63,7 @@ describe("a Kafka client's connection", () => {
         isPrivate: true,
         peer: 'nobody',
         handlers,
-        delayMs: () => delays.shift() ?? 0,
+        delaysMs: { ListGroups: () => delays.shift() ?? 0 },
         hasAnyRight: () => hasAnyRight,
         memory,
         budget,
@@ -135,11 +131,11 @@ describe("a Kafka client's connection", () => {
     client.write(request(API_VERSIONS, 99))
     const [answer] = await once(client, 'data') as [Buffer]
     expect(answer.readInt16BE(8)).to.equal(35)
-    expect(answer.readInt32BE(10)).to.equal(handlers.size)
+    expect(answer.readInt32BE(10)).to.equal(Object.keys(handlers).length)
   })
 
   it('reports how long a request has waited for its quota', async () => {
-    handlers.set('ListGroups', () => ({}))
+    handlers.ListGroups = () => ({})
     delays = [300, 200]
     const throttleMs = async (): Promise<number> => (await once(client, 'data') as [Buffer])[0].readInt32BE(8)
     const first = throttleMs()
@@ -155,14 +151,14 @@ describe("a Kafka client's connection", () => {
   it('sends responses in the order of the requests, and runs heartbeats alongside other requests', async () => {
     const groups = Promise.withResolvers<undefined>()
     const beat = Promise.withResolvers<Session>()
-    handlers.set('ListGroups', async () => {
+    handlers.ListGroups = async () => {
       await groups.promise
       return {}
-    })
-    handlers.set('Heartbeat', (_, session) => {
+    }
+    handlers.Heartbeat = (_, session) => {
       beat.resolve(session)
       return {}
-    })
+    }
     client.write(Buffer.concat([request(LIST_GROUPS, 0, undefined, 7), request(HEARTBEAT, 0, Buffer.alloc(8), 8)]))
     await beat.promise
     groups.resolve(undefined)
@@ -172,12 +168,12 @@ describe("a Kafka client's connection", () => {
   it('processes one request at a time for a client without permissions', async () => {
     hasAnyRight = false
     let [running, most] = [0, 0]
-    handlers.set('Heartbeat', async () => {
+    handlers.Heartbeat = async () => {
       most = Math.max(most, ++running)
       await turn()
       running--
       return {}
-    })
+    }
     client.write(Buffer.concat([1, 2, 3].map(id => request(HEARTBEAT, 0, Buffer.alloc(8), id))))
 
     expect(await responses(3)).to.deep.equal([1, 2, 3])
@@ -185,12 +181,12 @@ describe("a Kafka client's connection", () => {
   })
 
   it('begins no further request while those in flight are large', async () => {
-    const answer = Promise.withResolvers<Message>()
+    const answer = Promise.withResolvers<ResponseOf<'Heartbeat'>>()
     let begun = 0
-    handlers.set('Heartbeat', async () => {
+    handlers.Heartbeat = async () => {
       begun++
       return await answer.promise
-    })
+    }
     const bodies = [Buffer.alloc(IN_FLIGHT_BYTES_MAX), Buffer.alloc(8)]
     client.write(Buffer.concat(bodies.map((body, id) => request(HEARTBEAT, 0, body, id))))
     await eventually('the first has begun', () => begun > 0)
@@ -224,14 +220,14 @@ describe("a Kafka client's connection", () => {
   it('leaves the node time for others between many small requests', async () => {
     let handled = 0
     const others = Promise.withResolvers<number>()
-    handlers.set('ListGroups', () => {
+    handlers.ListGroups = () => {
       if (handled++ === 0) {
         setImmediate(() => {
           others.resolve(handled)
         })
       }
       return {}
-    })
+    }
     client.resume().write(Buffer.concat(Array.from({ length: 500 }, () => request(LIST_GROUPS, 0))))
     expect(await others.promise).to.be.lessThan(50)
   })
@@ -247,8 +243,8 @@ describe("a Kafka client's connection", () => {
       return pauseMs(client)
     }
     let listed = 0
-    handlers.set('Heartbeat', () => ({}))
-    handlers.set('ListGroups', () => ({ throttleMs: listed++ }))
+    handlers.Heartbeat = () => ({})
+    handlers.ListGroups = () => ({ throttleTimeMs: listed++ })
     budget.charge(self, BUDGET_BYTES - REQUEST_COST_BYTES / 2)
     client.write(Buffer.concat([1, 2, 3].map(id => request(HEARTBEAT, 0, Buffer.alloc(8), id))))
     await responses(3)
@@ -266,14 +262,14 @@ describe("a Kafka client's connection", () => {
 
   it('interrupts a waiting request when the next one arrives, and when it closes', async () => {
     const hasNext: boolean[] = []
-    handlers.set('ListGroups', async (_, session) => {
+    handlers.ListGroups = async (_, session) => {
       hasNext.push(session.hasNext())
       await new Promise<void>(resolve => {
         session.onInterruption(resolve)
       })
       hasNext.push(session.hasNext())
       return {}
-    })
+    }
     client.write(request(LIST_GROUPS, 0, undefined, 7))
     await eventually('it waits', () => hasNext.length === 1)
     client.write(request(LIST_GROUPS, 0, undefined, 8))
@@ -286,63 +282,14 @@ describe("a Kafka client's connection", () => {
 
   it('stops its waits when the node stops', async () => {
     const begun = Promise.withResolvers<void>()
-    handlers.set('ListGroups', async (_, { signal }) => {
+    handlers.ListGroups = async (_, { signal }) => {
       begun.resolve()
       await once(signal, 'abort')
-      return { error: 16 }
-    })
+      return { errorCode: 16 }
+    }
     client.write(Buffer.concat([request(LIST_GROUPS, 0), request(API_VERSIONS, 0, undefined, 2)]))
     await begun.promise
     const [answer] = await Promise.all([once(client, 'data'), connections[0]!.close()]) as [Buffer[], void]
     expect(answer[0]!.readInt16BE(8)).to.equal(16)
-  })
-})
-
-describe('the codec of Kafka messages', () => {
-  it('reads each request, or rejects it, whatever its bytes are', () => {
-    const apis = [...APIS.values()]
-    fc.assert(
-      fc.property(
-        fc.constantFrom(...apis),
-        fc.nat({ max: 12 }),
-        fc.uint8Array({ maxLength: 200 }),
-        (api, version, body) => {
-          try {
-            decodeRequest(
-              api,
-              Math.min(api.max, api.min + version),
-              request(api.key, version, Buffer.from(body)).subarray(4)
-            )
-          } catch (err) {
-            expect(err).to.be.instanceOf(ProtocolError)
-          }
-        }
-      ),
-      { numRuns: 5_000 }
-    )
-  })
-
-  it('rejects lists that would need much more memory than the request', () => {
-    const listGroups = APIS.get(LIST_GROUPS)!
-    const body = Buffer.alloc(6 + ITEMS_MAX * 2)
-    body[0] = 0
-    // version 4 is flexible: tags, then a list of empty texts
-    body.set([0, 0x82, 0x80, 0x04], 0)
-    body.fill(1, 4)
-    expect(() => decodeRequest(listGroups, 4, request(LIST_GROUPS, 4, body).subarray(4))).to.throw(
-      ProtocolError,
-      /list/
-    )
-  })
-
-  it('encodes each response in each version', () => {
-    for (const api of APIS.values()) {
-      for (let version = api.min; version <= api.max; version++) {
-        const { parts } = encodeResponse(api, version, 5, {})
-        const bytes = Buffer.concat(parts)
-        expect(bytes.readInt32BE()).to.equal(bytes.length - 4)
-        expect(bytes.readInt32BE(4)).to.equal(5)
-      }
-    }
   })
 })

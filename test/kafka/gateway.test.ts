@@ -14,10 +14,12 @@ import { freePorts } from '../../src/node/free-ports.js'
 import { memoryLog } from '../actors/fixtures.js'
 import { ManualClock } from '../manual-clock.js'
 import { someId } from '../protocols/world.js'
+import { askHandler } from './ask.js'
 import type { Socket } from 'node:net'
-import type { Message } from '../../src/kafka/codec.js'
+import type { ApiName, ResponseOf } from '../../src/kafka/apis.js'
 import type { GatewayRuntime } from '../../src/kafka/runtime.js'
 import type { Handlers, Session } from '../../src/kafka/session.js'
+import type { SomeOf } from './ask.js'
 
 const NAMES = ['single', 'orders/0', 'orders/1', 'orders/01', 'headless/1', 'both', 'both/0']
 /** an ApiVersions request with its length */
@@ -34,7 +36,7 @@ describe('the Kafka gateway', () => {
   let scans: number
   let log: ReturnType<typeof memoryLog>
   let runtime: GatewayRuntime
-  let handlers: Handlers
+  let handlers: Partial<Handlers>
 
   beforeEach(() => {
     ;[isAllowed, scans, log] = [false, 0, memoryLog()]
@@ -74,8 +76,8 @@ describe('the Kafka gateway', () => {
     }
   })
 
-  const ask = async (api: string, request: Message): Promise<unknown> =>
-    await handlers[api]!(request, { ...session, hasNext: () => false, onInterruption: () => {} })
+  const ask = async <Name extends ApiName>(api: Name, request: SomeOf<Name>): Promise<ResponseOf<Name>> =>
+    await askHandler(handlers, api, request, { ...session, hasNext: () => false, onInterruption: () => {} })
 
   it('finds the partitions of topics, and no other streams', () => {
     const found = (topic: string, index: number): string | undefined => partitionOf(runtime.catalog, topic, index)?.name
@@ -87,22 +89,29 @@ describe('the Kafka gateway', () => {
     )
   })
 
-  for (const [api, requestFor] of Object.entries<(name: string) => Message>({
-    Produce: name => ({ acks: 1, topics: [{ name, partitions: [{ partition: 0 }] }] }),
-    Fetch: name => ({ minBytes: 0, maxWaitMs: 0, topics: [{ name, partitions: [{ partition: 0, offset: 0 }] }] }),
-    ListOffsets: name => ({ topics: [{ name, partitions: [{ partition: 0, timestamp: -1 }] }] }),
-    DeleteTopics: name => ({ topics: [{ name, id: '' }] }),
-    DescribeConfigs: name => ({ resources: [{ type: 2, name, keys: null }] })
+  for (const [api, askFor] of Object.entries<(name: string) => Promise<unknown>>({
+    Produce: async name => await ask('Produce', { acks: 1, topicData: [{ name, partitionData: [{ index: 0 }] }] }),
+    Fetch: async topic =>
+      await ask('Fetch', {
+        minBytes: 0,
+        maxWaitMs: 0,
+        topics: [{ topic, partitions: [{ partition: 0, fetchOffset: 0 }] }]
+      }),
+    ListOffsets: async name =>
+      await ask('ListOffsets', { topics: [{ name, partitions: [{ partitionIndex: 0, timestamp: -1 }] }] }),
+    DeleteTopics: async name => await ask('DeleteTopics', { topics: [{ name, topicId: '' }] }),
+    DescribeConfigs: async resourceName =>
+      await ask('DescribeConfigs', { resources: [{ resourceType: 2, resourceName, configurationKeys: null }] })
   })) {
     it(`does not tell a client without permissions whether a topic exists: ${api}`, async () => {
       const answer = async (name: string): Promise<string> =>
-        JSON.stringify(await ask(api, requestFor(name))).replaceAll(name, 'NAME')
+        JSON.stringify(await askFor(name)).replaceAll(name, 'NAME')
 
       expect(await answer('missing')).to.equal(await answer('orders')).and.include(
-        `"error":${KAFKA.topicAuthorizationFailed}`
+        `"errorCode":${KAFKA.topicAuthorizationFailed}`
       )
       isAllowed = true
-      expect(await answer('missing')).to.include(`"error":${KAFKA.unknownTopicOrPartition}`)
+      expect(await answer('missing')).to.include(`"errorCode":${KAFKA.unknownTopicOrPartition}`)
     })
   }
 
@@ -114,11 +123,11 @@ describe('the Kafka gateway', () => {
       segments: { firstKept: () => undefined },
       client: { openStream: async () => ({ tail: async () => ({}) }) }
     })
-    const topics = [{ name: 'single', partitions: [{ partition: 0, offset: 0 }] }]
+    const topics = [{ topic: 'single', partitions: [{ partition: 0, fetchOffset: 0 }] }]
     const answer = ask('Fetch', { minBytes: 1, maxWaitMs: 500, topics })
     await clock.advance(0)
     await clock.advance(500)
-    expect(await answer).to.include({ throttleMs: 300 })
+    expect(await answer).to.include({ throttleTimeMs: 300 })
   })
 
   it('logs once that a stream hides partitions, and that a master that is up has no listener', async () => {
@@ -140,20 +149,22 @@ describe('the Kafka gateway', () => {
 
   it('answers once for what a request repeats', async () => {
     isAllowed = true
-    const topic = { name: 'missing', partitions: [{ partition: 0 }, { partition: 0 }] }
+    const fetch = { topic: 'missing', partitions: [{ partition: 0 }, { partition: 0 }] }
+    const list = { name: 'missing', partitions: [{ partitionIndex: 0 }, { partitionIndex: 0 }] }
 
-    expect(await ask('Metadata', { topics: Array(3).fill({ name: 'orders', id: '' }) })).to.have.property('topics').with
+    expect(await ask('Metadata', { topics: Array(3).fill({ name: 'orders', topicId: '' }) })).to.have.property('topics')
+      .with
       .length(1)
-    for (const api of ['Fetch', 'ListOffsets']) {
-      const { topics } = await ask(api, { topics: [topic, topic] }) as { topics: Array<{ partitions: unknown[] }> }
-      expect(topics.flatMap(({ partitions }) => partitions), api).to.have.length(1)
-    }
+    const { responses } = await ask('Fetch', { topics: [fetch, fetch] })
+    expect(responses?.flatMap(({ partitions }) => partitions)).to.have.length(1)
+    const { topics } = await ask('ListOffsets', { topics: [list, list] })
+    expect(topics?.flatMap(({ partitions }) => partitions)).to.have.length(1)
   })
 
   it('reads the catalog once for all topic ids of a request', async () => {
-    for (const api of ['Metadata', 'DeleteTopics']) {
+    for (const api of ['Metadata', 'DeleteTopics'] as const) {
       scans = 0
-      await ask(api, { topics: ['01', '02', '03'].map(id => ({ name: null, id })) })
+      await ask(api, { topics: ['01', '02', '03'].map(topicId => ({ name: null, topicId })) })
       expect(scans, api).to.equal(1)
     }
   })

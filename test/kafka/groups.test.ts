@@ -5,9 +5,11 @@ import { Groups } from '../../src/kafka/groups/groups.js'
 import { KeyedLog } from '../../src/kafka/groups/keyed-log.js'
 import { KafkaGroup } from '../../src/kafka/groups/pb/kafka-group.pb.js'
 import { ManualClock } from '../manual-clock.js'
+import { askHandler } from './ask.js'
 import { MemoryStream } from './memory-stream.js'
-import type { Message } from '../../src/kafka/codec.js'
+import type { ApiName, ResponseOf } from '../../src/kafka/apis.js'
 import type { Session } from '../../src/kafka/session.js'
+import type { SomeOf } from './ask.js'
 
 const SESSION_MS = 30_000
 const MEMBER = {
@@ -48,42 +50,42 @@ describe('groups of Kafka clients', () => {
     groups.stop()
   })
 
-  const ask = async (api: string, request: Message): Promise<Message> =>
-    (await groups.handlers[api]!(request, session))!
-  const join = async (group: string, change: Message = {}): Promise<Message> =>
+  const ask = async <Name extends ApiName>(api: Name, request: SomeOf<Name>): Promise<ResponseOf<Name>> =>
+    await askHandler(groups.handlers, api, request, session)
+  const join = async (groupId: string, change: SomeOf<'JoinGroup'> = {}): Promise<ResponseOf<'JoinGroup'>> =>
     await ask('JoinGroup', {
-      group,
-      member: '',
-      instance: null,
-      type: 'consumer',
-      sessionMs: SESSION_MS,
-      rebalanceMs: SESSION_MS,
+      groupId,
+      memberId: '',
+      groupInstanceId: null,
+      protocolType: 'consumer',
+      sessionTimeoutMs: SESSION_MS,
+      rebalanceTimeoutMs: SESSION_MS,
       protocols: MEMBER.protocols,
       ...change
     })
-  const commit = async (group: string, offsets: readonly number[]): Promise<Message> =>
+  const commit = async (groupId: string, offsets: readonly number[]): Promise<ResponseOf<'OffsetCommit'>> =>
     await ask('OffsetCommit', {
-      group,
-      generation: -1,
-      member: '',
-      topics: [{ name: 'orders', partitions: offsets.map(offset => ({ partition: 0, offset })) }]
+      groupId,
+      generationIdOrMemberEpoch: -1,
+      memberId: '',
+      topics: [{ name: 'orders', partitions: offsets.map(committedOffset => ({ partitionIndex: 0, committedOffset })) }]
     })
 
   it('lose silent members a session after a node took over, also if no client has asked it for them', async () => {
     await clock.advance(SESSION_MS + 2_000)
 
-    expect(await ask('DescribeGroups', { groups: ['team'] })).to.have.nested.property('groups[0].state', 'Empty')
+    expect(await ask('DescribeGroups', { groups: ['team'] })).to.have.nested.property('groups[0].groupState', 'Empty')
   })
 
   it('reject an offset that the next coordinator could not read', async () => {
     expect(await commit('other', [Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER + 1])).to.have.deep.nested.property(
       'topics[0].partitions',
-      [{ partition: 0, error: KAFKA.none }, { partition: 0, error: KAFKA.offsetOutOfRange }]
+      [{ partitionIndex: 0, errorCode: KAFKA.none }, { partitionIndex: 0, errorCode: KAFKA.offsetOutOfRange }]
     )
   })
 
   it('are described once, and their offsets listed once, however often a request names them', async () => {
-    const fetch = { group: 'team', topics: [{ name: 'orders', partitions: [0, 0] }] }
+    const fetch = { groupId: 'team', topics: [{ name: 'orders', partitionIndexes: [0, 0] }] }
     const fetched = await ask('OffsetFetch', { groups: [fetch, fetch] })
 
     expect((await ask('DescribeGroups', { groups: ['team', 'team'] })).groups).to.have.length(1)
@@ -93,24 +95,24 @@ describe('groups of Kafka clients', () => {
 
   it('are not created by requests that store nothing', async () => {
     await commit('other', [])
-    expect(await ask('Heartbeat', { group: 'third', member: 'a', generation: 1 })).to.include({
-      error: KAFKA.unknownMemberId
+    expect(await ask('Heartbeat', { groupId: 'third', memberId: 'a', generationId: 1 })).to.include({
+      errorCode: KAFKA.unknownMemberId
     })
 
     expect(await ask('DescribeGroups', { groups: ['other', 'third'] })).to.deep.equal({
-      groups: [{ group: 'other', state: 'Dead' }, { group: 'third', state: 'Dead' }]
+      groups: [{ groupId: 'other', groupState: 'Dead' }, { groupId: 'third', groupState: 'Dead' }]
     })
   })
 
   it('are limited in the size of their names, members and assignments', async () => {
     const large = [{ name: 'range', metadata: new Uint8Array(GROUP_BYTES_MAX) }]
-    const assignments = [{ member: 'a', assignment: new Uint8Array(GROUP_BYTES_MAX) }]
+    const assignments = [{ memberId: 'a', assignment: new Uint8Array(GROUP_BYTES_MAX) }]
 
-    expect(await join('x'.repeat(256))).to.include({ error: KAFKA.invalidGroupId })
-    expect(await join('team', { instance: 'x'.repeat(256) })).to.include({ error: KAFKA.invalidRequest })
-    expect(await join('team', { protocols: large })).to.include({ error: KAFKA.groupMaxSizeReached })
-    expect(await ask('SyncGroup', { group: 'team', member: 'a', generation: 1, assignments })).to.include({
-      error: KAFKA.groupMaxSizeReached
+    expect(await join('x'.repeat(256))).to.include({ errorCode: KAFKA.invalidGroupId })
+    expect(await join('team', { groupInstanceId: 'x'.repeat(256) })).to.include({ errorCode: KAFKA.invalidRequest })
+    expect(await join('team', { protocols: large })).to.include({ errorCode: KAFKA.groupMaxSizeReached })
+    expect(await ask('SyncGroup', { groupId: 'team', memberId: 'a', generationId: 1, assignments })).to.include({
+      errorCode: KAFKA.groupMaxSizeReached
     })
   })
 
@@ -119,7 +121,7 @@ describe('groups of Kafka clients', () => {
       await join(`${count}`)
     }
 
-    expect(await join('one more')).to.include({ error: KAFKA.coordinatorNotAvailable })
-    expect(await join('team')).to.include({ error: KAFKA.memberIdRequired })
+    expect(await join('one more')).to.include({ errorCode: KAFKA.coordinatorNotAvailable })
+    expect(await join('team')).to.include({ errorCode: KAFKA.memberIdRequired })
   })
 })

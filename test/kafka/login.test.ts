@@ -45,11 +45,11 @@ describe('the password of a Kafka client', () => {
       signal: new AbortController().signal
     }
     const logIn = async (password: string, options: Partial<Session> = {}): Promise<unknown> => {
-      const answering = handlers.SaslAuthenticate!(
+      const answering = handlers.SaslAuthenticate(
         { authBytes: Buffer.from(`\0${signer.peerId}\0${password}`) },
         { ...session, ...options }
       )
-      return (await clock.until(Promise.resolve(answering)))!.error ?? 0
+      return (await clock.until(Promise.resolve(answering)))!.errorCode ?? 0
     }
     const right = await makePassword(signer, cluster, clock.nowMicros() / 1000 + HOUR_MS)
     expect(await logIn(right, { isPrivate: false })).to.equal(58)
@@ -62,13 +62,13 @@ describe('the password of a Kafka client', () => {
     await clock.advance(60_000)
     expect(await logIn(right)).to.equal(0)
 
-    expect(await handlers.SaslHandshake!({ mechanism: 'PLAIN' }, session)).to.include({ error: 0 })
-    expect(await handlers.SaslHandshake!({ mechanism: 'SCRAM-SHA-256' }, session)).to.deep.equal({
-      error: 33,
+    expect(await handlers.SaslHandshake({ mechanism: 'PLAIN' }, session)).to.include({ errorCode: 0 })
+    expect(await handlers.SaslHandshake({ mechanism: 'SCRAM-SHA-256' }, session)).to.deep.equal({
+      errorCode: 33,
       mechanisms: ['PLAIN']
     })
-    expect(await handlers.SaslHandshake!({ mechanism: 'PLAIN' }, { ...session, isPrivate: false })).to.deep.equal({
-      error: 33,
+    expect(await handlers.SaslHandshake({ mechanism: 'PLAIN' }, { ...session, isPrivate: false })).to.deep.equal({
+      errorCode: 33,
       mechanisms: []
     })
   })

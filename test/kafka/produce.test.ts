@@ -9,6 +9,7 @@ import { UNPACKED_BYTES_MAX } from '../../src/kafka/compression.js'
 import { KAFKA } from '../../src/kafka/errors.js'
 import { Produce } from '../../src/kafka/produce.js'
 import { SignedStream } from '../chain/signed-stream.js'
+import { askHandler } from './ask.js'
 import type { GatewayRuntime } from '../../src/kafka/runtime.js'
 import type { Session } from '../../src/kafka/session.js'
 
@@ -90,16 +91,14 @@ describe('Produce requests with compressed batches', () => {
 
   /** Sends the batches in one request, and returns the error code of each; 0 for those that were written. */
   async function produce (batches: readonly Uint8Array[]): Promise<number[]> {
-    const response = await handlers['Produce']!({
-      transaction: null,
+    const { responses } = await askHandler(handlers, 'Produce', {
+      transactionalId: null,
       acks: -1,
       timeoutMs: 60_000,
-      topics: [{ name: 'orders', partitions: batches.map(records => ({ partition: 0, records })) }]
-    }, { peer: 'client', signal: connection.signal } as Session) as {
-      topics: [{ partitions: Array<{ error?: number }> }]
-    }
+      topicData: [{ name: 'orders', partitionData: batches.map(records => ({ index: 0, records })) }]
+    }, { peer: 'client', version: 9, signal: connection.signal } as Session)
 
-    return response.topics[0].partitions.map(({ error }) => error ?? 0)
+    return responses![0]!.partitionResponses!.map(({ errorCode }) => errorCode ?? 0)
   }
 
   it('are written completely and in their order, with turns for other work in between', async () => {

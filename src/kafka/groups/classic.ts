@@ -4,6 +4,8 @@
  * requests that it settles, which may include earlier ones.
  */
 import { KAFKA } from '../errors.js'
+import type { ResponseOf } from '../apis.js'
+import type { ItemOf } from '../schema.js'
 
 export const MEMBERS_MAX = 1_000
 /** most protocols that a member offers: clients have two or three */
@@ -105,11 +107,12 @@ export type GroupEvent =
   | { readonly type: 'abandoned', readonly request: number }
   | { readonly type: 'tick' }
 
-/** The fields of the response to a request, by the names of the message table. */
-export interface Answer {
+type ListedMember = ItemOf<ResponseOf<'JoinGroup'>['members']> & ItemOf<ResponseOf<'LeaveGroup'>['members']>
+
+/** The response to a JoinGroup, SyncGroup, Heartbeat or LeaveGroup request, with the number of the request. */
+export interface Answer extends Omit<ResponseOf<'JoinGroup'>, 'members'>, ResponseOf<'SyncGroup'> {
   readonly request: number
-  readonly error?: number
-  readonly [field: string]: unknown
+  readonly members?: readonly ListedMember[]
 }
 
 export interface GroupStep {
@@ -134,7 +137,25 @@ export function emptyGroup (): ClassicGroup {
 
 export function step (group: ClassicGroup, event: GroupEvent, nowMs: number): GroupStep {
   const run = new Run(group, nowMs)
-  run[event.type](event as never)
+  switch (event.type) {
+    case 'join':
+      run.join(event)
+      break
+    case 'sync':
+      run.sync(event)
+      break
+    case 'heartbeat':
+      run.heartbeat(event)
+      break
+    case 'leave':
+      run.leave(event)
+      break
+    case 'abandoned':
+      run.abandoned(event)
+      break
+    case 'tick':
+      run.tick()
+  }
 
   return { answers: run.answers, isChanged: run.isChanged }
 }
@@ -202,12 +223,12 @@ class Run {
       : [...members.values()].find(member => member.instance === instance)
     const error = this.#joinError(event, before)
     if (error !== KAFKA.none) {
-      this.#answer(request, { error, member: id })
+      this.#answer(request, { errorCode: error, memberId: id })
       return
     }
     if (id === '' && instance == null && version >= INVITED_FROM) {
       invited.set(newId, this.#nowMs + Math.min(sessionMs, INVITED_MS_MAX))
-      this.#answer(request, { error: KAFKA.memberIdRequired, member: newId })
+      this.#answer(request, { errorCode: KAFKA.memberIdRequired, memberId: newId })
       return
     }
     invited.delete(id)
@@ -227,7 +248,7 @@ class Run {
     }
 
     if (member.joining != null) {
-      this.#answer(member.joining, { error: KAFKA.rebalanceInProgress, member: member.id })
+      this.#answer(member.joining, { errorCode: KAFKA.rebalanceInProgress, memberId: member.id })
     }
     Object.assign(member, {
       protocols: event.protocols,
@@ -244,7 +265,7 @@ class Run {
     const group = this.#group
     const member = memberOf(group, sender)
     if (typeof member === 'number' || group.phase === 'joining') {
-      this.#answer(request, { error: typeof member === 'number' ? member : KAFKA.rebalanceInProgress })
+      this.#answer(request, { errorCode: typeof member === 'number' ? member : KAFKA.rebalanceInProgress })
       return
     }
     member.heardMs = this.#nowMs
@@ -259,7 +280,7 @@ class Run {
     }
     if (group.phase === 'stable') {
       for (const one of group.members.values()) {
-        this.#answerSync(one, { type: group.type, protocol: group.protocol, assignment: one.assignment })
+        this.#answerSync(one, { protocolType: group.type, protocolName: group.protocol, assignment: one.assignment })
       }
     }
   }
@@ -267,29 +288,29 @@ class Run {
   heartbeat ({ request, ...sender }: GroupEvent & { type: 'heartbeat' }): void {
     const member = memberOf(this.#group, sender)
     if (typeof member === 'number') {
-      this.#answer(request, { error: member })
+      this.#answer(request, { errorCode: member })
       return
     }
     member.heardMs = this.#nowMs
-    this.#answer(request, { error: this.#group.phase === 'joining' ? KAFKA.rebalanceInProgress : KAFKA.none })
+    this.#answer(request, { errorCode: this.#group.phase === 'joining' ? KAFKA.rebalanceInProgress : KAFKA.none })
   }
 
   leave ({ request, members }: GroupEvent & { type: 'leave' }): void {
     const { invited, members: known } = this.#group
-    const results = members.map(({ member, instance }) => {
+    const results = members.map(({ member, instance }): ListedMember => {
       const found = known.get(member) ??
         (member === '' && instance != null ? [...known.values()].find(one => one.instance === instance) : undefined)
       const isFenced = instance != null && found?.instance !== instance &&
         [...known.values()].some(one => one.instance === instance)
       if (found == null || isFenced) {
         return {
-          member,
-          instance,
-          error: isFenced ? KAFKA.fencedInstanceId : invited.delete(member) ? KAFKA.none : KAFKA.unknownMemberId
+          memberId: member,
+          groupInstanceId: instance,
+          errorCode: isFenced ? KAFKA.fencedInstanceId : invited.delete(member) ? KAFKA.none : KAFKA.unknownMemberId
         }
       }
       this.#remove([found])
-      return { member, instance, error: KAFKA.none }
+      return { memberId: member, groupInstanceId: instance, errorCode: KAFKA.none }
     })
     this.#answer(request, { members: results })
   }
@@ -371,7 +392,7 @@ class Run {
     if (before != null) {
       for (const request of [before.joining, before.syncing]) {
         if (request != null) {
-          this.#answer(request, { error: KAFKA.fencedInstanceId })
+          this.#answer(request, { errorCode: KAFKA.fencedInstanceId })
         }
       }
       group.members.delete(before.id)
@@ -390,7 +411,7 @@ class Run {
       group.members.delete(id)
       for (const request of [joining, syncing]) {
         if (request != null) {
-          this.#answer(request, { error: KAFKA.unknownMemberId })
+          this.#answer(request, { errorCode: KAFKA.unknownMemberId })
         }
       }
     }
@@ -412,7 +433,7 @@ class Run {
     group.phase = 'joining'
     group.deadlineMs = this.#nowMs + (group.isFirst ? FIRST_JOIN_MS : this.#longestRebalanceMs())
     for (const member of group.members.values()) {
-      this.#answerSync(member, { error: KAFKA.rebalanceInProgress })
+      this.#answerSync(member, { errorCode: KAFKA.rebalanceInProgress })
     }
   }
 
@@ -469,17 +490,17 @@ class Run {
     const isLeader = leader === id && (!isReturn || version >= SKIPPED_FROM)
 
     return {
-      generation,
-      type,
-      protocol,
+      generationId: generation,
+      protocolType: type,
+      protocolName: protocol,
       // an older client that is named as the leader would compute a new assignment
       leader: leader === id && !isLeader ? '' : leader,
       skipAssignment: isLeader && isReturn,
-      member: id,
+      memberId: id,
       members: isLeader
-        ? [...members.values()].map(({ id, instance, protocols }) => ({
-          member: id,
-          instance: instance ?? null,
+        ? [...members.values()].map(({ id, instance, protocols }): ListedMember => ({
+          memberId: id,
+          groupInstanceId: instance ?? null,
           metadata: protocols.find(({ name }) => name === protocol)?.metadata ?? new Uint8Array(0)
         }))
         : []

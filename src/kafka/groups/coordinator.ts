@@ -81,7 +81,7 @@ export class Coordinator {
       stopTimer()
     })
     this.#waiting.forEach((answer, request) => {
-      answer({ request, error: KAFKA.notCoordinator })
+      answer({ request, errorCode: KAFKA.notCoordinator })
     })
     this.#waiting.clear()
   }
@@ -120,7 +120,7 @@ export class Coordinator {
     const stop = onAbort(signal, () => {
       if (this.#waiting.delete(request)) {
         this.#step(group, { type: 'abandoned', request })
-        resolve({ request, error: KAFKA.notCoordinator })
+        resolve({ request, errorCode: KAFKA.notCoordinator })
       }
     })
     try {

@@ -13,11 +13,12 @@ import { KeyedLog } from './keyed-log.js'
 import type { StreamId } from '../../chain/index.js'
 import type { NamedStream } from '../../cluster/catalog.js'
 import type { CommittedPosition } from '../../groups/types.js'
-import type { Message } from '../codec.js'
+import type { RequestOf, ResponseOf } from '../apis.js'
 import type { Metadata } from '../metadata.js'
 import type { GatewayRuntime } from '../runtime.js'
+import type { ItemOf } from '../schema.js'
 import type { Handlers, Session } from '../session.js'
-import type { Answer, Protocol, Sender } from './classic.js'
+import type { Answer, Sender } from './classic.js'
 import type { Request } from './coordinator.js'
 import type { LogStream } from './keyed-log.js'
 
@@ -42,45 +43,36 @@ interface Loaded {
   ready?: Coordinator
 }
 
-type GroupRequest = Omit<Sender, 'generation'> & { readonly group: string, readonly generation: number }
-interface TopicRequest<P> {
-  readonly name: string
-  readonly partitions: readonly P[]
-}
-interface OffsetsRequest {
-  readonly group: string
-  readonly topics: ReadonlyArray<TopicRequest<number>> | null
-}
+type GroupApi =
+  | 'FindCoordinator'
+  | 'JoinGroup'
+  | 'SyncGroup'
+  | 'Heartbeat'
+  | 'LeaveGroup'
+  | 'OffsetCommit'
+  | 'OffsetFetch'
+  | 'ListGroups'
+  | 'DescribeGroups'
+  | 'DeleteGroups'
+type FoundCoordinator = ItemOf<ResponseOf<'FindCoordinator'>['coordinators']>
+type DescribedGroup = ItemOf<ResponseOf<'DescribeGroups'>['groups']>
+type OffsetsTopic = ItemOf<RequestOf<'OffsetFetch'>['topics']>
+type GroupOffsets = ItemOf<ResponseOf<'OffsetFetch'>['groups']>
+type PartitionOffset = ItemOf<ItemOf<GroupOffsets['topics']>['partitions']>
 
 export class Groups {
-  readonly handlers: Handlers = {
-    FindCoordinator: async (request, session) => await this.#find(request as never, session),
-    JoinGroup: async (request, session) => await this.#join(request as never, session),
-    SyncGroup: async (request, session) => {
-      const { assignments, ...sender } = request as unknown as GroupRequest & {
-        readonly assignments: ReadonlyArray<{ readonly member: string, readonly assignment: Uint8Array }>
-      }
-      return await this.#settle(
-        sender.group,
-        {
-          type: 'sync',
-          ...sender,
-          assignments: assignments.map(({ member, assignment }) => ({ member, assignment: new Uint8Array(assignment) }))
-        },
-        session,
-        KAFKA.rebalanceInProgress
-      )
-    },
-    Heartbeat: async (request, session) => {
-      const sender = request as unknown as GroupRequest
-      return await this.#settle(sender.group, { type: 'heartbeat', ...sender }, session, KAFKA.none)
-    },
-    LeaveGroup: async (request, session) => await this.#leave(request as never, session),
-    OffsetCommit: async (request, session) => await this.#commit(request as never, session),
-    OffsetFetch: async (request, session) => await this.#fetch(request as never, session),
-    ListGroups: async (request, session) => await this.#list(request as never, session),
-    DescribeGroups: async (request, session) => await this.#describe(request as never, session),
-    DeleteGroups: async (request, session) => await this.#delete(request as never, session)
+  readonly handlers: Handlers<GroupApi> = {
+    FindCoordinator: async (request, session) => await this.#find(request, session),
+    JoinGroup: async (request, session) => await this.#join(request, session),
+    SyncGroup: async (request, session) => await this.#sync(request, session),
+    Heartbeat: async (request, session) =>
+      await this.#settle(request.groupId, { type: 'heartbeat', ...senderOf(request) }, session, KAFKA.none),
+    LeaveGroup: async (request, session) => await this.#leave(request, session),
+    OffsetCommit: async (request, session) => await this.#commit(request, session),
+    OffsetFetch: async (request, session) => await this.#fetch(request, session),
+    ListGroups: async (request, session) => await this.#list(request, session),
+    DescribeGroups: async (request, session) => await this.#describe(request, session),
+    DeleteGroups: async (request, session) => await this.#delete(request, session)
   }
 
   readonly #runtime: Runtime
@@ -122,10 +114,11 @@ export class Groups {
   }
 
   async #find (
-    { key, keyType, keys }: { readonly key: string, readonly keyType: number, readonly keys: readonly string[] },
+    { key, keyType, coordinatorKeys }: RequestOf<'FindCoordinator'>,
     session: Session
-  ): Promise<Message> {
-    const found = await Promise.all((session.version >= 4 ? keys : [key]).map(async key => {
+  ): Promise<ResponseOf<'FindCoordinator'>> {
+    const keys = session.version >= 4 ? coordinatorKeys : [key]
+    const coordinators = await Promise.all(keys.map(async (key): Promise<FoundCoordinator> => {
       try {
         if (keyType === TRANSACTION) {
           throw new KafkaError(
@@ -140,107 +133,92 @@ export class Groups {
         if (node == null) {
           throw new KafkaError(KAFKA.coordinatorNotAvailable, 'The coordinator of the group is not available')
         }
-        return { key, node: node.node, host: node.host, port: node.port }
+        return { key, nodeId: node.nodeId, host: node.host, port: node.port }
       } catch (err) {
         return {
           key,
-          node: -1,
+          nodeId: -1,
           port: -1,
-          error: err instanceof KafkaError ? err.code : KAFKA.coordinatorNotAvailable,
-          message: (err as Error).message
+          errorCode: err instanceof KafkaError ? err.code : KAFKA.coordinatorNotAvailable,
+          errorMessage: (err as Error).message
         }
       }
     }))
+    const { key: _, ...first } = coordinators[0] ?? {}
 
-    return { ...found[0], coordinators: found }
+    return session.version >= 4 ? { coordinators } : first
   }
 
-  async #join (
-    { group, type: kind, protocols, ...request }: {
-      readonly group: string,
-      readonly sessionMs: number,
-      readonly rebalanceMs: number,
-      readonly member: string,
-      readonly instance: string | null,
-      readonly type: string,
-      readonly protocols: readonly Protocol[]
-    },
-    session: Session
-  ): Promise<Message> {
-    const { clock } = this.#runtime
-    if (Math.max(kind.length, request.instance?.length ?? 0) > NAME_LENGTH_MAX) {
-      return { error: KAFKA.invalidRequest }
+  async #join (request: RequestOf<'JoinGroup'>, session: Session): Promise<ResponseOf<'JoinGroup'>> {
+    const { groupId, memberId, groupInstanceId, protocolType, protocols } = request
+    if (Math.max(protocolType.length, groupInstanceId?.length ?? 0) > NAME_LENGTH_MAX) {
+      return { errorCode: KAFKA.invalidRequest }
     }
     const client = session.clientId.slice(0, NAME_LENGTH_MAX)
-    const newId = `${client === '' ? 'member' : client}-${clock.randomHex(NEW_ID_BYTES)}`
-    // copied, because a view would keep the whole request in memory
-    const own = protocols.map(({ name, metadata }) => ({ name, metadata: new Uint8Array(metadata) }))
+    const event: Request = {
+      type: 'join',
+      member: memberId,
+      instance: groupInstanceId,
+      sessionMs: request.sessionTimeoutMs,
+      rebalanceMs: request.rebalanceTimeoutMs,
+      kind: protocolType,
+      // copied, because a view would keep the whole request in memory
+      protocols: protocols.map(({ name, metadata }) => ({ name, metadata: new Uint8Array(metadata) })),
+      newId: `${client === '' ? 'member' : client}-${this.#runtime.clock.randomHex(NEW_ID_BYTES)}`,
+      client,
+      host: `/${session.host}`,
+      version: session.version
+    }
 
-    return await this.#settle(
-      group,
-      {
-        type: 'join',
-        ...request,
-        kind,
-        protocols: own,
-        newId,
-        client,
-        host: `/${session.host}`,
-        version: session.version
-      },
-      session,
-      KAFKA.coordinatorLoadInProgress
-    )
+    return await this.#settle(groupId, event, session, KAFKA.coordinatorLoadInProgress)
+  }
+
+  async #sync (request: RequestOf<'SyncGroup'>, session: Session): Promise<ResponseOf<'SyncGroup'>> {
+    const assignments = request.assignments.map(({ memberId, assignment }) => ({
+      member: memberId,
+      assignment: new Uint8Array(assignment)
+    }))
+    const event: Request = { type: 'sync', ...senderOf(request), assignments }
+
+    return await this.#settle(request.groupId, event, session, KAFKA.rebalanceInProgress)
   }
 
   async #leave (
-    { group, member, members }: {
-      readonly group: string,
-      readonly member: string,
-      readonly members: ReadonlyArray<{ readonly member: string, readonly instance: string | null }>
-    },
+    { groupId, memberId, members }: RequestOf<'LeaveGroup'>,
     session: Session
-  ): Promise<Message> {
-    const leaving = session.version >= 3 ? members : [{ member, instance: null }]
-    if (leaving.length > MEMBERS_MAX) {
-      return { error: KAFKA.invalidRequest }
+  ): Promise<ResponseOf<'LeaveGroup'>> {
+    if (members.length > MEMBERS_MAX) {
+      return { errorCode: KAFKA.invalidRequest }
     }
-    const answer = await this.#settle(
-      group,
-      { type: 'leave', members: leaving },
-      session,
-      KAFKA.coordinatorLoadInProgress
-    )
-    const results = (answer.members ?? []) as ReadonlyArray<{ readonly error: number }>
+    const leaving = session.version >= 3
+      ? members.map(({ memberId, groupInstanceId }) => ({ member: memberId, instance: groupInstanceId }))
+      : [{ member: memberId, instance: null }]
+    const event: Request = { type: 'leave', members: leaving }
+    const answer = await this.#settle(groupId, event, session, KAFKA.coordinatorLoadInProgress)
 
-    return session.version >= 3 ? answer : { error: answer.error ?? results[0]?.error }
+    return session.version >= 3 ? answer : { errorCode: answer.errorCode ?? answer.members?.[0]?.errorCode }
   }
 
   /** Passes a member's request on. @param loading - error code while the coordinator loads the group */
-  async #settle (group: string, event: Request, session: Session, loading: number): Promise<Message> {
+  async #settle (group: string, event: Request, session: Session, loading: number): Promise<Omit<Answer, 'request'>> {
     try {
       const coordinator = await this.#coordinator(group, session)
-      const { request: _, ...answer }: Answer = await coordinator.request(group, event, session.signal)
-      return answer as Message
+      const { request: _, ...answer } = await coordinator.request(group, event, session.signal)
+      return answer
     } catch (err) {
       const code = this.#codeOf(err)
-      return { error: code === KAFKA.coordinatorLoadInProgress ? loading : code }
+      return { errorCode: code === KAFKA.coordinatorLoadInProgress ? loading : code }
     }
   }
 
-  async #commit (
-    { group, topics, ...sender }: GroupRequest & {
-      readonly topics: ReadonlyArray<
-        TopicRequest<{ readonly partition: number, readonly offset: number, readonly metadata: string | null }>
-      >
-    },
-    session: Session
-  ): Promise<Message> {
+  async #commit (request: RequestOf<'OffsetCommit'>, session: Session): Promise<ResponseOf<'OffsetCommit'>> {
+    const { groupId, topics } = request
+    const sender = senderOf({ ...request, generationId: request.generationIdOrMemberEpoch })
     const { access, catalog } = this.#runtime
     const offsets = new Map<StreamId, { readonly offset: number, readonly metadata?: string }>()
     const errors = topics.map(({ name, partitions }) => {
-      return partitions.map(({ partition, offset, metadata }) => {
-        const stream = partitionOf(catalog, name, partition)?.stream
+      return partitions.map(({ partitionIndex, committedOffset: offset, committedMetadata: metadata }) => {
+        const stream = partitionOf(catalog, name, partitionIndex)?.stream
         if (stream == null || !access.may(session.peer, 'read', { stream })) {
           return stream == null && access.may(session.peer, 'describe')
             ? KAFKA.unknownTopicOrPartition
@@ -256,74 +234,71 @@ export class Groups {
         return KAFKA.none
       })
     })
-    const error = await this.#coordinator(group, session).then(async coordinator =>
-      await coordinator.commit(group, sender, offsets)
+    const error = await this.#coordinator(groupId, session).then(async coordinator =>
+      await coordinator.commit(groupId, sender, offsets)
     ).catch((err: unknown) => this.#codeOf(err))
 
     return {
       topics: topics.map(({ name, partitions }, topic) => ({
         name,
-        partitions: partitions.map(({ partition }, index) => ({
-          partition,
-          error: errors[topic]![index]! === KAFKA.none ? error : errors[topic]![index]!
+        partitions: partitions.map(({ partitionIndex }, index) => ({
+          partitionIndex,
+          errorCode: errors[topic]![index]! === KAFKA.none ? error : errors[topic]![index]!
         }))
       }))
     }
   }
 
-  async #fetch (
-    { groups, ...single }: OffsetsRequest & { readonly groups: readonly OffsetsRequest[] },
-    session: Session
-  ): Promise<Message> {
-    const asked = session.version >= 8 ? distinct(groups, ({ group }) => group) : [single]
-    const answers = await Promise.all(asked.map(async ({ group, topics }) => {
+  async #fetch (request: RequestOf<'OffsetFetch'>, session: Session): Promise<ResponseOf<'OffsetFetch'>> {
+    const asked = session.version >= 8 ? distinct(request.groups, ({ groupId }) => groupId) : [request]
+    const groups = await Promise.all(asked.map(async ({ groupId, topics }): Promise<GroupOffsets> => {
       try {
-        const offsets = (await this.#coordinator(group, session)).offsetsOf(group)
-        return { group, topics: this.#offsets(topics ?? this.#topicsWith(offsets), offsets, session) }
+        const offsets = (await this.#coordinator(groupId, session)).offsetsOf(groupId)
+        return { groupId, topics: this.#offsets(topics ?? this.#topicsWith(offsets), offsets, session) }
       } catch (err) {
-        const error = this.#codeOf(err)
+        const errorCode = this.#codeOf(err)
         // version 1 has an error for each partition only
         return {
-          group,
-          error,
-          topics: (topics ?? []).map(({ name, partitions }) => ({
+          groupId,
+          errorCode,
+          topics: (topics ?? []).map(({ name, partitionIndexes }) => ({
             name,
-            partitions: partitions.map(partition => ({ partition, offset: -1, error }))
+            partitions: partitionIndexes.map(partitionIndex => ({ partitionIndex, committedOffset: -1, errorCode }))
           }))
         }
       }
     }))
 
-    return { ...answers[0], groups: answers }
+    return session.version >= 8 ? { groups } : { topics: groups[0]?.topics, errorCode: groups[0]?.errorCode }
   }
 
   #offsets (
-    topics: ReadonlyArray<TopicRequest<number>>,
+    topics: readonly OffsetsTopic[],
     offsets: ReturnType<Coordinator['offsetsOf']>,
     { peer }: Session
-  ): Message[] {
+  ): GroupOffsets['topics'] {
     const { access, catalog } = this.#runtime
+    const unseen = distinctPartitions<number>(index => index)
 
-    return distinctPartitions(topics).map(({ name, partitions }) => {
-      return {
-        name,
-        partitions: partitions.map(partition => {
-          const named = partitionOf(catalog, name, partition)
-          if (named == null || !access.may(peer, 'read', { stream: named.stream })) {
-            return { partition, offset: -1, error: named == null ? KAFKA.none : KAFKA.topicAuthorizationFailed }
-          }
-          const { ancestor } = named.genesis
-          // a recovered stream has other heights: its consumers read everything again rather than missing something
-          const isRecovered = ancestor != null && offsets.has(ancestor)
-          const { offset = isRecovered ? 0 : -1, metadata = '' } = offsets.get(named.stream) ?? {}
-          return { partition, offset, metadata }
-        })
-      }
-    })
+    return topics.map(({ name, partitionIndexes }) => ({
+      name,
+      partitions: unseen(name, partitionIndexes).map((partitionIndex): PartitionOffset => {
+        const named = partitionOf(catalog, name, partitionIndex)
+        if (named == null || !access.may(peer, 'read', { stream: named.stream })) {
+          const errorCode = named == null ? KAFKA.none : KAFKA.topicAuthorizationFailed
+          return { partitionIndex, committedOffset: -1, errorCode }
+        }
+        const { ancestor } = named.genesis
+        // a recovered stream has other heights: its consumers read everything again rather than missing something
+        const isRecovered = ancestor != null && offsets.has(ancestor)
+        const { offset = isRecovered ? 0 : -1, metadata = '' } = offsets.get(named.stream) ?? {}
+        return { partitionIndex, committedOffset: offset, metadata }
+      })
+    }))
   }
 
   /** Returns the partitions for which a group has offsets. */
-  #topicsWith (offsets: ReturnType<Coordinator['offsetsOf']>): Array<TopicRequest<number>> {
+  #topicsWith (offsets: ReturnType<Coordinator['offsetsOf']>): OffsetsTopic[] {
     const topics = new Map<string, number[]>()
     for (const stream of offsets.keys()) {
       const found = topicOf(this.#runtime.catalog, stream)
@@ -332,10 +307,10 @@ export class Groups {
       }
     }
 
-    return Array.from(topics, ([name, partitions]) => ({ name, partitions }))
+    return Array.from(topics, ([name, partitionIndexes]) => ({ name, partitionIndexes }))
   }
 
-  async #list ({ states }: { readonly states: readonly string[] }, session: Session): Promise<Message> {
+  async #list ({ statesFilter }: RequestOf<'ListGroups'>, session: Session): Promise<ResponseOf<'ListGroups'>> {
     const here = await Promise.all(
       this.#streams().map(async named =>
         // other nodes list the others
@@ -343,54 +318,55 @@ export class Groups {
       )
     )
     const groups = here.flat().filter(([group]) => this.#may(group, session)).map(([group, { state }]) => ({
-      group,
-      type: state.type,
-      state: PHASES[state.phase],
-      kind: 'classic'
+      groupId: group,
+      protocolType: state.type,
+      groupState: PHASES[state.phase],
+      groupType: 'classic'
     }))
-    const wanted = new Set(states.map(state => state.toLowerCase()))
+    const wanted = new Set(statesFilter.map(state => state.toLowerCase()))
 
-    return { groups: groups.filter(({ state }) => wanted.size === 0 || wanted.has(state.toLowerCase())) }
+    return { groups: groups.filter(({ groupState }) => wanted.size === 0 || wanted.has(groupState.toLowerCase())) }
   }
 
-  async #describe ({ groups }: { readonly groups: readonly string[] }, session: Session): Promise<Message> {
+  async #describe ({ groups }: RequestOf<'DescribeGroups'>, session: Session): Promise<ResponseOf<'DescribeGroups'>> {
     return {
-      groups: await Promise.all([...new Set(groups)].map(async group => {
+      groups: await Promise.all([...new Set(groups)].map(async (groupId): Promise<DescribedGroup> => {
         try {
-          const found = (await this.#coordinator(group, session)).list().get(group)
+          const found = (await this.#coordinator(groupId, session)).list().get(groupId)
           if (found == null) {
-            return { group, state: 'Dead' }
+            return { groupId, groupState: 'Dead' }
           }
           const { phase, type, protocol, members } = found.state
           return {
-            group,
-            state: PHASES[phase],
-            type,
-            protocol,
-            members: [...members.values()].map(({ id, instance = null, client, host, protocols, assignment }) => ({
-              member: id,
-              instance,
-              client,
-              host,
-              assignment,
-              metadata: protocols.find(({ name }) => name === protocol)?.metadata
+            groupId,
+            groupState: PHASES[phase],
+            protocolType: type,
+            protocolData: protocol,
+            members: [...members.values()].map((member): ItemOf<DescribedGroup['members']> => ({
+              memberId: member.id,
+              groupInstanceId: member.instance,
+              clientId: member.client,
+              clientHost: member.host,
+              memberMetadata: member.protocols.find(({ name }) => name === protocol)?.metadata,
+              memberAssignment: member.assignment
             }))
           }
         } catch (err) {
-          return { group, error: this.#codeOf(err) }
+          return { groupId, errorCode: this.#codeOf(err) }
         }
       }))
     }
   }
 
-  async #delete ({ groups }: { readonly groups: readonly string[] }, session: Session): Promise<Message> {
+  async #delete ({ groupsNames }: RequestOf<'DeleteGroups'>, session: Session): Promise<ResponseOf<'DeleteGroups'>> {
     return {
-      results: await Promise.all(groups.map(async group => ({
-        group,
-        error: await this.#coordinator(group, session).then(async coordinator => await coordinator.delete(group)).catch(
-          (err: unknown) => this.#codeOf(err)
-        )
-      })))
+      results: await Promise.all(groupsNames.map(async groupId => {
+        try {
+          return { groupId, errorCode: await (await this.#coordinator(groupId, session)).delete(groupId) }
+        } catch (err) {
+          return { groupId, errorCode: this.#codeOf(err) }
+        }
+      }))
     }
   }
 
@@ -489,6 +465,12 @@ export class Groups {
   #streamOf (group: string): NamedStream | undefined {
     return this.#runtime.catalog.byName(streamNameOfGroup(group))
   }
+}
+
+function senderOf (
+  request: Pick<RequestOf<'Heartbeat'>, 'generationId' | 'memberId' | 'groupInstanceId'>
+): Sender {
+  return { generation: request.generationId, member: request.memberId, instance: request.groupInstanceId }
 }
 
 /** Kafka's names for the phases of a group */

@@ -1,0 +1,64 @@
+/** The APIs of Kafka that the gateway serves, and the types of their requests and responses. */
+import { ApiVersionsApi } from './messages/api-versions.js'
+import { CreateTopicsApi } from './messages/create-topics.js'
+import { DeleteGroupsApi } from './messages/delete-groups.js'
+import { DeleteTopicsApi } from './messages/delete-topics.js'
+import { DescribeConfigsApi } from './messages/describe-configs.js'
+import { DescribeGroupsApi } from './messages/describe-groups.js'
+import { FetchApi } from './messages/fetch.js'
+import { FindCoordinatorApi } from './messages/find-coordinator.js'
+import { HeartbeatApi } from './messages/heartbeat.js'
+import { InitProducerIdApi } from './messages/init-producer-id.js'
+import { JoinGroupApi } from './messages/join-group.js'
+import { LeaveGroupApi } from './messages/leave-group.js'
+import { ListGroupsApi } from './messages/list-groups.js'
+import { ListOffsetsApi } from './messages/list-offsets.js'
+import { MetadataApi } from './messages/metadata.js'
+import { OffsetCommitApi } from './messages/offset-commit.js'
+import { OffsetFetchApi } from './messages/offset-fetch.js'
+import { ProduceApi } from './messages/produce.js'
+import { SaslAuthenticateApi } from './messages/sasl-authenticate.js'
+import { SaslHandshakeApi } from './messages/sasl-handshake.js'
+import { SyncGroupApi } from './messages/sync-group.js'
+import type { Api, Decoded, Encodable } from './schema.js'
+
+const ALL = [
+  ProduceApi,
+  FetchApi,
+  ListOffsetsApi,
+  MetadataApi,
+  OffsetCommitApi,
+  OffsetFetchApi,
+  FindCoordinatorApi,
+  JoinGroupApi,
+  HeartbeatApi,
+  LeaveGroupApi,
+  SyncGroupApi,
+  DescribeGroupsApi,
+  ListGroupsApi,
+  SaslHandshakeApi,
+  ApiVersionsApi,
+  CreateTopicsApi,
+  DeleteTopicsApi,
+  InitProducerIdApi,
+  DescribeConfigsApi,
+  SaslAuthenticateApi,
+  DeleteGroupsApi
+]
+
+type Declared = typeof ALL[number]
+type ByName = { readonly [A in Declared as A['name']]: A }
+
+export type ApiName = Declared['name']
+export type ApiOf<Name extends ApiName> = Api<
+  Name,
+  ByName[Name]['request']['fields'],
+  ByName[Name]['response']['fields']
+>
+/** A request has every field: one that its version lacks has its default. */
+export type RequestOf<Name extends ApiName> = Decoded<ByName[Name]['request']['fields']>
+/** A response may omit any field, and may have fields that its version lacks. */
+export type ResponseOf<Name extends ApiName> = Encodable<ByName[Name]['response']['fields']>
+
+/** Maps the key in a request's header to its API. */
+export const APIS: ReadonlyMap<number, ApiOf<ApiName>> = new Map(ALL.map(api => [api.key, api]))

@@ -1,17 +1,21 @@
 /** Reads a stream from a backup, and verifies it from its genesis to the signatures for its end. */
 import {
+  BlockKind,
   bytesEqual,
   decodeCertificate,
   firstSegment,
   fromBase64,
+  hashToId,
   idToHash,
+  rangesWithin,
   verifyCertificate,
   verifySeal
 } from '../chain/index.js'
 import { CatenaryError, InvalidBackupError } from '../base/errors.js'
+import { isIn } from '../groups/heights.js'
 import { verifySignature } from '../transport/signatures.js'
 import { damaged, framesIn } from './frame-file.js'
-import type { DescribedSegment, Frame, Height } from '../chain/index.js'
+import type { BlockCursor, DescribedSegment, Frame, Height, HeightRange } from '../chain/index.js'
 import type { BackupFolder, SegmentFile } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
 
@@ -92,4 +96,31 @@ export async function* framesOfSegment (
   if (last?.end !== end) {
     throw damaged(file.path, `it has no frame that ends at height ${end}`)
   }
+}
+
+/** Yields the data blocks in these ranges that a run contains, ascending. Each cursor is valid until the next one. */
+export async function* blocksWithin (
+  folder: BackupFolder,
+  stream: BackedUpStream,
+  ranges: readonly HeightRange[]
+): AsyncGenerator<{ readonly segment: DescribedSegment, readonly cursor: BlockCursor }, void, undefined> {
+  const files = await folder.segments(stream.id)
+  for (const segment of ranges.length === 0 ? [] : await segmentsOf(folder, stream)) {
+    if (rangesWithin(ranges, segment.descriptor.baseHeight, segment.end).length === 0) {
+      continue
+    }
+    for await (const frame of framesOfSegment(files, segment, stream)) {
+      const within = frame.kind === BlockKind.data ? rangesWithin(ranges, frame.height, frame.end) : []
+      for (const cursor = frame.cursor(); within.length > 0 && cursor.next();) {
+        if (isIn(within, cursor.height)) {
+          yield { segment, cursor }
+        }
+      }
+    }
+  }
+}
+
+/** Returns the token of a block that `blocksWithin` has yielded. */
+export function tokenOf ({ segment }: DescribedSegment, { frame, index }: BlockCursor): string {
+  return `${segment}.${hashToId(frame.hashOf(index))}`
 }

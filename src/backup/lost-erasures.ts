@@ -1,11 +1,11 @@
-import { BlockKind, hashToId, rangesWithin } from '../chain/index.js'
+import { hashToId } from '../chain/index.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import { hashAt } from '../client/read/hash-at.js'
-import { isIn, joined, without } from '../groups/heights.js'
-import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
+import { joined, without } from '../groups/heights.js'
+import { blocksWithin, tokenOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { isGone } from './cluster-state.js'
-import type { Height, HeightRange } from '../chain/index.js'
+import type { Height } from '../chain/index.js'
 import type { Client, Stream } from '../client/index.js'
 import type { BackedUpStream } from './manifest.js'
 
@@ -65,8 +65,10 @@ async function lostIn (
   const due = (await stream.erasures.list({ signal })).filter(erasure => erasure.due != null)
   const known = joined(due.flatMap(({ ranges }) => ranges).sort((a, b) => a.from - b.from))
   const missing = without(joined(backedUp.erased.map(([from, to]) => ({ from, to }))), known)
-  const tokens = missing.length === 0 ? new Map<Height, string>() : await tokensIn(folder, backedUp, missing)
-  const blocks = Array.from(tokens, ([height, token]) => ({ height, token }))
+  const blocks: Array<LostErasures['blocks'][number]> = []
+  for await (const { segment, cursor } of blocksWithin(folder, backedUp, missing)) {
+    blocks.push({ height: cursor.height, token: tokenOf(segment, cursor) })
+  }
 
   // a hash identifies all blocks before it: find the last block that the cluster still has
   let count = 0
@@ -82,29 +84,4 @@ async function lostIn (
   }
 
   return blocks.slice(0, count)
-}
-
-/** Returns the tokens of the blocks at these heights that the backup contains, ascending. */
-async function tokensIn (
-  folder: BackupFolder,
-  stream: BackedUpStream,
-  ranges: readonly HeightRange[]
-): Promise<Map<Height, string>> {
-  const tokens = new Map<Height, string>()
-  const files = await folder.segments(stream.id)
-  for (const segment of await segmentsOf(folder, stream)) {
-    if (rangesWithin(ranges, segment.descriptor.baseHeight, segment.end).length === 0) {
-      continue
-    }
-    for await (const frame of framesOfSegment(files, segment, stream)) {
-      const within = frame.kind === BlockKind.data ? rangesWithin(ranges, frame.height, frame.end) : []
-      for (let { height } = frame; within.length > 0 && height < frame.end; height++) {
-        if (isIn(within, height)) {
-          tokens.set(height, `${segment.segment}.${hashToId(frame.hashOf(height - frame.height))}`)
-        }
-      }
-    }
-  }
-
-  return tokens
 }

@@ -1,12 +1,16 @@
 /** Restores groups at their positions, with the blocks that they had not completed and their dead letters. */
+import { randomBytes } from 'node:crypto'
+import { failedBlockOf } from '../actors/groups/dead-letter-blocks.js'
 import { InvalidBackupError, TailMismatchError, TooLargeError } from '../base/errors.js'
 import { systemClock } from '../base/clock.js'
 import { fromBase64 } from '../chain/index.js'
 import { placeAt } from '../client/groups/source-position.js'
 import { decodeGroupBlock, encodeGroupBlock } from '../groups/codec.js'
+import { runsOf } from '../groups/heights.js'
+import { decryptReason, encryptReason, REASON_NONCE_BYTES, reasonKeyOf } from '../actors/groups/reason-cipher.js'
 import { addOffsets } from '../kafka/groups/offsets.js'
 import { openStreamOfGroup, streamNameOfGroup } from '../kafka/groups/group-streams.js'
-import type { Height, StreamId } from '../chain/index.js'
+import type { BlockCursor, Height, HeightRange, StreamId } from '../chain/index.js'
 import type { Client, Stream } from '../client/index.js'
 import type { EntryRun, GroupSnapshot, KeyedDeadLetter } from '../groups/types.js'
 import type { Offset } from '../kafka/groups/offset-codec.js'
@@ -17,15 +21,18 @@ import type { BackedUpGroup, BackedUpKafkaGroup } from './manifest.js'
 export interface RestoredStream {
   readonly stream: Stream
   readonly heights: HeightMap
+  /** Yields the backup's original blocks in ascending ranges. */
+  readonly originals: (ranges: readonly HeightRange[]) => AsyncIterable<{ readonly cursor: BlockCursor }>
 }
 
 /** Creates a group in the state of the backup. A group that was already used stays as it is. */
 export async function restoreGroup (
   client: Client,
   group: BackedUpGroup,
-  { stream: source, heights }: RestoredStream,
+  restored: RestoredStream,
   signal: AbortSignal
 ): Promise<void> {
+  const { stream: source, heights } = restored
   const [command] = decodeGroupBlock(fromBase64(group.state)).commands
   if (command?.type !== 'snapshot') {
     throw new InvalidBackupError(`the state of group ${group.name} of ${source.name} has no snapshot`)
@@ -50,7 +57,7 @@ export async function restoreGroup (
   }
 
   const translated: GroupSnapshot = {
-    ...await translate(snapshot, { stream: source, heights }, signal),
+    ...await translate(snapshot, restored, signal),
     settings: created.settings
   }
   await log.append(
@@ -66,9 +73,10 @@ export async function restoreGroup (
 /** Returns the state of a group with the heights of the restored stream. Its members' blocks are redelivered. */
 async function translate (
   { next, leases, paused, entries, lost, deadLetters, deferred, settings }: GroupSnapshot,
-  { stream, heights }: RestoredStream,
+  restored: RestoredStream,
   signal: AbortSignal
 ): Promise<GroupSnapshot> {
+  const { stream, heights } = restored
   const translatedEntries: EntryRun[] = []
   for (const entry of entries) {
     for (const { original, height: from, count } of await heights.translateRun(entry)) {
@@ -81,12 +89,6 @@ async function translate (
         session: '',
         isLeased: false
       })
-    }
-  }
-  const translatedLetters: KeyedDeadLetter[] = []
-  for (const letter of deadLetters) {
-    for (const { height } of await heights.translateRun({ from: letter.height, to: letter.height + 1 })) {
-      translatedLetters.push({ ...letter, height, token: await tokenAt(stream, height, signal) })
     }
   }
   const translatedKeys = []
@@ -102,17 +104,35 @@ async function translate (
     failedInRow: [],
     entries: translatedEntries,
     lost,
-    deadLetters: translatedLetters,
+    deadLetters: await translateLetters(deadLetters, restored, signal),
     deferred: translatedKeys
   }
 }
 
-async function tokenAt (stream: Stream, height: Height, signal: AbortSignal): Promise<string> {
-  for await (const { token } of stream.stream({ from: height, until: height + 1, signal })) {
-    return token
+/** Returns the dead letters with the tokens of the restored blocks, and their reasons encrypted with these. */
+async function translateLetters (
+  letters: readonly KeyedDeadLetter[],
+  { stream, heights, originals }: RestoredStream,
+  signal: AbortSignal
+): Promise<KeyedDeadLetter[]> {
+  const keys = new Map<Height, Uint8Array>()
+  for await (const { cursor } of originals(runsOf(letters.map(({ height }) => height).sort((a, b) => a - b)))) {
+    keys.set(cursor.height, reasonKeyOf(cursor))
+  }
+  const translated: KeyedDeadLetter[] = []
+  for (const letter of letters) {
+    const key = keys.get(letter.height)
+    const reason = key && letter.encryptedReason && decryptReason(letter.encryptedReason, key)
+    for (const { height } of await heights.translateRun({ from: letter.height, to: letter.height + 1 })) {
+      const block = await failedBlockOf(stream, height, signal)
+      const encryptedReason = block == null || reason == null
+        ? undefined
+        : encryptReason(reason, block.reasonKey, randomBytes(REASON_NONCE_BYTES))
+      translated.push({ ...letter, height, token: block?.token ?? '', encryptedReason })
+    }
   }
 
-  return ''
+  return translated
 }
 
 /** Restores the positions of groups of Kafka clients in the restored streams. */

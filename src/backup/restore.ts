@@ -11,7 +11,7 @@ import {
   STREAM_NAME_BYTES_MAX
 } from '../chain/index.js'
 import { clusterAsOperator } from './as-operator.js'
-import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
+import { blocksWithin, framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { isGone, permissionKey, readPermissions } from './cluster-state.js'
 import { copiesIn, HeightMap } from './height-map.js'
@@ -114,7 +114,12 @@ export async function restore (
       done++
       onProgress?.({ streams: done, of: chosen.length, bytes })
       const { end } = await target.tail({ signal })
-      return [stream.id, { stream: target, heights: new HeightMap(copiesIn(target, signal), end) }] as const
+      const restored: RestoredStream = {
+        stream: target,
+        heights: new HeightMap(copiesIn(target, signal), end),
+        originals: ranges => blocksWithin(folder, stream, ranges)
+      }
+      return [stream.id, restored] as const
     })
   )
 

@@ -16,9 +16,9 @@ import { InvalidArgumentError } from '../base/errors.js'
 import {
   abortSignal,
   callback,
-  custom,
   flag,
   group,
+  Validator,
   listOf,
   milliseconds,
   objectWith,
@@ -102,9 +102,10 @@ const LAST_PART = 0.1
 
 /** options of `connect` and `Client`, except the connector's */
 export const CLIENT_TABLE = {
-  peers: custom<ClientOptions['peers']>(
+  peers: new Validator<ClientOptions['peers']>(
     'a list of one or more multiaddrs or peers',
-    value => Array.isArray(value) && value.length > 0
+    (value, name) => Array.isArray(value) && parsePeers(value, name).length > 0,
+    undefined
   ).needed,
   requestTimeoutMs: milliseconds(1).or(3000),
   deadlineMs: milliseconds(1),
@@ -150,7 +151,7 @@ export function resolveOptions (
   return Object.freeze({
     ...checked,
     ...internal,
-    peers: parsePeers(checked.peers, 'Client: peers'),
+    peers: parsePeers(checked.peers),
     deadlineMs,
     appendDeadlineMs,
     giveUpMs,
@@ -244,7 +245,8 @@ export interface RetentionOptions {
   readonly segments?: number | undefined
 }
 
-const streamName = custom<string>(STREAM_NAME_WORDS, value => typeof value === 'string' && isStreamName(value)).needed
+const streamName =
+  new Validator<string>(STREAM_NAME_WORDS, value => typeof value === 'string' && isStreamName(value), undefined).needed
 
 const SETTINGS_TABLE = {
   replication: whole(1, SHARDS_MAX),

@@ -95,7 +95,7 @@ function commandToPb (command: GroupCommand): PbCommand {
         deadLettered: {
           height: BigInt(command.height),
           deliveries: command.deliveries,
-          reason: command.reason,
+          encryptedReason: command.encryptedReason,
           token: tokenToPb(command.token),
           timestamp: BigInt(command.timestamp),
           failed: command.failed
@@ -128,7 +128,7 @@ function commandToPb (command: GroupCommand): PbCommand {
     case 'resumed':
       return { ...none, resumed: true }
     case 'suspended':
-      return { ...none, suspended: { reason: command.reason, delayMs: BigInt(command.delayMs) } }
+      return { ...none, suspended: { delayMs: BigInt(command.delayMs) } }
     case 'restored':
       return { ...none, restored: { runs: runsToPb(command.runs) } }
     case 'snapshot':
@@ -185,7 +185,7 @@ function commandFromPb (
       type: 'deadLettered',
       height: toSafeInteger(deadLettered.height, 'height'),
       deliveries: deadLettered.deliveries,
-      reason: deadLettered.reason,
+      encryptedReason: deadLettered.encryptedReason,
       token: tokenFromPb(deadLettered.token),
       timestamp: toSafeInteger(deadLettered.timestamp, 'time'),
       failed: deadLettered.failed
@@ -204,7 +204,7 @@ function commandFromPb (
     return { type: 'moved', to: placeFromPb(moved) }
   }
   if (suspended != null) {
-    return { type: 'suspended', reason: suspended.reason, delayMs: toSafeInteger(suspended.delayMs, 'delay') }
+    return { type: 'suspended', delayMs: toSafeInteger(suspended.delayMs, 'delay') }
   }
   if (restored != null) {
     return { type: 'restored', runs: runsFromPb(restored.runs) }
@@ -270,7 +270,6 @@ function snapshotToPb (
     failedInRow: failedInRow.map(({ height, failuresBefore }) => ({ height: BigInt(height), failuresBefore })),
     suspension: suspension &&
       {
-        reason: suspension.reason,
         delayMs: BigInt(suspension.delayMs),
         lease: BigInt(suspension.lease),
         setAside: suspension.setAside == null ? undefined : BigInt(suspension.setAside)
@@ -330,7 +329,6 @@ function snapshotFromPb (
     })),
     suspension: suspension &&
       {
-        reason: suspension.reason,
         delayMs: toSafeInteger(suspension.delayMs, 'delay'),
         lease: toSafeInteger(suspension.lease, 'lease'),
         setAside: suspension.setAside == null ? undefined : toSafeInteger(suspension.setAside, 'height')

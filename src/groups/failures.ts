@@ -38,7 +38,7 @@ export function giveBackAsTheyAre (work: Work, spans: readonly Span[], delayMs: 
 
 /**
  * Counts a failure of each block. Those that have failed `maxDeliveries` times become dead letters. A failure doesn't
- * count while the group is suspended, since all blocks fail then.
+ * count while the group is suspended, since all blocks fail then, unless the block may hold up its key.
  */
 export function fail (
   work: Work,
@@ -61,7 +61,7 @@ export function fail (
     }
     // until the next single block is tried, so that it is one that has waited longer
     giveBack(work, spans, {
-      failed: false,
+      failed: isSingle && state.suspension.setAside == null && mayHoldUpKey(state, spans[0]!),
       delayMs: delayMs ?? (isSingle ? longer(state.suspension) : state.suspension.delayMs),
       most
     })
@@ -83,8 +83,16 @@ export function fail (
   }
   if (isNextOfKey || state.failedInRow.size === FAILED_IN_ROW_MAX) {
     restore(work, state.doubtfulDeadLetters)
-    put(work, { type: 'suspended', reason: reason.slice(0, DEAD_LETTER_REASON_LENGTH_MAX), delayMs: PROBE_DELAY_MS })
+    put(work, { type: 'suspended', reason: shortened(reason), delayMs: PROBE_DELAY_MS })
   }
+}
+
+/**
+ * True for a block that failed before its group was suspended, and wasn't set aside yet. If the first block of every
+ * key is bad, nothing can succeed until one of them is set aside. So the failures of such a block still count.
+ */
+export function mayHoldUpKey ({ settings: { order, maxDeliveries } }: GroupState, { failures }: Span): boolean {
+  return order === 'key' && failures > 0 && failures <= maxDeliveries
 }
 
 /**
@@ -122,7 +130,11 @@ export function suspendLonger (work: Work, reason: string): void {
   const { suspension, deadLetters } = work.state
   const letter = deadLetters.get(suspension?.setAside ?? -1)
   restore(work, letter == null ? [] : [letter])
-  put(work, { type: 'suspended', reason: reason.slice(0, DEAD_LETTER_REASON_LENGTH_MAX), delayMs: longer(suspension!) })
+  put(work, { type: 'suspended', reason: shortened(reason), delayMs: longer(suspension!) })
+}
+
+function shortened (reason: string): string {
+  return reason.slice(0, DEAD_LETTER_REASON_LENGTH_MAX).toWellFormed()
 }
 
 function longer ({ delayMs }: Suspension): number {
@@ -163,9 +175,17 @@ export function moveAllToDeadLetters (work: Work, spans: readonly Span[], reason
   return []
 }
 
-/** The coordinator fills in the token and the time. */
+/** The coordinator fills in the token and the time, and encrypts the reason. */
 function moveToDeadLetters (work: Work, height: Height, failures: number, reason: string, failed: boolean): void {
-  put(work, { type: 'deadLettered', height, deliveries: failures + 1, reason, token: '', timestamp: 0, failed })
+  put(work, {
+    type: 'deadLettered',
+    height,
+    deliveries: failures + 1,
+    reason: shortened(reason),
+    token: '',
+    timestamp: 0,
+    failed
+  })
 }
 
 /** True if there is no capacity for so many more dead letters. The group then pauses. */

@@ -49,6 +49,15 @@ export const FAILED_IN_ROW_MAX = 5
 /** the reason is truncated to this length */
 export const DEAD_LETTER_REASON_LENGTH_MAX = 200
 
+/** The free blocks below a height, which no member can have: each is delayed, or follows a delayed one of its key. */
+export interface StuckBlocks {
+  to: Height
+  /** the keys of these blocks */
+  readonly keys: Set<number>
+  /** when the first delay ends */
+  untilMs: number
+}
+
 export class GroupState {
   windowBlocks: number
   settings: GroupSettings
@@ -64,6 +73,8 @@ export class GroupState {
   readonly failedInRow = new Map<Height, number>()
   /** set while blocks are delivered one at a time, because all of them fail */
   suspension: Suspension | undefined
+  /** why the last block of a suspended group failed; empty if that is unknown. It may quote data, and isn't stored */
+  failureReason = ''
   /** when the next single block may be delivered while the group is suspended */
   probeAtMs = 0
   /** why an admin, or a full list of dead letters, has paused the group; empty if it isn't paused */
@@ -102,6 +113,8 @@ export class GroupState {
   deferredBlocks = 0
   /** when to look for more keys to defer, at the earliest */
   deferAgainMs = 0
+  /** what a search in order can skip; undefined after a change that may have freed one of these blocks */
+  stuck: StuckBlocks | undefined
   readonly #keys: KeyIndex
 
   constructor (created: Extract<GroupCommand, { type: 'created' | 'snapshot' }>, nowMs: number) {
@@ -131,11 +144,13 @@ export class GroupState {
 
   /** Returns why blocks aren't delivered as usual; undefined if they are. */
   get pause (): GroupPause | undefined {
+    const because = this.failureReason === '' ? '' : `, the last one because: ${this.failureReason}`
+
     return this.paused !== ''
       ? { reason: this.paused, resumesItself: false }
       : this.suspension &&
         {
-          reason: `several blocks in a row failed, the last one because: ${this.suspension.reason}`,
+          reason: `several blocks in a row failed${because}`,
           resumesItself: true
         }
   }
@@ -171,6 +186,7 @@ export class GroupState {
             this.#addToRow(span, span.failures)
           }
           this.#letGo(span)
+          this.#unstick(span)
           return {
             ...span,
             isLeased: false,
@@ -243,7 +259,8 @@ export class GroupState {
         }
         break
       case 'suspended':
-        this.suspension = { reason: command.reason, delayMs: command.delayMs, lease: this.leases }
+        this.suspension = { delayMs: command.delayMs, lease: this.leases }
+        this.failureReason = command.reason ?? ''
         this.probeAtMs = this.nowMs + command.delayMs
         break
       case 'snapshot':
@@ -411,21 +428,14 @@ export class GroupState {
 
   /** Keeps a failed block as a dead letter until an admin retries or skips it. */
   #addDeadLetter (
-    { height, token, timestamp, deliveries, reason, failed }: Extract<GroupCommand, { type: 'deadLettered' }>
+    { height, token, timestamp, deliveries, encryptedReason, failed }: Extract<GroupCommand, { type: 'deadLettered' }>
   ): void {
     const run = { from: height, to: height + 1 }
     const span = this.within([run])[0]
     invariant(span != null, () => `block ${height} is not here, or done`)
     const key = span.keys?.[0] ?? NO_KEY
     this.#remove([run])
-    this.deadLetters.set(height, {
-      height,
-      key,
-      token,
-      timestamp,
-      deliveries,
-      reason: reason.slice(0, DEAD_LETTER_REASON_LENGTH_MAX)
-    })
+    this.deadLetters.set(height, { height, key, token, timestamp, deliveries, encryptedReason })
     // a handler that rejects a block explicitly is working
     if (this.suspension != null && failed) {
       this.suspension = { ...this.suspension, setAside: height }
@@ -449,6 +459,7 @@ export class GroupState {
   #endRow (): void {
     this.failedInRow.clear()
     this.suspension = undefined
+    this.failureReason = ''
   }
 
   #restore ({ leases, failedInRow, suspension, paused, entries, lost, deadLetters, deferred }: GroupSnapshot): void {
@@ -538,11 +549,22 @@ export class GroupState {
     this.free += span.to - span.from
     this.cameBack += hadBlocks(span)
     this.#keys.add(span)
+    this.#unstick(span)
+  }
+
+  /** Call this when free blocks appear or disappear. */
+  #unstick ({ from }: Span): void {
+    if (from < (this.stuck?.to ?? 0)) {
+      this.stuck = undefined
+    }
   }
 
   /** @param isDone - false if the blocks will be read again */
   #remove (runs: readonly Run[], isDone = true): void {
     this.spans.change(runs, span => {
+      if (!span.isLeased) {
+        this.#unstick(span)
+      }
       this.#letGo(span)
       this.blocks -= span.to - span.from
       this.free -= span.to - span.from

@@ -3,6 +3,7 @@
  * assigned frame stays with its member while other frames are available, because reading one of its blocks means
  * reading and verifying all of it.
  */
+import { mayHoldUpKey } from './failures.js'
 import { countOf, joined, without } from './heights.js'
 import { SPANS_MAX } from './group-state.js'
 import { NO_KEY } from './key-index.js'
@@ -10,7 +11,7 @@ import { partOf } from './span-list.js'
 import { groupedBy, heldBy, put } from './work.js'
 import type { Run } from './heights.js'
 import type { Height } from '../chain/index.js'
-import type { GroupState } from './group-state.js'
+import type { GroupState, StuckBlocks } from './group-state.js'
 import type { Session } from './session.js'
 import type { Span } from './span-list.js'
 import type { GroupAnswer, Suspension } from './types.js'
@@ -97,7 +98,7 @@ export function handOut (work: Work): void {
   }
 }
 
-/** Assigns a single block while the group is suspended: one that has waited longest, so a different one each time. */
+/** Assigns a single block while the group is suspended. */
 function probe (work: Work, { lease: before }: Suspension): void {
   const { state } = work
   if (
@@ -119,15 +120,30 @@ function probe (work: Work, { lease: before }: Suspension): void {
       free = available(work, id, undefined, Infinity, true)
     }
     if (free.length > 0) {
-      const { from } = firstOfKeys(state, free).reduce((oldest, span) =>
-        span.notBeforeMs < oldest.notBeforeMs ? span : oldest
-      )
+      const { from } = bestProbe(state, firstOfKeys(state, free))
       lease(work, id, state.within([{ from, to: from + 1 }]))
       state.sessions.delete(id)
       state.sessions.set(id, session)
       return
     }
   }
+}
+
+/**
+ * Returns the block to try: one that wasn't tried yet, the successor of one that was set aside, the one that is nearest
+ * to being set aside, or else the one that has waited longest, so a different one each time.
+ */
+function bestProbe (state: GroupState, spans: readonly Span[]): Span {
+  const oldest = spans.reduce((oldest, span) => span.notBeforeMs < oldest.notBeforeMs ? span : oldest)
+  if (oldest.notBeforeMs === 0) {
+    return oldest
+  }
+  const setAside = state.deadLetters.get(state.suspension?.setAside ?? -1)
+  const preferred = setAside == null
+    ? spans.filter(span => mayHoldUpKey(state, span)).sort((a, b) => b.failures - a.failures)
+    : spans.filter(span => setAside.key !== NO_KEY && state.keyOf(span, span.from) === setAside.key)
+
+  return preferred[0] ?? oldest
 }
 
 /** Leaves out blocks that follow another one of their key. */
@@ -300,6 +316,8 @@ function available (
   }
 
   const { waiting } = cursor
+  const stuck = stuckBlocks(state)
+  cursor.at = Math.max(cursor.at, stuck.to)
   const found: Span[] = []
   let left = most
   for (const span of state.spans.after(cursor.at)) {
@@ -315,7 +333,8 @@ function available (
       for (; height < span.to && left > 0; height++, left--) {
         const key = state.keyOf(span, height)
         const holder = key === NO_KEY ? undefined : state.holderOf(key)
-        if (!isOpenNow || (waiting.size > 0 && waiting.has(key)) || (holder != null && holder !== session)) {
+        const isWaiting = (waiting.size > 0 && waiting.has(key)) || (stuck.keys.size > 0 && stuck.keys.has(key))
+        if (!isOpenNow || isWaiting || (holder != null && holder !== session)) {
           if (key !== NO_KEY) {
             waiting.add(key)
           }
@@ -330,6 +349,29 @@ function available (
   }
 
   return found
+}
+
+/** Returns the oldest blocks as far as they wait for delays. They are examined once, not for each later block. */
+function stuckBlocks (state: GroupState): StuckBlocks {
+  if (state.stuck == null || state.stuck.untilMs <= state.nowMs) {
+    state.stuck = { to: 0, keys: new Set(), untilMs: Infinity }
+  }
+  const { stuck } = state
+  for (const span of state.spans.after(stuck.to)) {
+    const isDelayed = span.notBeforeMs > state.nowMs
+    for (let height = Math.max(span.from, stuck.to); !span.isLeased && height < span.to; stuck.to = ++height) {
+      const key = state.keyOf(span, height)
+      if (!isDelayed && !stuck.keys.has(key)) {
+        return stuck
+      }
+      stuck.untilMs = isDelayed ? Math.min(stuck.untilMs, span.notBeforeMs) : stuck.untilMs
+      if (key !== NO_KEY) {
+        stuck.keys.add(key)
+      }
+    }
+  }
+
+  return stuck
 }
 
 /** Returns free blocks of the frames that are reserved for a session. */

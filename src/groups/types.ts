@@ -58,13 +58,14 @@ export type GroupCommand =
   }
   /**
    * `token` is the block's, empty if it can no longer be read. `failed`: the block failed `maxDeliveries` times, its
-   * handler didn't reject it
+   * handler didn't reject it. `reason` may quote the block, so only `encryptedReason` is stored
    */
   | {
     readonly type: 'deadLettered',
     readonly height: Height,
     readonly deliveries: number,
-    readonly reason: string,
+    readonly reason?: string,
+    readonly encryptedReason?: Uint8Array,
     readonly token: string,
     readonly timestamp: Timestamp,
     readonly failed: boolean
@@ -94,9 +95,9 @@ export type GroupCommand =
   | { readonly type: 'resumed' }
   /**
    * Several blocks in a row failed and none was acknowledged, so the blocks aren't the cause. After `delayMs` the group
-   * hands out a single block, until one is acknowledged
+   * hands out a single block, until one is acknowledged. `reason` may quote a block, so it isn't stored
    */
-  | { readonly type: 'suspended', readonly reason: string, readonly delayMs: number }
+  | { readonly type: 'suspended', readonly reason?: string, readonly delayMs: number }
   /** dead letters that failed only while nothing succeeded: each is delivered once more */
   | { readonly type: 'restored', readonly runs: readonly Run[] }
   | { readonly type: 'snapshot', readonly snapshot: GroupSnapshot }
@@ -144,7 +145,8 @@ export interface KeyedDeadLetter {
   /** when it became a dead letter: distinguishes it from an earlier one of the same block */
   readonly timestamp: Timestamp
   readonly deliveries: number
-  readonly reason: string
+  /** see `encryptReason`; undefined if the block couldn't be read */
+  readonly encryptedReason?: Uint8Array
 }
 
 /** A block that failed since the last acknowledgement. */
@@ -156,8 +158,6 @@ export interface FailedBlock {
 
 /** The state of a group that delivers a single block at a time, until one is acknowledged. */
 export interface Suspension {
-  /** why the last block failed */
-  readonly reason: string
   /** pause before the next block */
   readonly delayMs: number
   /** number of the last lease before this pause: a later one is the single block's */

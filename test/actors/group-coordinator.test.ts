@@ -18,6 +18,7 @@ import type { Logger } from '../../src/base/log.js'
 const STREAM = `b${'a'.repeat(52)}`
 const HASH = '00'.repeat(32)
 const SESSION = '11'.repeat(16)
+const REASON_KEY = new Uint8Array(32)
 const TOKEN = `${STREAM}.${STREAM}`
 const BLOCKS = 1_500
 
@@ -80,7 +81,7 @@ describe('the coordinator of a group', () => {
     stream: STREAM,
     log,
     source: () => ({
-      tokenOf: async () => TOKEN,
+      failedBlock: async () => ({ token: TOKEN, reasonKey: REASON_KEY }),
       search: async ({ to }) => ({ runs: [], keys: new Int32Array(0), to }),
       async *follow ({ height }): AsyncGenerator<SourcePart> {
         for (let from = height; from < BLOCKS; from++) {
@@ -137,7 +138,7 @@ describe('the coordinator of a group', () => {
             lease: told.lease,
             runs: [{ from, to: from + 1 }],
             how: 'deadLettered',
-            reason: 'x'.repeat(1_000)
+            reason: '€'.repeat(1_000)
           } as const)
         )
         await first.settle({ session: SESSION, credit: 0, leases })
@@ -171,7 +172,10 @@ describe('the coordinator of a group', () => {
     const options = optionsFor(log)
     const coordinator = await GroupCoordinator.start({
       ...options,
-      source: id => ({ ...options.source(id), tokenOf: async () => await token.promise })
+      source: id => ({
+        ...options.source(id),
+        failedBlock: async () => ({ token: await token.promise, reasonKey: REASON_KEY })
+      })
     }, new AbortController().signal)
     started.push(coordinator)
     const signal = new AbortController().signal
@@ -205,6 +209,35 @@ describe('the coordinator of a group', () => {
 
     const next = await start(log)
     expect([next.state.deadLetters.size, next.state.isLeft(1), next.state.isLeft(2)]).to.deep.equal([1, false, true])
+  })
+
+  it('makes a member of an ordered group wait that holds many blocks and returns one again and again', async () => {
+    const clock = new ManualClock()
+    const options = { ...optionsFor(new FakeGroupLog({ order: 'strict' })), clock }
+    const coordinator = await GroupCoordinator.start(options, new AbortController().signal)
+    started.push(coordinator)
+    await coordinator.subscribe({ session: SESSION, blocks: BLOCKS, peer: 'a peer' }, coordinator.signal).next()
+    while (coordinator.members()[0]!.holds < BLOCKS) {
+      await clock.advance(0)
+    }
+    const beganMs = clock.nowMs()
+    let isDone = false
+    const returning = (async () => {
+      for (let count = 0; count < 700; count++) {
+        const { lease } = coordinator.state.spans.first!
+        const leases = [{ lease, runs: [{ from: 0, to: 1 }], how: 'returned', reason: '' } as const]
+        await coordinator.settle({ session: SESSION, credit: 0, leases })
+      }
+      return clock.nowMs() - beganMs
+    })().finally(() => {
+      isDone = true
+    })
+    for (let turn = 0; !isDone; turn++) {
+      await clock.advance(turn < 1_000 ? 0 : 1)
+    }
+
+    // each message counts as 1 + 1,500 / 128 runs, of which the first 8,192 are free
+    expect(await returning).to.be.within(80, 100)
   })
 
   it('makes members wait that return more runs than a second allows, but not those that finish them', async () => {
@@ -261,7 +294,10 @@ describe('the coordinator of a group', () => {
     const options = optionsFor(new FakeGroupLog())
     const coordinator = await GroupCoordinator.start({
       ...options,
-      source: id => ({ ...options.source(id), tokenOf: async () => await token.promise })
+      source: id => ({
+        ...options.source(id),
+        failedBlock: async () => ({ token: await token.promise, reasonKey: REASON_KEY })
+      })
     }, new AbortController().signal)
     started.push(coordinator)
     const subscription = coordinator.subscribe(

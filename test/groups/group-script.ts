@@ -124,7 +124,7 @@ export class GroupScript implements Player {
     const { commands, answers } = step(this.#state, event)
 
     return [
-      ...commands.map(command => `  ${wordsOf(copied(command))}`),
+      ...commands.map(command => `  ${wordsOf({ ...command, ...copied(command) })}`),
       ...answers.map(answer => `  to ${told(answer)}`)
     ]
   }

@@ -314,6 +314,35 @@ describe('a group at its limits', () => {
     expect(state.spans.visited - before, 'what has to wait is passed over').to.be.below(2_000)
   })
 
+  it('examines the postponed blocks of an ordered group once, and not for each later block', () => {
+    const blocks = 10_000
+    begin(blocks, { order: 'key', keys: height => height + 1 })
+    has({ type: 'credit', session: A, blocks })
+    has({
+      type: 'settle',
+      id: 1,
+      session: A,
+      leases: [{ lease: 1, runs: everySecond(blocks), how: 'returned', delayMs: 60_000, reason: '' }]
+    })
+    const before = state.spans.visited
+    const { answers } = has({
+      type: 'source',
+      blocks: [{ from: blocks, to: blocks + 2, isData: true, keys: Int32Array.of(1, blocks + 1), hash: HASH }],
+      hasMore: false
+    })
+    expect(answers).to.have.length(1).with.nested.property('[0].runs').that.deep.equals([
+      { from: blocks + 1, to: blocks + 2 }
+    ])
+    expect(state.spans.visited - before).to.be.below(2_000)
+
+    has({ type: 'credit', session: A, blocks: 0 })
+    state.sessions.get(A)!.heardMs = 60_000
+    has({ type: 'tick', nowMs: 60_000 })
+    expect(has({ type: 'credit', session: A, blocks: 2 * blocks }).answers).to.have.nested.property('[0].runs').that
+      .deep
+      .equals([...everySecond(blocks), { from: blocks, to: blocks + 1 }])
+  })
+
   it('delivers other keys while one has more blocks than fit, and later continues with that one where it was', () => {
     const [stuck, others, frames, size] = [1, 2, 40, 5_000]
     const keyOf = (height: number): number => height % size === size - 1 ? others + Math.floor(height / size) : stuck

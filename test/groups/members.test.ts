@@ -70,7 +70,7 @@ describe('members of a group', () => {
         }
       },
       source: () => ({
-        tokenOf: async () => '',
+        failedBlock: async () => ({ token: '', reasonKey: new Uint8Array(32) }),
         search: async ({ to }) => ({ runs: [], keys: new Int32Array(0), to }),
         async *follow () {
           yield { blocks: [{ from: 0, to: blocks, isData: true, hash: HASH }], hasMore: false }

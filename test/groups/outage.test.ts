@@ -21,11 +21,12 @@ function play (
   seed: number,
   order: GroupOrder,
   maxDeliveries: number,
-  poison: number
+  poison: readonly number[],
+  hasOutage = true
 ): { readonly deadLetters: number[], readonly doneMs: number, readonly backMs: number } {
   const chance = { seed }
   const awayMs = randomInteger(chance, 0, 2_000)
-  const backMs = awayMs + randomInteger(chance, 1_000, 30_000)
+  const backMs = awayMs + (hasOutage ? randomInteger(chance, 1_000, 30_000) : 0)
   const settings = { source: `b${'a'.repeat(52)}`, order, sessionTimeoutMs: 30_000, maxDeliveries, fenceBase: 0 }
   let state = new GroupState({ type: 'created', settings, start: { height: 0, hash: HASH } }, 0)
   const keyOf = (height: number): number => order === 'any' ? -height : order === 'key' ? 1 + height % KEYS : 1
@@ -86,7 +87,7 @@ function play (
       }
       working.splice(working.indexOf(done), 1)
       const { session, lease, height } = done
-      if (height === poison || (nowMs >= awayMs && nowMs < backMs)) {
+      if (poison.includes(height) || (nowMs >= awayMs && nowMs < backMs)) {
         happen({
           type: 'settle',
           id: 1,
@@ -107,10 +108,19 @@ describe('a group whose handlers fail for a while', () => {
     it(`turns only the block that is at fault into a dead letter, in order ${order}`, () => {
       for (let seed = 1; seed <= SEEDS; seed++) {
         const poison = seed * 7 % BLOCKS
-        const { deadLetters, doneMs, backMs } = play(seed, order, 2 + seed % 3, poison)
+        const { deadLetters, doneMs, backMs } = play(seed, order, 2 + seed % 3, [poison])
         expect(deadLetters, `seed ${seed}`).to.deep.equal([poison])
         expect(doneMs - backMs, `seed ${seed}`).to.be.below(60_000)
       }
     })
   }
+
+  it('turns the bad blocks into dead letters if every key has one at the same time, in order key', () => {
+    const poison = Array.from({ length: KEYS }, (_, key) => KEYS + key)
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const { deadLetters, doneMs } = play(seed, 'key', 2 + seed % 3, poison, false)
+      expect(deadLetters.sort((a, b) => a - b), `seed ${seed}`).to.deep.equal(poison)
+      expect(doneMs, `seed ${seed}`).to.be.below(4 * 60_000)
+    }
+  })
 })

@@ -314,7 +314,7 @@ describe('the group service', () => {
     },
     events: new Events(),
     findMaster: async () => undefined,
-    catalog: { whyGone: () => undefined },
+    catalog: { whyGone: () => undefined, dueErasures: () => undefined },
     clock: systemClock,
     logger: memoryLog
   })

@@ -1,6 +1,7 @@
 import { BusyError, ClosedError, InvalidArgumentError, NotMasterError } from '../../base/errors.js'
 import { RateLimiter } from '../../base/rate-limiter.js'
 import { holdings, nextDueMs, step, takeOver } from '../../groups/step.js'
+import { DeadLetterBlocks } from './dead-letter-blocks.js'
 import { GroupLogWriter, readHistory, stateOf } from './group-log.js'
 import { MemberSessions } from './member-sessions.js'
 import { SourceFeed } from './source-feed.js'
@@ -26,6 +27,8 @@ const TURN_RUNS = 512
  * one member could keep the node busy without end.
  */
 export const UNDONE_RUNS = { perSecond: 8_192, most: 8_192 }
+/** In an ordered group, all blocks that a member holds are searched when it returns one. So many count as a run. */
+const HELD_BLOCKS_PER_RUN = 128
 
 export interface CoordinatorOptions extends SourceFeedOptions {
   readonly log: GroupLog
@@ -52,6 +55,7 @@ export class GroupCoordinator {
   readonly #ending = new AbortController()
   readonly #writer: GroupLogWriter
   readonly #feed: SourceFeed
+  readonly #letterBlocks: DeadLetterBlocks
   readonly #sessions: MemberSessions
   readonly #settling = new Map<number, PromiseWithResolvers<readonly Run[]>>()
   #asked = 0
@@ -70,13 +74,14 @@ export class GroupCoordinator {
     this.#options = options
     this.state = stateOf(history, clock)
     this.#feed = new SourceFeed(options, this)
+    this.#letterBlocks = new DeadLetterBlocks(options, this.state)
     this.#sessions = new MemberSessions(clock, this)
     this.#writer = new GroupLogWriter({
       log,
       state: this.state,
       history,
       signal: this.signal,
-      prepare: async commands => await this.#feed.withTokens(commands),
+      prepare: async commands => await this.#letterBlocks.complete(commands),
       onIdle: () => {
         this.#arm()
       },
@@ -140,11 +145,19 @@ export class GroupCoordinator {
     await this.#writer.committed()
 
     const uncertain = new Set(this.state.doubtfulDeadLetters)
+    const letters = heights.flatMap(height => this.state.deadLetters.get(height) ?? [])
+    const reasons = await this.#letterBlocks.reasonsOf(letters)
 
-    return heights.flatMap(height => this.state.deadLetters.get(height) ?? []).map(letter => ({
-      ...letter,
-      isUncertain: uncertain.has(letter)
-    }))
+    return letters.map((letter, index) => {
+      const { height, token, timestamp, deliveries } = letter
+      return { height, token, timestamp, deliveries, reason: reasons[index]!, isUncertain: uncertain.has(letter) }
+    })
+  }
+
+  /** Forgets everything in memory that may quote a block. Call this when data is erased. */
+  forgetReasons (): void {
+    this.#letterBlocks.forget()
+    this.state.failureReason = ''
   }
 
   /**
@@ -225,7 +238,9 @@ export class GroupCoordinator {
   ): Promise<Run[]> {
     return await this.#inTurn(async () => {
       this.#runsLeft -= leases.reduce((sum, { runs }) => sum + runs.length, 0)
-      this.#undone.use('', leases.reduce((sum, { runs, how }) => sum + (how === 'done' ? 0 : runs.length), 0))
+      const undone = leases.reduce((sum, { runs, how }) => sum + (how === 'done' ? 0 : runs.length), 0)
+      const searched = undone === 0 || this.state.settings.order === 'any' ? 0 : this.state.sessions.get(session)?.held
+      this.#undone.use('', undone + (searched ?? 0) / HELD_BLOCKS_PER_RUN)
       this.#checkOpen()
       this.#time()
       const id = ++this.#asked

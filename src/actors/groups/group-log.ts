@@ -264,7 +264,7 @@ function inBlocks (commands: readonly GroupCommand[]): GroupCommand[][] {
   let left = 0
   for (const command of commands) {
     const bytes = ('runs' in command ? command.runs.length * RUN_BYTES_MAX : 0) + keyBytesOf(command) +
-      ('reason' in command ? Buffer.byteLength(command.reason) : 0)
+      ('reason' in command ? Buffer.byteLength(command.reason ?? '') : 0)
     const part = parts.at(-1)
     if (part == null || part.length === COMMANDS_MAX || bytes > left) {
       parts.push([command])

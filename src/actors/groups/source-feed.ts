@@ -9,10 +9,8 @@ import type { Logger } from '../../base/log.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { GroupState } from '../../groups/group-state.js'
 import type { Run } from '../../groups/heights.js'
-import type { GroupCommand, GroupEvent, SourceBlocks, SourcePosition } from '../../groups/types.js'
+import type { GroupEvent, SourceBlocks, SourcePosition } from '../../groups/types.js'
 
-/** limit for looking up the tokens of new dead letters, in ms */
-const TOKENS_TIMEOUT_MS = 5_000
 /** pause before a failed read of the source is repeated, in ms */
 const SOURCE_PAUSE_MS = 1_000
 
@@ -31,6 +29,13 @@ export interface FoundBlocks {
   readonly to: Height
 }
 
+/** What a dead letter needs of its block. */
+export interface FailedSourceBlock {
+  readonly token: string
+  /** see `reasonKeyOf` */
+  readonly reasonKey: Uint8Array
+}
+
 /** The stream whose blocks the group delivers. */
 export interface GroupSource {
   /**
@@ -40,8 +45,8 @@ export interface GroupSource {
   follow(from: SourcePosition, order: 'any' | 'key' | 'strict', signal: AbortSignal): AsyncIterable<SourcePart>
   /** Searches a range for blocks with these keys, from its beginning; may stop early after finding many. */
   search(range: Run, keys: ReadonlySet<number>, signal: AbortSignal): Promise<FoundBlocks>
-  /** returns the token of a data block; undefined if it no longer exists */
-  tokenOf(height: Height, signal: AbortSignal): Promise<string | undefined>
+  /** Reads a data block. Returns undefined if it was erased or trimmed. */
+  failedBlock(height: Height, signal: AbortSignal): Promise<FailedSourceBlock | undefined>
 }
 
 export interface SourceFeedOptions {
@@ -171,36 +176,5 @@ export class SourceFeed {
       // reads from this node's own disk don't pause on their own: let other work run
       await nextTurn(clock)
     }
-  }
-
-  /** Adds the tokens of new dead letters, which remain known after the blocks are trimmed. */
-  async withTokens (commands: readonly GroupCommand[]): Promise<readonly GroupCommand[]> {
-    if (!commands.some(({ type }) => type === 'deadLettered')) {
-      return commands
-    }
-    const { source, clock, logger, stream } = this.#options
-    const { settings, deadLetters } = this.#owner.state
-    const blocks = source(settings.source)
-    const signal = clock.timeout(TOKENS_TIMEOUT_MS)
-    const timestamp = clock.nowMicros()
-
-    return await Promise.all(commands.map(async command => {
-      if (command.type !== 'deadLettered') {
-        return command
-      }
-      const token = await blocks.tokenOf(command.height, signal).catch((err: unknown) => {
-        logger(
-          'group %s: could not read block %d, which becomes a dead letter without a token: %e',
-          stream,
-          command.height,
-          err
-        )
-      }) ?? ''
-      const letter = deadLetters.get(command.height)
-      if (letter != null) {
-        deadLetters.set(command.height, { ...letter, token, timestamp })
-      }
-      return { ...command, token, timestamp }
-    }))
   }
 }

@@ -4,7 +4,7 @@ import { GRANTED_RIGHTS, isGroupName, isPattern } from '../../access/rules.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { futureTime } from '../validators.js'
 import { toArmoredText } from '../armored-text.js'
-import { abortSignal, custom, group, listOf, oneOf, Options, whole } from '../../base/options.js'
+import { abortSignal, group, Validator, listOf, oneOf, Options, whole } from '../../base/options.js'
 import type { GrantedRight } from '../../access/rules.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height, PassedOn, Timestamp } from '../../chain/index.js'
@@ -80,16 +80,18 @@ export interface AccessListOptions extends AskAccess {
 }
 
 const text = (value: unknown): value is string => typeof value === 'string'
-const subject = custom<string>(
+const subject = new Validator<string>(
   'a peer id, a group of keys as @team, or *',
-  value => text(value) && (value === '*' || isPeerId(value) || isGroupName(value))
+  value => text(value) && (value === '*' || isPeerId(value) || isGroupName(value)),
+  undefined
 )
-const pattern = custom<string>(
+const pattern = new Validator<string>(
   "a stream's name, or the beginning of one and *",
-  value => text(value) && isPattern(value)
+  value => text(value) && isPattern(value),
+  undefined
 )
 const rights = listOf(oneOf(...GRANTED_RIGHTS))
-const peer = custom<string>('a peer id', value => text(value) && isPeerId(value))
+const peer = new Validator<string>('a peer id', value => text(value) && isPeerId(value), undefined)
 
 const GRANT = new Options(
   'grant',
@@ -114,7 +116,8 @@ const REVOKE = new Options(
 const KEY_GROUP = new Options(
   'group',
   {
-    name: custom<string>("a group's name, as @team", value => text(value) && isGroupName(value)).needed,
+    name:
+      new Validator<string>("a group's name, as @team", value => text(value) && isGroupName(value), undefined).needed,
     peers: listOf(peer).needed,
     signal: abortSignal
   } satisfies OptionTable<KeyGroupOptions>

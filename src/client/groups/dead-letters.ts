@@ -254,7 +254,7 @@ export class DeadLetters {
       height,
       group,
       deliveries,
-      reason,
+      ...block == null ? {} : { reason }, // the block may have been erased since its reason was listed
       time: new Date(Math.floor(timestamp / 1000)).toISOString()
     }
 

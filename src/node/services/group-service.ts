@@ -76,9 +76,9 @@ export interface NodeGroupServiceOptions extends GroupSourceOptions {
   readonly access: Access
   /** finds the master on behalf of the peer */
   readonly findMaster: (stream: StreamId, peer: string) => Promise<PeerAddresses | undefined>
-  readonly catalog: Pick<CatalogActor, 'whyGone'>
+  readonly catalog: Pick<CatalogActor, 'whyGone' | 'dueErasures'>
   readonly clock: Clock
-  readonly events: Events<{ 'catalog:changed': unknown }>
+  readonly events: Events<{ 'catalog:changed': unknown, 'erasure:due': unknown }>
   readonly logger: (name: string) => Logger
 }
 
@@ -93,6 +93,11 @@ export class NodeGroupService implements GroupService {
     this.#options = options
     options.events.on('catalog:changed', () => {
       this.#forgetRemoved()
+    })
+    options.events.on('erasure:due', () => {
+      for (const coordinator of this.#record.values()) {
+        coordinator.forgetReasons()
+      }
     })
   }
 

@@ -1,11 +1,13 @@
 /** A group's source stream, as its coordinator's node reads it. */
+import { failedBlockOf } from '../../actors/groups/dead-letter-blocks.js'
 import { hashBelow } from '../../client/groups/source-position.js'
 import { BlockKind, decodeSeal, follows, headersOf, keysOf, toHex } from '../../chain/index.js'
 import { InvalidArgumentError, ProtocolError, TrimmedError } from '../../base/errors.js'
-import { runsOf } from '../../groups/heights.js'
+import { isIn, runsOf } from '../../groups/heights.js'
 import type { GroupSource } from '../../actors/groups/source-feed.js'
 import type { Frame, Height, StreamId } from '../../chain/index.js'
 import type { Client, Stream } from '../../client/index.js'
+import type { CatalogActor } from '../../cluster/catalog.js'
 import type { GroupOrder, SourceBlocks } from '../../groups/types.js'
 import type { ReadService } from '../../protocols/read/service.js'
 
@@ -22,6 +24,7 @@ const SEARCHED_BYTES = 64 * 1024 * 1024
 export interface GroupSourceOptions {
   /** the node's own client */
   readonly client: Client
+  readonly catalog: Pick<CatalogActor, 'dueErasures'>
   /** `read` reads from this node's own disk */
   readonly services: { readonly read: ReadService }
 }
@@ -32,14 +35,15 @@ interface FramesPart {
   readonly commitEnd: Height
 }
 
-export function groupSource (id: StreamId, { client, services: { read: own } }: GroupSourceOptions): GroupSource {
+export function groupSource (
+  id: StreamId,
+  { client, catalog, services: { read: own } }: GroupSourceOptions
+): GroupSource {
   return {
-    tokenOf: async (height, signal) => {
-      const stream = await client.openStream(id, { signal })
-      for await (const block of stream.stream({ from: height, until: height + 1, signal })) {
-        return block.token
-      }
-      return undefined
+    failedBlock: async (height, signal) => {
+      const block = await failedBlockOf(await client.openStream(id, { signal }), height, signal)
+      // the node that sent it may not know of the erasure yet
+      return isIn(catalog.dueErasures(id) ?? [], height) ? undefined : block
     },
     search: async (range, keys, signal) => {
       const stream = await client.openStream(id, { signal })

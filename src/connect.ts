@@ -4,7 +4,7 @@ import { CLIENT_TABLE, DEADLINE_MS } from './client/options.js'
 import { MemberTracker } from './client/member-tracker.js'
 import { systemClock } from './base/clock.js'
 import { InvalidArgumentError } from './base/errors.js'
-import { abortSignal, Validator, objectWith, oneOf, Options, text } from './base/options.js'
+import { abortSignal, custom, objectWith, oneOf, Options, text } from './base/options.js'
 import { openTelemetry } from './base/open-telemetry.js'
 import { findCluster, hasPeerId, parseAddresses } from './find-cluster.js'
 import { identifyPeer, identifyPeers } from './transport/identify-peers.js'
@@ -51,10 +51,9 @@ const CONNECT_OPTIONS = new Options(
   'connect',
   {
     ...CLIENT_TABLE,
-    peers: new Validator<string | ClientOptions['peers']>(
+    peers: custom<string | ClientOptions['peers']>(
       'an address, or a list of one or more addresses and peers',
-      value => (Array.isArray(value) || typeof value === 'string') && value.length > 0,
-      undefined
+      value => (Array.isArray(value) || typeof value === 'string') && value.length > 0
     ),
     cluster: clusterId,
     privateKey: objectWith<PrivateKey>('a private key of libp2p', 'type', 'raw', 'publicKey', 'sign'),

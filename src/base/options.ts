@@ -3,69 +3,51 @@
  * of the wrong type or out of range, are rejected with the option's name and what it accepts. A new option is a line in
  * its interface and one in its table; the compiler asks for both (`satisfies OptionTable<...>`).
  */
+import * as v from 'valibot'
 import { DELAY_MS_MAX } from './clock.js'
 import { InvalidArgumentError } from './errors.js'
 
 /** Validates one value. `Absent` is the type of the value used when none is given; `never` for required ones. */
-export class Validator<T, Absent = undefined> {
+export interface Validator<T, Absent = undefined> {
   /** what is accepted, to complete "limit is 1.5, not ..." */
   readonly words: string
   readonly absent: Absent
-  /** true if the value is required */
-  readonly isNeeded: boolean
-  readonly #is: (value: unknown, name: string) => boolean
-  readonly #convert: ((value: unknown) => unknown) | undefined
+  /** the same validator for a required value */
+  readonly needed: Validator<T, never>
+  /** Returns the same validator with a default. */
+  or(value: T): Validator<T, T>
+  /** Returns the value, or the default. @throws {InvalidArgumentError} naming the value and what is accepted */
+  check(given: unknown, name: string): T | Absent
+}
 
-  /**
-   * `is` may throw its own error where `words` wouldn't explain enough.
-   *
-   * @param convert - converts the given value before it is checked; not applied within lists and groups
-   */
-  constructor (
-    words: string,
-    is: (value: unknown, name: string) => boolean,
-    absent: Absent,
-    isNeeded = false,
-    convert?: (value: unknown) => unknown
-  ) {
+/**
+ * The only implementation. It isn't exported, because valibot is bundled, so the package's types must not refer to it.
+ * The message of each issue is the text that follows the value's name.
+ */
+class SchemaValidator<T, Absent> implements Validator<T, Absent> {
+  readonly words: string
+  readonly absent: Absent
+  /** accepts `undefined`, unless the value is required */
+  readonly schema: v.GenericSchema
+  readonly #present: v.GenericSchema
+
+  constructor (words: string, present: v.GenericSchema, absent: Absent, isNeeded = false) {
     this.words = words
     this.absent = absent
-    this.isNeeded = isNeeded
-    this.#is = is
-    this.#convert = convert
+    this.schema = isNeeded ? present : v.optional(present)
+    this.#present = present
   }
 
-  /** Returns the same validator with a default. */
-  or (value: T): Validator<T, T> {
-    return new Validator<T, T>(this.words, this.#is, value, false, this.#convert)
-  }
-
-  /** Returns the same validator for a required value. */
   get needed (): Validator<T, never> {
-    return new Validator<T, never>(this.words, this.#is, undefined as never, true, this.#convert)
+    return new SchemaValidator<T, never>(this.words, this.#present, undefined as never, true)
   }
 
-  /** Returns the value, or the default. @throws {InvalidArgumentError} naming the value and what is accepted */
+  or (value: T): Validator<T, T> {
+    return new SchemaValidator<T, T>(this.words, this.#present, value)
+  }
+
   check (given: unknown, name: string): T | Absent {
-    if (given === undefined && !this.isNeeded) {
-      return this.absent
-    }
-    const value = this.#converted(given, name)
-    if (!this.#is(value, name)) {
-      throw new InvalidArgumentError(`${name} is ${shown(value)}, not ${this.words}`)
-    }
-
-    return value as T
-  }
-
-  #converted (given: unknown, name: string): unknown {
-    try {
-      return this.#convert == null ? given : this.#convert(given)
-    } catch (err) {
-      throw err instanceof InvalidArgumentError
-        ? new InvalidArgumentError(`${name}: ${err.message}`, { cause: err })
-        : err
-    }
+    return parseOptions(this.schema, given, name) as T | undefined ?? this.absent
   }
 }
 
@@ -83,115 +65,169 @@ export type Checked<Table> = {
 /** The options of one call. */
 export class Options<Table extends AnyTable> {
   readonly #call: string
-  readonly #kinds: ReadonlyMap<string, Validator<unknown, unknown>>
-  readonly #lines: ReadonlyArray<readonly [name: string, kind: Validator<unknown, unknown>, fullName: string]>
+  readonly #schema: v.GenericSchema
+  readonly #lines: ReadonlyArray<readonly [name: string, validator: Validator<unknown, unknown>]>
   /** the result for a call without options */
   readonly #defaults: Checked<Table> | undefined
 
   constructor (call: string, table: Table) {
     this.#call = call
-    this.#kinds = new Map(Object.entries(table))
-    this.#lines = [...this.#kinds].map(([name, kind]) => [name, kind, `${call}: ${name}`])
-    this.#defaults = this.#lines.some(([, kind]) => kind.isNeeded) ? undefined : Object.freeze(this.#check({}))
+    this.#schema = objectSchema(table)
+    this.#lines = Object.entries(table)
+    this.#defaults = v.is(this.#schema, {}) ? Object.freeze(this.of({})) : undefined
   }
 
   /** @throws {InvalidArgumentError} for an unknown option or an invalid value */
   of (given: unknown): Checked<Table> {
     if (given === undefined) {
-      return this.#defaults ?? this.#check({})
+      return this.#defaults ?? this.of({})
     }
-    if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-      throw new InvalidArgumentError(`${this.#call}: its options are ${shown(given)}, not an object`)
-    }
-    for (const name of Object.keys(given)) {
-      if (!this.#kinds.has(name)) {
-        throw new InvalidArgumentError(`${this.#call}: there is no option ${name}${this.#instead(name)}`)
-      }
-    }
-
-    return this.#check(given)
-  }
-
-  #check (given: Readonly<Record<string, unknown>> | object): Checked<Table> {
+    const parsed = parseOptions(this.#schema, given, this.#call) as Readonly<Record<string, unknown>>
     const values: Record<string, unknown> = {}
-    for (const [name, kind, fullName] of this.#lines) {
-      values[name] = kind.check((given as Readonly<Record<string, unknown>>)[name], fullName)
+    for (const [name, { absent }] of this.#lines) {
+      values[name] = parsed[name] ?? absent
     }
 
     return values as Checked<Table>
   }
+}
 
-  #instead (name: string): string {
-    const known = [...this.#kinds.keys()]
-    const meant = nearest(name, known)
+const CONFIG = { abortPipeEarly: true }
 
-    return meant == null ? `; there are ${known.join(', ')}` : `; did you mean ${meant}?`
+/** Returns the schema's output. @throws {InvalidArgumentError} with the name and the path of the invalid value */
+function parseOptions (schema: v.GenericSchema, given: unknown, name: string): unknown {
+  const { issues, output } = v.safeParse(schema, given, CONFIG)
+  if (issues == null) {
+    return output
   }
+
+  // A misspelled option explains why a required one is missing.
+  const { path = [], message } = issues.find(({ expected }) => expected === 'never') ?? issues[0]
+  const steps = path.filter(({ origin }) => origin === 'value')
+    .map(({ type, key }) => type === 'array' ? `[${key}]` : `: ${key as string}`)
+
+  throw new InvalidArgumentError(`${name}${steps.join('')}${message}`)
+}
+
+function objectSchema (table: AnyTable): v.GenericSchema {
+  const known = Object.keys(table)
+  const wrongKey = ({ expected, path }: v.StrictObjectIssue): string => {
+    const name = path![0].key as string
+    if (expected !== 'never') {
+      return `: ${name} is undefined, not ${table[name]!.words}`
+    }
+    const meant = nearest(name, known)
+    const instead = meant == null ? `there are ${known.join(', ')}` : `did you mean ${meant}?`
+
+    return `: there is no option ${name}; ${instead}`
+  }
+
+  return v.pipe(
+    v.custom<Record<string, unknown>>(
+      value => typeof value === 'object' && value !== null && !Array.isArray(value),
+      ({ input }) => `: its options are ${shown(input)}, not an object`
+    ),
+    v.strictObject(Object.fromEntries(known.map(name => [name, schemaOf(table[name]!)])), wrongKey)
+  )
+}
+
+function schemaOf (validator: Validator<unknown, unknown>): v.GenericSchema {
+  return (validator as SchemaValidator<unknown, unknown>).schema
+}
+
+/** Returns a validator whose errors describe what `schema` accepts in these words. */
+function described<T> (words: string, schema: v.GenericSchema): Validator<T> {
+  return new SchemaValidator(words, v.message(schema, ({ input }) => ` is ${shown(input)}, not ${words}`), undefined)
+}
+
+/**
+ * Accepts the values for which `is` returns true. Both functions may throw an {@link InvalidArgumentError} where
+ * `words` wouldn't explain enough.
+ *
+ * @param convert - converts the given value before it is checked
+ */
+export function custom<T> (
+  words: string,
+  is: (value: unknown) => boolean,
+  convert = (given: unknown): unknown => given
+): Validator<T> {
+  const check = v.rawTransform(({ dataset, addIssue }) => {
+    try {
+      const value = convert(dataset.value)
+      if (!is(value)) {
+        addIssue({ input: value })
+      }
+      return value
+    } catch (err) {
+      if (!(err instanceof InvalidArgumentError)) {
+        throw err
+      }
+      addIssue({ message: `: ${err.message}` })
+      return undefined
+    }
+  })
+
+  return described(words, v.pipe(v.unknown(), check))
 }
 
 /** Accepts an integer. The error leaves out `to` where it is the largest safe integer. */
-export function whole (from: number, to = Number.MAX_SAFE_INTEGER): Validator<number> {
-  return new Validator(`a whole number ${range(from, to)}`, value => isWithin(value, from, to), undefined)
+export function whole (from: number, to = Number.MAX_SAFE_INTEGER, unit?: string): Validator<number> {
+  const range = to === Number.MAX_SAFE_INTEGER ? `from ${from}` : `from ${from} to ${to}`
+
+  return described(
+    `a whole number ${unit == null ? '' : `of ${unit} `}${range}`,
+    v.pipe(v.number(), v.safeInteger(), v.minValue(from), v.maxValue(to))
+  )
 }
 
 /** Accepts a duration that a timer can wait for. */
 export function milliseconds (from: number): Validator<number> {
-  return new Validator(
-    `a whole number of milliseconds ${range(from, DELAY_MS_MAX)}`,
-    value => isWithin(value, from, DELAY_MS_MAX),
-    undefined
-  )
+  return whole(from, DELAY_MS_MAX, 'milliseconds')
 }
 
 export function oneOf<const T extends string> (...values: readonly T[]): Validator<T> {
-  return new Validator<T>(`one of ${values.join(', ')}`, value => values.includes(value as T), undefined)
+  return described(`one of ${values.join(', ')}`, v.picklist(values))
 }
 
 /** Accepts text of a limited length that every encoding preserves. */
 export function text (lengthMax: number): Validator<string> {
-  return new Validator<string>(
+  return described(
     `text of 1 to ${lengthMax} characters`,
-    value => typeof value === 'string' && value.length >= 1 && value.length <= lengthMax && value.isWellFormed(),
-    undefined
+    v.pipe(v.string(), v.nonEmpty(), v.maxLength(lengthMax), v.check(value => value.isWellFormed()))
   )
 }
 
 export function listOf<T> (each: Validator<T>, lengthMax = Number.MAX_SAFE_INTEGER): Validator<readonly T[]> {
   const most = lengthMax === Number.MAX_SAFE_INTEGER ? '' : ` of at most ${lengthMax}`
 
-  return new Validator<readonly T[]>(`a list${most}, each ${each.words}`, (value, name) => {
-    if (!Array.isArray(value) || value.length > lengthMax) {
-      return false
-    }
-    value.forEach((item: unknown, index) => {
-      each.needed.check(item, `${name}[${index}]`)
-    })
-    return true
-  }, undefined)
+  return described(
+    `a list${most}, each ${each.words}`,
+    v.pipe(
+      // The length comes first, so that the items of a huge list aren't checked.
+      v.custom<unknown[]>(value => Array.isArray(value) && value.length <= lengthMax),
+      v.config(v.array(schemaOf(each.needed)), { abortEarly: true })
+    )
+  )
 }
 
-/** Accepts an object with options of its own. */
+/** Accepts an object with options of its own. Their defaults aren't filled in. */
 export function group<O> (table: OptionTable<O> & AnyTable): Validator<O> {
-  return new Validator<O>('an object', (value, name) => {
-    new Options(name, table).of(value)
-    return true
-  }, undefined)
+  return described('an object', objectSchema(table))
 }
 
 /** Accepts an object that has the methods named. */
 export function objectWith<T> (words: string, ...names: ReadonlyArray<keyof T & string>): Validator<T> {
-  return new Validator<T>(
+  return described(
     words,
-    value => typeof value === 'object' && value !== null && names.every(name => name in value),
-    undefined
+    v.custom(value => typeof value === 'object' && value !== null && names.every(name => name in value))
   )
 }
 
 export function callback<T extends (...args: never[]) => unknown> (): Validator<T> {
-  return new Validator<T>('a function', value => typeof value === 'function', undefined)
+  return described('a function', v.function())
 }
 
-export const flag: Validator<boolean> = new Validator('true or false', value => typeof value === 'boolean', undefined)
+export const flag: Validator<boolean> = described('true or false', v.boolean())
 
 /** Checked by its methods, because a signal of another realm isn't an instance of this realm's class. */
 export const abortSignal: Validator<AbortSignal> = objectWith<AbortSignal>(
@@ -227,14 +263,6 @@ export function shown (value: unknown): string {
   const name = typeof constructor === 'function' ? constructor.name : ''
 
   return name === '' || name === 'Object' ? 'an object' : `of class ${name}`
-}
-
-function isWithin (value: unknown, from: number, to: number): boolean {
-  return Number.isSafeInteger(value) && value as number >= from && value as number <= to
-}
-
-function range (from: number, to: number): string {
-  return to === Number.MAX_SAFE_INTEGER ? `from ${from}` : `from ${from} to ${to}`
 }
 
 /** Returns the known name that is at most a few letters away from the given one. */

@@ -16,9 +16,9 @@ import { InvalidArgumentError } from '../base/errors.js'
 import {
   abortSignal,
   callback,
+  custom,
   flag,
   group,
-  Validator,
   listOf,
   milliseconds,
   objectWith,
@@ -102,10 +102,9 @@ const LAST_PART = 0.1
 
 /** options of `connect` and `Client`, except the connector's */
 export const CLIENT_TABLE = {
-  peers: new Validator<ClientOptions['peers']>(
+  peers: custom<ClientOptions['peers']>(
     'a list of one or more multiaddrs or peers',
-    (value, name) => Array.isArray(value) && parsePeers(value, name).length > 0,
-    undefined
+    value => Array.isArray(value) && value.length > 0
   ).needed,
   requestTimeoutMs: milliseconds(1).or(3000),
   deadlineMs: milliseconds(1),
@@ -151,7 +150,7 @@ export function resolveOptions (
   return Object.freeze({
     ...checked,
     ...internal,
-    peers: parsePeers(checked.peers),
+    peers: parsePeers(checked.peers, 'Client: peers'),
     deadlineMs,
     appendDeadlineMs,
     giveUpMs,
@@ -245,8 +244,7 @@ export interface RetentionOptions {
   readonly segments?: number | undefined
 }
 
-const streamName =
-  new Validator<string>(STREAM_NAME_WORDS, value => typeof value === 'string' && isStreamName(value), undefined).needed
+const streamName = custom<string>(STREAM_NAME_WORDS, value => typeof value === 'string' && isStreamName(value)).needed
 
 const SETTINGS_TABLE = {
   replication: whole(1, SHARDS_MAX),

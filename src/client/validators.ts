@@ -1,7 +1,8 @@
 /** Validators for the options of a client's calls, besides numbers, choices and texts. */
 import { isHashId, isPeerId, parseToken, PEERS_MAX } from '../chain/index.js'
-import { Validator, listOf, oneOf, whole } from '../base/options.js'
+import { custom, listOf, oneOf, whole } from '../base/options.js'
 import { parseFuture, parsePast } from '../base/times.js'
+import type { Validator } from '../base/options.js'
 import type { Height, SegmentId, StreamId, Timestamp } from '../chain/index.js'
 import type { Ack } from '../replication/types.js'
 
@@ -21,55 +22,37 @@ export type BlockToErase = string | Height | { readonly height: Height, readonly
 const TIME_WORDS = 'a Date, microseconds since 1970, or text such as 2030-01-31T12:00 or 24h'
 
 export const height: Validator<Height> = whole(0)
-export const token = new Validator<string>('a token', isToken, undefined)
-export const heightOrToken = new Validator<Height | string>(
-  'a height or a token',
-  value => isHeight(value) || isToken(value),
-  undefined
-)
-export const blockToErase = new Validator<BlockToErase>(
-  'a height, a token or a block',
-  value => {
-    const block = typeof value === 'object' && value !== null ? value as { height?: unknown, token?: unknown } : {}
-    return isHeight(value) || isToken(value) || (isHeight(block.height) && isToken(block.token))
-  },
-  undefined
-)
+export const token = custom<string>('a token', isToken)
+export const heightOrToken = custom<Height | string>('a height or a token', value => isHeight(value) || isToken(value))
+export const blockToErase = custom<BlockToErase>('a height, a token or a block', value => {
+  const block = typeof value === 'object' && value !== null ? value as { height?: unknown, token?: unknown } : {}
+  return isHeight(value) || isToken(value) || (isHeight(block.height) && isToken(block.token))
+})
 /** converts text that contains a time to a Date */
-export const place = new Validator<From>(
+export const place = custom<From>(
   "'start', 'end', a token, a height, or a time since 1970: a Date, or text such as 2030-01-31T12:00 or 24h",
   isPlace,
-  undefined,
-  false,
   given => typeof given === 'string' ? parsePast(given) ?? given : given
 )
 /** a time in the past; a duration counts back from now */
-export const pastTime = new Validator<Date | Timestamp>(
+export const pastTime = custom<Date | Timestamp>(
   TIME_WORDS,
   isTimestamp,
-  undefined,
-  false,
   given => typeof given === 'string' ? parsePast(given) ?? given : given
 )
 /** an expiry; a duration counts from now */
-export const futureTime = new Validator<Date | Timestamp>(
+export const futureTime = custom<Date | Timestamp>(
   TIME_WORDS,
   isTimestamp,
-  undefined,
-  false,
   given => typeof given === 'string' ? parseFuture(given) ?? given : given
 )
-export const expectedTail = new Validator<string>(
-  "'empty' or a token",
-  value => value === 'empty' || isToken(value),
-  undefined
-)
-export const clusterId = new Validator<StreamId>("a cluster's id", isId, undefined)
-export const segmentId = new Validator<SegmentId>("a segment's id", isId, undefined)
-export const peer = new Validator<string>('a peer id', isPeer, undefined)
+export const expectedTail = custom<string>("'empty' or a token", value => value === 'empty' || isToken(value))
+export const clusterId = custom<StreamId>("a cluster's id", isId)
+export const segmentId = custom<SegmentId>("a segment's id", isId)
+export const peer = custom<string>('a peer id', isPeer)
 /** peers that get a permission */
 export const peersOrAll = listOf(
-  new Validator<string>('a peer id or *', value => value === '*' || isPeer(value), undefined),
+  custom<string>('a peer id or *', value => value === '*' || isPeer(value)),
   PEERS_MAX
 )
 export const ack: Validator<Ack> = oneOf('none', 'master', 'quorum', 'all')

@@ -1,37 +1,27 @@
 /** Validators for the options of a node's calls, besides numbers, choices and texts. */
 import { multiaddr } from '@multiformats/multiaddr'
-import { Validator } from '../base/options.js'
+import { custom } from '../base/options.js'
 import { dialable, isAddress } from '../bootstrap/addresses.js'
 import { isNodeName, NODE_NAME_WORDS } from '../chain/index.js'
 
 /** of a file or directory */
-export const path = new Validator<string>(
+export const path = custom<string>(
   'a path',
-  value => typeof value === 'string' && value !== '' && !value.includes('\0'),
-  undefined
+  value => typeof value === 'string' && value !== '' && !value.includes('\0')
 )
 
-export const nodeName = new Validator<string>(
-  NODE_NAME_WORDS,
-  value => typeof value === 'string' && isNodeName(value),
-  undefined
-)
+export const nodeName = custom<string>(NODE_NAME_WORDS, value => typeof value === 'string' && isNodeName(value))
 
 /** a multiaddr as text */
-export const address = new Validator<string>(
-  'a multiaddr',
-  value => typeof value === 'string' && isMultiaddr(value),
-  undefined
-)
+export const address = custom<string>('a multiaddr', value => typeof value === 'string' && isMultiaddr(value))
 
 /** a listening address with a TCP port */
-export const tcpAddress = new Validator<string>('a multiaddr with a TCP port', isAddress, undefined)
+export const tcpAddress = custom<string>('a multiaddr with a TCP port', isAddress)
 
 /** an address at which others can reach a node: see `dialable` */
-export const announced = new Validator<string>(
+export const announced = custom<string>(
   'an address that others can dial: a multiaddr with a TCP port, or HOST:PORT',
-  value => typeof value === 'string' && dialable(value) != null,
-  undefined
+  value => typeof value === 'string' && dialable(value) != null
 )
 
 function isMultiaddr (text: string): boolean {

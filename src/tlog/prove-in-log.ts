@@ -11,7 +11,7 @@ import {
   toText
 } from '../chain/index.js'
 import { BlockNotFoundError, InvalidLogError, NotPublishedYetError } from '../base/errors.js'
-import { abortSignal, objectWith, Options, Validator } from '../base/options.js'
+import { abortSignal, custom, objectWith, Options } from '../base/options.js'
 import { formatCheckpoint, LOG_KEY, parseNoteKey } from './checkpoint.js'
 import { logAt } from './log-files.js'
 import { KEY_FILE, readCheckpoint } from './publish.js'
@@ -31,10 +31,9 @@ export interface LogOptions {
 const LOG_OPTIONS = new Options(
   'proveInLog',
   {
-    log: new Validator<string | Pick<LogFiles, 'read'>>(
+    log: custom<string | Pick<LogFiles, 'read'>>(
       'the URL or directory of a log',
-      value => typeof value === 'string' ? value !== '' : files.check(value, 'log') != null,
-      undefined
+      value => typeof value === 'string' ? value !== '' : files.check(value, 'log') != null
     ).needed,
     signal: abortSignal
   } satisfies OptionTable<LogOptions>

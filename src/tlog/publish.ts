@@ -2,7 +2,7 @@ import { bytesEqual, fromText, publicKeyOf, toText } from '../chain/index.js'
 import { pause } from '../base/deadline.js'
 import { systemClock } from '../base/clock.js'
 import { CatenaryError, InvalidArgumentError, InvalidLogError, TrimmedError } from '../base/errors.js'
-import { abortSignal, callback, flag, milliseconds, objectWith, Options, text, Validator } from '../base/options.js'
+import { abortSignal, callback, custom, flag, milliseconds, objectWith, Options, text } from '../base/options.js'
 import { loadOrMakeKey, signerOf } from '../transport/keys.js'
 import {
   checkpointBody,
@@ -69,12 +69,11 @@ const PUBLISH_OPTIONS = new Options(
   'publish',
   {
     to: objectWith<LogFiles>('the files of a log, as returned by folder(path)', 'read', 'write').needed,
-    origin: new Validator<string>(
+    origin: custom<string>(
       `a name of 1 to ${ORIGIN_BYTES_MAX} bytes without spaces or +, such as example.com/orders`,
       value =>
         typeof value === 'string' && /^[^\s+]+$/.test(value) && value.isWellFormed() &&
-        fromText(value).length <= ORIGIN_BYTES_MAX,
-      undefined
+        fromText(value).length <= ORIGIN_BYTES_MAX
     ).needed,
     keyFile: text(PATH_LENGTH_MAX).needed,
     policy: text(POLICY_LENGTH_MAX),

@@ -118,6 +118,7 @@ describe('options of a call', () => {
 
     expect(() => needed.of({})).to.throw(InvalidArgumentError, 'call: path is undefined, not text of 1 to 9 characters')
     expect(() => needed.of(undefined)).to.throw(InvalidArgumentError, 'call: path is undefined')
+    expect(() => needed.of({ paht: 'x' })).to.throw(InvalidArgumentError, 'no option paht; did you mean path?')
     expect(needed.of({ path: 'x' })).to.deep.equal({ path: 'x' })
   })
 

@@ -63,6 +63,9 @@ describe('types of the package', function () {
 
       const problems = ts.getPreEmitDiagnostics(program)
       expect(problems.map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, ' '))).to.deep.equal([])
+
+      // valibot is bundled, so users don't have its types
+      expect(program.getSourceFiles().filter(({ fileName }) => fileName.includes('/valibot/'))).to.deep.equal([])
     })
   }
 })

@@ -4,7 +4,7 @@ import { GRANTED_RIGHTS, isGroupName, isPattern } from '../../access/rules.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { futureTime } from '../validators.js'
 import { toArmoredText } from '../armored-text.js'
-import { abortSignal, group, Validator, listOf, oneOf, Options, whole } from '../../base/options.js'
+import { abortSignal, custom, group, listOf, oneOf, Options, whole } from '../../base/options.js'
 import type { GrantedRight } from '../../access/rules.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height, PassedOn, Timestamp } from '../../chain/index.js'
@@ -80,18 +80,16 @@ export interface AccessListOptions extends AskAccess {
 }
 
 const text = (value: unknown): value is string => typeof value === 'string'
-const subject = new Validator<string>(
+const subject = custom<string>(
   'a peer id, a group of keys as @team, or *',
-  value => text(value) && (value === '*' || isPeerId(value) || isGroupName(value)),
-  undefined
+  value => text(value) && (value === '*' || isPeerId(value) || isGroupName(value))
 )
-const pattern = new Validator<string>(
+const pattern = custom<string>(
   "a stream's name, or the beginning of one and *",
-  value => text(value) && isPattern(value),
-  undefined
+  value => text(value) && isPattern(value)
 )
 const rights = listOf(oneOf(...GRANTED_RIGHTS))
-const peer = new Validator<string>('a peer id', value => text(value) && isPeerId(value), undefined)
+const peer = custom<string>('a peer id', value => text(value) && isPeerId(value))
 
 const GRANT = new Options(
   'grant',
@@ -116,8 +114,7 @@ const REVOKE = new Options(
 const KEY_GROUP = new Options(
   'group',
   {
-    name:
-      new Validator<string>("a group's name, as @team", value => text(value) && isGroupName(value), undefined).needed,
+    name: custom<string>("a group's name, as @team", value => text(value) && isGroupName(value)).needed,
     peers: listOf(peer).needed,
     signal: abortSignal
   } satisfies OptionTable<KeyGroupOptions>

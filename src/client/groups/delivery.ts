@@ -1,5 +1,5 @@
 import { InvalidArgumentError, LeaseLostError } from '../../base/errors.js'
-import { Validator, milliseconds, Options } from '../../base/options.js'
+import { custom, milliseconds, Options } from '../../base/options.js'
 import type { OptionTable } from '../../base/options.js'
 import type { SubscriptionEvent, Settlement } from '../../protocols/group/service.js'
 import type { StreamBlock } from '../read/block.js'
@@ -13,7 +13,7 @@ export interface NackOptions {
 
 const REASON_LENGTH_MAX = 1_000
 /** without a length limit, since it is usually an error's message */
-const reasonKind = new Validator<string>('text', value => typeof value === 'string', undefined)
+const reasonKind = custom<string>('text', value => typeof value === 'string')
 const NACK_OPTIONS = new Options(
   'nack',
   { delayMs: milliseconds(0), reason: reasonKind } satisfies OptionTable<NackOptions>

@@ -5,7 +5,7 @@
  * group reads, except for anything that would change its content.
  */
 import { CREDENTIAL_MS_MAX, isGroupStreamName, isStreamName, sourceOfGroupStream } from '../chain/index.js'
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import { BusyError, InvalidArgumentError, NotAllowedError } from '../base/errors.js'
 import { NEEDED } from './rights.js'
 import { Rates } from './quotas.js'
@@ -92,14 +92,14 @@ export class Access {
   readonly #options: AccessOptions
   #changing = new AbortController()
   /** answers by right, stream and peer, until the rules change */
-  readonly #known = new BoundedMap<string, boolean>(KNOWN_MAX)
+  readonly #known = lruCache<string, boolean>(KNOWN_MAX)
   /** the peer whose quota is charged, by the same key */
-  readonly #payers = new BoundedMap<string, string>(KNOWN_MAX)
+  readonly #payers = lruCache<string, string>(KNOWN_MAX)
   /** until the rules change: unauthenticated peers may ask as often as they like */
   #subjects: Subjects | undefined
   #disarm: (() => void) | undefined
   /** credentials by holder, each with a number of its own */
-  readonly #credentials = new BoundedMap<string, { readonly credential: Credential, readonly number: number }>(
+  readonly #credentials = lruCache<string, { readonly credential: Credential, readonly number: number }>(
     CREDENTIALS_MAX
   )
   #presented = 0

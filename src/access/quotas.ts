@@ -5,7 +5,7 @@
  * stream's own admins counts against the quota of the stream's creator.
  */
 import { RateLimiter } from '../base/rate-limiter.js'
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import { QuotaError } from '../base/errors.js'
 import { ALL, ruleKey, rulesFor } from './rules.js'
 import type { Clock } from '../base/clock.js'
@@ -80,7 +80,7 @@ export class Rates {
   readonly #options: RatesOptions
   readonly #limiters = new Map<string, RateLimiter>()
   /** by payer, right and stream, until the rules change */
-  readonly #shares = new BoundedMap<string, readonly Share[]>(SHARES_KNOWN_MAX)
+  readonly #shares = lruCache<string, readonly Share[]>(SHARES_KNOWN_MAX)
   #isBounded = false
 
   constructor (options: RatesOptions) {

@@ -1,3 +1,5 @@
+import PQueue from 'p-queue'
+
 /**
  * Calls `work` for each item, for several of them concurrently. Resolves with the results in the order of the items.
  * After an error no further item is begun, and the others are awaited.
@@ -7,24 +9,13 @@ export async function inParallel<T, R> (
   concurrency: number,
   work: (item: T) => Promise<R>
 ): Promise<R[]> {
-  const results: R[] = []
-  let next = 0
-  let hasFailed = false
-  const ended = await Promise.allSettled(Array.from({ length: Math.min(concurrency, items.length) }, async () => {
-    while (next < items.length && !hasFailed) {
-      const index = next++
-      try {
-        results[index] = await work(items[index]!)
-      } catch (err) {
-        hasFailed = true
-        throw err
-      }
-    }
-  }))
-  const failed = ended.find(result => result.status === 'rejected')
-  if (failed != null) {
-    throw failed.reason
+  const queue = new PQueue({ concurrency })
+  queue.on('error', () => {
+    queue.clear()
+  })
+  try {
+    return await queue.addAll(items.map(item => async () => await work(item)))
+  } finally {
+    await queue.onIdle()
   }
-
-  return results
 }

@@ -1,22 +1,22 @@
 import { systemClock } from '../base/clock.js'
 import { pause } from '../base/deadline.js'
+import { RateLimiter } from '../base/rate-limiter.js'
 
 /** Slows down a transfer to a rate. Time that wasn't used doesn't add up to a burst. */
 export class Pace {
-  readonly #bytesPerMs: number
-  #freeAtMs = 0
+  readonly #limiter: RateLimiter | undefined
 
-  /** @param bytesPerSecond - without a limit if undefined */
-  constructor (bytesPerSecond: number | undefined) {
-    this.#bytesPerMs = (bytesPerSecond ?? Infinity) / 1000
+  /** @param perSecond - the rate in bytes per second; there is no limit if it is undefined */
+  constructor (perSecond: number | undefined) {
+    this.#limiter = perSecond == null ? undefined : new RateLimiter({ clock: systemClock, perSecond, most: 0 })
   }
 
   /** Waits until these bytes fit into the rate. */
   async passed (bytes: number, signal: AbortSignal): Promise<void> {
-    const nowMs = systemClock.nowMs()
-    this.#freeAtMs = Math.max(this.#freeAtMs, nowMs) + bytes / this.#bytesPerMs
-    if (this.#freeAtMs > nowMs + 1) {
-      await pause(systemClock, this.#freeAtMs - nowMs, signal)
+    this.#limiter?.use('', bytes)
+    const waitMs = this.#limiter?.backInMs('') ?? 0
+    if (waitMs > 1) {
+      await pause(systemClock, waitMs, signal)
     }
   }
 }

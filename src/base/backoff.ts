@@ -8,7 +8,10 @@ export interface BackoffOptions {
   readonly maxMs?: number | undefined
 }
 
-/** Exponential backoff: each pause is twice the one before, up to a maximum. */
+/**
+ * Exponential backoff: each pause is twice the one before, up to a maximum. Libraries for retries use the real timers,
+ * whereas this uses a `Clock`, so that runs can be simulated.
+ */
 export class Backoff {
   readonly #firstMs: number
   readonly #maxMs: number

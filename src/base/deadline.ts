@@ -1,4 +1,7 @@
-/** Runs work with a time limit, which a `Clock` measures. The caller's signal may end it earlier. */
+/**
+ * Runs work with a time limit. The caller's signal may end it earlier. Unlike `AbortSignal.timeout` and the libraries
+ * for this, it measures the time with a `Clock`, so that runs can be simulated.
+ */
 import { AnySignal, unlessAborted } from './abort.js'
 import type { Clock } from './clock.js'
 

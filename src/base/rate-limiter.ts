@@ -1,4 +1,5 @@
-import { BoundedMap } from './bounded-map.js'
+import { lruCache } from './lru-cache.js'
+import type { LRUCache } from './lru-cache.js'
 import type { Clock } from './clock.js'
 
 export interface RateLimiterOptions {
@@ -13,18 +14,19 @@ export interface RateLimiterOptions {
 
 /**
  * A token bucket per key: a burst size and a refill rate per second. Only time refills a bucket; reconnecting doesn't.
+ * No library does this for us, because the time must come from a `Clock`, so that runs can be simulated.
  */
 export class RateLimiter {
   readonly #clock: Pick<Clock, 'nowMs'>
   readonly #perMs: number
   readonly #most: number
-  readonly #used: BoundedMap<string, { readonly used: number, readonly atMs: number }>
+  readonly #used: LRUCache<string, { readonly used: number, readonly atMs: number }>
 
   constructor ({ clock, perSecond, most, keysMax = 4096 }: RateLimiterOptions) {
     this.#clock = clock
     this.#perMs = perSecond / 1000
     this.#most = most
-    this.#used = new BoundedMap(keysMax)
+    this.#used = lruCache(keysMax)
   }
 
   /** Takes `amount` from the key's bucket. Returns what is left, which is negative if it was too much. */

@@ -1,6 +1,7 @@
 /**
  * The one way in which people write dates, times and ages, for the command line and the library alike. A date or time
- * without an offset is local, and a date alone means its first moment.
+ * without an offset is local, and a date alone means its first moment. Libraries for dates would add over 50 KB to
+ * what browsers load.
  */
 import { InvalidArgumentError } from './errors.js'
 

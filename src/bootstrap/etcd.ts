@@ -5,6 +5,7 @@
  * period after its return.
  *
  * Requests go to its HTTP gateway one at a time, so there are no watches that could be compacted or interrupted.
+ * We make them ourselves, because the client library `etcd3` is no longer maintained.
  */
 import { readFile } from 'node:fs/promises'
 import { request as requestPlain } from 'node:http'

@@ -3,7 +3,7 @@ import { defaultLogger } from '@libp2p/logger'
 import { mdns } from '@libp2p/mdns'
 import { multiaddr } from '@multiformats/multiaddr'
 import { InvalidArgumentError } from '../base/errors.js'
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import type { MulticastDNSComponents } from '@libp2p/mdns'
 import type { PeerInfo, Startable } from '@libp2p/interface'
 import type { PeerSource } from './peer-source.js'
@@ -20,7 +20,7 @@ export function mdnsSource (text: string): PeerSource {
 
   let own: readonly string[] = []
   // the last announced addresses count, because a node may have moved
-  const found = new BoundedMap<string, readonly string[]>(PEERS_MAX)
+  const found = lruCache<string, readonly string[]>(PEERS_MAX)
   const components = {
     logger: defaultLogger(),
     addressManager: { getAddresses: () => own.map(address => multiaddr(address)) }
@@ -36,7 +36,7 @@ export function mdnsSource (text: string): PeerSource {
     // the node is announced as long as it searches itself
     look: async () => {
       await running.start()
-      return [...found.values()].flat()
+      return [...found.values()].reverse().flat()
     },
     announce: addresses => {
       own = addresses

@@ -1,6 +1,6 @@
 import { base32 } from 'multiformats/bases/base32'
 import { base58btc } from 'multiformats/bases/base58'
-import { BoundedMap } from '../base/bounded-map.js'
+import { addWithin } from '../base/add-within.js'
 import { InvalidTokenError } from '../base/errors.js'
 import { bytesEqual } from './bytes.js'
 import { HASH_BYTES } from './sha256.js'
@@ -108,11 +108,12 @@ const PEER_ID_PREFIX = Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20)
 const PEER_ID_BYTES = PEER_ID_PREFIX.length + 32
 
 /** recently validated peer ids, since a node sees the same few repeatedly */
-const peerIds = new BoundedMap<string, true>(1024)
+const peerIds = new Set<string>()
+const PEER_IDS_MAX = 1024
 
 /** Returns true for the text form of an Ed25519 peer id, which contains its public key. */
 export function isPeerId (text: string): boolean {
-  if (peerIds.get(text) === true) {
+  if (peerIds.has(text)) {
     return true
   }
   if (!/^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/.test(text)) {
@@ -122,7 +123,7 @@ export function isPeerId (text: string): boolean {
   const bytes = base58btc.baseDecode(text)
   const isPeer = bytes.length === PEER_ID_BYTES && bytesEqual(bytes.subarray(0, PEER_ID_PREFIX.length), PEER_ID_PREFIX)
   if (isPeer) {
-    peerIds.set(text, true)
+    addWithin(peerIds, text, PEER_IDS_MAX)
   }
 
   return isPeer

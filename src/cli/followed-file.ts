@@ -1,6 +1,7 @@
 /**
  * Reads a growing log file in whole lines, across rotations. A position is recognized by the bytes before it, so that
  * it is found again after the file was renamed, or copied and truncated, also while no process read it.
+ * Libraries that tail a file can't resume across a rotation that happened while they weren't running.
  */
 import { createHash } from 'node:crypto'
 import { open, readdir, stat } from 'node:fs/promises'

@@ -1,5 +1,5 @@
 import { Backoff } from '../base/backoff.js'
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import { DeadlineError, InvalidDescriptorError, StorageError, StreamRemovedError } from '../base/errors.js'
 import { bytesEqual, streamIdOf } from '../chain/index.js'
 import { Actor } from '../actors/runtime/actor.js'
@@ -84,7 +84,7 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
   readonly #options: CatalogActorOptions
   #followed: CatalogStore
   readonly #waiting: CatalogMessage[] = []
-  readonly #outcomes = new BoundedMap<string, Outcome>(OUTCOMES_MAX)
+  readonly #outcomes = lruCache<string, Outcome>(OUTCOMES_MAX)
   readonly #stop = new AbortController()
 
   constructor (options: CatalogActorOptions) {

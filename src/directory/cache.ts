@@ -4,10 +4,11 @@
  * with 3 shards each fit into 11 MiB (`segment-table.ts` contains the columns; shards and sets of shards are stored
  * once).
  */
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import { Interner } from './interner.js'
 import { SegmentTable } from './segment-table.js'
 import { compareTails, readTailRecord } from './tail-record.js'
+import type { LRUCache } from '../base/lru-cache.js'
 import type { SegmentId, Shard, StreamId } from '../chain/index.js'
 import type { SegmentInfo } from '../protocols/directory/service.js'
 import type { Tail, TailPlace } from './tail-record.js'
@@ -49,7 +50,7 @@ export interface TailCacheOptions {
 
 export class TailCache {
   readonly #segmentsMax: number
-  readonly #entries: BoundedMap<StreamId, StreamEntry>
+  readonly #entries: LRUCache<StreamId, StreamEntry>
   readonly #byIndex: Array<StreamEntry | undefined> = []
   readonly #freeIndexes: number[] = []
   #table = new SegmentTable()
@@ -57,7 +58,7 @@ export class TailCache {
   #shardSets = setInterner()
 
   constructor ({ streamsMax = STREAMS_MAX, segmentsMax = SEGMENTS_MAX }: TailCacheOptions = {}) {
-    this.#entries = new BoundedMap(streamsMax, entry => {
+    this.#entries = lruCache(streamsMax, entry => {
       this.#release(entry)
     })
     this.#segmentsMax = segmentsMax
@@ -72,7 +73,7 @@ export class TailCache {
   }
 
   streams (): StreamId[] {
-    return [...this.#entries.keys()]
+    return [...this.#entries.rkeys()]
   }
 
   /**
@@ -273,7 +274,7 @@ export class TailCache {
       return
     }
 
-    for (const entry of this.#entries.values()) {
+    for (const entry of this.#entries.rvalues() as Iterable<StreamEntry>) {
       if (entry.stream !== stream && entry.rows.length > 0) {
         entry.rows.forEach(row => {
           this.#table.remove(row)

@@ -4,7 +4,7 @@
  * requests share, and a repeated one costs nothing. Lookups that involve other nodes are queued fairly for each peer.
  */
 import PQueue from 'p-queue'
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import { BusyError, StreamNotFoundError } from '../base/errors.js'
 import type { Clock } from '../base/clock.js'
 import type { StreamId } from '../chain/index.js'
@@ -34,7 +34,7 @@ export interface ExistenceOptions {
 export class StreamExistenceCache {
   readonly #options: ExistenceOptions
   /** until when each stream is considered missing */
-  readonly #absent = new BoundedMap<StreamId, number>(ABSENT_MAX)
+  readonly #absent = lruCache<StreamId, number>(ABSENT_MAX)
   readonly #queues = new Map<string, PQueue>()
 
   constructor (options: ExistenceOptions) {

@@ -2,9 +2,9 @@
  * Processes the batches of one connection in their order, and lets the node do other work between those that take long
  * to decompress. Rejecting them instead would make some clients send the whole request again, without end.
  */
+import PQueue from 'p-queue'
 import { nextTurn } from '../base/clock.js'
 import { pause } from '../base/deadline.js'
-import { SerialQueue } from '../base/serial-queue.js'
 import type { Clock } from '../base/clock.js'
 import type { RequestBudget } from './request-budget.js'
 import type { Session } from './session.js'
@@ -16,7 +16,7 @@ export class BatchTurns {
   readonly #clock: Clock
   readonly #budget: Pick<RequestBudget, 'pauseMs'>
   #bytes = 0
-  readonly #waiting = new SerialQueue()
+  readonly #waiting = new PQueue({ concurrency: 1 })
 
   constructor (clock: Clock, budget: Pick<RequestBudget, 'pauseMs'>) {
     this.#clock = clock
@@ -34,12 +34,12 @@ export class BatchTurns {
    * @throws the signal's reason if the connection closes while its client waits for its budget
    */
   async run<T> (session: Session, write: () => Promise<T>): Promise<T> {
-    if (this.#waiting.count === 0 && this.#bytes < TURN_BYTES) {
+    if (this.#waiting.size + this.#waiting.pending === 0 && this.#bytes < TURN_BYTES) {
       return await write()
     }
 
     // the next batch waits only until this one has begun
-    const { result } = await this.#waiting.run(async () => {
+    const { result } = await this.#waiting.add(async () => {
       await this.#untilTurn(session)
       return { result: write() }
     })

@@ -1,6 +1,7 @@
 /** Decompresses record batches. Each decoder stops at a limit, since a few bytes can stand for gigabytes. */
 import { gunzipSync } from 'node:zlib'
 import { decompress } from 'fzstd'
+import { snappyUncompressor } from 'hysnappy'
 import { concat } from '../chain/index.js'
 import { KAFKA, KafkaError } from './errors.js'
 
@@ -21,8 +22,13 @@ const ZSTD_MOVED_BYTES_MAX = 64 * UNPACKED_BYTES_MAX
 /** the Java client's snappy format: this, two versions, and then blocks, each after its length */
 const SNAPPY_BLOCKS = Buffer.from([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0])
 const SNAPPY_HEADER_BYTES = 16
+/** A snappy block begins with its decompressed length, as a varint of up to this many bytes. */
+const SNAPPY_LENGTH_BYTES_MAX = 5
 const LZ4_MAGIC = 0x184d2204
 const LZ4_MATCH_MIN = 4
+
+/** Is created on first use. Its WebAssembly memory stays as large as the largest block and its output. */
+let uncompressSnappy: ReturnType<typeof snappyUncompressor> | undefined
 
 /**
  * Returns a batch's records uncompressed. @param codec - the lowest three bits of the batch's attributes
@@ -137,46 +143,38 @@ function snappy (bytes: Uint8Array): Uint8Array {
   return concat(blocks)
 }
 
+/** Checks the length that a block announces before the decoder allocates it. */
 function snappyBlock (bytes: Uint8Array, bytesMax: number): Uint8Array {
-  let at = 0
   let length = 0
-  for (let shift = 0, byte = 0x80; byte >= 0x80; shift += 7) {
-    byte = bytes[at++] ?? 0
-    length += (byte & 0x7f) * 2 ** shift
+  for (let at = 0, byte = 0x80; byte >= 0x80; at++) {
+    if (at === Math.min(bytes.length, SNAPPY_LENGTH_BYTES_MAX)) {
+      throw damaged('snappy')
+    }
+    byte = bytes[at]!
+    length += (byte & 0x7f) * 2 ** (7 * at)
   }
   if (length > bytesMax) {
     throw tooLarge()
   }
 
-  const output = new Output(length, 'snappy')
-  while (at < bytes.length) {
-    const tag = bytes[at++]!
-    let count = (tag >>> 2) + 1
-    if ((tag & 3) === 0) {
-      const extra = Math.max(0, count - 60)
-      if (extra > 0) {
-        count = littleEndian(bytes, at, extra) + 1
-        at += extra
-      }
-      output.add(bytes, at, count)
-      at += count
-    } else if ((tag & 3) === 1) {
-      output.repeat(((tag & 0xe0) << 3) + littleEndian(bytes, at, 1), ((tag >>> 2) & 7) + 4)
-      at++
-    } else {
-      const size = (tag & 3) === 2 ? 2 : 4
-      output.repeat(littleEndian(bytes, at, size), count)
-      at += size
+  uncompressSnappy ??= snappyUncompressor()
+  try {
+    return uncompressSnappy(bytes, length)
+  } catch (err) {
+    if ((err as Error).name === 'RuntimeError') {
+      uncompressSnappy = undefined // a trap may have left its stack in any state
     }
+    throw damaged('snappy')
   }
-
-  return output.finish()
 }
 
-/** Decodes one or more LZ4 frames. Their checksums aren't verified, because the batch has its own. */
+/**
+ * Decodes one or more LZ4 frames. Their checksums aren't verified, because the batch has its own. This decoder is our
+ * own, because `lz4js` returns wrong bytes for some frames, and `lz4-napi` can't limit its output.
+ */
 function lz4 (bytes: Uint8Array): Uint8Array {
   const view = viewOf(bytes)
-  const output = new Output(undefined, 'lz4')
+  const output = new Output()
   let at = 0
   while (at < bytes.length) {
     if (at + 7 > bytes.length || view.getUint32(at, true) !== LZ4_MAGIC) {
@@ -233,23 +231,14 @@ function lz4Block (bytes: Uint8Array, output: Output): void {
   }
 }
 
-/** Collects decoded bytes, up to the limit. */
+/** Collects the bytes that LZ4 decodes, up to the limit. */
 class Output {
-  readonly #codec: string
-  /** undefined if it isn't known before the end */
-  readonly #length: number | undefined
-  #bytes: Uint8Array
+  #bytes = new Uint8Array(64 * 1024)
   #at = 0
-
-  constructor (length: number | undefined, codec: string) {
-    this.#length = length
-    this.#codec = codec
-    this.#bytes = new Uint8Array(length ?? 64 * 1024)
-  }
 
   add (bytes: Uint8Array, from: number, count: number): void {
     if (from + count > bytes.length) {
-      throw damaged(this.#codec)
+      throw damaged('lz4')
     }
     this.#reserve(count)
     this.#bytes.set(bytes.subarray(from, from + count), this.#at)
@@ -259,7 +248,7 @@ class Output {
   /** Copies what was written `distance` bytes ago, which may overlap with what is being written. */
   repeat (distance: number, count: number): void {
     if (distance === 0 || distance > this.#at) {
-      throw damaged(this.#codec)
+      throw damaged('lz4')
     }
     this.#reserve(count)
     if (distance >= count) {
@@ -273,10 +262,6 @@ class Output {
   }
 
   finish (): Uint8Array {
-    if (this.#length != null && this.#at !== this.#length) {
-      throw damaged(this.#codec)
-    }
-
     return this.#bytes.subarray(0, this.#at)
   }
 
@@ -284,9 +269,6 @@ class Output {
     const end = this.#at + count
     if (end <= this.#bytes.length) {
       return
-    }
-    if (this.#length != null) {
-      throw damaged(this.#codec)
     }
     if (end > UNPACKED_BYTES_MAX) {
       throw tooLarge()

@@ -1,6 +1,7 @@
 /** Serves records to consumers, and the offsets at which they begin. */
+import { LRUCache } from 'lru-cache'
 import { BlockKind, erasedRanges, headersOf } from '../chain/index.js'
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import { onAbort } from '../base/abort.js'
 import { ClosedError, NotAllowedError, NotMasterError, QuotaError } from '../base/errors.js'
 import { countOf } from '../groups/heights.js'
@@ -60,11 +61,13 @@ export class Fetch {
   readonly #runtime: Runtime
   /** counts records that were sent */
   readonly #sent: Counter
-  /** converted frames by stream and height, the least recently used first */
-  readonly #cache = new BoundedMap<string, Uint8Array>(Infinity)
-  #cacheBytes = 0
+  /** converted frames by stream and height */
+  readonly #cache = new LRUCache<string, Uint8Array>({
+    maxSize: CACHE_BYTES_MAX,
+    sizeCalculation: ({ length }) => Math.max(1, length)
+  })
   /** ends of streams whose last segment has no data yet, by segment */
-  readonly #ends = new BoundedMap<string, Height>(ENDS_MAX)
+  readonly #ends = lruCache<string, Height>(ENDS_MAX)
   readonly #nodes: Pick<NodeWatch, 'lost'>
   /** by connection: aborts when a node is lost, which the client doesn't know yet */
   readonly #lost = new WeakMap<AbortSignal, AbortSignal>()
@@ -83,7 +86,6 @@ export class Fetch {
   /** Drops the converted batches, so that erased data doesn't stay in memory. */
   clearCache (): void {
     this.#cache.clear()
-    this.#cacheBytes = 0
   }
 
   async #fetch (request: RequestOf<'Fetch'>, session: Session): Promise<ResponseOf<'Fetch'>> {
@@ -375,14 +377,6 @@ export class Fetch {
     }
     const batches = toBatches(frame, content)
     this.#cache.set(key, batches)
-    this.#cacheBytes += batches.length
-    for (const [oldest, { length }] of this.#cache) {
-      if (this.#cacheBytes <= CACHE_BYTES_MAX) {
-        break
-      }
-      this.#cache.delete(oldest)
-      this.#cacheBytes -= length
-    }
 
     return batches
   }

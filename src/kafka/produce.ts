@@ -1,6 +1,6 @@
 /** Appends the record batches that clients produce. */
 import { splitFrame, producerIdOf, frameBytesMax } from '../chain/index.js'
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import { withDeadline } from '../base/deadline.js'
 import { BusyError, DeadlineError, NotMasterError, StreamLockedError } from '../base/errors.js'
 import { parseBatch, toFrames } from './batch.js'
@@ -66,7 +66,7 @@ export class Produce {
   readonly #runtime: Runtime
   readonly #options: ProduceOptions
   /** highest epoch seen, by producer id */
-  readonly #epochs = new BoundedMap<number, number>(PRODUCERS_MAX)
+  readonly #epochs = lruCache<number, number>(PRODUCERS_MAX)
   /** by the signal of a connection */
   readonly #turns = new WeakMap<AbortSignal, BatchTurns>()
 

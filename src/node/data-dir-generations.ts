@@ -5,8 +5,8 @@
  * seen. A node that can't present that one, with at least the same age, has another directory or one that has lost
  * data.
  */
+import PQueue from 'p-queue'
 import { StaleDirectoryError } from '../base/errors.js'
-import { SerialQueue } from '../base/serial-queue.js'
 import { GENERATIONS_MAX } from '../protocols/replicate/codec.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
@@ -50,7 +50,7 @@ export class DataDirGenerations implements Generations, Service {
   /** true if another node may have seen this generation */
   #isAnnounced = false
   /** one check at a time, so that the second of two copies is detected */
-  readonly #queue = new SerialQueue()
+  readonly #queue = new PQueue({ concurrency: 1 })
   #stopGrowing = (): void => {}
 
   constructor (options: DataDirGenerationsOptions) {
@@ -122,7 +122,7 @@ export class DataDirGenerations implements Generations, Service {
 
   async stop (): Promise<void> {
     this.#stopGrowing()
-    await this.#queue.settled
+    await this.#queue.onIdle()
     if (this.#age != null && !this.#isAnnounced) {
       // removes a generation that no other node has seen, so that failed starts don't replace the ones that others
       // know: there may be a thousand of them
@@ -141,7 +141,7 @@ export class DataDirGenerations implements Generations, Service {
       return
     }
 
-    return this.#queue.run(async () => {
+    return this.#queue.add(async () => {
       const known = this.#known.get(folder) ?? await this.#read<Generation>(KNOWN_VALUE + folder)
       if (
         known != null &&
@@ -159,7 +159,7 @@ export class DataDirGenerations implements Generations, Service {
     if (known?.startId === startId && known.age < age) {
       const generation = { startId, age }
       this.#known.set(folder, generation)
-      this.#queue.run(async () => {
+      this.#queue.add(async () => {
         await this.#keep(folder, generation)
       }).catch(() => {}) // it logs its own failures
     }
@@ -184,7 +184,7 @@ export class DataDirGenerations implements Generations, Service {
    */
   async #record (): Promise<void> {
     const { startId, log } = this.#options
-    await this.#queue.run(async () => {
+    await this.#queue.add(async () => {
       const age = this.#age == null ? 0 : this.#age + 1
       try {
         await this.#write(OWN_VALUE, [...this.#past, { startId, age }])

@@ -1,4 +1,4 @@
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Meter } from '../base/meter.js'
@@ -17,15 +17,15 @@ export interface InvalidDataLogOptions {
 /** Logs and counts the other nodes that have sent invalid data when this node read from them. */
 export class InvalidDataLog {
   readonly #options: InvalidDataLogOptions
-  readonly #counts = new BoundedMap<string, number>(NODES_MAX)
-  readonly #loggedMs = new BoundedMap<string, number>(NODES_MAX)
+  readonly #counts = lruCache<string, number>(NODES_MAX)
+  readonly #loggedMs = lruCache<string, number>(NODES_MAX)
 
   constructor (options: InvalidDataLogOptions) {
     this.#options = options
     options.meter.total(
       'catenary_invalid_data_total',
       'Answers of another node that failed verification, or that a majority of the shards contradicted',
-      () => this.#counts,
+      () => new Map(this.#counts),
       'sender'
     )
   }

@@ -1,5 +1,6 @@
 /** Keeps a value for each interval of the last hour, in a fixed amount of memory. */
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
+import type { LRUCache } from '../base/lru-cache.js'
 import type { Series } from '../protocols/observe/service.js'
 
 export interface SeriesHistoryOptions {
@@ -23,14 +24,14 @@ interface Ring {
 /** Intervals begin at multiples of their length since 1970, so that those of several nodes can be combined. */
 export class SeriesHistory {
   readonly #options: SeriesHistoryOptions
-  readonly #rings: BoundedMap<string, Ring>
+  readonly #rings: LRUCache<string, Ring>
   /** the first interval that is known, and the one after the last */
   #from = 0
   #to = 0
 
   constructor (options: SeriesHistoryOptions) {
     this.#options = options
-    this.#rings = new BoundedMap(options.keysMax)
+    this.#rings = lruCache(options.keysMax)
   }
 
   /**
@@ -55,7 +56,7 @@ export class SeriesHistory {
         values[interval % intervals] = value
       }
     }
-    for (const [key, ring] of this.#rings) {
+    for (const [key, ring] of [...this.#rings]) {
       if (ring.last < to - intervals) {
         this.#rings.delete(key)
       }
@@ -77,7 +78,7 @@ export class SeriesHistory {
     const from = Math.min(this.#to, Math.max(this.#from, Math.floor(afterMs / everyMs)))
     const count = this.#to - from
     const values = new Map<string, Float32Array>()
-    for (const [key, ring] of this.#rings) {
+    for (const [key, ring] of [...this.#rings].reverse()) {
       if (ring.last >= from) {
         values.set(key, new Float32Array(count).map((_, at) => ring.values[(from + at) % intervals]!))
       }

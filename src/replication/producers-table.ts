@@ -3,7 +3,8 @@
  * producers that the previous segment handed over and of the log, frame by frame: all masters with the same log have
  * the same table.
  */
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
+import type { LRUCache } from '../base/lru-cache.js'
 import type { Height, ProducerEntry, Sequence } from '../chain/index.js'
 import type { LogTable } from './log-table.js'
 
@@ -15,8 +16,8 @@ interface Last {
 export class ProducersTable {
   readonly #base: readonly ProducerEntry[]
   readonly #limit: number
-  /** ordered by each producer's last height: the least recently active one comes first */
-  readonly #last: BoundedMap<string, Last>
+  /** The least recently active producer is evicted first. */
+  readonly #last: LRUCache<string, Last>
   /** number of the log's rows that are in the table */
   #rows = 0
 
@@ -24,7 +25,7 @@ export class ProducersTable {
   constructor (base: readonly ProducerEntry[], limit: number) {
     this.#base = [...base].sort(byHeight)
     this.#limit = limit
-    this.#last = new BoundedMap(limit)
+    this.#last = lruCache(limit)
     this.#reset()
   }
 
@@ -62,7 +63,7 @@ export class ProducersTable {
   clone (): ProducersTable {
     const copy = new ProducersTable(this.#base, this.#limit)
     copy.#last.clear()
-    this.#last.forEach((last, id) => {
+    this.#last.rforEach((last, id) => {
       copy.#last.set(id, last)
     })
     copy.#rows = this.#rows

@@ -2,8 +2,8 @@
  * A node's storage on any disk: `state/` is its database, `streams/` has the segments, and `reserved/` the disk space
  * reserved for future segments (`docs/storage.md`). It knows nothing of peers, the meaning of epochs, or permissions.
  */
+import PQueue from 'p-queue'
 import { systemClock } from '../base/clock.js'
-import { SerialQueue } from '../base/serial-queue.js'
 import { idToHash } from '../chain/index.js'
 import { ClosedError, CorruptSegmentError, UnknownSegmentError, WrongDirectoryError } from '../base/errors.js'
 import { isRefused, isUnreadable, orIfMissing, refusal } from './disk/disk.js'
@@ -111,7 +111,7 @@ export class DiskStorage implements Storage, SegmentContext {
   readonly #files = new Map<string, SegmentFiles>()
   readonly #stores = new Map<SegmentId, SegmentFile>()
   readonly #opening = new Map<SegmentId, Promise<SegmentFile>>()
-  readonly #changing = new Map<SegmentId, SerialQueue>()
+  readonly #changing = new Map<SegmentId, PQueue>()
   readonly #marks = new Map<SegmentId, Height>()
   readonly #decided = new Map<SegmentId, Height>()
   #stopMarkTimer: (() => void) | undefined
@@ -555,12 +555,12 @@ export class DiskStorage implements Storage, SegmentContext {
 
   /** Runs one change of a segment's files at a time: a copy without erased data must not replace a removed file. */
   async #inTurn<T> (segment: SegmentId, change: () => Promise<T>): Promise<T> {
-    const changes = this.#changing.get(segment) ?? new SerialQueue()
+    const changes = this.#changing.get(segment) ?? new PQueue({ concurrency: 1 })
     this.#changing.set(segment, changes)
     try {
-      return await changes.run(change)
+      return await changes.add(change)
     } finally {
-      if (changes.count === 0) {
+      if (changes.size + changes.pending === 0) {
         this.#changing.delete(segment)
       }
     }

@@ -8,7 +8,7 @@ import { getNetConfig, isNetworkAddress } from '@libp2p/utils'
 import { addressGroupOf } from '../base/address-group.js'
 import { FairBoundedSet } from '../base/fair-bounded-set.js'
 import { RateLimiter } from '../base/rate-limiter.js'
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import { systemClock } from '../base/clock.js'
 import { BusyError, DeadlineError, ProtocolError } from '../base/errors.js'
 import { RejectionLog } from '../base/rejection-log.js'
@@ -140,7 +140,7 @@ export class ConnectionGuard {
   /** the addresses of the present members */
   #homes: { readonly of: readonly Member[], readonly hosts: ReadonlySet<string> } = { of: [], hosts: new Set() }
   /** by peer id of a member, the address of its last connection: its configured address may be a host name */
-  readonly #seenAt = new BoundedMap<string, string>(PEERS_MAX)
+  readonly #seenAt = lruCache<string, string>(PEERS_MAX)
   /** muxers by peer, for peers that aren't members */
   readonly #muxers = new Map<string, Set<Muxer>>()
 

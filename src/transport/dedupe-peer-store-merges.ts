@@ -3,7 +3,7 @@
  * entry before the stream is handed over: the store reads the peer from its database, decodes it, and finds nothing
  * new. Here an update that equals the previous one is skipped, since every request to another node is a stream.
  */
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import type { Libp2p, Peer, PeerData } from '@libp2p/interface'
 
 /** most peers whose last update is remembered */
@@ -12,7 +12,7 @@ const PEERS_MAX = 1024
 export function dedupePeerStoreMerges (libp2p: Pick<Libp2p, 'peerStore' | 'addEventListener'>): void {
   const { peerStore } = libp2p
   const merge = peerStore.merge.bind(peerStore)
-  const known = new BoundedMap<string, Peer>(PEERS_MAX)
+  const known = lruCache<string, Peer>(PEERS_MAX)
   libp2p.addEventListener('peer:update', ({ detail }) => {
     known.delete(detail.peer.id.toString())
   })

@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises'
 import { BaseDatastore } from 'datastore-core'
 import { Key } from 'interface-datastore/key'
 import { NotFoundError } from '@libp2p/interface'
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import { StorageError } from '../base/errors.js'
 import { LevelKeyValues } from '../storage/database/level-key-values.js'
 import type { AbortOptions } from '@libp2p/interface'
@@ -19,7 +19,7 @@ const CACHED_MAX = 1024
 /** Doesn't sync writes: everything stored here can be learned again. */
 export class LevelDatastore extends BaseDatastore {
   /** the last values read or written, by key; null for keys without one */
-  readonly #cache = new BoundedMap<string, Uint8Array | null>(CACHED_MAX)
+  readonly #cache = lruCache<string, Uint8Array | false>(CACHED_MAX)
   /** number of writes so far: a value that was read during one may be older than it */
   #writes = 0
 
@@ -110,12 +110,12 @@ export class LevelDatastore extends BaseDatastore {
   async #read (key: string): Promise<Uint8Array | undefined> {
     const cached = this.#cache.get(key)
     if (cached !== undefined) {
-      return cached ?? undefined
+      return cached === false ? undefined : cached
     }
     const writes = this.#writes
     const value = await this.values.get(key)
     if (writes === this.#writes) {
-      this.#cache.set(key, value ?? null)
+      this.#cache.set(key, value ?? false)
     }
 
     return value
@@ -131,7 +131,7 @@ export class LevelDatastore extends BaseDatastore {
       for (const [key, value] of changes) {
         this.#cache.delete(key)
         if (isWritten) {
-          this.#cache.set(key, value ?? null)
+          this.#cache.set(key, value ?? false)
         }
       }
     }

@@ -3,7 +3,7 @@
  * and verify don't load libp2p. Key objects are cached, because creating one costs as much as using it.
  */
 import { createPublicKey, verify } from 'node:crypto'
-import { BoundedMap } from '../base/bounded-map.js'
+import { lruCache } from '../base/lru-cache.js'
 import { publicKeyOf } from '../chain/index.js'
 import type { KeyObject } from 'node:crypto'
 import type { VerifySignature } from '../chain/index.js'
@@ -11,7 +11,7 @@ import type { VerifySignature } from '../chain/index.js'
 /** most cached public keys: more than a cluster has nodes, but few enough that an attacker can't exhaust memory */
 const PUBLIC_KEYS_MAX = 4096
 
-const publicKeys = new BoundedMap<string, KeyObject>(PUBLIC_KEYS_MAX)
+const publicKeys = lruCache<string, KeyObject>(PUBLIC_KEYS_MAX)
 
 /**
  * Verifies a signature with the public key that an Ed25519 peer id contains. Also returns false if the id is invalid.

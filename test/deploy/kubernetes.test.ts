@@ -29,8 +29,7 @@ const ENV: Readonly<Record<string, string>> = {
   OPERATOR: somePeer(1)
 }
 
-// oxlint-disable-next-line typescript/no-explicit-any -- fields of Kubernetes' objects and of command lines: what isn't
-// there fails the test
+// oxlint-disable-next-line typescript/no-explicit-any -- a missing field of an object or command line fails the test
 type Fields = Record<string, any>
 
 /** As much of Kubernetes' objects as is looked at. */

@@ -48,6 +48,14 @@ describe('a compressed batch', () => {
       .equal('Hello, world')
   })
 
+  it('is rejected if a snappy block has another length than it announces, and shows nothing of the one before', () => {
+    expect(toText(unpack(SNAPPY, fromHex('0614736563726574')))).to.equal('secret')
+    // one byte where six are announced, six where one is, a copy from before the start, and lengths that don't end
+    for (const block of ['060061', '0114736563726574', '0500610106', '', '80', 'ffffffffff00']) {
+      expect(codeOf(SNAPPY, fromHex(block)), block).to.equal(KAFKA.corruptMessage)
+    }
+  })
+
   it('is read from several LZ4 frames, with and without checksums', () => {
     // the first has a checksum per block and for its content, the second is stored as it is
     const first = `04224d1874408205000000${'40'}${Buffer.from('ping').toString('hex')}0000000000000000${'00000000'}`

@@ -1,4 +1,7 @@
-/** NATS's protocol, as much of it as the measurements need. */
+/**
+ * Implements as much of NATS's protocol as the measurements need. It replaces the usual client library, so that the
+ * figures show the server at its best, and not the limits of that library.
+ */
 import { Wire } from './wire.js'
 
 export interface NatsTarget {

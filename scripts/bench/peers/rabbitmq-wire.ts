@@ -1,4 +1,7 @@
-/** RabbitMQ's stream protocol, as much of it as the measurements need. */
+/**
+ * Implements as much of RabbitMQ's stream protocol as the measurements need. It replaces the usual client library, so
+ * that the figures show the server at its best, and not the limits of that library.
+ */
 import { Wire } from './wire.js'
 
 export interface RabbitTarget {

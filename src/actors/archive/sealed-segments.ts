@@ -4,7 +4,7 @@
  */
 import { setMaxListeners } from 'node:events'
 import { Backoff } from '../../base/backoff.js'
-import { BoundedMap } from '../../base/bounded-map.js'
+import { lruCache } from '../../base/lru-cache.js'
 import { CommittedBlocksLostError, CorruptSegmentError, UnknownSegmentError } from '../../base/errors.js'
 import { decodeOpenProof, encodeOpenProof } from '../../protocols/open/codec.js'
 import { Actor } from '../runtime/actor.js'
@@ -43,7 +43,7 @@ export class SealedSegments extends Actor<SealedSegmentsMessage> {
   readonly #records = new Map<SegmentId, ShardRecord>()
   readonly #clock: Clock
   readonly #ended = new AbortController()
-  readonly #open = new BoundedMap<SegmentId, SegmentStore>(OPEN_STORES_MAX, (store, segment) => {
+  readonly #open = lruCache<SegmentId, SegmentStore>(OPEN_STORES_MAX, (store, segment) => {
     this.#end(store, segment)
   })
 

@@ -4,9 +4,9 @@
  * before, or as many without a node that is leaving the cluster. Segments whose shards are all connected move one at a
  * time, because each move pauses its writers, and many concurrent ones would make every pause longer.
  */
+import PQueue from 'p-queue'
 import { unlessAborted } from '../../base/abort.js'
 import { withTimeout } from '../../base/deadline.js'
-import { SerialQueue } from '../../base/serial-queue.js'
 import { SealReason } from '../../chain/index.js'
 import { shardsOutOf, shardsWanted, activeMembers } from '../../placement/holders.js'
 import { Job } from '../runtime/job.js'
@@ -70,7 +70,7 @@ export class ShardReplacer extends Job {
   readonly #queued = new Set<SegmentId>()
   /** time of a segment's first attempt to move away from a node that has left the cluster */
   readonly #leftAtMs = new Map<SegmentId, number>()
-  readonly #plannedMoves = new SerialQueue()
+  readonly #plannedMoves = new PQueue({ concurrency: 1 })
   #lookedMs = 0
 
   constructor (options: ShardReplacerOptions) {
@@ -125,7 +125,7 @@ export class ShardReplacer extends Job {
         this.beside(this.#attempt(owner))
       } else if (!this.#queued.has(owner.segment)) {
         this.#queued.add(owner.segment)
-        this.beside(this.#plannedMoves.run(async () => await this.#takeTurn(owner)))
+        this.beside(this.#plannedMoves.add(async () => await this.#takeTurn(owner)))
       }
     }
     for (const segment of this.#seen.keys()) {

@@ -3,9 +3,9 @@
  * so that all shards and readers agree: the master computes it, and seals a quiet segment early if necessary. The nodes
  * with trimmed segments delete them after a delay, one file at a time.
  */
+import PQueue from 'p-queue'
 import { decodeSeal, firstKeptBy, parseFrame, SealReason } from '../../chain/index.js'
 import { NoRoomError } from '../../base/errors.js'
-import { SerialQueue } from '../../base/serial-queue.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { Job } from '../runtime/job.js'
 import { firstToKeep } from './retention.js'
@@ -58,7 +58,7 @@ export class Trimmer extends Job {
   /** for each stream: the number before which the database only has the seals */
   readonly #forgotten = new Map<StreamId, number>()
   readonly #full = new Map<SegmentId, boolean>()
-  readonly #removing = new SerialQueue()
+  readonly #removing = new PQueue({ concurrency: 1 })
 
   constructor (options: TrimmerOptions) {
     const { trimDelayMs = TRIM_DELAY_MS } = options.maintenance ?? {}
@@ -353,8 +353,8 @@ export class Trimmer extends Job {
 
   /** Runs one deletion at a time. */
   async #inTurn (work: () => Promise<void>): Promise<void> {
-    const turn = this.#removing.run(work)
-    this.beside(this.#removing.settled)
+    const turn = this.#removing.add(work)
+    this.beside(this.#removing.onIdle())
     await turn
   }
 }

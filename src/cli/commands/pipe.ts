@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
+import PQueue from 'p-queue'
 import { onAbort, unlessAborted } from '../../base/abort.js'
 import { InvalidArgumentError } from '../../base/errors.js'
-import { SerialQueue } from '../../base/serial-queue.js'
 import { toRecords } from '../../client/index.js'
 import { positionOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
@@ -99,7 +99,7 @@ class MapCommand {
   readonly #isOfRecords: boolean
   readonly #makesRecords: boolean
   readonly #terminal: Terminal
-  readonly #queue = new SerialQueue()
+  readonly #queue = new PQueue({ concurrency: 1 })
   #running: RunningCommand | undefined
   #wrong: Error | undefined
 
@@ -117,7 +117,7 @@ class MapCommand {
     }
     const data = record == null ? block.data : record.value ?? new Uint8Array()
     // a pipeline that starts again doesn't wait for earlier replies
-    const reply = await this.#queue.run(async () => {
+    const reply = await this.#queue.add(async () => {
       if (this.#wrong != null) {
         throw this.#wrong
       }

@@ -5,7 +5,7 @@ import {
   StreamNotFoundError,
   UnknownSegmentError
 } from '../../base/errors.js'
-import { BoundedMap } from '../../base/bounded-map.js'
+import { lruCache } from '../../base/lru-cache.js'
 import { nodesCalled } from '../../chain/index.js'
 import { scrubNode } from './scrub.js'
 import type { SegmentId, StreamId } from '../../chain/index.js'
@@ -41,7 +41,7 @@ export type ScrubReport =
 export class NodeReports {
   readonly #context: ClientContext
   /** names of the members by peer id, as last reported */
-  readonly #names = new BoundedMap<string, string>(NAMES_MAX)
+  readonly #names = lruCache<string, string>(NAMES_MAX)
 
   constructor (context: ClientContext) {
     this.#context = context

@@ -2,9 +2,9 @@
  * Requests the erasure of what a pipeline or a group has made of blocks that were erased in its source. Forwards only
  * erasures that are due, so that one which is canceled never reaches the target.
  */
+import PQueue from 'p-queue'
 import { pause } from '../../base/deadline.js'
 import { NotAllowedError } from '../../base/errors.js'
-import { SerialQueue } from '../../base/serial-queue.js'
 import { warn } from '../../base/warn.js'
 import { countOf, isIn, without } from '../../groups/heights.js'
 import { DELAY_MS, dueOf } from '../admin/erasures.js'
@@ -44,7 +44,7 @@ export interface ErasureForwarderOptions {
 
 export class ErasureForwarder {
   readonly #options: ErasureForwarderOptions
-  readonly #passes = new SerialQueue()
+  readonly #passes = new PQueue({ concurrency: 1 })
   #erasedTo: Height
   #openErasures: number
 
@@ -70,7 +70,7 @@ export class ErasureForwarder {
   async forwardOrWarn (signal: AbortSignal): Promise<boolean> {
     const { source, target } = this.#options
     try {
-      await this.#passes.run(async () => await this.forward(signal))
+      await this.#passes.add(async () => await this.forward(signal))
     } catch (err) {
       if (!signal.aborted && !isRetryable(err)) {
         warn(

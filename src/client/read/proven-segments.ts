@@ -3,11 +3,12 @@
  * them from the stream's id. A client remembers them, so that it verifies few seals however long a stream is.
  */
 import { AnySignal, unlessAborted } from '../../base/abort.js'
-import { BoundedMap } from '../../base/bounded-map.js'
+import { lruCache } from '../../base/lru-cache.js'
 import { ClosedError, InvalidCertificateError, StreamUnavailableError } from '../../base/errors.js'
 import { claimBytes, firstSegment, majority, toBase64, verifyCertificate } from '../../chain/index.js'
 import { SealWalk } from '../../protocols/directory/seal-walk.js'
 import { reportInvalidData } from './invalid-data.js'
+import type { LRUCache } from '../../base/lru-cache.js'
 import type { Certificate, CertifiedSeal, DescribedSegment, Height, StreamId } from '../../chain/index.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ResolvedClientOptions } from '../options.js'
@@ -41,7 +42,7 @@ export interface BoundedSegment {
 interface ProvenStream {
   readonly first: DescribedSegment
   /** by number */
-  readonly later: BoundedMap<number, DescribedSegment>
+  readonly later: LRUCache<number, DescribedSegment>
   last: DescribedSegment
   /** when nodes were last asked for a later segment */
   askedMs: number
@@ -51,7 +52,7 @@ export class ProvenSegments {
   /** asks all nodes that the client knows */
   readonly walk: SealWalk
   readonly #context: ProvenSegmentsOptions
-  readonly #streams = new BoundedMap<StreamId, ProvenStream>(STREAMS_MAX)
+  readonly #streams = lruCache<StreamId, ProvenStream>(STREAMS_MAX)
   /** the last claim whose signatures were verified for a segment */
   readonly #claims = new WeakMap<DescribedSegment, string>()
 
@@ -245,7 +246,7 @@ export class ProvenSegments {
         throw metadata.unavailable(stream)
       }
       const first = firstSegment(Uint8Array.from(bytes))
-      this.#streams.set(stream, { first, last: first, later: new BoundedMap(SEGMENTS_MAX), askedMs: -Infinity })
+      this.#streams.set(stream, { first, last: first, later: lruCache(SEGMENTS_MAX), askedMs: -Infinity })
     }
     if (remembered != null) {
       this.add(remembered)

@@ -1,6 +1,6 @@
 /** Asks a segment's shards a question until a majority gives the same answer, which then includes an honest shard. */
 import { onAbort } from '../../base/abort.js'
-import { BoundedMap } from '../../base/bounded-map.js'
+import { lruCache } from '../../base/lru-cache.js'
 import { majority } from '../../chain/index.js'
 import { inWords } from './node-health.js'
 import type { Shard } from '../../chain/index.js'
@@ -41,7 +41,7 @@ export class MajorityVotes {
    * Nodes with a lower rank are asked first. A rank is negative and random at first, so that clients spread over the
    * shards, and each reuses its connections. It is the time of the last vote in which the node was slow or outvoted.
    */
-  readonly #ranks = new BoundedMap<string, number>(NODES_MAX)
+  readonly #ranks = lruCache<string, number>(NODES_MAX)
 
   constructor (connector: Pick<NodeConnector, 'isLocal'>, health: NodeHealth, options: ResolvedClientOptions) {
     this.#connector = connector

@@ -3,7 +3,7 @@
  * write checks that it is master, and reads are verified.
  */
 import { AnySignal, unlessAborted } from '../../base/abort.js'
-import { BoundedMap } from '../../base/bounded-map.js'
+import { lruCache } from '../../base/lru-cache.js'
 import { withDeadline } from '../../base/deadline.js'
 import { firstAnswer } from '../../base/first-answer.js'
 import { decodeDescriptor, firstKeptBy, streamIdOf } from '../../chain/index.js'
@@ -73,11 +73,11 @@ export class MetadataCache {
    * firewall
    */
   readonly #given: ReadonlyMap<string, readonly string[]>
-  readonly #masters = new BoundedMap<StreamId, Master>(STREAMS_MAX)
-  readonly #suspects = new BoundedMap<StreamId, Suspect>(STREAMS_MAX)
+  readonly #masters = lruCache<StreamId, Master>(STREAMS_MAX)
+  readonly #suspects = lruCache<StreamId, Suspect>(STREAMS_MAX)
   readonly #walk: SegmentWalk
   /** the newest segment of each stream, and when it was reported */
-  readonly #tails = new BoundedMap<StreamId, { readonly tail: SegmentInfo, readonly toldMs: number }>(STREAMS_MAX)
+  readonly #tails = lruCache<StreamId, { readonly tail: SegmentInfo, readonly toldMs: number }>(STREAMS_MAX)
   /** the nodes' health */
   readonly nodeHealth: NodeHealth
   /** the cluster's id: as given, or else as the first node has reported it */

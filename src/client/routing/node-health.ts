@@ -12,7 +12,7 @@ import {
   StreamUnavailableError,
   UnreachableError
 } from '../../base/errors.js'
-import { BoundedMap } from '../../base/bounded-map.js'
+import { lruCache } from '../../base/lru-cache.js'
 import { withDeadline } from '../../base/deadline.js'
 import type { Clock } from '../../base/clock.js'
 import type { Shard, StreamId } from '../../chain/index.js'
@@ -28,9 +28,10 @@ export type Failures = Iterable<readonly [who: string, err: unknown]>
 
 export class NodeHealth {
   readonly #clock: Clock
-  readonly #troubles = new BoundedMap<string, Error>(NODES_MAX)
+  /** Is a plain map, because users can read it. The oldest trouble comes first. */
+  readonly #troubles = new Map<string, Error>()
   /** time of each node's last answer */
-  readonly #answeredMs = new BoundedMap<string, number>(NODES_MAX)
+  readonly #answeredMs = lruCache<string, number>(NODES_MAX)
   /** number of each node's pending requests */
   readonly #waiting = new Map<string, number>()
 
@@ -107,6 +108,9 @@ export class NodeHealth {
       ![UnreachableError, DeadlineError, ClosedError, ProtocolError].some(type => err instanceof type)
     if (!isAnswer) {
       this.#troubles.set(peerId, err instanceof Error ? err : new Error(String(err)))
+    }
+    if (this.#troubles.size > NODES_MAX) {
+      this.#troubles.delete(this.#troubles.keys().next().value!)
     }
   }
 

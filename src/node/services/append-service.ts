@@ -1,4 +1,4 @@
-import { BoundedMap } from '../../base/bounded-map.js'
+import { lruCache } from '../../base/lru-cache.js'
 import {
   BlockCursor,
   BlockKind,
@@ -54,7 +54,7 @@ export class NodeAppendService implements AppendService {
   readonly #options: NodeAppendServiceOptions
   readonly #repeats: RepeatedAppends
   /** producer ids by peer and name, so that each is hashed once */
-  readonly #producerIds = new BoundedMap<string, Uint8Array>(PRODUCER_IDS_MAX)
+  readonly #producerIds = lruCache<string, Uint8Array>(PRODUCER_IDS_MAX)
 
   constructor (options: NodeAppendServiceOptions) {
     this.#options = options

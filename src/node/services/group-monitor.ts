@@ -3,7 +3,7 @@
  * stopped group is the important case. A group without changes since the last run costs nothing.
  */
 import { isGroupStreamName, sourceOfGroupStream } from '../../chain/index.js'
-import { BoundedMap } from '../../base/bounded-map.js'
+import { lruCache } from '../../base/lru-cache.js'
 import { Job } from '../../actors/runtime/job.js'
 import { lagOf } from './group-lag.js'
 import type { Meter } from '../../base/meter.js'
@@ -69,7 +69,7 @@ interface Measured {
 export class GroupMonitor extends Job {
   readonly #options: GroupMonitorOptions
   readonly #log: Logger
-  readonly #states = new BoundedMap<StreamId, { readonly end: Height, readonly state: GroupState }>(STATES_KEPT_MAX)
+  readonly #states = lruCache<StreamId, { readonly end: Height, readonly state: GroupState }>(STATES_KEPT_MAX)
   #measured: ReadonlyMap<StreamId, Measured> = new Map()
   /** groups of Kafka clients */
   #committed: readonly Measured[] = []

@@ -4,7 +4,7 @@
  */
 import { GroupCoordinator } from '../../actors/groups/coordinator.js'
 import { logOf, readHistory, stateOf } from '../../actors/groups/group-log.js'
-import { BoundedMap } from '../../base/bounded-map.js'
+import { lruCache } from '../../base/lru-cache.js'
 import { groupStreamName, isGroupStreamName, sha256, toHex } from '../../chain/index.js'
 import { AnySignal, onAbort } from '../../base/abort.js'
 import {
@@ -87,7 +87,7 @@ export class NodeGroupService implements GroupService {
   readonly #coordinators = new Map<StreamId, Promise<GroupCoordinator>>()
   /** running coordinators */
   readonly #record = new Map<StreamId, GroupCoordinator>()
-  readonly #known = new BoundedMap<StreamId, Promise<GroupReport>>(KNOWN_MAX)
+  readonly #known = lruCache<StreamId, Promise<GroupReport>>(KNOWN_MAX)
 
   constructor (options: NodeGroupServiceOptions) {
     this.#options = options

@@ -1,4 +1,5 @@
 /** Finds the positions of blocks that a producer sends again, whatever frames they were first written in. */
+import PQueue from 'p-queue'
 import { BlockCursor, bytesEqual, framesOf, SaltCollector, toHex, verifyFrame } from '../../chain/index.js'
 import {
   BusyError,
@@ -7,8 +8,7 @@ import {
   StreamUnavailableError,
   UnknownSegmentError
 } from '../../base/errors.js'
-import { BoundedMap } from '../../base/bounded-map.js'
-import { SerialQueue } from '../../base/serial-queue.js'
+import { lruCache } from '../../base/lru-cache.js'
 import { copyOf } from '../../actors/lifecycle/copy-of.js'
 import { holdersOf } from '../../placement/holders.js'
 import { PLACES_MAX, STORED_SALTS_BYTES_MAX } from '../../protocols/append/service.js'
@@ -69,8 +69,8 @@ interface Mark {
 
 export class RepeatedAppends {
   readonly #options: RepeatedAppendsOptions
-  readonly #marks = new BoundedMap<string, Mark>(PRODUCERS_MAX)
-  readonly #walks = new BoundedMap<StreamId, SerialQueue>(STREAMS_MAX)
+  readonly #marks = lruCache<string, Mark>(PRODUCERS_MAX)
+  readonly #walks = lruCache<StreamId, PQueue>(STREAMS_MAX)
 
   constructor (options: RepeatedAppendsOptions) {
     this.#options = options
@@ -124,16 +124,16 @@ export class RepeatedAppends {
    * others.
    */
   async #heightOf (stream: StreamId, producer: Uint8Array, repeated: Repeated): Promise<Height> {
-    const turns = this.#walks.get(stream) ?? new SerialQueue()
+    const turns = this.#walks.get(stream) ?? new PQueue({ concurrency: 1 })
     this.#walks.set(stream, turns)
-    if (turns.count >= WALKS_MAX) {
+    if (turns.size + turns.pending >= WALKS_MAX) {
       throw new BusyError(
         `${WALKS_MAX} producers of ${stream} are already waiting for the positions of repeated blocks`,
         BUSY_MS
       )
     }
 
-    return await turns.run(async () => await this.#walkBack(stream, producer, repeated))
+    return await turns.add(async () => await this.#walkBack(stream, producer, repeated))
   }
 
   async #walkBack (stream: StreamId, producer: Uint8Array, { height, first }: Repeated): Promise<Height> {

@@ -1,6 +1,7 @@
 /**
  * Verifies LevelDB's tables before LevelDB opens them. LevelDB doesn't verify their checksums itself, and a damaged
- * table whose keys are out of order makes it abort the process.
+ * table whose keys are out of order makes it abort the process. No library makes these checks, and they protect the
+ * votes in the database.
  *
  * The formats are LevelDB's `table_format.md`, `log_format.md` and `version_edit.cc`.
  */

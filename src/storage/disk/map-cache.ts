@@ -1,5 +1,6 @@
 /** Caches maps of files, and releases the least recently used ones when there are too many. */
-import { BoundedMap } from '../../base/bounded-map.js'
+import { lruCache } from '../../base/lru-cache.js'
+import type { LRUCache } from '../../base/lru-cache.js'
 
 /** most open maps: the kernel's default is 65,536 per process, and other code needs some */
 export const MAPS_MAX = 16_384
@@ -16,13 +17,13 @@ interface Kept {
  * unmapped after that.
  */
 export class MapCache {
-  readonly #kept: BoundedMap<object, Kept>
+  readonly #kept: LRUCache<object, Kept>
   #last: object | undefined
   #lastValue: unknown
   #copiedBytes = 0
 
   constructor (limit = MAPS_MAX, readonly copiesBytesMax = COPIES_BYTES_MAX) {
-    this.#kept = new BoundedMap(limit, ({ copiedBytes }) => {
+    this.#kept = lruCache(limit, ({ copiedBytes }) => {
       this.#copiedBytes -= copiedBytes
     })
   }
@@ -61,7 +62,7 @@ export class MapCache {
     this.#copiedBytes += kept.copiedBytes
     this.#kept.set(owner, kept)
     while (this.#copiedBytes > this.copiesBytesMax && this.#kept.size > 1) {
-      this.#kept.dropOldest()
+      this.#kept.pop()
     }
 
     return kept

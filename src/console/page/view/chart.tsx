@@ -1,3 +1,4 @@
+/** Draws charts as SVG. Libraries for charts would add over 50 KB to the page. */
 import { useState } from 'preact/hooks'
 import { HISTORY_EVERY_MS } from '../../../protocols/observe/intervals.js'
 import { duration, time } from './format.js'

@@ -84,7 +84,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     pauseMsMax: WITH_MAJORITY_MS,
     run: async () => {
       await runProgram(`ctr --namespace k8s.io images tag docker.io/library/${IMAGE} docker.io/library/catenary:next`)
-      await upgradeChart('image=catenary:next', 'console.enabled=true', 'extraArgs[0]=--scrub-days=3')
+      await upgradeChart('image=catenary:next', 'console.enabled=true', 'extraArgs[0]=--scrub-period=3d')
       await runProgram('kubectl rollout status deploy/catenary-client --timeout 2m')
     }
   },

@@ -31,7 +31,7 @@ const PATIENT = { requestTimeoutMs: 15_000, deadlineMs: 120_000 }
 const TWICE = 0.3
 /** time between changes, so that a pause that begins with the last moment of one isn't prolonged by the next */
 const REST_MS = 500
-const SETTINGS = ['--repair-delay', '5']
+const SETTINGS = ['--repair-delay', '5s']
 
 class Churn implements Changing {
   readonly nodes: Member[] = []

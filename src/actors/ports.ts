@@ -66,16 +66,8 @@ export interface ShardPeers extends RoomPeers {
   lookup(peer: string, request: LookupRequest, signal: AbortSignal): Promise<LookupAnswer>
 }
 
-/** Settings of a node's background maintenance. */
+/** Timings of a node's background maintenance that only tests change. */
 export interface MaintenanceOptions {
-  /** period in which every sealed segment is verified once, in ms; 0: only on request @default one week */
-  readonly scrubPeriodMs?: number
-  /** how long a shard may be unreachable before its segment continues without it, in ms @default 30_000 */
-  readonly repairDelayMs?: number
-  /** limit for copying missing segments to this node, in bytes per second @default 64 MiB */
-  readonly repairBytesPerSecond?: number
-  /** delay before trimmed segments are deleted, in ms @default one hour */
-  readonly trimDelayMs?: number
   /**
    * maximum difference from the time of most nodes with which a clock may decide what has expired, in ms @default one
    * minute
@@ -83,11 +75,6 @@ export interface MaintenanceOptions {
   readonly clockApartMaxMs?: number
   /** interval between searches for surplus copies, in ms @default one minute */
   readonly dropEveryMs?: number
-  /**
-   * lower the epochs of shards that have reached the maximum: only while no other node runs that has a shard of the
-   * same segment @default false
-   */
-  readonly lowerEpochs?: boolean
   /** interval between comparisons of the nodes' numbers of masterships, in ms @default 10_000 */
   readonly balanceEveryMs?: number
 }

@@ -2,7 +2,7 @@
 import { lengthOf, TIME_WORDS, UNIT_WORDS } from '../base/times.js'
 import { parsePlace, parseUntil, POSITION_WORDS } from './place.js'
 import { formatSize, parseSize } from './sizes.js'
-import { UsageError } from './usage-error.js'
+import { asUsage, UsageError } from './usage-error.js'
 import type { From } from '../client/index.js'
 
 export interface NumberRange {
@@ -79,12 +79,8 @@ export function named<T> (name: string, check: () => T): T {
 /** Returns a parser that leaves a text unchanged, and reports the error of a library's check as a usage error. */
 export function checkedBy (check: (text: string) => unknown): (text: string) => string {
   return text => {
-    try {
-      check(text)
-      return text
-    } catch (err) {
-      throw new UsageError((err as Error).message, { cause: err })
-    }
+    asUsage(() => check(text))
+    return text
   }
 }
 
@@ -93,7 +89,10 @@ export function sizeOption (min: number, max: number, describe: string): ValueOp
   const coerce = (text: string): number => {
     const bytes = parseSize(text)
     if (bytes < min || bytes > max) {
-      throw new UsageError(`invalid size ${text}: expected ${formatSize(min)} to ${formatSize(max)}`)
+      const range = max === Number.MAX_SAFE_INTEGER
+        ? `at least ${formatSize(min)}`
+        : `${formatSize(min)} to ${formatSize(max)}`
+      throw new UsageError(`invalid size ${text}: expected ${range}`)
     }
     return bytes
   }

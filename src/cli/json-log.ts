@@ -5,9 +5,15 @@ import { logLines } from '../observe/log-lines.js'
 import type { Writable } from 'node:stream'
 import type { LogSink } from '../observe/log-lines.js'
 
-/** Returns whether a command line has `--log json`, also if the rest of it can't be parsed. */
-export function asksForJsonLog (args: readonly string[]): boolean {
-  return args.some((arg, index) => arg === '--log=json' || (arg === '--log' && args[index + 1] === 'json'))
+/** Returns whether a command line or its variables ask for `--log json`, also if the rest can't be parsed. */
+export function asksForJsonLog (args: readonly string[], env: Readonly<Record<string, string | undefined>>): boolean {
+  const at = args.findIndex(arg => arg === '--log' || arg.startsWith('--log='))
+  if (at !== -1) {
+    return args[at] === '--log=json' || (args[at] === '--log' && args[at + 1] === 'json')
+  }
+
+  // The variable applies to a node, but not to commands such as `node list`.
+  return env.CATENARY_LOG === 'json' && args[0] === 'node' && (args[1] ?? '-').startsWith('-')
 }
 
 /** Returns a log that writes every line, whatever `--log-level` is: it is for what a person would see in any case. */

@@ -180,7 +180,7 @@ raiseHeapLimit()
 // Node.js 20 has started its threads by now: there it only affects the nodes that a testnet starts
 process.env.UV_THREADPOOL_SIZE = withIoThreads(process.env).UV_THREADPOOL_SIZE
 const args = process.argv.slice(2)
-if (asksForJsonLog(args)) {
+if (asksForJsonLog(args, process.env)) {
   logProcessEvents(terminal.stderr)
 }
 process.exitCode = await atOnce(args) ?? await (await import('./run.js')).run(args, terminal, backend)

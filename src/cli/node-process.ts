@@ -5,6 +5,8 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { DeadlineError, InternalError } from '../base/errors.js'
 import { IS_WINDOWS } from '../base/platform.js'
+import { flagsOf, variableOf } from '../node/option-kinds.js'
+import { COMMAND_OPTIONS } from '../node/options.js'
 import { withIoThreads } from './io-threads.js'
 import type { ChildProcess } from 'node:child_process'
 
@@ -100,7 +102,7 @@ export class NodeProcess {
         stdio: ['ignore', 'pipe', log.fd, 'ipc'],
         detached: true,
         windowsHide: true,
-        env: withIoThreads(process.env)
+        env: withIoThreads(withoutNodeOptions(process.env))
       })
       this.#child = child
       this.#exited = new Promise(resolve => {
@@ -192,6 +194,13 @@ export class NodeProcess {
 
     return log.trimEnd().split('\n').at(-1) ?? ''
   }
+}
+
+/** Removes the variables that are meant for one node, such as its name or its ports: several nodes would share them. */
+function withoutNodeOptions (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const variables = new Set(flagsOf(COMMAND_OPTIONS).map(({ flag }) => variableOf(flag)))
+
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !variables.has(name)))
 }
 
 function servingLine (line: string): ServingLine | undefined {

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { parseToken, TOKEN_LENGTH } from '../chain/index.js'
 import { parseFuture, parsePast, TIME_WORDS } from '../base/times.js'
-import { UsageError } from './usage-error.js'
+import { asUsage, UsageError } from './usage-error.js'
 import type { InvalidTokenError } from '../base/errors.js'
 import type { From } from '../client/index.js'
 
@@ -51,14 +51,6 @@ export function parseUntil (text: string): Date {
   }
 
   return until
-}
-
-function asUsage<T> (parse: () => T): T {
-  try {
-    return parse()
-  } catch (err) {
-    throw new UsageError((err as Error).message, { cause: err })
-  }
 }
 
 /** @throws {UsageError} naming the position of the error */

@@ -13,7 +13,7 @@ import type { Terminal } from './terminal.js'
 /** Runs one command line. Resolves with the exit code: 0 success, 1 failure, 2 invalid usage. */
 export async function run (args: readonly string[], terminal: Terminal, backend: Backend): Promise<number> {
   // before the arguments are parsed, it is only known whether they contain --json
-  const log = asksForJsonLog(args) ? jsonLogTo(terminal.stderr) : undefined
+  const log = asksForJsonLog(args, terminal.env) ? jsonLogTo(terminal.stderr) : undefined
   let output = new Output(terminal, args.includes('--json'), log)
 
   try {

@@ -54,8 +54,8 @@ export class Syntax<T = object> {
   readonly flags = new Map<string, OptionSpec>()
   /** The options that can't be combined with an option, by its name. */
   readonly conflicting = new Map<string, readonly string[]>()
-  /** The option that an option requires, by its name. */
-  readonly required = new Map<string, string>()
+  /** Pairs of an option and one that it requires. */
+  readonly required: Array<readonly [string, string]> = []
   readonly examples: Array<{ readonly line: string, readonly about: string }> = []
 
   positional<Name extends string, const Spec extends ArgumentSpec> (
@@ -85,7 +85,7 @@ export class Syntax<T = object> {
   }
 
   requires (name: string, other: string): this {
-    this.required.set(name, other)
+    this.required.push([name, other])
     return this
   }
 

@@ -11,3 +11,12 @@ export async function orUsageError<T> (work: Promise<T>): Promise<T> {
     throw err instanceof InvalidArgumentError ? new UsageError(err.message, { cause: err }) : err
   })
 }
+
+/** Returns the result of a library's check. @throws {UsageError} with the message of its error */
+export function asUsage<T> (check: () => T): T {
+  try {
+    return check()
+  } catch (err) {
+    throw new UsageError((err as Error).message, { cause: err })
+  }
+}

@@ -15,8 +15,6 @@ import type { Role } from '../replication/types.js'
 
 const LOOK_EVERY_MS = 5_000
 const ASK_TIMEOUT_MS = 5_000
-/** silence after which a node is lost, in ms */
-export const LOST_AFTER_MS = 60 * 60_000
 /** the entry is repeated after this fraction of that time */
 const RETRY_PART = 0.1
 
@@ -36,8 +34,7 @@ export interface LostWatchOptions {
   readonly catalogStream: Pick<CatalogWriter, 'append'>
   readonly clock: Clock
   readonly log: Logger
-  /** in ms @default one hour */
-  readonly lostAfterMs?: number
+  readonly nodeOptions: { readonly lostAfterMs: number }
 }
 
 export class LostWatch extends Job {
@@ -47,7 +44,7 @@ export class LostWatch extends Job {
   #retryAtMs = 0
 
   constructor (options: LostWatchOptions) {
-    const { lostAfterMs = LOST_AFTER_MS } = options
+    const { lostAfterMs } = options.nodeOptions
     super('lost nodes', Math.min(LOOK_EVERY_MS, Math.max(1, lostAfterMs)), options)
     this.#options = options
     this.#lostAfterMs = lostAfterMs

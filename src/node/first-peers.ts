@@ -1,7 +1,6 @@
 /** Finds other nodes and announces this one, whatever their current addresses are. */
 import { Job } from '../actors/runtime/job.js'
 import { systemClock } from '../base/clock.js'
-import { group, listOf, Options, text } from '../base/options.js'
 import { RejectionLog } from '../base/rejection-log.js'
 import { JoinSecret } from '../bootstrap/join-secret.js'
 import { PeerFinder } from '../bootstrap/peer-finder.js'
@@ -11,35 +10,16 @@ import { ADDRESSES_MAX } from '../cluster/state/members.js'
 import { BOOTSTRAP } from '../protocols/bootstrap/calls.js'
 import { Gate } from '../protocols/wire/gate.js'
 import { serveCalls } from '../protocols/wire/calls.js'
-import { path } from './validators.js'
 import type { Libp2p } from '@libp2p/interface'
 import type { Logger } from '../base/log.js'
 import type { Members } from '../base/members.js'
-import type { OptionTable } from '../base/options.js'
 import type { BootstrapService } from '../protocols/bootstrap/calls.js'
-import type { EtcdTlsOptions } from '../bootstrap/etcd.js'
 import type { ClusterFile } from './cluster-file.js'
+import type { FirstPeersOptions } from './options.js'
 import type { Service } from './service-list.js'
 
 /** interval between searches for unreachable members, in ms */
 const LOOK_EVERY_MS = 5_000
-const SOURCE_LENGTH_MAX = 1024
-
-export interface FirstPeersOptions {
-  /** places to search for nodes: multiaddrs, with or without a peer id, and other sources @default none */
-  readonly sources?: readonly string[] | undefined
-  /** file of the secret that the cluster's nodes share @default none: nodes join with tickets only */
-  readonly joinSecret?: string | undefined
-  /** TLS files for an etcd among the sources @default none */
-  readonly etcd?: EtcdTlsOptions | undefined
-}
-
-export const FIRST_PEERS_TABLE = {
-  sources: listOf(text(SOURCE_LENGTH_MAX)).or([]),
-  joinSecret: path,
-  etcd: group<EtcdTlsOptions>({ ca: path, cert: path, key: path })
-} satisfies OptionTable<FirstPeersOptions>
-const FIRST_PEERS = new Options('createNode: firstPeers', FIRST_PEERS_TABLE)
 
 export interface FirstPeersParts {
   readonly libp2p: Libp2p
@@ -53,10 +33,9 @@ export interface FirstPeersParts {
 
 /** Creates the service that searches for unreachable members, and admits nodes with the join secret. */
 export function searchForPeers (
-  options: FirstPeersOptions,
+  { sources = [], joinSecret, etcd }: FirstPeersOptions,
   { libp2p, cluster, name, members, addresses, incarnation, log }: FirstPeersParts
 ): Service {
-  const { sources, joinSecret, etcd } = FIRST_PEERS.of(options)
   const self = libp2p.peerId.toString()
   let finder: PeerFinder | undefined
   let search: Search | undefined

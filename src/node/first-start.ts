@@ -26,9 +26,11 @@ import { exists, writeFresh, writeInstead } from '../storage/disk/fresh-file.js'
 import { KEY_FILE, loadKey, loadOrMakeKey, peerIdOf } from '../transport/keys.js'
 import { createNodeHost } from '../transport/node-host.js'
 import { CATALOG_REPLICATION, CLUSTER_FILE, clusterOf, readClusterFile } from './cluster-file.js'
-import { FIRST_PEERS_TABLE, openFinder, serveStanding } from './first-peers.js'
+import { openFinder, serveStanding } from './first-peers.js'
 import { describeFolder, joinCluster, PLACE_TABLE } from './join.js'
 import { claimFolder } from './node-folder.js'
+import { validatorsOf } from './option-kinds.js'
+import { FIRST_PEERS_OPTIONS } from './options.js'
 import { nodeName } from './validators.js'
 import type { Plan, FounderState, Step } from '../bootstrap/founding.js'
 import type { PeerFinder } from '../bootstrap/peer-finder.js'
@@ -37,7 +39,7 @@ import type { Logger } from '../base/log.js'
 import type { OptionTable } from '../base/options.js'
 import type { LogSink } from '../observe/log-lines.js'
 import type { NodeStanding } from '../protocols/bootstrap/calls.js'
-import type { FirstPeersOptions } from './first-peers.js'
+import type { FirstPeersOptions } from './options.js'
 import type { PlaceOptions } from './join.js'
 
 /** name of the file in a data directory with the plan of the cluster that the node takes part in */
@@ -70,8 +72,8 @@ const FIRST_START = new Options(
   'startTogether',
   {
     ...PLACE_TABLE,
-    ...FIRST_PEERS_TABLE,
-    joinSecret: FIRST_PEERS_TABLE.joinSecret.needed,
+    ...validatorsOf(FIRST_PEERS_OPTIONS),
+    joinSecret: FIRST_PEERS_OPTIONS.joinSecret.validator.needed,
     founders: listOf(nodeName).or([]),
     operators: listOf(peer).or([]),
     newDirectory: flag.or(false),

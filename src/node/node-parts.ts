@@ -16,6 +16,7 @@ import type { Storage } from '../storage/segment-store.js'
 import type { ClusterFile } from './cluster-file.js'
 import type { NodeConsoleRuntime } from '../console/node-console.js'
 import type { GatewayRuntime } from '../kafka/runtime.js'
+import type { RuntimeOptions } from './options.js'
 import type { Service } from './service-list.js'
 
 /** A node's network. */
@@ -50,8 +51,8 @@ export interface NodeParts {
   readonly network: Network
   readonly host: HostPorts
   readonly maintenance?: MaintenanceOptions
-  /** silence after which a node is declared lost and its segments are copied elsewhere, in ms @default one hour */
-  readonly lostAfterMs?: number
+  /** @default the defaults */
+  readonly nodeOptions?: Partial<RuntimeOptions>
   /** returns a logger with this name */
   readonly logger: (name: string) => Logger
   /** the newest lines of the log, for observers @default none */

@@ -1,159 +1,34 @@
 /** A node on this machine: the core with a data directory and libp2p. */
 import { systemClock } from '../base/clock.js'
 import { openTelemetry } from '../base/open-telemetry.js'
-import { callback, flag, group, listOf, milliseconds, objectWith, Options, text, whole } from '../base/options.js'
+import { Options } from '../base/options.js'
 import { dialable } from '../bootstrap/addresses.js'
 import { DiskWatch } from './disk-watch.js'
 import { MemberList } from '../cluster/member-list.js'
-import { ADDRESSES_MAX } from '../cluster/state/members.js'
 import { HttpEndpoint } from '../observe/http.js'
-import {
-  HTTP_ADDRESS_LENGTH_MAX,
-  checkWebAddress,
-  parseHttpAddress,
-  WEB_ADDRESS_LENGTH_MAX
-} from '../observe/http-address.js'
+import { parseHttpAddress } from '../observe/http-address.js'
 import { partLogger } from '../observe/log.js'
 import { MetricHistory } from '../observe/metric-history.js'
 import { RecentLines } from '../observe/recent-lines.js'
-import { LISTENER_LENGTH_MAX, LISTENERS_MAX } from '../protocols/replicate/codec.js'
 import { Libp2pNetwork } from '../protocols/wire/network.js'
 import { announcedAddresses, listenAddresses } from './cluster-file.js'
 import { signerOf } from '../transport/keys.js'
 import { verifySignature } from '../transport/signatures.js'
-import { FIRST_PEERS_TABLE, searchForPeers } from './first-peers.js'
+import { searchForPeers } from './first-peers.js'
 import { createHost } from './host.js'
 import { nativeParts } from './native-parts.js'
 import { NodeCore } from './node-core.js'
 import { openNodeFolder } from './node-folder.js'
 import { thisProcess } from '../base/process-mark.js'
 import { removeLockHolder, writeLockHolder } from './lock-holder.js'
-import { address, announced, nodeName, path } from './validators.js'
-import type { OptionTable } from '../base/options.js'
+import { validatorsOf } from './option-kinds.js'
+import { NODE_OPTIONS } from './options.js'
 import type { Client } from '../client/index.js'
-import type { CertificateFiles } from '../kafka/certificate-files.js'
-import type { ClusterFile } from './cluster-file.js'
 import type { Logger } from '../base/log.js'
-import type { FirstPeersOptions } from './first-peers.js'
-import type { LogSink } from '../observe/log-lines.js'
 import type { LockHolder } from './lock-holder.js'
+import type { NodeOptions } from './options.js'
 
-export interface NodeOptions {
-  readonly cluster: ClusterFile
-  /** the data directory, created by `initCluster` */
-  readonly data: string
-  /** a new name for the node, unless another member has it @default it keeps its name */
-  readonly name?: string | undefined
-  /** multiaddrs to listen on @default the node's addresses in the cluster file */
-  readonly listen?: readonly string[] | undefined
-  /**
-   * Addresses at which others reach the node, if they differ from those that it listens on, as behind a published port
-   * or NAT: multiaddrs with a TCP port, or `HOST:PORT`, at most 8. The node announces them instead of the addresses
-   * that it listens on.
-   *
-   * @default the addresses that it listens on
-   */
-  readonly announce?: readonly string[] | undefined
-  /** maximum bytes to reserve for segments @default the disk's free space, less 5 % or at most 2 GiB */
-  readonly roomBytes?: number | undefined
-  /** create the data directory again if it contains only its key @default false */
-  readonly newDirectory?: boolean | undefined
-  /**
-   * Lower the epochs of shards whose segments have reached the maximum, which a malicious node can cause. Use it only
-   * while no other node runs that has a shard of the same segment, and then on each of them.
-   *
-   * @default false
-   */
-  readonly lowerEpochs?: boolean | undefined
-  /** period in which every sealed segment is verified once, in ms; 0: only on request @default one week */
-  readonly scrubPeriodMs?: number | undefined
-  /** how long a shard may be unreachable before its segment continues without it, in ms @default 30_000 */
-  readonly repairDelayMs?: number | undefined
-  /** limit for copying missing segments to this node, in bytes per second, at least 1 MiB @default 64 MiB */
-  readonly repairBytesPerSecond?: number | undefined
-  /** silence after which a node is declared lost and its segments are copied elsewhere, in ms @default one hour */
-  readonly lostAfterMs?: number | undefined
-  /** delay before trimmed segments are deleted, in ms @default one hour */
-  readonly trimDelayMs?: number | undefined
-  /** run a Kademlia DHT @default true */
-  readonly dht?: boolean | undefined
-  /** run gossipsub @default true */
-  readonly gossip?: boolean | undefined
-  /**
-   * `[host:]port` that serves `/livez`, `/readyz` and `/metrics`; without a host only on loopback; port 0 selects a
-   * free one @default none
-   */
-  readonly http?: string | undefined
-  /**
-   * where to serve Kafka clients: each `[HOST:]PORT`, by default on loopback, or `[HOST:]PORT=HOST:PORT` with the
-   * address at which clients reach it. Other nodes' listeners are advertised to clients by their position in this list,
-   * at most 8
-   *
-   * @default not at all
-   */
-  readonly kafka?: readonly string[] | undefined
-  /**
-   * PEM files of the certificate for Kafka clients that use TLS, and of its key; they are read again when they change
-   *
-   * @default connections with TLS are rejected
-   */
-  readonly kafkaCertificate?: CertificateFiles | undefined
-  /**
-   * `[host:]port` that serves the web console; without a host only on loopback. Its page shows what an operator grants
-   * to the browser's key
-   *
-   * @default not at all
-   */
-  readonly console?: string | undefined
-  /**
-   * host names under which the console may be opened, for example behind a proxy
-   *
-   * @default only IP addresses and localhost
-   */
-  readonly consoleHosts?: readonly string[] | undefined
-  /** address of a dashboard that the console links to for more than the last hour @default no link */
-  readonly consoleDashboard?: string | undefined
-  /**
-   * where to find other nodes, and the secret with which they may join @default the addresses in the cluster file, and
-   * none
-   */
-  readonly firstPeers?: FirstPeersOptions | undefined
-  /** called with every line of the log, in addition to the output that `DEBUG` selects; must not throw */
-  readonly onLog?: LogSink | undefined
-}
-
-/** with less, copying a large segment would exceed the time limit for one node */
-export const REPAIR_BYTES_PER_SECOND_MIN = 1024 * 1024
-
-const NODE_OPTIONS = new Options(
-  'createNode',
-  {
-    cluster:
-      objectWith<ClusterFile>('what readClusterFile gives', 'cluster', 'genesisBytes', 'genesis', 'nodes').needed,
-    data: path.needed,
-    name: nodeName,
-    listen: listOf(address),
-    announce: listOf(announced, ADDRESSES_MAX).or([]),
-    roomBytes: whole(0),
-    newDirectory: flag.or(false),
-    lowerEpochs: flag.or(false),
-    scrubPeriodMs: whole(0),
-    repairDelayMs: milliseconds(0),
-    repairBytesPerSecond: whole(REPAIR_BYTES_PER_SECOND_MIN),
-    lostAfterMs: milliseconds(1),
-    trimDelayMs: milliseconds(0),
-    dht: flag.or(true),
-    gossip: flag.or(true),
-    http: text(HTTP_ADDRESS_LENGTH_MAX),
-    kafka: listOf(text(LISTENER_LENGTH_MAX), LISTENERS_MAX).or([]),
-    kafkaCertificate: group<CertificateFiles>({ cert: path.needed, key: path.needed }),
-    console: text(HTTP_ADDRESS_LENGTH_MAX),
-    consoleHosts: listOf(text(HTTP_ADDRESS_LENGTH_MAX)).or([]),
-    consoleDashboard: text(WEB_ADDRESS_LENGTH_MAX),
-    firstPeers: group<FirstPeersOptions>(FIRST_PEERS_TABLE),
-    onLog: callback<LogSink>()
-  } satisfies OptionTable<NodeOptions>
-)
+const OPTIONS = new Options('createNode', validatorsOf(NODE_OPTIONS))
 
 export interface Node {
   readonly peerId: string
@@ -177,34 +52,11 @@ export interface Node {
  * @throws {DirectoryLockedError} if another process uses the directory
  */
 export async function createNode (options: NodeOptions): Promise<Node> {
-  const {
-    cluster,
-    data,
-    name,
-    listen,
-    announce,
-    roomBytes,
-    newDirectory,
-    lowerEpochs,
-    scrubPeriodMs,
-    repairDelayMs,
-    repairBytesPerSecond,
-    trimDelayMs,
-    lostAfterMs,
-    dht,
-    gossip,
-    http,
-    kafka,
-    kafkaCertificate,
-    console,
-    consoleHosts,
-    consoleDashboard,
-    firstPeers,
-    onLog
-  } = NODE_OPTIONS.of(options)
+  const nodeOptions = OPTIONS.of(options)
+  const { cluster, data, name, listen, announce = [], dht, gossip, http, console, firstPeers, onLog } = nodeOptions
+  const { kafka = [], kafkaCertificate, consoleHosts = [], consoleDashboard: dashboard } = nodeOptions
   const endpointAt = http == null ? undefined : parseHttpAddress(http)
   const consoleAt = console == null ? undefined : parseHttpAddress(console)
-  const dashboard = consoleDashboard == null ? undefined : checkWebAddress(consoleDashboard)
   const recentLines = new RecentLines()
   let core: NodeCore | undefined
   const logger = (part: string): Logger =>
@@ -214,7 +66,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
       onLog?.(line)
     })
   const log = logger('node')
-  const { storage, privateKey, self } = await openNodeFolder(data, cluster, { roomBytes, newDirectory })
+  const { storage, privateKey, self } = await openNodeFolder(data, cluster, nodeOptions)
 
   const members = new MemberList(cluster.nodes)
   const lockHolder = { ...await thisProcess(), peerId: self.peerId }
@@ -267,8 +119,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
           await noteLockHolder(log, data)
         }
       },
-      maintenance: { lowerEpochs, scrubPeriodMs, repairDelayMs, repairBytesPerSecond, trimDelayMs },
-      lostAfterMs,
+      nodeOptions,
       logger,
       recentLines,
       beside: [

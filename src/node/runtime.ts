@@ -58,7 +58,6 @@ export class NodeRuntime extends ShardRuntime {
   readonly network: Network
   readonly logger: (name: string) => Logger
   readonly tracer: Tracer | undefined
-  readonly lostAfterMs: number | undefined
   readonly kafka: NodeParts['kafka']
   /** functions that return the positions of groups of Kafka clients */
   readonly positions = new Set<() => Iterable<CommittedPosition>>()
@@ -103,7 +102,6 @@ export class NodeRuntime extends ShardRuntime {
     this.network = parts.network
     this.logger = parts.logger
     this.tracer = parts.tracer
-    this.lostAfterMs = parts.lostAfterMs
     this.kafka = parts.kafka
     this.recentLines = parts.recentLines
     this.metricHistory = parts.metricHistory

@@ -20,6 +20,7 @@ import { Trimmer } from '../actors/maintenance/trimmer.js'
 import { Events } from '../base/events.js'
 import { NO_METER } from '../base/meter.js'
 import { Placement } from '../placement/placement.js'
+import { withDefaults } from './options.js'
 import type { StorageQuota } from '../actors/lifecycle/shard-manager.js'
 import type { CertificateVerifier, ShardCatalog, ShardPeers, MaintenanceOptions } from '../actors/ports.js'
 import type { Job } from '../actors/runtime/job.js'
@@ -29,6 +30,7 @@ import type { Meter } from '../base/meter.js'
 import type { Signer, StreamId, VerifySignature } from '../chain/index.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { NodeEvents } from './events.js'
+import type { RuntimeOptions } from './options.js'
 
 export interface ShardParts {
   readonly storage: Storage
@@ -40,6 +42,8 @@ export interface ShardParts {
   /** @default no metrics */
   readonly meter?: Meter
   readonly maintenance?: MaintenanceOptions
+  /** @default the defaults */
+  readonly nodeOptions?: Partial<RuntimeOptions>
 }
 
 export abstract class ShardRuntime {
@@ -58,6 +62,7 @@ export abstract class ShardRuntime {
   readonly log: Logger
   readonly meter: Meter
   readonly maintenance: MaintenanceOptions
+  readonly nodeOptions: RuntimeOptions
   readonly events = new Events<NodeEvents>()
 
   /** for statements about this node's own clock */
@@ -81,7 +86,7 @@ export abstract class ShardRuntime {
   readonly eraser: Eraser
   readonly #jobs: readonly Job[]
 
-  constructor ({ storage, signer, verify, clock, log, meter = NO_METER, maintenance = {} }: ShardParts) {
+  constructor ({ storage, signer, verify, clock, log, meter = NO_METER, maintenance = {}, nodeOptions }: ShardParts) {
     this.self = signer.peerId
     this.storage = storage
     this.signer = signer
@@ -89,6 +94,7 @@ export abstract class ShardRuntime {
     this.log = log
     this.meter = meter
     this.maintenance = maintenance
+    this.nodeOptions = withDefaults(nodeOptions)
     this.machineClock = clock
     this.clockCheck = new ClockCheck(this)
     this.clock = this.clockCheck.clock

@@ -3,6 +3,12 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { custom } from '../base/options.js'
 import { dialable, isAddress } from '../bootstrap/addresses.js'
 import { isNodeName, NODE_NAME_WORDS } from '../chain/index.js'
+import {
+  checkWebAddress,
+  HTTP_ADDRESS_LENGTH_MAX,
+  parseHttpAddress,
+  WEB_ADDRESS_LENGTH_MAX
+} from '../observe/http-address.js'
 
 /** of a file or directory */
 export const path = custom<string>(
@@ -22,6 +28,17 @@ export const tcpAddress = custom<string>('a multiaddr with a TCP port', isAddres
 export const announced = custom<string>(
   'an address that others can dial: a multiaddr with a TCP port, or HOST:PORT',
   value => typeof value === 'string' && dialable(value) != null
+)
+
+/** where an HTTP server listens: see `parseHttpAddress` */
+export const httpAddress = custom<string>(
+  'a port, or a host and a port such as 127.0.0.1:9464',
+  value => typeof value === 'string' && value.length <= HTTP_ADDRESS_LENGTH_MAX && parseHttpAddress(value) != null
+)
+
+export const webAddress = custom<string>(
+  'an address that begins with https:// or http://',
+  value => typeof value === 'string' && value.length <= WEB_ADDRESS_LENGTH_MAX && checkWebAddress(value) != null
 )
 
 function isMultiaddr (text: string): boolean {

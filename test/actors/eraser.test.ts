@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { CorruptSegmentError, StorageError } from '../../src/base/errors.js'
 import { Events } from '../../src/base/events.js'
 import { Eraser, READERS_MS } from '../../src/actors/maintenance/eraser.js'
+import { withDefaults } from '../../src/node/options.js'
 import { ManualClock } from '../manual-clock.js'
 import { memoryLog } from './fixtures.js'
 import type { EraserOptions } from '../../src/actors/maintenance/eraser.js'
@@ -41,6 +42,7 @@ describe('a node with data that must be destroyed', () => {
       certificate: { end: 9 }
     } as ShardRecord
     eraser = new Eraser({
+      nodeOptions: withDefaults(),
       storage: {
         erase: async (segment: string) => {
           if (damaged.has(segment)) {

@@ -3,6 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { expect } from 'chai'
 import { Scrubber } from '../../src/actors/archive/scrubber.js'
 import { SealedSegments } from '../../src/actors/archive/sealed-segments.js'
+import { withDefaults } from '../../src/node/options.js'
 import { MemoryStorage } from '../../src/storage/memory-storage.js'
 import { ManualClock } from '../manual-clock.js'
 import { append, appendSeal, segmentHeader } from '../storage/frames.js'
@@ -70,7 +71,14 @@ describe('a scrubber', () => {
         return await sealedSegments.store(segment)
       }
     } as unknown as SealedSegments
-    const scrubber = new Scrubber({ sealedSegments: watched, storage, clock, log, events: new Events() })
+    const scrubber = new Scrubber({
+      sealedSegments: watched,
+      storage,
+      clock,
+      log,
+      events: new Events(),
+      nodeOptions: withDefaults()
+    })
     scrubber.start()
     await turn()
     expect(looks).to.equal(1)
@@ -117,7 +125,7 @@ describe('a scrubber', () => {
       clock,
       log,
       events: new Events(),
-      maintenance: { scrubPeriodMs: PERIOD_MS }
+      nodeOptions: { scrubPeriodMs: PERIOD_MS }
     })
     scrubber.start()
     await turn()
@@ -145,7 +153,7 @@ describe('a scrubber', () => {
       clock,
       log,
       events: new Events(),
-      maintenance: { scrubPeriodMs: PERIOD_MS }
+      nodeOptions: { scrubPeriodMs: PERIOD_MS }
     })
     scrubber.start()
     for (let rounds = 0; rounds < 3;) {

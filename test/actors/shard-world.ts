@@ -79,7 +79,8 @@ export class WorldNode {
       clock,
       log,
       catalog: { genesisOf: stream => world.geneses.get(stream) },
-      maintenance: { scrubPeriodMs: 0, lowerEpochs, ...world.options }
+      maintenance: world.options,
+      nodeOptions: { scrubPeriodMs: 0, lowerEpochs, ...world.options }
     })
     const { self, segments, peers, certificateVerifier, sealHistory, shards, repairer, events } = this.runtime
     this.finder = new MissingSegmentFinder({

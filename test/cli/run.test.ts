@@ -41,15 +41,20 @@ describe('the command line', () => {
         ['node --data d --init --join t', '--cluster, --init, --join and --expect'],
         ['node --data d --expect 3', '--join-secret'],
         ['node --data d --expect a,a', '--expect: invalid value a,a'],
-        ['node --data d --expect 3 --operator me', '--operator: invalid peer id me'],
+        ['node --data d --expect 3 --operator me', '--operator: invalid value me: expected a peer id'],
         [`node --data d --operator ${PEER}`, '--expect'],
         ['node --data d --zone a', '--zone'],
+        ['node --data d --trim-delay 20', '--trim-delay: 20 has no unit: write 20s,'],
+        ['node --data d --http here', '--http: invalid value here: expected a port'],
+        ['node --data d --kafka-cert c --kafka-key k', '--kafka-cert requires --kafka'],
+        ['node --data d --etcd-key k', '--etcd-key requires --etcd-cert'],
+        ['node --data d --console-host h', '--console-host requires --console'],
         ['node drain x', 'catenary node list'],
         ['node remove', 'catenary node remove <id>'],
         ['node list --cluster c', 'option --cluster'],
         ['cluster ticket --uses 0', '--uses: invalid value 0'],
         ['node --cluster c --data d --repair-delay 0', '--repair-delay: invalid value 0'],
-        ['node --cluster c --data d --scrub-days never', '--scrub-days: invalid value never'],
+        ['node --cluster c --data d --scrub-period never', '--scrub-period: invalid value never'],
         ['stream create x --replication 10', '--replication: invalid value 10'],
         ['stream create x --replication two', '--replication: invalid value two'],
         ['stream create x --replication 1 --replication 2', '--replication'],
@@ -650,36 +655,21 @@ describe('the command line', () => {
 
   it('passes cluster and node commands to the code that runs them', async () => {
     await shell.run('testnet --nodes 5 --data d --demo --input f')
-    const alone = {
-      kafka: undefined,
-      kafkaCertificate: undefined,
-      console: undefined,
-      consoleHosts: undefined,
-      consoleDashboard: undefined,
-      announce: undefined,
-      expect: undefined,
-      operator: undefined,
-      name: undefined,
-      firstPeers: { joinSecret: undefined, sources: undefined }
-    }
     await shell.run('cluster init --nodes 4 dir')
-    await shell.run('node --cluster c --data d --listen /a --listen /b')
+    await shell.run('node --cluster c --data d --listen /tcp/1 --listen /tcp/2')
     await shell.run(
-      'node --cluster c --data d --new-directory --scrub-days 0.5 --repair-delay 5 --repair-rate 1MiB ' +
-        '--lost-after 10 --trim-delay 20'
+      'node --cluster c --data d --new-directory --scrub-period 0.5d --repair-delay 5s --repair-rate 1MiB ' +
+        '--lost-after 10min --trim-delay 20s'
     )
 
     expect(shell.calls).to.deep.equal([
       { nodes: 5, data: 'd', demo: true, input: 'f', console: false, kafka: false },
       { folder: 'dir', nodes: 4, hosts: undefined, port: undefined, zones: undefined },
       {
-        ...alone,
         cluster: 'c',
         data: 'd',
         init: false,
-        join: undefined,
-        zone: undefined,
-        listen: ['/a', '/b'],
+        listen: ['/tcp/1', '/tcp/2'],
         newDirectory: false,
         lowerEpochs: false,
         scrubPeriodMs: 604_800_000,
@@ -687,18 +677,15 @@ describe('the command line', () => {
         repairBytesPerSecond: 2 ** 26,
         lostAfterMs: 3_600_000,
         trimDelayMs: 3_600_000,
-        http: undefined,
+        dht: true,
+        gossip: true,
         log: 'text',
         logLevel: 'error'
       },
       {
-        ...alone,
         cluster: 'c',
         data: 'd',
         init: false,
-        join: undefined,
-        zone: undefined,
-        listen: undefined,
         newDirectory: true,
         lowerEpochs: false,
         scrubPeriodMs: 43_200_000,
@@ -706,7 +693,8 @@ describe('the command line', () => {
         repairBytesPerSecond: 2 ** 20,
         lostAfterMs: 600_000,
         trimDelayMs: 20_000,
-        http: undefined,
+        dht: true,
+        gossip: true,
         log: 'text',
         logLevel: 'error'
       }

@@ -54,6 +54,17 @@ describe("a testnet's folder", () => {
     expect(await readdir(data), 'nothing is left of a start that is refused').to.not.include('testnet.json')
   })
 
+  it('is used by nodes that ignore the variables for a single node', async () => {
+    process.env.CATENARY_INIT = 'true' // A node would reject this together with the testnet's --cluster.
+    try {
+      const testnet = await startTestnet({ nodes: 1, data })
+      await testnet.stop()
+      expect(await readdir(join(data, 'node-1'))).to.include('key').and.not.include('operator.key')
+    } finally {
+      delete process.env.CATENARY_INIT
+    }
+  })
+
   it('belongs to an open cluster, with a notice about that, unless it was created as closed', async () => {
     const said = async (): Promise<string> => {
       const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]

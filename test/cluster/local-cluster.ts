@@ -10,7 +10,8 @@ import { patienceMs } from '../patience.js'
 import type { Client } from '../../src/client/index.js'
 import type { ConnectOptions } from '../../src/connect.js'
 import type { ClusterFile } from '../../src/node/cluster-file.js'
-import type { Node, NodeOptions } from '../../src/node/node.js'
+import type { Node } from '../../src/node/node.js'
+import type { NodeOptions } from '../../src/node/options.js'
 
 export type LocalOptions =
   Partial<

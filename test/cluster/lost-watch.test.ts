@@ -56,7 +56,7 @@ describe('a silent node', () => {
       },
       clock,
       log: memoryLog(),
-      lostAfterMs: LOST_AFTER_MS
+      nodeOptions: { lostAfterMs: LOST_AFTER_MS }
     })
     watch.start()
   })

@@ -116,7 +116,7 @@ priorityClassName: ""
 # By default, the nodes prefer different machines and different zones. These two values replace the defaults.
 affinity: {}
 topologySpreadConstraints: []
-# Further options of `catenary node`, such as --lost-after=30.
+# Further options of `catenary node`, such as --lost-after=30min.
 extraArgs: []
 extraEnv: []
 extraVolumes: []

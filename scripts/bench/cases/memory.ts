@@ -47,7 +47,7 @@ export const memoryLarge: BenchCase = {
     await context.fleet.stop()
     const folder = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
     // no disk would hold minutes of such records, unless the nodes delete the old ones soon
-    const running = await startCatenary(COPIES, folder, () => ['--trim-delay', String(TRIM_DELAY_SECONDS)])
+    const running = await startCatenary(COPIES, folder, () => ['--trim-delay', `${TRIM_DELAY_SECONDS}s`])
     const member = new Member(catenary, catenary.modes![0]!, COPIES, running)
     try {
       await measure(context, memoryLarge.name, member, { size: 16_384, keptBytes: 1024 * MIB })

@@ -9,11 +9,10 @@ import type { SegmentId } from '../../chain/index.js'
 import type { ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Logger } from '../../base/log.js'
 import type { SealedSegments } from './sealed-segments.js'
-import type { MaintenanceOptions } from '../ports.js'
 import type { Events } from '../../base/events.js'
 
-/** one week */
-export const SCRUB_PERIOD_MS = 7 * 24 * 60 * 60_000
+/** how long a verification counts on a node that only scrubs on request, in ms */
+const FRESH_MS = 7 * 24 * 60 * 60_000
 /** maximum pause without anything to verify, and between two checks of the list, in ms */
 const IDLE_MS = 60_000
 /** minimum interval between two verifications of a segment because of readers' reports, in ms */
@@ -29,7 +28,7 @@ export interface ScrubberOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly events: Events<{ 'segment:copied': ShardRecord }>
-  readonly maintenance?: Pick<MaintenanceOptions, 'scrubPeriodMs'>
+  readonly nodeOptions: { readonly scrubPeriodMs: number }
 }
 
 /** Results of a run so far. */
@@ -62,7 +61,7 @@ export class Scrubber extends Job {
   constructor (options: ScrubberOptions) {
     super('scrubbing', IDLE_MS, options)
     this.#options = options
-    this.#periodMs = options.maintenance?.scrubPeriodMs ?? SCRUB_PERIOD_MS
+    this.#periodMs = options.nodeOptions.scrubPeriodMs
     options.events.on('segment:copied', ({ segment }) => {
       this.#saw(segment)
     })
@@ -106,7 +105,7 @@ export class Scrubber extends Job {
     const wholeMs = record == null ? undefined : this.#wholeMs.get(record)
 
     return wholeMs != null && sealedSegments.serves(segment) &&
-      clock.nowMs() - wholeMs <= (this.#periodMs === 0 ? SCRUB_PERIOD_MS : this.#periodMs)
+      clock.nowMs() - wholeMs <= (this.#periodMs === 0 ? FRESH_MS : this.#periodMs)
   }
 
   /** Like `isFresh`, but verifies the segment now if necessary. */

@@ -42,7 +42,7 @@ import type { Readable } from '../archive/readable.js'
 import type { SealedSegments } from '../archive/sealed-segments.js'
 import type { SealHistory } from '../archive/seal-history.js'
 import type { SegmentList } from '../archive/segment-list.js'
-import type { CertificateVerifier, ShardCatalog, ShardPeers, MaintenanceOptions } from '../ports.js'
+import type { CertificateVerifier, ShardCatalog, ShardPeers } from '../ports.js'
 import type { SegmentOwnerOptions } from '../shard/segment-owner.js'
 import type { CatchUpOptions } from './catch-up.js'
 import type { Opened, ShardOpenerOptions } from './shard-opener.js'
@@ -87,7 +87,7 @@ export interface ShardManagerOptions {
    * for all shards
    */
   readonly cluster?: StreamId
-  readonly maintenance?: Pick<MaintenanceOptions, 'lowerEpochs'>
+  readonly nodeOptions: { readonly lowerEpochs: boolean }
 }
 
 export interface ShardManagerEvents {
@@ -454,7 +454,7 @@ export class ShardManager {
     this.#shards.drop(segment)
     await before?.store.close()
     const found = await storage.shard(segment)
-    const record = found != null && this.#options.maintenance?.lowerEpochs === true
+    const record = found != null && this.#options.nodeOptions.lowerEpochs
       ? await withEpochsLeft(storage, found)
       : found
     if (record != null && isLastEpoch(record.hardState.epoch)) {

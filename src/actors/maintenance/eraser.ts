@@ -4,7 +4,6 @@
  */
 import { Job } from '../runtime/job.js'
 import { paceBetweenAppends } from './pace.js'
-import { REPAIR_BYTES_PER_SECOND } from './repairer.js'
 import { CorruptSegmentError } from '../../base/errors.js'
 import { rangesWithin, SealReason } from '../../chain/index.js'
 import type { Clock } from '../../base/clock.js'
@@ -16,7 +15,7 @@ import type { Scrubber } from '../archive/scrubber.js'
 import type { SealedSegments } from '../archive/sealed-segments.js'
 import type { SegmentList } from '../archive/segment-list.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
-import type { ShardCatalog, MaintenanceOptions } from '../ports.js'
+import type { ShardCatalog } from '../ports.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ClockCheck } from './clock-check.js'
 
@@ -41,7 +40,7 @@ export interface EraserOptions {
   readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'unopened'>
   readonly catalog: Pick<ShardCatalog, 'dueErasures' | 'end'>
   readonly clockCheck: Pick<ClockCheck, 'confirm'>
-  readonly maintenance?: Pick<MaintenanceOptions, 'repairBytesPerSecond'>
+  readonly nodeOptions: { readonly repairBytesPerSecond: number }
   readonly clock: Clock
   readonly log: Logger
   /** `erasure:due`: the height in the catalog at which data became due */
@@ -175,8 +174,7 @@ export class Eraser extends Job {
 
   /** Replaces the files of sealed segments. Returns those that no longer have the data. */
   async #replace (concerned: readonly Concerned[], erasedTo: Height, signal: AbortSignal): Promise<Replaced[]> {
-    const { storage, scrubber, clock, log, maintenance = {} } = this.#options
-    const { repairBytesPerSecond = REPAIR_BYTES_PER_SECOND } = maintenance
+    const { storage, scrubber, clock, log, nodeOptions: { repairBytesPerSecond } } = this.#options
     const done: Replaced[] = []
     const pace = paceBetweenAppends({ bytesPerSecond: repairBytesPerSecond * RATE_SHARE, storage, clock, signal })
     for (const { record, ranges } of concerned) {

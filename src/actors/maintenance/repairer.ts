@@ -26,7 +26,7 @@ import type { Descriptor, SegmentId, StreamId } from '../../chain/index.js'
 import type { CopyEvent } from '../../protocols/copy/service.js'
 import type { SegmentHeader, SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Logger } from '../../base/log.js'
-import type { CertificateVerifier, ShardCatalog, ShardPeers, MaintenanceOptions } from '../ports.js'
+import type { CertificateVerifier, ShardCatalog, ShardPeers } from '../ports.js'
 import type { SealedSegments } from '../archive/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../archive/segment-list.js'
 import type { SealHistory } from '../archive/seal-history.js'
@@ -38,8 +38,6 @@ import type { Events } from '../../base/events.js'
  * second or two
  */
 const COPIES_MAX = 2
-/** maximum bytes per second that a node copies, to leave disk and network to writers and readers */
-export const REPAIR_BYTES_PER_SECOND = 64 * 1024 * 1024
 /**
  * maximum number of segments per second that a node copies. Verifying and syncing a small segment costs far more than
  * its bytes, and hundreds of them in a row would delay the writers.
@@ -83,7 +81,7 @@ export interface RepairerOptions {
     'shard:opened': StreamId,
     'shard:quarantined': ShardRecord
   }>
-  readonly maintenance?: Pick<MaintenanceOptions, 'repairBytesPerSecond'>
+  readonly nodeOptions: { readonly repairBytesPerSecond: number }
 }
 
 interface Trouble {
@@ -108,7 +106,7 @@ export class Repairer extends Job {
   constructor (options: RepairerOptions) {
     super('repair', RETRY.firstMs, options)
     this.#options = options
-    const perSecond = options.maintenance?.repairBytesPerSecond ?? REPAIR_BYTES_PER_SECOND
+    const perSecond = options.nodeOptions.repairBytesPerSecond
     this.#limiter = new RateLimiter({ clock: options.clock, perSecond, most: perSecond * BURST_S })
     this.#copyLimiter = new RateLimiter({ clock: options.clock, perSecond: COPIES_PER_SECOND, most: COPIES_MAX })
     options.events.on('members:changed', () => {

@@ -14,7 +14,7 @@ import type { Clock } from '../../base/clock.js'
 import type { SegmentId } from '../../chain/index.js'
 import type { ShardIndex } from '../../replication/types.js'
 import type { Logger } from '../../base/log.js'
-import type { ShardPeers, MaintenanceOptions } from '../ports.js'
+import type { ShardPeers } from '../ports.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
 import type { Events } from '../../base/events.js'
@@ -31,7 +31,6 @@ const LEAVER_PATIENCE_MS = 10_000
 const SEAL_TIMEOUT_MS = 30_000
 /** how long a planned move can keep the next one waiting, in ms */
 const TURN_MS = 1_000
-export const REPAIR_DELAY_MS = 30_000
 
 export interface ShardReplacerOptions {
   /** peer id of this node */
@@ -41,7 +40,7 @@ export interface ShardReplacerOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly events: Events<{ 'peer:up': string }>
-  readonly maintenance?: Pick<MaintenanceOptions, 'repairDelayMs'>
+  readonly nodeOptions: { readonly repairDelayMs: number }
 }
 
 /** The last progress of a shard. */
@@ -76,7 +75,7 @@ export class ShardReplacer extends Job {
   constructor (options: ShardReplacerOptions) {
     super('replacing shards', LOOK_EVERY_MS, options)
     this.#options = options
-    this.#repairDelayMs = options.maintenance?.repairDelayMs ?? REPAIR_DELAY_MS
+    this.#repairDelayMs = options.nodeOptions.repairDelayMs
     options.events.on('peer:up', () => {
       this.#retryAtMs.clear()
     })

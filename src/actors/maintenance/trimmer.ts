@@ -22,13 +22,10 @@ import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ClockCheck } from './clock-check.js'
 import type { Aging } from './retention.js'
 import type { SealHistory } from '../archive/seal-history.js'
-import type { MaintenanceOptions } from '../ports.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
 
 /** interval between checks, in ms */
 const LOOK_EVERY_MS = 60_000
-/** delay before trimmed segments are deleted, in ms: time to notice a wrong clock, and for readers to finish */
-export const TRIM_DELAY_MS = 60 * 60_000
 /** pause between two files, in ms */
 const PACE_MS = 50
 const SEAL_TIMEOUT_MS = 30_000
@@ -45,7 +42,7 @@ export interface TrimmerOptions {
   readonly clockCheck: ClockCheck
   readonly clock: Clock
   readonly log: Logger
-  readonly maintenance?: Pick<MaintenanceOptions, 'trimDelayMs'>
+  readonly nodeOptions: { readonly trimDelayMs: number }
 }
 
 export class Trimmer extends Job {
@@ -61,7 +58,7 @@ export class Trimmer extends Job {
   readonly #removing = new PQueue({ concurrency: 1 })
 
   constructor (options: TrimmerOptions) {
-    const { trimDelayMs = TRIM_DELAY_MS } = options.maintenance ?? {}
+    const { trimDelayMs } = options.nodeOptions
     super('trimming', Math.min(LOOK_EVERY_MS, Math.max(1, trimDelayMs)), options)
     this.#options = options
     this.#trimDelayMs = trimDelayMs

@@ -215,13 +215,15 @@ export class Machine implements SimMachine {
         },
         stop: async () => {}
       },
-      maintenance: {
+      nodeOptions: {
         scrubPeriodMs: this.#world.broken.has('blind-scrubber') ? 0 : this.#world.profile.scrubPeriodMs,
         trimDelayMs: TRIM_DELAY_MS,
-        ...(this.isLiar || this.#world.broken.has('trusted-clock') ? { clockApartMaxMs: Infinity } : {}),
-        ...(this.#world.profile.moves ? { dropEveryMs: DROP_EVERY_MS, repairDelayMs: REPAIR_DELAY_MS } : {})
+        ...(this.#world.profile.moves ? { repairDelayMs: REPAIR_DELAY_MS, lostAfterMs: LOST_AFTER_MS } : {})
       },
-      ...(this.#world.profile.moves ? { lostAfterMs: LOST_AFTER_MS } : {}),
+      maintenance: {
+        ...(this.isLiar || this.#world.broken.has('trusted-clock') ? { clockApartMaxMs: Infinity } : {}),
+        ...(this.#world.profile.moves ? { dropEveryMs: DROP_EVERY_MS } : {})
+      },
       logger: name => this.#logger(`${process.name} ${name}`)
     })
     life.storage = storage

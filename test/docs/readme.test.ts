@@ -30,6 +30,18 @@ describe('the examples in the documents', () => {
     expect(await outputOf(cluster, [file])).to.deep.equal(['appended block 1001', 'billed 500520'])
   })
 
+  it('print what docs/tutorial.md shows, step by step', async function () {
+    this.timeout(120_000)
+    const printed: string[] = []
+    for (const [index, program] of snippetsOf('docs/tutorial.md', 'js').entries()) {
+      const file = join(FOLDER, `step-${index + 1}.mjs`)
+      await writeFile(file, program)
+      printed.push(`${(await outputOf(cluster, [file])).join('\n')}\n`)
+    }
+
+    expect(printed).to.have.length(6).and.deep.equal(snippetsOf('docs/tutorial.md', 'text'))
+  })
+
   it('compile and run as pasted from docs/library.md', async () => {
     const file = join(FOLDER, 'example.ts')
     await writeFile(file, snippetsOf('docs/library.md', 'ts')[0]!)

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { hashToId, receiptToJson } from '../../src/chain/index.js'
+import { withDefaults } from '../../src/node/options.js'
 import { FakeShell } from './support.js'
 
 const PEER = '12D3KooWLEAPL8WzEpCfnFPwNC74SZM6gL2xcYwkxhuKSTj972Vq'
@@ -655,6 +656,7 @@ describe('the command line', () => {
 
   it('passes cluster and node commands to the code that runs them', async () => {
     await shell.run('testnet --nodes 5 --data d --demo --input f')
+    const defaults = Object.fromEntries(Object.entries(withDefaults()).filter(([, value]) => value !== undefined))
     await shell.run('cluster init --nodes 4 dir')
     await shell.run('node --cluster c --data d --listen /tcp/1 --listen /tcp/2')
     await shell.run(
@@ -666,6 +668,7 @@ describe('the command line', () => {
       { nodes: 5, data: 'd', demo: true, input: 'f', console: false, kafka: false },
       { folder: 'dir', nodes: 4, hosts: undefined, port: undefined, zones: undefined },
       {
+        ...defaults,
         cluster: 'c',
         data: 'd',
         init: false,
@@ -683,6 +686,7 @@ describe('the command line', () => {
         logLevel: 'error'
       },
       {
+        ...defaults,
         cluster: 'c',
         data: 'd',
         init: false,

@@ -118,6 +118,7 @@ affinity: {}
 topologySpreadConstraints: []
 # Further options of `catenary node`, such as --lost-after=30min.
 extraArgs: []
+# Further variables, such as CATENARY_TRIM_DELAY. An option that the chart passes takes precedence over its variable.
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

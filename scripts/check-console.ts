@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url'
 import { NodeConsole } from '../src/console/node-console.js'
 import { healthOf } from '../src/console/page/worker/health.js'
 import { startConsole } from '../src/console/server.js'
-import { Chromium, findChromium } from '../test/console/chromium.js'
+import { ConsoleWindow, findChromium } from '../test/console/console-window.js'
 import { LocalCluster } from '../test/cluster/local-cluster.js'
 import type { Client, Stream } from '../src/client/index.js'
 import type { FromWorker } from '../src/console/page/messages.js'
@@ -44,7 +44,7 @@ const cluster = await LocalCluster.start(4, {
   zone: index => ['east', 'west'][index % 2]!,
   repairBytesPerSecond: REPAIR_BYTES_PER_SECOND
 })
-const browser = await Chromium.start(path)
+const browser = await ConsoleWindow.start(path)
 const stop = new AbortController()
 const client = await cluster.connect()
 const server = await startConsole(client, { dashboard: 'https://grafana.example/d/catenary' })
@@ -67,7 +67,8 @@ try {
   await browser.textWith(/blocks\/s[^]*Verified up to/)
   await browser.run("document.querySelectorAll('.blocks a')[0].click()")
   await browser.textWith(/Block [\d,]+ ◆ verified/)
-  await writeFile(join(ROOT, 'docs/console.webp'), await browser.picture({ format: 'webp', quality: 65 }))
+  const { data } = await browser.devTools.send('Page.captureScreenshot', { format: 'webp', quality: 65 })
+  await writeFile(join(ROOT, 'docs/console.webp'), data, 'base64')
   await take('stream')
 
   await browser.open(`${server.url}#/stream/firmware`)
@@ -151,7 +152,7 @@ async function take (name: string): Promise<void> {
 
 async function check (name: string): Promise<void> {
   await browser.run('new Promise(resolve => requestAnimationFrame(() => requestAnimationFrame(resolve)))')
-  await writeFile(join(folder, `${name}.png`), await browser.picture())
+  await writeFile(join(folder, `${name}.png`), await browser.page.screenshot())
   taken.push(name)
   const isTooWide = await browser.run<boolean>('document.documentElement.scrollWidth > innerWidth')
   for (
@@ -222,11 +223,9 @@ async function takeLargeCluster (): Promise<void> {
     await browser.show(...SIZES[0], 'light')
     await browser.open(fake.url)
     await browser.textWith('100 nodes')
-    await browser.send('Performance.enable', { timeDomain: 'threadTicks' })
+    await browser.devTools.send('Performance.enable', { timeDomain: 'threadTicks' })
     const busyMs = async (): Promise<number> => {
-      const { metrics } = await browser.send<{ metrics: Array<{ name: string, value: number }> }>(
-        'Performance.getMetrics'
-      )
+      const { metrics } = await browser.devTools.send('Performance.getMetrics')
       return metrics.find(({ name }) => name === 'TaskDuration')!.value * 1000
     }
     await delay(5_000)

@@ -36,7 +36,7 @@ import { LocalCluster } from '../cluster/local-cluster.js'
 import { Forger } from '../forger.js'
 import { ManualClock } from '../manual-clock.js'
 import { needs } from '../needs.js'
-import { Chromium, findChromium } from './chromium.js'
+import { ConsoleWindow, findChromium } from './console-window.js'
 import type { IncomingMessage } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import type { Checkpoint } from '../../src/chain/index.js'
@@ -54,7 +54,7 @@ describe('the console', () => {
   let orders: Stream
   let server: ConsoleServer
   let cookie: string
-  let browser: Chromium | undefined
+  let browser: ConsoleWindow | undefined
 
   before(async () => {
     cluster = await LocalCluster.start(3)
@@ -71,7 +71,7 @@ describe('the console', () => {
     server = await startConsole(client, { dashboard: DASHBOARD })
     cookie = await signIn(server)
     const path = findChromium()
-    browser = path == null ? undefined : await Chromium.start(path)
+    browser = path == null ? undefined : await ConsoleWindow.start(path)
   })
 
   after(async () => {
@@ -548,7 +548,7 @@ describe('the console', () => {
     if (browser == null) {
       return this.skip()
     }
-    const { identifier } = await browser.send<{ identifier: string }>('Page.addScriptToEvaluateOnNewDocument', {
+    const { identifier } = await browser.devTools.send('Page.addScriptToEvaluateOnNewDocument', {
       source: `addEventListener('DOMContentLoaded', () => {
         history.replaceState(null, '', '#/streams')
         dispatchEvent(new Event('hashchange'))
@@ -559,7 +559,7 @@ describe('the console', () => {
       await browser.open(`${server.url}?early`)
       await browser.textWith(/\d streams?[^]*orders/)
     } finally {
-      await browser.send('Page.removeScriptToEvaluateOnNewDocument', { identifier })
+      await browser.devTools.send('Page.removeScriptToEvaluateOnNewDocument', { identifier })
     }
   })
 

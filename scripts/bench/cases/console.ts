@@ -10,7 +10,7 @@ import PQueue from 'p-queue'
 import { connect } from '../../../src/connect.js'
 import { PROGRESS_MS } from '../../../src/console/page/worker/cluster-watch.js'
 import { startConsole } from '../../../src/console/server.js'
-import { Chromium, findChromium } from '../../../test/console/chromium.js'
+import { ConsoleWindow, findChromium } from '../../../test/console/console-window.js'
 import { MAIN, cpuMsOf } from '../harness/command.js'
 import { SELF } from '../harness/figure.js'
 import { CpuMeter, memoryOf } from '../harness/processes.js'
@@ -124,12 +124,12 @@ async function withConsole (
   }
 }
 
-async function withBrowser<T> (measure: (browser: Chromium) => Promise<T>): Promise<T> {
+async function withBrowser<T> (measure: (browser: ConsoleWindow) => Promise<T>): Promise<T> {
   const path = findChromium()
   if (path == null) {
     throw new Error("Chromium isn't installed: on Debian, run apt-get install chromium")
   }
-  const browser = await Chromium.start(path)
+  const browser = await ConsoleWindow.start(path)
   try {
     return await measure(browser)
   } finally {
@@ -193,7 +193,7 @@ async function measureFirstPicture (
       const before = await cpuMsOnceQuiet(browser)
       await browser.open(url)
       await browser.textWith(SHOWN)
-      return await browser.cpuMs() - before
+      return await browserCpuMs(browser) - before
     })
     if (run > 0) {
       commands.push(command)
@@ -216,9 +216,9 @@ async function measureFirstPicture (
 }
 
 /** Waits for the end of the browser's own start, which isn't the page's work. Returns its CPU time by then. */
-async function cpuMsOnceQuiet (browser: Chromium): Promise<number> {
+async function cpuMsOnceQuiet (browser: ConsoleWindow): Promise<number> {
   for (let before = -Infinity;; await delay(QUIET_BROWSER.forMs)) {
-    const cpuMs = await browser.cpuMs()
+    const cpuMs = await browserCpuMs(browser)
     if (cpuMs - before <= QUIET_BROWSER.cpuMs) {
       return cpuMs
     }
@@ -227,17 +227,17 @@ async function cpuMsOnceQuiet (browser: Chromium): Promise<number> {
 }
 
 /** Shows the cluster in several windows. */
-async function open (browser: Chromium, url: string, count: number): Promise<readonly Chromium[]> {
+async function open (browser: ConsoleWindow, url: string, count: number): Promise<readonly ConsoleWindow[]> {
   const windows = [browser]
   while (windows.length < count) {
-    windows.push(await browser.another())
+    windows.push(await ConsoleWindow.of(browser.browser, await browser.page.context().newPage()))
   }
   await show(windows, url)
 
   return windows
 }
 
-async function show (windows: readonly Chromium[], url: string): Promise<void> {
+async function show (windows: readonly ConsoleWindow[], url: string): Promise<void> {
   for (const window of windows) {
     await window.open(url)
     if (url !== 'about:blank') {
@@ -265,9 +265,12 @@ async function measureAppends (
       const { client, topic } = await member.makeTopic({ copies: COPIES })
       await delay(OPENED_MS)
       const meter = await CpuMeter.start([...member.processes, { name: 'server of the page', pid: process.pid }])
-      const browserMs = await browser.cpuMs()
+      const browserMs = await browserCpuMs(browser)
       const { records, seconds: took } = await client.run('append', { topic, size: SIZE, ack: 'quorum', seconds })
-      const cpu = new Map([...await meter.stop(), ['browser', (await browser.cpuMs() - browserMs) / 1000] as const])
+      const cpu = new Map([
+        ...await meter.stop(),
+        ['browser', (await browserCpuMs(browser) - browserMs) / 1000] as const
+      ])
       return {
         recordsPerSecond: records / took,
         cpu: new Map([...cpu].map(([name, seconds]) => [name, seconds / records * 1e6]))
@@ -382,7 +385,9 @@ async function measureTail (
     const memory: number[] = []
     for (let sample = 0; sample < SAMPLES; sample++) {
       await delay(seconds * 1000 / SAMPLES)
-      const uses = await Promise.all((await browser.pages()).map(memoryOf))
+      const uses = await Promise.all(
+        (await processesOf(browser)).flatMap(({ type, id }) => type === 'renderer' ? [id] : []).map(memoryOf)
+      )
       memory.push(uses.reduce((sum, { anonymousBytes }) => sum + anonymousBytes / MIB, 0))
     }
     const verifiedPerSecond = (await verified() - verifiedBefore) * 1000 / (performance.now() - startedMs)
@@ -409,4 +414,17 @@ async function measureTail (
     )
     await written
   })
+}
+
+async function processesOf ({ browser }: ConsoleWindow): Promise<Array<{ type: string, id: number, cpuTime: number }>> {
+  const devTools = await browser.newBrowserCDPSession()
+  const { processInfo } = await devTools.send('SystemInfo.getProcessInfo')
+  await devTools.detach()
+
+  return processInfo
+}
+
+/** Returns the CPU time that the running processes of the browser have taken, in ms. */
+async function browserCpuMs (browser: ConsoleWindow): Promise<number> {
+  return (await processesOf(browser)).reduce((sum, { cpuTime }) => sum + cpuTime * 1000, 0)
 }

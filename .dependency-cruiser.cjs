@@ -1,4 +1,4 @@
-const { optionalDependencies } = require('./package.json')
+const { peerDependencies } = require('./package.json')
 
 /**
  * The layers of `src/`. A folder may import only those in the lines after its own. `src/connect.ts`, a client over
@@ -122,7 +122,7 @@ module.exports = {
       severity: 'error',
       comment: 'optional packages may be missing',
       from: {},
-      to: { couldNotResolve: true, pathNot: Object.keys(optionalDependencies).map(name => `^${name}$`) }
+      to: { couldNotResolve: true, pathNot: Object.keys(peerDependencies).map(name => `^${name}$`) }
     },
     {
       name: 'declared',

@@ -17,6 +17,7 @@ import {
 import { basename, dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
+import { writeBom } from './bundled.js'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 // as deep as any module of ours: what finds its files from its own place finds them from here, too
@@ -99,7 +100,8 @@ async function bundle () {
     }
   })
   const files = new Map(outputFiles.map(({ path, contents }) => [basename(path), contents]))
-  files.set('LICENSES.txt', licensesOf([...Object.keys(metafile.inputs), ...await writeConsole()]))
+  const all = merged([metafile, await writeConsole(), await writeWeb()])
+  files.set('LICENSES.txt', licensesOf(Object.keys(all.inputs)))
   files.set('help.txt', await help())
 
   mkdirSync(output, { recursive: true })
@@ -110,8 +112,7 @@ async function bundle () {
   files.forEach((contents, name) => {
     writeFileSync(name === basename(entry) ? `${entry}.new` : join(output, name), contents)
   })
-  await writeCommonJs()
-  await writeWeb()
+  await Promise.all([writeCommonJs(), writeBom(root, all)])
   // the entry point is replaced last, and atomically, because a process may be starting
   renameSync(`${entry}.new`, entry)
 }
@@ -153,23 +154,26 @@ async function writeCommonJs () {
 
 /**
  * What browsers can use of the library, without anything of Node.js: `browser` in package.json names what takes the
- * place of some modules.
+ * place of some modules. Returns esbuild's metafile.
  */
 async function writeWeb () {
-  await build({
+  const { metafile } = await build({
     ...COMMON,
     entryPoints: { client: LIBRARY.client, chain: LIBRARY.chain },
     outdir: webOutput,
     format: 'esm',
     platform: 'browser',
     target: 'es2023',
+    metafile: true,
     write: true
   })
+
+  return metafile
 }
 
 /**
- * The console: its page and its worker, from their sources, with the modules that the compiler wrote. Returns the files
- * that are in there.
+ * The console: its page and its worker, from their sources, with the modules that the compiler wrote. Returns
+ * esbuild's metafile.
  */
 async function writeConsole () {
   const output = join(webOutput, 'console')
@@ -221,7 +225,14 @@ async function writeConsole () {
     copyFileSync(join(consolePage, name), join(output, name))
   }
 
-  return Object.keys(metafile.inputs)
+  return metafile
+}
+
+function merged (metafiles) {
+  return {
+    inputs: Object.assign({}, ...metafiles.map(({ inputs }) => inputs)),
+    outputs: Object.assign({}, ...metafiles.map(({ outputs }) => outputs))
+  }
 }
 
 /** Returns the output of `catenary --help`, which would otherwise have to load every command. */

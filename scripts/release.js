@@ -1,11 +1,12 @@
-// Makes a release of this checkout, all of it but publishing: checks that the addon can be built for all machines, runs
-// the tests, gives the changelog's unreleased part its version, and the same to what installs the package or its image;
-// commits, tags, and packs. Prints the remaining steps. If anything fails before the commit, the files are as they
-// were.
+// Makes a release of this checkout, all of it but publishing: checks that the addon can be built for all machines and
+// that no bundled package has a security advisory, runs the tests, gives the changelog's unreleased part its version,
+// and the same to what installs the package or its image; commits, tags, and packs. Prints the remaining steps. If
+// anything fails before the commit, the files are as they were.
 //
 //   npm run release -- 0.2.0
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { bundledAdvisories } from './bundled.js'
 import { packedIn } from './packed.js'
 import { missingPrebuilds } from './prebuilds.js'
 
@@ -40,6 +41,10 @@ function release (version) {
   const missing = missingPrebuilds(packedIn(run('npm', 'pack', '--dry-run', '--json')).files)
   if (missing.length > 0) {
     throw new Error(`the package would have no addon for ${missing.join(', ')}. Install zig, which builds all of them`)
+  }
+  const advisories = bundledAdvisories('.')
+  if (advisories.length > 0) {
+    throw new Error(`bundled packages have security advisories. Update them:\n${advisories.join('\n')}`)
   }
   show('npm', 'test')
   show('npm', 'run', 'test:faults')

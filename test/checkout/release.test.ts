@@ -1,21 +1,46 @@
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
+import type { AddressInfo } from 'node:net'
 
 const SCRIPT = join(import.meta.dirname, '../../../scripts/release.js')
 const CHANGELOG = '# Changelog\n\n## [Unreleased]\n\n- A new thing.\n\n## [0.1.0] - 2026-01-01\n\n- The first.\n'
 
+/** Development dependencies, of which only the first is bundled. */
+const PACKAGES = ['@scope/bundled', 'tool']
+
 describe('a release', () => {
   let folder: string
+  /** The packages that have an advisory. If it is undefined, the registry fails. */
+  let advised: readonly string[] | undefined
+  const registry = createServer((request, response) => {
+    const name = decodeURIComponent(request.url!.slice(1))
+    const advisory = {
+      id: 1,
+      title: 'A hole',
+      url: 'https://example.org/1',
+      severity: 'low',
+      vulnerable_versions: '<2'
+    }
+    const body = request.method === 'POST'
+      ? Object.fromEntries(advised?.map(name => [name, [advisory]]) ?? [])
+      : { name, versions: { '1.0.0': { name, version: '1.0.0' } } }
+    response.writeHead(advised == null ? 403 : 200, { 'content-type': 'application/json' }).end(JSON.stringify(body))
+  })
 
   const run = async (command: string, ...args: string[]): Promise<string> => {
     const { stdout } = await promisify(execFile)(command, args, {
       cwd: folder,
       env: {
         ...process.env,
+        npm_config_registry: `http://127.0.0.1:${(registry.address() as AddressInfo).port}`,
+        npm_config_noproxy: '127.0.0.1',
+        npm_config_cache: join(folder, 'dist/cache'),
         GIT_AUTHOR_NAME: 'a',
         GIT_AUTHOR_EMAIL: 'a@example.org',
         GIT_COMMITTER_NAME: 'a',
@@ -25,12 +50,16 @@ describe('a release', () => {
 
     return stdout
   }
+  const refusal = async (...args: string[]): Promise<string> =>
+    run('node', SCRIPT, ...args).then(() => 'none', (err: unknown) => (err as { stderr: string }).stderr)
   const write = async (test: string): Promise<void> => {
+    const devDependencies = Object.fromEntries(PACKAGES.map(name => [name, '1.0.0']))
     await writeFile(
       join(folder, 'package.json'),
       JSON.stringify({
         name: 'example',
         version: '0.1.0',
+        devDependencies,
         files: ['CHANGELOG.md', 'prebuilds'],
         scripts: { test, 'test:faults': test }
       })
@@ -41,7 +70,10 @@ describe('a release', () => {
         name: 'example',
         version: '0.1.0',
         lockfileVersion: 3,
-        packages: { '': { name: 'example', version: '0.1.0' } }
+        packages: {
+          '': { name: 'example', version: '0.1.0', devDependencies },
+          ...Object.fromEntries(PACKAGES.map(name => [`node_modules/${name}`, { version: '1.0.0', dev: true }]))
+        }
       })
     )
     await writeFile(join(folder, 'CHANGELOG.md'), CHANGELOG)
@@ -49,10 +81,22 @@ describe('a release', () => {
     await run('git', 'commit', '--quiet', '--message', 'all')
   }
 
+  before(async () => {
+    await once(registry.listen(0, '127.0.0.1'), 'listening')
+  })
+  after(async () => {
+    await once(registry.close(), 'close')
+  })
   beforeEach(async () => {
+    advised = []
     folder = await mkdtemp(join(tmpdir(), 'catenary-release-'))
     await run('git', 'init', '--quiet')
-    await writeFile(join(folder, '.gitignore'), 'prebuilds/\n')
+    await writeFile(join(folder, '.gitignore'), 'prebuilds/\ndist/\n')
+    await mkdir(join(folder, 'dist/src/bin'), { recursive: true })
+    await writeFile(
+      join(folder, 'dist/src/bin/bom.cdx.json'),
+      JSON.stringify({ components: [{ group: '@scope', name: 'bundled', version: '1.0.0' }] })
+    )
     for (const machine of ['linux-x64', 'linux-arm64', 'darwin-x64', 'darwin-arm64', 'win32-x64']) {
       await mkdir(join(folder, 'prebuilds', machine), { recursive: true })
       await writeFile(join(folder, 'prebuilds', machine, 'catenary.node'), '')
@@ -92,10 +136,21 @@ describe('a release', () => {
     expect(await run('git', 'status', '--porcelain', '--untracked-files=no')).to.equal('')
   })
 
+  it('is not made if a bundled package has an advisory or the audit fails, but despite one for a tool', async () => {
+    await write('exit 0')
+
+    advised = PACKAGES
+    expect(await refusal('0.2.0')).to.match(
+      /security advisories\. Update them:\n@scope\/bundled@1\.0\.0: A hole \(https:\/\/example\.org\/1\)\n$/
+    )
+    advised = undefined
+    expect(await refusal('0.2.0')).to.include('not released: npm audit could not check the bundled packages: 403')
+    advised = ['tool']
+    expect(await refusal('0.2.0')).to.equal('none')
+  })
+
   it('is not made of a checkout whose tests fail, nor without all addons, nor twice, nor without a version', async () => {
     await write('exit 1')
-    const refusal = async (...args: string[]): Promise<string> =>
-      run('node', SCRIPT, ...args).then(() => 'none', (err: unknown) => (err as { stderr: string }).stderr)
 
     expect(await refusal('0.2.0')).to.include('not released: Command failed: npm test')
     await rm(join(folder, 'prebuilds/darwin-arm64'), { recursive: true })

@@ -88,6 +88,38 @@ describe('what is quick to start', () => {
     expect(named.every(found => found.length === 2)).to.equal(true)
   })
 
+  it('has a CycloneDX file of the packages that are in its bundles', () => {
+    const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
+    const { bomFormat, components } = JSON.parse(read('src/bin/bom.cdx.json')) as {
+      bomFormat: string,
+      components: Array<{ purl: string }>
+    }
+    const listed = components.map(({ purl }) => decodeURIComponent(purl.replace(/^pkg:npm\/|\?.*/g, '')))
+    // esbuild names each module in a comment, except in the console, which is minified
+    const code = ['src/bin/catenary.js', 'src/web/client.js', 'src/web/chain.js'].map(read)
+    const parts = new Set<string>()
+    for (const text of code) {
+      for (const [part] of text.matchAll(/part-\w+\.js/g)) {
+        if (!parts.has(part)) {
+          parts.add(part)
+          code.push(read(`src/bin/${part}`))
+        }
+      }
+    }
+    const folders = new Set(code.flatMap(text => text.match(/(?<=^ *\/\/ )\S*node_modules\/(@[^/]+\/)?[^/]+/gm) ?? []))
+    const ofConsole = ['preact', '@libp2p/websockets', '@multiformats/multiaddr-to-uri'].map(name =>
+      `node_modules/${name}`
+    )
+    const bundled = [...folders, ...ofConsole].map(folder => {
+      const { name, version } = JSON.parse(read(`../${folder}/package.json`)) as { name: string, version: string }
+      return `${name}@${version}`
+    })
+
+    expect(bomFormat).to.equal('CycloneDX')
+    expect(bundled.length).to.be.above(100)
+    expect(listed).to.have.members([...new Set(bundled)])
+  })
+
   it('can be loaded with require', async () => {
     const { stdout } = await run(process.execPath, [
       '--eval',

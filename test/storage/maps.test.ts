@@ -174,6 +174,20 @@ describe('selecting maps', () => {
     expect(printed(WHICH, '', '--dir', 'nowhere', '--version')).to.equal(`${best} script --dir nowhere --version`)
   })
 
+  it('uses mmap-io if the addon has no maps (requires its binary)', function () {
+    try {
+      loadMaps('mmap-io')
+    } catch {
+      return this.skip()
+    }
+    const script = `
+      import { addon } from '${new URL('../../src/base/addon.js', import.meta.url).href}'
+      delete addon.maps
+      ${WHICH}`
+
+    expect(printed(script, '')).to.equal('mmap-io script')
+  })
+
   it('copies if there are none, and logs the reason in one line', async function () {
     needs(this, 'memory maps')
     const script = `
@@ -196,11 +210,11 @@ describe('selecting maps', () => {
 
     expect(stdout).to.equal('reads\n')
     expect(stderr).to.match(
-      /\[CATENARY_NO_MAPS\] Warning: Files are read by position, because they can't be mapped: mmap-io: [^;]+; addon: /
+      /\[CATENARY_NO_MAPS\] Warning: Files are read by position, because they can't be mapped: addon: [^;]+; mmap-io: /
     )
   })
 
   it('rejects any other kind than the one requested', () => {
-    expect(() => printed(WHICH, 'floppy')).to.throw('CATENARY_MAPS is "floppy", not one of mmap-io, addon, reads')
+    expect(() => printed(WHICH, 'floppy')).to.throw('CATENARY_MAPS is "floppy", not one of addon, mmap-io, reads')
   })
 })

@@ -1,5 +1,5 @@
 /**
- * Maps parts of files into memory: with `mmap-io` if its binary loads, otherwise with our own addon. Node has no
+ * Maps parts of files into memory: with our own addon, or else with the optional package `mmap-io`. Node has no
  * function for it, so without either, a map is a copy that is read from the file.
  */
 import { closeSync, openSync, readSync } from 'node:fs'
@@ -13,7 +13,7 @@ import { MODULE_URL } from '../../base/module-url.js'
 import { IS_WINDOWS } from '../../base/platform.js'
 
 /** in order of preference */
-export const MAP_KINDS = ['mmap-io', 'addon', 'reads'] as const
+export const MAP_KINDS = ['addon', 'mmap-io', 'reads'] as const
 export type MapKind = typeof MAP_KINDS[number]
 
 /** the environment variable that overrides this order */
@@ -94,7 +94,7 @@ function choose (asked: string | undefined): Maps {
   }
 
   const problems: string[] = []
-  for (const kind of ['mmap-io', 'addon'] as const) {
+  for (const kind of ['addon', 'mmap-io'] as const) {
     try {
       return loadMaps(kind)
     } catch (err) {

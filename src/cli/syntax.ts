@@ -48,6 +48,8 @@ type Values<Specs> = {
 
 /** What a command accepts. `T` has the values, under their names in camel case. */
 export class Syntax<T = object> {
+  /** Only exists for the compiler, which otherwise couldn't tell two syntaxes apart. */
+  declare readonly values: T
   readonly positionals = new Map<string, ArgumentSpec>()
   readonly flags = new Map<string, OptionSpec>()
   /** The options that can't be combined with an option, by its name. */

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { lengthOf } from '../../src/base/times.js'
 import { flagsOf, variableOf } from '../../src/node/option-kinds.js'
 import { COMMAND_OPTIONS, NODE_OPTIONS } from '../../src/node/options.js'
 import { somePeer } from '../protocols/world.js'
@@ -18,10 +19,12 @@ function sampleOf (flag: Flag & Notation, absent: unknown): [text: string, value
       return [String(absent !== true), absent !== true]
     case 'choice':
       return [flag.choices[1]!, flag.choices[1]]
-    case 'duration':
-      return ['1.5min', 90_000]
+    case 'duration': {
+      const text = lengthOf(flag.max) === absent ? flag.min : flag.max
+      return [text, lengthOf(text)]
+    }
     case 'size':
-      return ['3MiB', 3 * 2 ** 20]
+      return [`${flag.min + 3}KiB`, (flag.min + 3) * 1024]
     case 'single':
     case 'repeated':
       for (const text of TEXTS) {

@@ -12,7 +12,7 @@ export type Encryption = 'tls' | 'noise'
 export type Encrypters = NonNullable<Libp2pOptions['connectionEncrypters']>
 
 const KINDS = {
-  tls: { protocol: '/tls/1.0.0', load: async () => (await import('./direct-tls.js')).directTls() },
+  tls: { protocol: '/tls/1.0.0', load: async () => (await import('./patches/direct-tls.js')).directTls() },
   noise: { protocol: '/noise', load: loadNoise }
 } satisfies Record<Encryption, { protocol: string, load: () => Promise<Encrypters[number]> }>
 

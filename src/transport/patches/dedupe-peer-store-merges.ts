@@ -3,7 +3,7 @@
  * entry before the stream is handed over: the store reads the peer from its database, decodes it, and finds nothing
  * new. Here an update that equals the previous one is skipped, since every request to another node is a stream.
  */
-import { lruCache } from '../base/lru-cache.js'
+import { lruCache } from '../../base/lru-cache.js'
 import type { Libp2p, Peer, PeerData } from '@libp2p/interface'
 
 /** most peers whose last update is remembered */

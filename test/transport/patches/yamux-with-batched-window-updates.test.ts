@@ -1,6 +1,6 @@
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
-import { yamuxWithBatchedWindowUpdates } from '../../src/transport/yamux-with-batched-window-updates.js'
+import { yamuxWithBatchedWindowUpdates } from '../../../src/transport/patches/yamux-with-batched-window-updates.js'
 import type { Stream, StreamMuxer } from '@libp2p/interface'
 
 const MESSAGES = 500

@@ -4,7 +4,7 @@
  * and yamux's decoder, although yamux can't use any of them until its whole frame has arrived.
  */
 import { Uint8ArrayList } from 'uint8arraylist'
-import { systemClock } from '../base/clock.js'
+import { systemClock } from '../../base/clock.js'
 import type { TLSSocket } from 'node:tls'
 
 /** most bytes of plain text in a TLS record (RFC 8446, section 5.1) */

@@ -4,8 +4,9 @@
 //   node scripts/generate.js
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
+import { basename, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { generateModule } from './protobuf/module.js'
 
 const source = fileURLToPath(new URL('../src/', import.meta.url))
 const files = readdirSync(source, { recursive: true }).map(file => join(source, file))
@@ -17,7 +18,12 @@ const generatorChangedAt = Math.max(
 for (const file of files) {
   if (file.endsWith('.proto')) {
     const output = file.replace(/\.proto$/, '.pb.ts')
-    if (changedAt(output) <= Math.max(changedAt(file), generatorChangedAt)) {
+    if (/options\.proto/.test(file + readFileSync(file, 'utf8'))) {
+      const code = generateModule(relative(source, file).replaceAll(sep, '/'))
+      if (!existsSync(output) || readFileSync(output, 'utf8') !== code) {
+        writeFileSync(output, code)
+      }
+    } else if (changedAt(output) <= Math.max(changedAt(file), generatorChangedAt)) {
       writeFileSync(output, await generated(file))
     }
   } else if (file.endsWith('.pb.ts') && !existsSync(file.replace(/\.pb\.ts$/, '.proto'))) {

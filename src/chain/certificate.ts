@@ -3,16 +3,18 @@
  * the same epoch and hash, form a certificate: all blocks below are committed (`docs/replication.md`, rule 9).
  */
 import { InvalidCertificateError } from '../base/errors.js'
-import { fromHex, fromText, toHex } from './bytes.js'
+import { fromHex, fromText } from './bytes.js'
 import { majority } from './descriptor.js'
-import { hashToId, idToHash, isIncarnation, isPeerId } from './ids.js'
-import { toSafeInteger, writeUint64 } from './numbers.js'
+import { idToHash, isIncarnation, isPeerId } from './ids.js'
+import { writeUint64 } from './numbers.js'
 import { Receipt as PbReceipt } from './pb/descriptor.pb.js'
-import { SHARDS_MAX } from './settings.js'
 import { HASH_BYTES } from './sha256.js'
 import type { Shard } from './descriptor.js'
 import type { SegmentId, StreamId } from './ids.js'
 import type { Epoch, Height } from './numbers.js'
+import type { Signature as ShardSignature } from './pb/descriptor.pb.js'
+
+export type { ShardSignature }
 
 const DOMAIN = fromText('catenary/durable/2')
 const INCARNATION_BYTES = 16
@@ -32,12 +34,6 @@ export interface DurableClaim {
   readonly hash: Uint8Array
   /** of the tree over every 16th block hash of the segment below `end` (`hash-tree.ts`) */
   readonly root: Uint8Array
-}
-
-export interface ShardSignature {
-  readonly peerId: string
-  readonly incarnation: string
-  readonly signature: Uint8Array
 }
 
 /** A claim with the signatures of the shards that make it. The `.proto` files and formats call it a Receipt. */
@@ -127,19 +123,7 @@ export async function verifyCertificate (
 }
 
 export function encodeCertificate (certificate: Certificate): Uint8Array {
-  return PbReceipt.encode({
-    streamId: idToHash(certificate.stream),
-    segmentId: idToHash(certificate.segment),
-    epoch: BigInt(certificate.epoch),
-    end: BigInt(certificate.end),
-    hash: certificate.hash,
-    root: certificate.root,
-    signatures: certificate.signatures.map(({ peerId, incarnation, signature }) => ({
-      peerId,
-      incarnation: fromHex(incarnation),
-      signature
-    }))
-  })
+  return PbReceipt.encode(certificate)
 }
 
 /** @throws {InvalidCertificateError} if the bytes aren't a certificate; its signatures are not checked */
@@ -149,35 +133,14 @@ export function decodeCertificate (bytes: Uint8Array): Certificate {
   }
 
   try {
-    const pb = PbReceipt.decode(bytes, { limits: { signatures: SHARDS_MAX } })
-    if (
-      pb.hash.length !== HASH_BYTES || pb.root.length !== HASH_BYTES || pb.streamId.length !== HASH_BYTES ||
-      pb.segmentId.length !== HASH_BYTES
-    ) {
-      throw new InvalidCertificateError('a hash or id has not 32 bytes')
-    }
-
-    for (const { peerId, incarnation, signature } of pb.signatures) {
-      if (!isPeerId(peerId) || incarnation.length !== INCARNATION_BYTES || signature.length !== SIGNATURE_BYTES) {
-        throw new InvalidCertificateError(
-          `a signature has ${signature.length} bytes, an incarnation of ${incarnation.length} and peer id ${peerId}`
-        )
+    const certificate = PbReceipt.decode(bytes)
+    for (const { peerId, signature } of certificate.signatures) {
+      if (!isPeerId(peerId) || signature.length !== SIGNATURE_BYTES) {
+        throw new InvalidCertificateError(`a signature has ${signature.length} bytes and peer id ${peerId}`)
       }
     }
 
-    return {
-      stream: hashToId(pb.streamId),
-      segment: hashToId(pb.segmentId),
-      epoch: toSafeInteger(pb.epoch, 'epoch'),
-      end: toSafeInteger(pb.end, 'end'),
-      hash: pb.hash,
-      root: pb.root,
-      signatures: pb.signatures.map(entry => ({
-        peerId: entry.peerId,
-        incarnation: toHex(entry.incarnation),
-        signature: entry.signature
-      }))
-    }
+    return certificate
   } catch (err) {
     throw err instanceof InvalidCertificateError ? err : new InvalidCertificateError((err as Error).message)
   }

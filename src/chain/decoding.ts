@@ -10,7 +10,7 @@ export function decoded<T> (decode: () => T): T {
   try {
     return decode()
   } catch (err) {
-    throw new InvalidDescriptorError(`not protobuf: ${(err as Error).message}`)
+    throw new InvalidDescriptorError((err as Error).message)
   }
 }
 

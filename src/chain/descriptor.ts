@@ -3,15 +3,16 @@
  * signed as the committed bytes, so keep those bytes along with a decoded descriptor and never encode it again.
  */
 import { InvalidDescriptorError } from '../base/errors.js'
-import { fromHex, fromText, toHex } from './bytes.js'
-import { decoded, hashIdOf, integer } from './decoding.js'
+import { fromText } from './bytes.js'
+import { decoded } from './decoding.js'
 import { FRAME_BYTES_MAX } from './frame.js'
-import { hashToId, idToHash, isIncarnation, isPeerId } from './ids.js'
+import { hashToId, isIncarnation, isPeerId } from './ids.js'
 import { Descriptor as PbDescriptor } from './pb/descriptor.pb.js'
-import { checkSettings, PEERS_MAX, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, SHARDS_MAX } from './settings.js'
-import type { SegmentId, StreamId } from './ids.js'
-import type { Epoch, Height, Timestamp } from './numbers.js'
-import type { Content, Durability, Settings } from './settings.js'
+import { checkSettings, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, SHARDS_MAX } from './settings.js'
+import type { SegmentId } from './ids.js'
+import type { Descriptor, FirstKept } from './pb/descriptor.pb.js'
+
+export type { Descriptor, FirstKept, Shard } from './pb/descriptor.pb.js'
 
 /** most bytes of an encoded descriptor: it must fit a segment file's header */
 export const DESCRIPTOR_BYTES_MAX = 60 * 1024
@@ -22,49 +23,12 @@ export const ZONE_BYTES_MAX = 255
 /** most bytes of a node's zone, and so of a shard's that a seal names: the size of a seal must be known in advance */
 export const NODE_ZONE_BYTES_MAX = 128
 
-/** One node's copy of a segment: a peer with one incarnation of its data directory. */
-export interface Shard {
-  readonly peerId: string
-  /** 32 hex digits, created with the data directory */
-  readonly incarnation: string
-  readonly zone: string
-}
-
-/**
- * The position at which a stream starts after trimming: the first block of a segment, since only whole segments are
- * trimmed.
- */
-export interface FirstKept {
-  readonly number: number
-  /** `OWN_ID` in a descriptor that names its own segment, whose id isn't known yet */
-  readonly id: SegmentId
-  readonly height: Height
-}
-
 /** 32 zero bytes */
 export const OWN_ID: SegmentId = hashToId(new Uint8Array(32))
 
 /** Returns where the stream starts according to the descriptor of `segment`, with the id of the segment there. */
 export function firstKeptBy ({ number, firstKept }: Descriptor, segment: SegmentId): FirstKept | undefined {
   return firstKept?.number === number ? { ...firstKept, id: segment } : firstKept
-}
-
-export interface Descriptor {
-  /** undefined in a genesis, because the id is the hash of the genesis */
-  readonly streamId?: StreamId
-  readonly number: number
-  /** id of the previous segment; undefined in a genesis */
-  readonly predecessor?: SegmentId
-  readonly baseHeight: Height
-  readonly baseTimestamp: Timestamp
-  readonly firstEpoch: Epoch
-  /** bytes of the data file, header included */
-  readonly capacity: number
-  readonly shards: readonly Shard[]
-  /** index into `shards` of the master named for the first epoch */
-  readonly master: number
-  readonly settings: Settings
-  readonly firstKept?: FirstKept
 }
 
 /**
@@ -91,45 +55,7 @@ export function majority (shards: number): number {
 /** @throws {InvalidDescriptorError} naming the invalid field */
 export function encodeDescriptor (descriptor: Descriptor): Uint8Array {
   checkDescriptor(descriptor)
-  const { settings } = descriptor
-
-  const bytes = PbDescriptor.encode({
-    streamId: descriptor.streamId == null ? new Uint8Array(0) : idToHash(descriptor.streamId),
-    number: BigInt(descriptor.number),
-    predecessor: descriptor.predecessor == null ? new Uint8Array(0) : idToHash(descriptor.predecessor),
-    baseHeight: BigInt(descriptor.baseHeight),
-    baseTimestamp: BigInt(descriptor.baseTimestamp),
-    firstEpoch: BigInt(descriptor.firstEpoch),
-    capacity: BigInt(descriptor.capacity),
-    shards: descriptor.shards.map(shard => ({ ...shard, incarnation: fromHex(shard.incarnation) })),
-    master: descriptor.master,
-    settings: {
-      name: settings.name,
-      replication: settings.replication,
-      segmentBytes: BigInt(settings.segmentBytes),
-      frameBytesMax: settings.frameBytesMax,
-      durability: settings.durability,
-      content: encodeContent(settings.content),
-      erasable: settings.erasable === true,
-      writers: [...settings.writers],
-      readers: [...settings.readers],
-      admins: [...settings.admins],
-      retention: settings.retention == null
-        ? undefined
-        : {
-          bytes: BigInt(settings.retention.bytes),
-          ageMs: BigInt(settings.retention.ageMs),
-          segments: BigInt(settings.retention.segments)
-        }
-    },
-    firstKept: descriptor.firstKept == null
-      ? undefined
-      : {
-        number: BigInt(descriptor.firstKept.number),
-        id: idToHash(descriptor.firstKept.id),
-        height: BigInt(descriptor.firstKept.height)
-      }
-  })
+  const bytes = PbDescriptor.encode(descriptor)
   checkSize(bytes, descriptorBytesMax(descriptor.capacity))
 
   return bytes
@@ -139,64 +65,11 @@ export function encodeDescriptor (descriptor: Descriptor): Uint8Array {
 export function decodeDescriptor (bytes: Uint8Array): Descriptor {
   checkSize(bytes, DESCRIPTOR_BYTES_MAX)
 
-  const pb = decoded(() => PbDescriptor.decode(bytes, {
-    limits: { shards: SHARDS_MAX, settings: { writers: PEERS_MAX, readers: PEERS_MAX, admins: PEERS_MAX } }
-  }))
-  const { settings, firstKept } = pb
-  if (settings == null) {
-    throw new InvalidDescriptorError('settings are missing')
-  }
-
-  const descriptor: Descriptor = {
-    streamId: pb.streamId.length === 0 ? undefined : hashIdOf(pb.streamId, 'stream id'),
-    number: integer(pb.number, 'number'),
-    predecessor: pb.predecessor.length === 0 ? undefined : hashIdOf(pb.predecessor, 'predecessor'),
-    baseHeight: integer(pb.baseHeight, 'base height'),
-    baseTimestamp: integer(pb.baseTimestamp, 'base timestamp'),
-    firstEpoch: integer(pb.firstEpoch, 'first epoch'),
-    capacity: integer(pb.capacity, 'capacity'),
-    shards: pb.shards.map(shard => ({ peerId: shard.peerId, incarnation: toHex(shard.incarnation), zone: shard.zone })),
-    master: pb.master,
-    settings: {
-      name: settings.name,
-      replication: settings.replication,
-      segmentBytes: integer(settings.segmentBytes, 'segment bytes'),
-      frameBytesMax: settings.frameBytesMax,
-      durability: settings.durability as Durability,
-      ...decodeContent(settings.content),
-      ...settings.erasable ? { erasable: true } : {},
-      writers: settings.writers,
-      readers: settings.readers,
-      admins: settings.admins,
-      retention: settings.retention == null
-        ? undefined
-        : {
-          bytes: integer(settings.retention.bytes, 'retention bytes'),
-          ageMs: integer(settings.retention.ageMs, 'retention age'),
-          segments: integer(settings.retention.segments, 'retention segments')
-        }
-    },
-    firstKept: firstKept == null
-      ? undefined
-      : {
-        number: integer(firstKept.number, 'first kept'),
-        id: hashIdOf(firstKept.id, 'first kept'),
-        height: integer(firstKept.height, 'first kept')
-      }
-  }
+  const descriptor = decoded(() => PbDescriptor.decode(bytes))
   checkDescriptor(descriptor)
   checkSize(bytes, descriptorBytesMax(descriptor.capacity))
 
   return descriptor
-}
-
-/** The default takes no bytes, so that descriptors of streams without records are unchanged. */
-export function encodeContent (content: Content | undefined): string {
-  return content === 'bytes' ? '' : content ?? ''
-}
-
-export function decodeContent (content: string): Pick<Settings, 'content'> {
-  return content === '' ? {} : { content: content as Content }
 }
 
 function checkSize (bytes: Uint8Array, limit: number): void {

@@ -1,50 +1,26 @@
 /** The first descriptor of a stream, whose hash is the stream's id. */
 import { InvalidDescriptorError } from '../base/errors.js'
-import { concat, fromHex, fromText, toHex } from './bytes.js'
-import { decoded, integer } from './decoding.js'
+import { concat, fromText } from './bytes.js'
+import { decoded } from './decoding.js'
 import { decodeDescriptor, encodeDescriptor } from './descriptor.js'
-import { hashToId, idToHash, isPeerId } from './ids.js'
+import { hashToId, isPeerId } from './ids.js'
 import { isNodeName } from './node-name.js'
 import { Genesis as PbGenesis } from './pb/descriptor.pb.js'
 import { PEERS_MAX } from './settings.js'
 import { sha256 } from './sha256.js'
 import type { Descriptor } from './descriptor.js'
 import type { StreamId } from './ids.js'
-import type { Timestamp } from './numbers.js'
-import type { Founding as PbFounding } from './pb/descriptor.pb.js'
+
+export type { Founding } from './pb/descriptor.pb.js'
 
 /** bytes of a genesis' nonce */
 export const NONCE_BYTES = 16
 
 const GENESIS_DOMAIN = fromText('catenary/genesis/1')
 
-/** The permissions in a new cluster before its catalog changes them. */
-export interface Founding {
-  /** peer ids with all permissions */
-  readonly operators: readonly string[]
-  /** true if everyone has all permissions except `operate` */
-  readonly open: boolean
-  /** peer id of a key whose owner may admit nodes @default none */
-  readonly joinKey?: string
-  /** names of the nodes, in the order of the catalog's writers @default node-1, node-2 and so on */
-  readonly names?: readonly string[]
-}
-
-export interface Genesis {
+/** The first descriptor of a stream, whose hash is the stream's id. */
+export interface Genesis extends PbGenesis {
   readonly descriptor: Descriptor
-  readonly descriptorBytes: Uint8Array
-  /** peer id of the client that created the stream */
-  readonly creator: string
-  /** hex; a retry of the same call uses the same nonce */
-  readonly nonce: string
-  readonly createdAt: Timestamp
-  /** only in the genesis of a cluster's catalog; older ones lack it */
-  readonly founding?: Founding
-  /**
-   * the stream that this one continues with the blocks that were recovered, after most shards of its last segment were
-   * lost permanently
-   */
-  readonly ancestor?: StreamId
 }
 
 /** Returns the id of the stream that begins with this genesis, which is also the id of its segment 0. */
@@ -56,42 +32,16 @@ export function streamIdOf (genesisBytes: Uint8Array): StreamId {
 export function encodeGenesis (genesis: Omit<Genesis, 'descriptorBytes'>): Uint8Array {
   checkGenesis(genesis)
 
-  return PbGenesis.encode({
-    descriptor: encodeDescriptor(genesis.descriptor),
-    creator: genesis.creator,
-    nonce: fromHex(genesis.nonce),
-    createdAt: BigInt(genesis.createdAt),
-    founding: genesis.founding == null
-      ? undefined
-      : {
-        operators: [...genesis.founding.operators],
-        open: genesis.founding.open,
-        joinKey: genesis.founding.joinKey ?? '',
-        names: [...genesis.founding.names ?? []]
-      },
-    ancestor: genesis.ancestor == null ? new Uint8Array(0) : idToHash(genesis.ancestor)
-  })
+  return PbGenesis.encode({ ...genesis, descriptorBytes: encodeDescriptor(genesis.descriptor) })
 }
 
 /** @throws {InvalidDescriptorError} */
 export function decodeGenesis (bytes: Uint8Array): Genesis {
   const pb = decoded(() => PbGenesis.decode(bytes))
-  const genesis = {
-    descriptor: decodeDescriptor(pb.descriptor),
-    descriptorBytes: pb.descriptor,
-    creator: pb.creator,
-    nonce: toHex(pb.nonce),
-    createdAt: integer(pb.createdAt, 'created at'),
-    ...(pb.founding == null ? {} : { founding: foundingOf(pb.founding) }),
-    ...(pb.ancestor.length === 0 ? {} : { ancestor: decoded(() => hashToId(pb.ancestor)) })
-  }
+  const genesis = { descriptor: decodeDescriptor(pb.descriptorBytes), ...pb }
   checkGenesis(genesis)
 
   return genesis
-}
-
-function foundingOf ({ operators, open, joinKey, names }: PbFounding): Founding {
-  return { operators, open, ...(joinKey === '' ? {} : { joinKey }), ...(names.length === 0 ? {} : { names }) }
 }
 
 function checkGenesis ({ descriptor, creator, nonce, createdAt, founding }: Omit<Genesis, 'descriptorBytes'>): void {

@@ -3,7 +3,6 @@ import { InvalidDescriptorError } from '../base/errors.js'
 import { decoded } from './decoding.js'
 import { decodeDescriptor } from './descriptor.js'
 import { Seal as PbSeal } from './pb/descriptor.pb.js'
-import { HASH_BYTES } from './sha256.js'
 import type { Descriptor } from './descriptor.js'
 
 export enum SealReason {
@@ -28,11 +27,7 @@ export interface Seal {
 export function encodeSeal (
   seal: { reason: SealReason, successorBytes?: Uint8Array, producersHash?: Uint8Array }
 ): Uint8Array {
-  return PbSeal.encode({
-    reason: seal.reason,
-    successor: seal.successorBytes ?? new Uint8Array(0),
-    producersHash: seal.producersHash ?? new Uint8Array(0)
-  })
+  return PbSeal.encode(seal)
 }
 
 /** @throws {InvalidDescriptorError} */
@@ -41,17 +36,9 @@ export function decodeSeal (bytes: Uint8Array): Seal {
   if (SealReason[pb.reason] == null) {
     throw new InvalidDescriptorError(`unknown reason ${pb.reason} of a seal`)
   }
-  if (pb.producersHash.length !== 0 && pb.producersHash.length !== HASH_BYTES) {
-    throw new InvalidDescriptorError("the producers' hash is not a hash")
-  }
-  if ((pb.reason === SealReason.locked) !== (pb.successor.length === 0)) {
+  if ((pb.reason === SealReason.locked) !== (pb.successorBytes == null)) {
     throw new InvalidDescriptorError('a seal has no successor if, and only if, it locks the stream')
   }
 
-  return {
-    reason: pb.reason,
-    successor: pb.successor.length === 0 ? undefined : decodeDescriptor(pb.successor),
-    successorBytes: pb.successor.length === 0 ? undefined : pb.successor,
-    producersHash: pb.producersHash.length === 0 ? undefined : pb.producersHash
-  }
+  return { ...pb, successor: pb.successorBytes && decodeDescriptor(pb.successorBytes) }
 }

@@ -2,45 +2,20 @@
 import { InvalidDescriptorError } from '../base/errors.js'
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES } from './frame.js'
 import { isPeerId } from './ids.js'
+import { PEERS_MAX, SHARDS_MAX } from './pb/options.pb.js'
+import type { Settings } from './pb/descriptor.pb.js'
+
+export { PEERS_MAX, SHARDS_MAX }
+export type { Retention, Settings } from './pb/descriptor.pb.js'
+export type { Content, Durability } from './pb/field-types.js'
 
 export const SEGMENT_BYTES_MIN = 64 * 1024
 export const SEGMENT_BYTES_MAX = 1024 * 1024 * 1024
 export const SEGMENT_BYTES_DEFAULT = 64 * 1024 * 1024
-/** most shards of a segment */
-export const SHARDS_MAX = 9
 /** most bytes of a stream's name */
 export const STREAM_NAME_BYTES_MAX = 255
 /** name of a cluster's own first stream */
 export const CATALOG_NAME = 'catalog'
-/** most peers in each of writers, readers, admins */
-export const PEERS_MAX = 256
-
-export type Durability = 'sync' | 'interval'
-/** the format of the data of a stream's blocks: arbitrary bytes, or records (`records.ts`) */
-export type Content = 'bytes' | 'records'
-
-export interface Settings {
-  readonly name: string
-  /** how many shards each segment should have */
-  readonly replication: number
-  /** bytes of a segment's data file, header included */
-  readonly segmentBytes: number
-  readonly frameBytesMax: number
-  readonly durability: Durability
-  /** never changes @default 'bytes' */
-  readonly content?: Content
-  /**
-   * whether the data of single blocks may be erased; in streams that groups and pipelines keep their state in, never
-   * @default false
-   */
-  readonly erasable?: boolean
-  /** peer ids, or `*` */
-  readonly writers: readonly string[]
-  readonly readers: readonly string[]
-  readonly admins: readonly string[]
-  /** the minimum to keep; 0 sets no limit */
-  readonly retention?: { readonly bytes: number, readonly ageMs: number, readonly segments: number }
-}
 
 /** describes valid stream names */
 export const STREAM_NAME_WORDS = `1 to ${STREAM_NAME_BYTES_MAX} printable ASCII characters without spaces`

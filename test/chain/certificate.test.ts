@@ -9,11 +9,13 @@ import {
   SHARDS_MAX,
   verifyCertificate
 } from '../../src/chain/index.js'
-import { Receipt as PbReceipt } from '../../src/chain/pb/descriptor.pb.js'
 import { InvalidCertificateError, InvalidTokenError } from '../../src/base/errors.js'
+import { uncheckedMessage } from '../unchecked-message.js'
 import { claim, shards, sign, signer, verifySignature } from './examples.js'
 import type { Receipt, Shard, ShardSignature, VerifySignature } from '../../src/chain/index.js'
+import type { WireFields } from '../unchecked-message.js'
 
+const PbReceipt = uncheckedMessage('chain/pb/descriptor.proto', 'Receipt')
 const [first, second, third] = await Promise.all([0, 1, 2].map(index => sign(signer(index)))) as [
   ShardSignature,
   ShardSignature,
@@ -159,10 +161,10 @@ describe('a receipt', () => {
   })
 
   const signature = { peerId: first.peerId, incarnation: new Uint8Array(16), signature: new Uint8Array(64) }
-  const wrong: [string, Partial<PbReceipt>][] = [
+  const wrong: [string, WireFields][] = [
     ['a hash of another length', { hash: new Uint8Array(31) }],
-    ['no stream', { streamId: new Uint8Array(0) }],
-    ['a segment of another length', { segmentId: new Uint8Array(33) }],
+    ['no stream', { stream: new Uint8Array(0) }],
+    ['a segment of another length', { segment: new Uint8Array(33) }],
     ['an epoch beyond safe integers', { epoch: 1n << 53n }],
     ['an end beyond safe integers', { end: 1n << 63n }],
     ['an invalid peer id', { signatures: [{ ...signature, peerId: 'somebody' }] }],

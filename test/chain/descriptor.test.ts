@@ -21,16 +21,16 @@ import {
   SHARDS_MAX,
   ZONE_BYTES_MAX
 } from '../../src/chain/index.js'
-import {
-  Descriptor as PbDescriptor,
-  Genesis as PbGenesis,
-  Producers as PbProducers,
-  Seal as PbSeal
-} from '../../src/chain/pb/descriptor.pb.js'
 import { InvalidDescriptorError } from '../../src/base/errors.js'
+import { uncheckedMessage } from '../unchecked-message.js'
 import { firstDescriptor, genesis, laterDescriptor, settings, shards, signer, signers } from './examples.js'
 import type { Descriptor, Settings, Shard } from '../../src/chain/index.js'
+import type { WireFields } from '../unchecked-message.js'
 
+const PbDescriptor = uncheckedMessage('chain/pb/descriptor.proto', 'Descriptor')
+const PbGenesis = uncheckedMessage('chain/pb/descriptor.proto', 'Genesis')
+const PbProducers = uncheckedMessage('chain/pb/descriptor.proto', 'Producers')
+const PbSeal = uncheckedMessage('chain/pb/descriptor.proto', 'Seal')
 const [first, second, third] = shards as [Shard, Shard, Shard]
 
 function withSettings (change: Partial<Settings>): Descriptor {
@@ -38,7 +38,7 @@ function withSettings (change: Partial<Settings>): Descriptor {
 }
 
 /** The later descriptor's bytes with fields that no encoder of ours would write. */
-function forged (change: Partial<PbDescriptor>): Uint8Array {
+function forged (change: WireFields): Uint8Array {
   return PbDescriptor.encode({ ...PbDescriptor.decode(encodeDescriptor(laterDescriptor)), ...change })
 }
 
@@ -109,7 +109,7 @@ describe('descriptors', () => {
     })
   }
 
-  const forgeries: [string, Partial<PbDescriptor>, RegExp][] = [
+  const forgeries: [string, WireFields, RegExp][] = [
     ['a number beyond safe integers', { number: 1n << 53n }, /number/],
     ['an id of another length', { predecessor: new Uint8Array(31) }, /predecessor/],
     ['no settings', { settings: undefined }, /settings/],
@@ -118,8 +118,8 @@ describe('descriptors', () => {
     }, /incarnation/],
     ['more shards than are decoded', {
       shards: new Array(SHARDS_MAX + 1).fill({ peerId: first.peerId, incarnation: new Uint8Array(16), zone: '' })
-    }, /not protobuf/],
-    ['a kept segment without id', { firstKept: { number: 0n, id: new Uint8Array(0), height: 0n } }, /first kept/]
+    }, /shards has more than 9 items/],
+    ['a kept segment without id', { firstKept: { number: 0n, id: new Uint8Array(0), height: 0n } }, /FirstKept.id/]
   ]
 
   for (const [name, change, message] of forgeries) {
@@ -185,11 +185,11 @@ describe('a genesis', () => {
     const pb = PbGenesis.decode(encodeGenesis(genesis))
 
     for (const change of [
-      { descriptor: encodeDescriptor(laterDescriptor) },
+      { descriptorBytes: encodeDescriptor(laterDescriptor) },
       { creator: '' },
       { nonce: new Uint8Array(15) },
       { createdAt: 1n << 53n },
-      { descriptor: new Uint8Array(0) }
+      { descriptorBytes: new Uint8Array(0) }
     ]) {
       expect(() => decodeGenesis(PbGenesis.encode({ ...pb, ...change }))).to.throw(InvalidDescriptorError)
     }
@@ -209,13 +209,13 @@ describe('a seal', () => {
   })
 
   it('has a known reason, and a valid hash', () => {
-    const pb = { reason: 1, successor: successorBytes, producersHash: new Uint8Array(0) }
+    const pb = { reason: 1, successorBytes, producersHash: new Uint8Array(0) }
 
     for (const change of [
       { reason: 0 },
       { reason: 7 },
       { producersHash: new Uint8Array(31) },
-      { successor: new Uint8Array(3) }
+      { successorBytes: new Uint8Array(3) }
     ]) {
       expect(() => decodeSeal(PbSeal.encode({ ...pb, ...change }))).to.throw(InvalidDescriptorError)
     }

@@ -66,22 +66,18 @@ export const settings: Settings = {
   durability: 'sync',
   writers: ['*'],
   readers: ['*'],
-  admins: [signer(0).peerId],
-  retention: undefined
+  admins: [signer(0).peerId]
 }
 
 export const firstDescriptor: Descriptor = {
-  streamId: undefined,
   number: 0,
-  predecessor: undefined,
   baseHeight: 0,
   baseTimestamp: 1_700_000_000_000_000,
   firstEpoch: 1,
   capacity: 64 * 1024 * 1024,
   shards,
   master: 0,
-  settings,
-  firstKept: undefined
+  settings
 }
 
 export const genesis: Omit<Genesis, 'descriptorBytes'> = {

@@ -167,9 +167,7 @@ describe('golden bytes', () => {
       .equal(true)
     expect(decodeSeal(golden('seal-locked'))).to.deep.equal({
       reason: SealReason.locked,
-      successor: undefined,
-      successorBytes: undefined,
-      producersHash: undefined
+      successor: undefined
     })
   })
 

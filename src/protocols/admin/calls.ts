@@ -1,7 +1,5 @@
 /** The calls of `admin/1`: create, list, change and lock streams, and query the status of nodes. */
 import {
-  decodeContent,
-  encodeContent,
   fromHex,
   idToHash,
   PEERS_MAX,
@@ -65,7 +63,7 @@ const createStream = defineCall<PbRequest, PbAnswer, CreateStreamRequest, Stream
       segmentBytes: BigInt(settings.segmentBytes),
       frameBytesMax: settings.frameBytesMax,
       durability: settings.durability,
-      content: encodeContent(settings.content),
+      content: settings.content === 'records' ? 'records' : '',
       erasable: settings.erasable === true,
       writers: [...settings.writers],
       readers: [...settings.readers],
@@ -85,7 +83,7 @@ const createStream = defineCall<PbRequest, PbAnswer, CreateStreamRequest, Stream
         ...settings,
         segmentBytes: integerField(segmentBytes, 'segment bytes'),
         durability: durability as Settings['durability'],
-        ...decodeContent(content),
+        ...(content === '' ? {} : { content: content as Settings['content'] }),
         ...(erasable ? { erasable } : {}),
         ...(retention == null ? {} : { retention: decodeRetention(retention) })
       }

@@ -1,0 +1,53 @@
+/**
+ * The types that any `.proto` file can give to a field, with the option `as`. If a type `Name` needs a check or a
+ * conversion, it has a constant `nameField`.
+ */
+import { ProtocolError } from '../../base/errors.js'
+import { fromHex, toHex } from '../bytes.js'
+import { hashToId, idToHash } from '../ids.js'
+import { HASH_BYTES } from '../sha256.js'
+import type { FieldType } from '../../base/protobuf.js'
+import type { SegmentId, StreamId } from '../ids.js'
+
+export type { SegmentId, StreamId } from '../ids.js'
+export type { Epoch, Height, Sequence, Timestamp } from '../numbers.js'
+
+/** A SHA-256 hash, 32 bytes. */
+export type Hash = Uint8Array
+/** 16 bytes as 32 hex digits: a nonce, an incarnation, a session or a producer's id. */
+export type Hex128 = string
+/** When data counts as durable: once it is on disk, or once the operating system has it. */
+export type Durability = 'sync' | 'interval'
+/** The format of the data of a stream's blocks: arbitrary bytes, or records with a key, headers and a value. */
+export type Content = 'bytes' | 'records'
+
+export const hashField: FieldType<Uint8Array, Hash> = {
+  encode: hash => hash,
+  decode: (bytes, name) => checkLength(bytes, HASH_BYTES, name)
+}
+
+export const streamIdField: FieldType<Uint8Array, StreamId> = {
+  encode: idToHash,
+  decode: (bytes, name) => hashToId(checkLength(bytes, HASH_BYTES, name))
+}
+
+export const segmentIdField: FieldType<Uint8Array, SegmentId> = { ...streamIdField, encode: idToHash }
+
+export const hex128Field: FieldType<Uint8Array, Hex128> = {
+  encode: fromHex,
+  decode: (bytes, name) => toHex(checkLength(bytes, 16, name))
+}
+
+/** The default takes no bytes. As with `Durability`, `checkSettings` rejects unknown values. */
+export const contentField: FieldType<string, Content> = {
+  encode: content => content === 'bytes' ? '' : content,
+  decode: content => content as Content
+}
+
+function checkLength (bytes: Uint8Array, length: number, name: string): Uint8Array {
+  if (bytes.length !== length) {
+    throw new ProtocolError(`${name} has ${bytes.length} bytes, not ${length}`)
+  }
+
+  return bytes
+}

@@ -46,38 +46,40 @@ try {
 async function createStream (address, name) {
   const everybody = ['*']
   const wire = await open(address, 'admin')
-  await wire.ask('AdminRequest', {
+  await wire.ask('AdminCall', {
     createStream: {
-      name,
-      replication: 3,
-      segmentBytes: 64 * 1024 * 1024,
-      frameBytesMax: 1024 * 1024,
-      durability: 'sync',
-      writers: everybody,
-      readers: everybody,
-      admins: everybody,
+      settings: {
+        name,
+        replication: 3,
+        segmentBytes: 64 * 1024 * 1024,
+        frameBytesMax: 1024 * 1024,
+        durability: 'sync',
+        writers: everybody,
+        readers: everybody,
+        admins: everybody
+      },
       nonce: randomBytes(16)
     }
   })
-  const { created } = await wire.answer('AdminAnswer')
+  const result = await wire.answer('AdminResult')
 
-  return created.streamId
+  return result.createStream.stream
 }
 
 /** Returns the address of the stream's master. */
 async function masterOf (address, streamId) {
   const wire = await open(address, 'directory')
-  await wire.ask('LookupRequest', { streamId })
-  const { master, peers } = await wire.answer('LookupAnswer')
+  await wire.ask('DirectoryCall', { lookup: { key: { stream: streamId } } })
+  const { lookup } = await wire.answer('DirectoryResult')
 
-  return peers.find(({ peerId }) => peerId === master).addresses[0]
+  return lookup.master.addresses[0]
 }
 
 /** Appends each text in a separate frame. */
 async function append (address, streamId, texts) {
   const wire = await open(address, 'append')
   for (const [index, text] of texts.entries()) {
-    await wire.ask('AppendRequest', { id: index + 1, streamId, ack: QUORUM, frame: frameOf(Buffer.from(text)) })
+    await wire.ask('AppendRequest', { id: index + 1, stream: streamId, ack: QUORUM, frame: frameOf(Buffer.from(text)) })
   }
   for (let acknowledged = 0; acknowledged < texts.length;) {
     // an answer with id 0 only grants credit: the number of further bytes that may be in flight
@@ -90,7 +92,7 @@ async function append (address, streamId, texts) {
 /** Reads all blocks of the stream's first segment, and verifies the chain. */
 async function read (address, streamId) {
   const wire = await open(address, 'read')
-  await wire.ask('ReadRequest', { streamId })
+  await wire.ask('ReadRequest', { stream: streamId })
   const blocks = []
   let prevHash = streamId
   for (;;) {
@@ -177,7 +179,7 @@ async function open (address, protocol) {
     },
     answer: async type => {
       const answer = decode(messages, type, Buffer.from((await wire.read()).subarray()))
-      if (answer.failure.length > 0) {
+      if (answer.failure?.length > 0) {
         const { code, message } = decode(failures, 'Failure', answer.failure)
         throw new Error(`refused with ${code}: ${message}`)
       }
@@ -191,5 +193,10 @@ async function open (address, protocol) {
 }
 
 async function load (path) {
-  return protobuf.load(fileURLToPath(import.meta.resolve(`catenary/src/protocols/${path}`)), new protobuf.Root())
+  const root = new protobuf.Root()
+  // imports are relative to the package's src/, except for protobuf's own files
+  root.resolvePath = (_origin, file) =>
+    fileURLToPath(import.meta.resolve(file.startsWith('google/') ? `protobufjs/${file}` : `catenary/src/${file}`))
+
+  return root.load(`protocols/${path}`)
 }

@@ -18,7 +18,7 @@ const generatorChangedAt = Math.max(
 for (const file of files) {
   if (file.endsWith('.proto')) {
     const output = file.replace(/\.proto$/, '.pb.ts')
-    if (/options\.proto/.test(file + readFileSync(file, 'utf8'))) {
+    if (/options\.proto|message Empty/.test(file + readFileSync(file, 'utf8'))) {
       const code = generateModule(relative(source, file).replaceAll(sep, '/'))
       if (!existsSync(output) || readFileSync(output, 'utf8') !== code) {
         writeFileSync(output, code)

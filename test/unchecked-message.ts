@@ -22,8 +22,8 @@ export function loadProto (path: string): protobuf.Root {
   return root.loadSync(path, { keepCase: true, alternateCommentMode: true })
 }
 
-export function uncheckedMessage (path: string, name: string): UncheckedMessage {
-  const type = loadProto(path).lookupType(name)
+export function uncheckedMessage (proto: string | protobuf.Root, name: string): UncheckedMessage {
+  const type = (typeof proto === 'string' ? loadProto(proto) : proto).lookupType(`.${name}`)
 
   return {
     encode: fields => type.encode(type.fromObject(withoutBigints(fields) as WireFields)).finish(),

@@ -29,7 +29,10 @@ export function generateModule (path) {
     ...schema.messages.flatMap(message => [typeOf(message, scope), codecOf(message, scope)])
   ]
 
-  return [[`// Generated from ${posix.basename(path)} by the build. Don't edit it.`, ...scope.header()], ...declarations]
+  return [
+    [`// Generated from ${posix.basename(path)} by the build. Don't edit it.`, ...scope.header()],
+    ...declarations
+  ]
     .map(lines => `${lines.join('\n')}\n`).join('\n')
 }
 
@@ -129,7 +132,10 @@ function typeOf (message, scope) {
     return [...doc, `export type ${name} = void`]
   }
   if (unwrap) {
-    return [...doc, `export type ${name} = ${valueType(fields[0], scope)}${isOptional(fields[0]) ? ' | undefined' : ''}`]
+    return [
+      ...doc,
+      `export type ${name} = ${valueType(fields[0], scope)}${isOptional(fields[0]) ? ' | undefined' : ''}`
+    ]
   }
 
   const property = field => `readonly ${field.name}${isOptional(field) ? '?' : ''}: ${valueType(field, scope)}`
@@ -208,7 +214,9 @@ function writeValue (field, value, scope) {
     return [`${scope.message(field)}.write(${tag}.fork(), ${value})`, 'w.ldelim()']
   }
 
-  return [field.type === 'uint64' ? `pb.writeUint64(${tag}, ${value}, '${field.label}')` : `${tag}.${field.type}(${value})`]
+  return [
+    field.type === 'uint64' ? `pb.writeUint64(${tag}, ${value}, '${field.label}')` : `${tag}.${field.type}(${value})`
+  ]
 }
 
 function toWire (field, value, scope) {
@@ -250,7 +258,9 @@ function declareLocal (field, scope) {
     return `let $${field.name}: [${wireTypeOf(field, scope)}] | undefined`
   }
 
-  return `let $${field.name}: ${wireTypeOf(field, scope)}${field.optional ? ' | undefined' : ` = ${SCALARS[field.type].empty}`}`
+  return `let $${field.name}: ${wireTypeOf(field, scope)}${
+    field.optional ? ' | undefined' : ` = ${SCALARS[field.type].empty}`
+  }`
 }
 
 function readField (field, messageName, scope) {

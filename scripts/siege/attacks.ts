@@ -19,11 +19,12 @@ import { NotMasterError } from '../../src/base/errors.js'
 import { heightsOf } from '../../src/groups/heights.js'
 import { CREDIT_MAX } from '../../src/groups/step.js'
 import { dialAppend } from '../../src/protocols/append/dialer.js'
-import { SUBSCRIBE, GROUP, SETTLED_MAX } from '../../src/protocols/group/calls.js'
+import { SUBSCRIBE, GROUP } from '../../src/protocols/group/calls.js'
 import { READ } from '../../src/protocols/read/calls.js'
 import { dialCalls } from '../../src/protocols/wire/calls.js'
 import { Libp2pNetwork } from '../../src/protocols/wire/network.js'
 import { callStreaming } from '../../src/protocols/wire/streaming-rpc.js'
+import { SETTLED_MAX } from '../../src/chain/pb/options.pb.js'
 import { startLibp2p } from '../../test/protocols/world.js'
 import type { Socket } from 'node:net'
 import type { Connection, Libp2p } from '@libp2p/interface'
@@ -317,7 +318,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
         }, soon())
       }),
       async (node: PeerAddresses) => {
-        await controlGroup(node, { stream: scene.readGroup, given: 'copied', heights: [0] }, soon())
+        await controlGroup(node, { stream: scene.readGroup, deadLetters: { given: 'copied', heights: [0] } }, soon())
       }
     ]
     let next = 0

@@ -61,7 +61,7 @@ export interface ShardPeers extends RoomPeers {
   open(peer: string, request: OpenRequest, signal: AbortSignal): Promise<void>
   copy(peer: string, segment: SegmentId, from: Height, signal: AbortSignal): AsyncIterable<CopyEvent>
   /** returns a stream's seals from a number on, in order, as many as the peer has and sends in one answer */
-  seals(peer: string, request: SealsRequest, signal: AbortSignal): Promise<CertifiedSeal[]>
+  seals(peer: string, request: SealsRequest, signal: AbortSignal): Promise<readonly CertifiedSeal[]>
   /** Asks a peer what it knows of a stream. @throws {StreamNotFoundError} if that is nothing */
   lookup(peer: string, request: LookupRequest, signal: AbortSignal): Promise<LookupAnswer>
 }

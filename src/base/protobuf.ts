@@ -97,7 +97,11 @@ export function readEnd (input: Reader, outerEnd: number, name: string): number 
 }
 
 /** Skips a field that a later version may have added. A known field must have its declared wire type. */
-export function skipField (input: Reader, tag: number, { name, fields }: Pick<Message<never>, 'name' | 'fields'>): void {
+export function skipField (
+  input: Reader,
+  tag: number,
+  { name, fields }: Pick<Message<never>, 'name' | 'fields'>
+): void {
   const known = fields[tag >>> 3]
   if (known != null) {
     throw new ProtocolError(`${name}.${known} has the wrong wire type, ${tag & 7}`)

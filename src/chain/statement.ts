@@ -8,12 +8,11 @@ import { concat, fromHex, fromText, toHex } from './bytes.js'
 import { decoded, hashIdOf, integer } from './decoding.js'
 import { idToHash } from './ids.js'
 import { SignedStatement as PbSigned, Statement as PbStatement } from './pb/catalog.pb.js'
+import { STATED_MAX } from './pb/options.pb.js'
 import type { Signer, VerifySignature } from './certificate.js'
 import type { SegmentId, StreamId } from './ids.js'
 import type { Height } from './numbers.js'
 
-/** most segments in one statement */
-export const STATED_MAX = 1024
 const DOMAIN = fromText('catenary/statement/1')
 
 /**

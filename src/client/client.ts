@@ -19,7 +19,6 @@ import {
   StreamNotFoundError
 } from '../base/errors.js'
 import { shown } from '../base/options.js'
-import { LISTED_MAX } from '../protocols/admin/status-codec.js'
 import { ClusterAccess } from './admin/access.js'
 import { CatalogClient } from './admin/catalog-client.js'
 import { Cluster } from './admin/cluster.js'
@@ -37,6 +36,7 @@ import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
 import { Reader } from './read/reader.js'
 import { Sessions } from './write/sessions.js'
 import { Stream } from './stream.js'
+import { LISTED_MAX } from '../chain/pb/options.pb.js'
 import type { SegmentId, Settings, StreamId } from '../chain/index.js'
 import type { ListPage, RemovedStream, StreamSummary } from '../protocols/admin/service.js'
 import type { LookupAnswer, LookupKey, NamedStream, PeerAddresses } from '../protocols/directory/service.js'
@@ -273,7 +273,7 @@ export class Client {
   async #list<T extends StreamSummary> (
     what: string,
     signal: AbortSignal | undefined,
-    page: (peer: PeerAddresses, page: ListPage, signal: AbortSignal) => Promise<T[]>
+    page: (peer: PeerAddresses, page: ListPage, signal: AbortSignal) => Promise<readonly T[]>
   ): Promise<T[]> {
     return this.#context.calls.run(
       signal,
@@ -510,7 +510,7 @@ export class Client {
  * progress.
  */
 async function allPages<T extends { readonly stream: StreamId }> (
-  pageAfter: (after: StreamId | undefined) => Promise<T[]>
+  pageAfter: (after: StreamId | undefined) => Promise<readonly T[]>
 ): Promise<T[]> {
   const all: T[] = []
   while (true) {

@@ -2,11 +2,12 @@
  * What happens to blocks that a member returns, or that fail: they are redelivered after a delay, become dead letters,
  * or suspend the group if all blocks fail.
  */
-import { DEAD_LETTER_REASON_LENGTH_MAX, DEAD_LETTERS_MAX, FAILED_IN_ROW_MAX } from './group-state.js'
+import { FAILED_IN_ROW_MAX } from './group-state.js'
 import { joined, runsOf } from './heights.js'
 import { NO_KEY } from './key-index.js'
 import { partOf } from './span-list.js'
 import { blocksWhere, groupedBy, put } from './work.js'
+import { DEAD_LETTERS_MAX, DEAD_LETTER_REASON_LENGTH_MAX } from '../chain/pb/options.pb.js'
 import type { Height } from '../chain/index.js'
 import type { GroupState } from './group-state.js'
 import type { Span } from './span-list.js'

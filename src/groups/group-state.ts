@@ -39,15 +39,11 @@ export const SPANS_MAX = 131_072
 /** most keys whose later blocks are deferred */
 const DEFERRED_MAX = 16_384
 
-/** Maximum number of dead letters in a group. A group with more pauses, so that none is forgotten. */
-export const DEAD_LETTERS_MAX = 500
 /**
  * after so many different blocks have failed in a row without an acknowledgement, the blocks aren't considered the
  * cause
  */
 export const FAILED_IN_ROW_MAX = 5
-/** the reason is truncated to this length */
-export const DEAD_LETTER_REASON_LENGTH_MAX = 200
 
 /** The free blocks below a height, which no member can have: each is delayed, or follows a delayed one of its key. */
 export interface StuckBlocks {

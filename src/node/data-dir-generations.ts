@@ -7,7 +7,7 @@
  */
 import PQueue from 'p-queue'
 import { StaleDirectoryError } from '../base/errors.js'
-import { GENERATIONS_MAX } from '../protocols/replicate/codec.js'
+import { GENERATIONS_MAX } from '../chain/pb/options.pb.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Hello, Generation, Generations } from '../protocols/replicate/service.js'

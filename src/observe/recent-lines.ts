@@ -1,8 +1,7 @@
 import { onOneLine } from '../base/visible.js'
+import { LINES_MAX } from '../chain/pb/options.pb.js'
 import type { LogLine } from './log-lines.js'
 
-/** number of lines that are kept, and characters of each */
-const LINES_MAX = 1_000
 const LINE_LENGTH_MAX = 512
 
 export interface RecentLine {

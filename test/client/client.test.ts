@@ -15,7 +15,6 @@ import {
   StreamUnavailableError,
   TailMismatchError
 } from '../../src/base/errors.js'
-import { LISTED_MAX } from '../../src/protocols/admin/status-codec.js'
 import {
   encodeProof,
   groupStreamName,
@@ -25,6 +24,7 @@ import {
   verifyProof,
   verifyProofFile
 } from '../../src/chain/index.js'
+import { LISTED_MAX } from '../../src/chain/pb/options.pb.js'
 import { verifySignature } from '../chain/examples.js'
 import { ManualClock } from '../manual-clock.js'
 import { patientClock } from '../patient-clock.js'

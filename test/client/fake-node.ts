@@ -23,8 +23,8 @@ import { runOf } from '../chain/signed-stream.js'
 import { patientClock } from '../patient-clock.js'
 import { fakePeerId, fakeSigner } from './fake-keys.js'
 import { FakeLog } from './fake-log.js'
-import { LISTED_MAX } from '../../src/protocols/admin/status-codec.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
+import { LISTED_MAX } from '../../src/chain/pb/options.pb.js'
 import type {
   Anchor,
   CatalogCommand,

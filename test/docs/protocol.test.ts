@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -15,30 +16,27 @@ import { RESERVE } from '../../src/protocols/reserve/calls.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const PAGE = readFileSync(join(ROOT, 'docs/protocol.md'), 'utf8')
+const REFERENCE = readFileSync(join(ROOT, 'docs/api/messages.md'), 'utf8')
 
-/** The part of the page under a heading. */
-function section (heading: string): string {
-  const start = PAGE.indexOf(`#### ${heading}\n`)
-  expect(start, `a section for ${heading}`).to.not.equal(-1)
+describe('docs/protocol.md and its reference', () => {
+  it('is generated from the .proto files as they are', () => {
+    expect(execFileSync(process.execPath, [join(ROOT, 'scripts/protobuf/reference.js'), '--check'])).to.have.length(0)
+  })
 
-  return PAGE.slice(start, PAGE.indexOf('\n##', start + 5))
-}
-
-describe('docs/protocol.md', () => {
   it('has every field of every message', () => {
     const folder = join(ROOT, 'src/protocols')
     const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.proto'))
-    expect(files).to.have.length(12)
+    expect(files).to.have.length(13)
 
     for (const file of files) {
       const proto = readFileSync(join(folder, file), 'utf8')
       for (const [, name, body] of proto.matchAll(/message (\w+) \{([^}]*)\}/g)) {
         // a name may stand in several protocols: then in one of its sections
-        const sections = [...PAGE.matchAll(new RegExp(`#### ${name}\\n`, 'g'))].map(({ index }) =>
-          PAGE.slice(index, PAGE.indexOf('\n##', index + 5))
+        const sections = [...REFERENCE.matchAll(new RegExp(`### ${name}\\n`, 'g'))].map(({ index }) =>
+          REFERENCE.slice(index).split('\n##', 1)[0]!
         )
         expect(sections, name).to.not.have.length(0)
-        for (const [, field, number] of body!.matchAll(/(\w+) = (\d+);/g)) {
+        for (const [, field, number] of body!.matchAll(/(\w+) = (\d+)[; ]/g)) {
           expect(
             sections.some(text => text.includes(`| ${number} | \`${field}\` |`)),
             `${file}: ${name}.${field} = ${number}`
@@ -69,14 +67,14 @@ describe('docs/protocol.md', () => {
   })
 
   it('has a row of every call, with the right that it needs, and of no other', () => {
-    const rows = [...section('Calls').matchAll(/^\| `(\w+)` \| `(\S+)` \| ([^|]+) \|/gm)].map((
+    const rows = [...REFERENCE.matchAll(/^\| `(\w+)` \| `(\S+)` \| ([^|]+) \|/gm)].map((
       [, call, protocol, right]
     ) => `${call} ${protocol} ${right}`)
     const calls = [ADMIN, DIRECTORY, OPEN, RESERVE, GROUP, BOOTSTRAP, OBSERVE].flatMap(({ protocol, calls }) =>
       Object.entries(calls).map(([name, { right }]) => `${name} ${protocol} ${right}`)
     )
 
-    expect(rows).to.deep.equal([
+    expect(rows).to.have.members([
       ...calls,
       `read ${READ.protocol} ${READ.right}`,
       `hashes ${HASHES.protocol} ${HASHES.right}`,

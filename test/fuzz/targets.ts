@@ -61,6 +61,7 @@ import { firstTail, makeNode, record } from '../directory/world.js'
 import { SignedStream } from '../chain/signed-stream.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { LIBRDKAFKA_BATCHES } from '../kafka/librdkafka-batches.js'
+import { MESSAGES } from '../protocols/message-samples.js'
 import { someId } from '../protocols/world.js'
 import { MapValues } from './map-values.js'
 import type { Target } from './fuzz.js'
@@ -103,7 +104,7 @@ function ofCalls (): Target[] {
         {
           name: `questions of ${protocol}/1`,
           samples: hex(examples.map(([, { request }]) => request)),
-          read: (bytes: Buffer) => decodeQuestion(table, bytes)
+          read: (bytes: Buffer) => decodeQuestion(table as typeof ADMIN, bytes)
         },
         ...examples.filter(([, { answer }]) => answer != null).map(([call, { answer }]): Target => ({
           name: `answers to ${call}`,
@@ -296,6 +297,11 @@ export const TARGETS: readonly Target[] = [
   },
   { name: 'states of the catalog', samples: samplesOf('catalog-state'), read: decodeState },
   ...ofCalls(),
+  ...MESSAGES.filter(({ codec }) => /(Call|Result|Message)$/.test(codec.name)).map(({ codec, samples, encode }) => ({
+    name: `any ${codec.name}`,
+    samples: samples.map(encode),
+    read: codec.decode
+  })),
   {
     name: 'requests of append/1',
     samples: [Buffer.concat(encodeAppendRequest(7, unplaced))],

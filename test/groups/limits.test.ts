@@ -1,10 +1,11 @@
 import { expect } from 'chai'
 import { decodeGroupBlock, encodeGroupBlock } from '../../src/groups/codec.js'
-import { GroupState, DEAD_LETTERS_MAX, SPANS_MAX } from '../../src/groups/group-state.js'
+import { GroupState, SPANS_MAX } from '../../src/groups/group-state.js'
 import { whyFull } from '../../src/groups/hand-out.js'
 import { countOf, heightsOf, runsOf } from '../../src/groups/heights.js'
 import { step, neededKeys, needsSource, CREDIT_MAX } from '../../src/groups/step.js'
 import { snapshotOf } from '../../src/groups/snapshot.js'
+import { DEAD_LETTERS_MAX } from '../../src/chain/pb/options.pb.js'
 import type { Run } from '../../src/groups/heights.js'
 import type { GroupCommand, GroupEvent, GroupOrder, GroupReady } from '../../src/groups/types.js'
 

@@ -92,7 +92,7 @@ describe('append/1', () => {
     expect(err).to.be.instanceOf(ClosedError)
     expect(err.cause).to.be.instanceOf(ProtocolError).with.property(
       'message',
-      'ackTimeoutMs is 4294967295, not a number of milliseconds from 0 to 2147483647'
+      'AppendRequest.ackTimeoutMs is 4294967295, not a number of milliseconds from 0 to 2147483647'
     )
     expect(held.calls.length).to.equal(0)
   })

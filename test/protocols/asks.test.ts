@@ -11,9 +11,7 @@ import {
   StreamNotFoundError
 } from '../../src/base/errors.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
-import { LISTED_MAX } from '../../src/protocols/admin/status-codec.js'
-import { DIRECTORY, LOOKUP_SEGMENTS_MAX } from '../../src/protocols/directory/calls.js'
-import { LookupAnswer as PbLookupAnswer } from '../../src/protocols/directory/directory.pb.js'
+import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { OPEN } from '../../src/protocols/open/calls.js'
 import { decodeOpenProof, encodeOpenProof } from '../../src/protocols/open/codec.js'
 import { RESERVE } from '../../src/protocols/reserve/calls.js'
@@ -26,7 +24,9 @@ import {
   serveCalls
 } from '../../src/protocols/wire/calls.js'
 import { IdleStreamPool } from '../../src/protocols/wire/idle-stream-pool.js'
+import { LISTED_MAX, LOOKUP_SEGMENTS_MAX } from '../../src/chain/pb/options.pb.js'
 import { giveUpSignal } from '../patience.js'
+import { uncheckedMessage } from '../unchecked-message.js'
 import { allowAll, MiB, rejection, someId, somePeer, until, World } from './world.js'
 import type { Certificate, Settings } from '../../src/chain/index.js'
 import type { AdminService } from '../../src/protocols/admin/calls.js'
@@ -241,7 +241,7 @@ describe('unary calls', () => {
         await rejection(
           dialCalls(peer.network, DIRECTORY).lookup(node.where, { key: { name: '' }, limit: 1 }, giveUpSignal())
         )
-      ).to.be.instanceOf(ProtocolError).with.property('message', 'A lookup of nothing')
+      ).to.be.instanceOf(ProtocolError).with.property('message', 'LookupKey.name is empty')
       await until(() => node.errors.length === 1)
       expect(node.errors[0]).to.be.instanceOf(ProtocolError)
     })
@@ -294,9 +294,12 @@ describe('unary calls', () => {
       expect(arrived.peers[1]!.addresses.length).to.equal(16)
       expect(arrived.master).to.deep.equal(answer.master)
 
-      const over = PbLookupAnswer.encode({
-        ...PbLookupAnswer.decode(encodeReply(DIRECTORY, 'lookup', answer)),
-        peers: Array.from({ length: 257 }, () => ({ peerId: 'p', addresses: [] }))
+      const result = uncheckedMessage('protocols/directory/directory.proto', 'DirectoryResult')
+      const over = result.encode({
+        lookup: {
+          ...result.decode(encodeReply(DIRECTORY, 'lookup', answer)).lookup as object,
+          peers: Array.from({ length: 257 }, () => ({ peerId: 'p', addresses: [] }))
+        }
       })
       expect(() => decodeReply(DIRECTORY, 'lookup', over, 'p1')).to.throw(ProtocolError)
       expect(
@@ -611,9 +614,9 @@ describe('unary calls', () => {
       expect(() =>
         decodeQuestion(
           OPEN,
-          encodeQuestion(OPEN, 'open', { segment: someId(2), openProof }).subarray(0, 34)
+          uncheckedMessage('protocols/open/open.proto', 'OpenCall').encode({ open: { segment: Buffer.alloc(32) } })
         )
-      ).to.throw(ProtocolError, 'no proof')
+      ).to.throw(ProtocolError, 'openProof is missing')
     })
 
     it('has the same bytes as before', () => {
@@ -623,7 +626,7 @@ describe('unary calls', () => {
           'hex'
         )
       )
-        .to.equal('0a20' + '02'.repeat(32) + '1209' + '0a07' + Buffer.from('genesis').toString('hex'))
+        .to.equal('0a2d' + '0a20' + '02'.repeat(32) + '1209' + '0a07' + Buffer.from('genesis').toString('hex'))
     })
   })
 

@@ -1,4 +1,4 @@
-/** A question and an answer of every call, to hold their bytes to what they have always been. */
+/** Requests and responses of calls, whose bytes must not change. */
 import { someId, somePeer } from './world.js'
 import type { Certificate, Settings } from '../../src/chain/index.js'
 import type { NodeStatus } from '../../src/protocols/admin/service.js'

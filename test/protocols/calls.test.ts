@@ -52,7 +52,7 @@ function plain (value: unknown): unknown {
 
 describe('calls', () => {
   for (const [protocol, table] of Object.entries(TABLES)) {
-    for (const name of Object.keys(table.calls) as Array<keyof typeof RESERVE.calls>) {
+    for (const name of Object.keys(CALL_EXAMPLES[protocol]!) as Array<keyof typeof RESERVE.calls>) {
       it(`${protocol}/1 has the same bytes as before for ${name}, and decodes them`, () => {
         const { request, answer } = CALL_EXAMPLES[protocol]![name]!
         const golden = GOLDEN[protocol]![name]!
@@ -66,8 +66,10 @@ describe('calls', () => {
       })
     }
 
-    it(`${protocol}/1 has sample bytes for each of its calls, and for no other`, () => {
-      expect(Object.keys(GOLDEN[protocol]!).sort()).to.deep.equal(Object.keys(table.calls).sort())
+    // `messages.test.ts` tests the calls that have no example.
+    it(`${protocol}/1 has sample bytes for each of its examples, and for no other call`, () => {
+      expect(Object.keys(GOLDEN[protocol]!)).to.have.members(Object.keys(CALL_EXAMPLES[protocol]!))
+      expect(Object.keys(table.calls)).to.include.members(Object.keys(GOLDEN[protocol]!))
     })
   }
 

@@ -3,6 +3,7 @@ import * as errors from '../../src/base/errors.js'
 import { CatenaryError } from '../../src/base/errors.js'
 import { decodeError, encodeError, encodeFailed, throwIfFailed } from '../../src/protocols/wire/errors.js'
 import { Failed, Failure } from '../../src/protocols/wire/failure.pb.js'
+import { uncheckedMessage } from '../unchecked-message.js'
 import { someId } from './world.js'
 
 const stream = someId(1)
@@ -160,7 +161,7 @@ describe('error conditions on the wire', () => {
 
   it('reject malformed bytes with a ProtocolError', () => {
     const garbage = Uint8Array.of(0x0a, 0xff, 0xff)
-    const many = Failure.encode({
+    const many = uncheckedMessage('protocols/wire/failure.proto', 'Failure').encode({
       code: 3,
       message: '',
       fields: Array.from({ length: 1000 }, () => ({ name: 'addresses', value: 'x' }))

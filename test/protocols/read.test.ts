@@ -361,7 +361,7 @@ describe('read/1', () => {
     const { read } = await serve(new MemoryLog())
     for (const waitMs of [2 ** 31, 2 ** 53 - 1]) {
       expect(await rejection(all(read({ waitMs })))).to.be.instanceOf(ProtocolError)
-        .with.property('message', `waitMs is ${waitMs}, not a number of milliseconds from 0 to 2147483647`)
+        .with.property('message', `ReadRequest.waitMs is ${waitMs}, not a number of milliseconds from 0 to 2147483647`)
     }
   })
 

@@ -236,11 +236,11 @@ describe('replicate/1', () => {
         'proof.end',
         3
       )
-      expect(got[3]).to.deep.include({ conflict: undefined, proof: undefined })
+      expect(got[3]).to.not.have.any.keys('conflict', 'proof')
       expect(got.slice(4, 8)).to.deep.equal([
         messages[4],
         messages[5],
-        { ...messages[6], doubt: undefined },
+        messages[6],
         messages[7]
       ])
       frames.push(frame(2), frame(3, 5000))

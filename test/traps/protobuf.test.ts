@@ -3,9 +3,8 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { reader, writer } from 'protons-runtime'
-import { CopyRequest } from '../../src/protocols/copy/copy.pb.js'
-
-const NOTHING = new Uint8Array(0)
+import { InvalidArgumentError } from '../../src/base/errors.js'
+import { CopyCredit } from '../../src/protocols/copy/copy.pb.js'
 
 describe('protobuf', () => {
   it('is written wrong by the runtime where a bigint needs all of 32 bits', () => {
@@ -14,34 +13,34 @@ describe('protobuf', () => {
     })).to.not.equal(2n ** 31n)
   })
 
-  it('is written right by what the generated code does, whatever the value', () => {
-    for (const value of [
-      0n,
-      1n,
-      127n,
-      128n,
-      2n ** 31n - 1n,
-      2n ** 31n,
-      2n ** 32n - 1n,
-      2n ** 32n,
-      2n ** 32n + 2n ** 31n,
-      2n ** 53n,
-      2n ** 64n - 1n
-    ]) {
-      expect(CopyRequest.decode(CopyRequest.encode({ segmentId: NOTHING, from: value })).from).to.equal(value)
+  it('is written without an error by the runtime where a number is negative or no integer', () => {
+    for (const value of [-1, 1.5, Number.NaN]) {
+      expect(() => writer().uint64Number(value).finish()).to.not.throw()
+      expect(() => CopyCredit.encode(value)).to.throw(InvalidArgumentError, 'CopyCredit.bytes')
     }
-    fc.assert(
-      fc.property(
-        fc.bigInt(0n, 2n ** 64n - 1n),
-        from => CopyRequest.decode(CopyRequest.encode({ segmentId: NOTHING, from })).from === from
-      )
-    )
+  })
+
+  it('is read wrong by the runtime where a number is padded with zeros', () => {
+    const padded = Uint8Array.of(0x87, 0x80, 0x00)
+    const input = reader(padded)
+
+    expect([input.uint64Number(), input.pos]).to.deep.equal([7, 1])
+    expect(CopyCredit.decode(Uint8Array.of(0x08, ...padded))).to.equal(7)
+  })
+
+  it('is written right by the generated code, whatever the value', () => {
+    const isKept = (value: number): boolean => CopyCredit.decode(CopyCredit.encode(value)) === value
+    for (const value of [0, 1, 127, 128, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1, 2 ** 32, 2 ** 32 + 2 ** 31, 2 ** 53 - 1]) {
+      expect(isKept(value), String(value)).to.equal(true)
+    }
+    fc.assert(fc.property(fc.maxSafeNat(), isKept))
+    expect(() => CopyCredit.encode(2 ** 53)).to.throw(InvalidArgumentError)
 
     for (
       const file of readdirSync('src', { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.pb.ts'))
     ) {
       for (const line of readFileSync(join('src', file), 'utf8').split('\n')) {
-        expect(line, file).to.not.match(/\bw\.(int64|sint64)\(/)
+        expect(line, file).to.not.match(/\.(int64|sint64)\(/)
         expect(/\bw\.uint64\(/.test(line), `${file}: ${line}`).to.equal(line.includes(' < 0x100000000n ? '))
       }
     }

@@ -4,9 +4,9 @@
  * that they have it, based on a members list at least as new as this node's. All nodes with the same list compute the
  * same holders, so no two nodes can each rely on the other's copy and delete their own.
  */
-import { STATED_MAX } from '../../chain/index.js'
 import { holdersOf, activeMembers } from '../../placement/holders.js'
 import { Job } from '../runtime/job.js'
+import { STATED_MAX } from '../../chain/pb/options.pb.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { SegmentId, Statement } from '../../chain/index.js'

@@ -14,6 +14,7 @@ import {
 } from '../../chain/index.js'
 import { InvalidCertificateError, StorageError } from '../../base/errors.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
+import { FORKS_MAX } from '../../chain/pb/options.pb.js'
 import type { Clock } from '../../base/clock.js'
 import type { Certificate, Height, SegmentId, StreamId, Timestamp, VerifySignature } from '../../chain/index.js'
 import type { OpenProof } from '../../protocols/open/service.js'
@@ -21,8 +22,6 @@ import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-s
 import type { Logger } from '../../base/log.js'
 import type { CertificateVerifier } from '../ports.js'
 
-/** maximum number of saved forks: a single one already requires an operator */
-export const FORKS_MAX = 64
 const VALUE_NAME = 'forks'
 
 /** Two certified blocks that exclude each other. */

@@ -8,7 +8,7 @@ import { abortSignal, custom, group, listOf, oneOf, Options, whole } from '../..
 import type { GrantedRight } from '../../access/rules.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height, PassedOn, Timestamp } from '../../chain/index.js'
-import type { AccessEntry, AskAccess } from '../../protocols/admin/service.js'
+import type { AccessEntry } from '../../protocols/admin/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { CatalogClient } from './catalog-client.js'
 
@@ -75,7 +75,11 @@ export interface CredentialOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export interface AccessListOptions extends AskAccess {
+export interface AccessListOptions {
+  /** lists the rules that apply to this peer @default those of everyone */
+  readonly peer?: string | undefined
+  /** a stream's name, or a prefix that ends in `*` @default all */
+  readonly pattern?: string | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -224,7 +228,7 @@ export class ClusterAccess {
       async signal =>
         await router.call(
           { anyNodeTo: 'list the permissions' },
-          async (peer, signal) => await connector.askAccess(peer, asked, signal),
+          async (peer, signal) => [...await connector.askAccess(peer, asked, signal)],
           { signal }
         )
     )

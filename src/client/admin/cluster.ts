@@ -1,8 +1,9 @@
 /** Operations on the cluster's nodes, for operators: membership, tickets, and removal without data loss. */
 import { InvalidArgumentError, NodeLossError, NodeNeededError, NodeNotFoundError } from '../../base/errors.js'
-import { isPeerId, majority, NONCE_BYTES, readStatement, STATED_MAX } from '../../chain/index.js'
+import { isPeerId, majority, NONCE_BYTES, readStatement } from '../../chain/index.js'
 import { makeTicket, readTicket, SEED_BYTES } from './ticket.js'
 import { CLUSTER_OPTIONS } from '../options.js'
+import { STATED_MAX } from '../../chain/pb/options.pb.js'
 import type { SegmentId, Statement, StreamId, Timestamp } from '../../chain/index.js'
 import type { HeldSegment, NodeSeen, NodeStatus, StopObstacle, TicketSeen } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'

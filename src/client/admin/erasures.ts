@@ -296,7 +296,7 @@ export class StreamErasures {
     return lists.length === 0 ? await this.list({ signal }) : lists.flat()
   }
 
-  async #page (after: Height, signal: AbortSignal | undefined): Promise<Erasure[]> {
+  async #page (after: Height, signal: AbortSignal | undefined): Promise<readonly Erasure[]> {
     const { calls, connector, router, stream } = this.#context
 
     return await calls.run(signal, async signal =>

@@ -234,7 +234,11 @@ export class GroupMembership {
         ),
       settle: async (heights, signal) => {
         await context.router.call({ master: group }, async (master, signal) => {
-          await context.connector.controlGroup(master, { stream: group, given: 'copied', heights }, signal)
+          await context.connector.controlGroup(
+            master,
+            { stream: group, deadLetters: { given: 'copied', heights } },
+            signal
+          )
         }, { signal })
       }
     }, signal)

@@ -2,7 +2,6 @@ import { withDeadline } from '../../base/deadline.js'
 import { DeadlineError, GroupDiffersError } from '../../base/errors.js'
 import { callback, listOf, text, whole } from '../../base/options.js'
 import { groupStreamName, idToHash } from '../../chain/index.js'
-import { DEAD_LETTERS_MAX } from '../../groups/group-state.js'
 import { CALL_OPTIONS } from '../options.js'
 import { place } from '../validators.js'
 import {
@@ -17,6 +16,7 @@ import {
 } from './group-options.js'
 import { isOpen, settleAfter, settleBatch, warnOnce } from './call-handler.js'
 import { GroupMembership } from './group-membership.js'
+import { DEAD_LETTERS_MAX } from '../../chain/pb/options.pb.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height } from '../../chain/index.js'
 import type { LookupAnswer } from '../../protocols/directory/service.js'
@@ -276,7 +276,10 @@ export class Group {
 
   /** Redelivers dead letters: these, or all. @throws {InvalidArgumentError} naming a block that isn't a dead letter */
   async retry (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
-    await this.#control({ given: 'retry', heights: heightList.check(heights, 'retry: heights') }, options)
+    await this.#control(
+      { deadLetters: { given: 'retry', heights: heightList.check(heights, 'retry: heights') } },
+      options
+    )
   }
 
   /**
@@ -285,7 +288,10 @@ export class Group {
    * @throws {InvalidArgumentError} naming one that is done, or has not come in yet
    */
   async skip (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
-    await this.#control({ given: 'skip', heights: heightList.check(heights, 'skip: heights') }, options)
+    await this.#control(
+      { deadLetters: { given: 'skip', heights: heightList.check(heights, 'skip: heights') } },
+      options
+    )
   }
 
   /** Permanently deletes the group. Its members get a {@link StreamRemovedError}. A new group may use the name. */
@@ -318,7 +324,7 @@ export class Group {
   }
 
   async resume (options: CallOptions = {}): Promise<void> {
-    await this.#control({ resume: true }, options)
+    await this.#control({ resume: undefined }, options)
   }
 
   /**

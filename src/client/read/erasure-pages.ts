@@ -3,7 +3,7 @@ import { TimeLimit } from '../../base/deadline.js'
 import { ClosedError, ProtocolError } from '../../base/errors.js'
 import { majority } from '../../chain/index.js'
 import { joined } from '../../groups/heights.js'
-import { ERASURES_MAX } from '../../protocols/admin/status-codec.js'
+import { ERASURES_MAX } from '../../protocols/admin/service.js'
 import type { Height, HeightRange } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { ReaderContext } from './read-plan.js'
@@ -40,7 +40,7 @@ export function rangesOfErasures (erasures: readonly Erasure[]): HeightRange[] {
  * @param pageAfter - returns the erasures that follow a height of the catalog
  * @throws {ProtocolError} if there are more than a catalog can have
  */
-export async function allErasures (pageAfter: (height: Height) => Promise<Erasure[]>): Promise<Erasure[]> {
+export async function allErasures (pageAfter: (height: Height) => Promise<readonly Erasure[]>): Promise<Erasure[]> {
   const all: Erasure[] = []
   for (let page = await pageAfter(0); page.length > 0; page = await pageAfter(all.at(-1)!.height)) {
     if (all.push(...page) > ERASURES_MAX) {

@@ -1,8 +1,8 @@
 /** The options of calls that write. */
 import { abortSignal, callback, flag, milliseconds, Options, text, whole } from '../../base/options.js'
 import { InvalidArgumentError } from '../../base/errors.js'
-import { PRODUCER_NAME_MAX } from '../../protocols/append/service.js'
 import { ack, expectedTail } from '../validators.js'
+import { PRODUCER_NAME_MAX } from '../../chain/pb/options.pb.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Sequence } from '../../chain/index.js'
 import type { Ack } from '../../replication/types.js'

@@ -14,7 +14,7 @@ import { HASH_BYTES, hashToId, idToHash, isInternalStreamName, toSafeInteger } f
 import { ErasuresPart as PbErasuresPart } from '../../chain/pb/catalog.pb.js'
 import { countOf, joined } from '../../groups/heights.js'
 import { decodeRuns, encodeRuns } from '../../groups/run-codec.js'
-import { ERASURES_MAX } from '../../protocols/admin/status-codec.js'
+import { ERASURES_MAX } from '../../protocols/admin/service.js'
 import { access } from './access.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Height, StreamId, Timestamp } from '../../chain/index.js'

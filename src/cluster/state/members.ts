@@ -21,6 +21,7 @@ import { MembersPart as PbMembersPart } from '../../chain/pb/catalog.pb.js'
 import { isOperator } from '../../access/rules.js'
 import { access } from './access.js'
 import { sorted } from './catalog-module.js'
+import { TICKETS_MAX } from '../../chain/pb/options.pb.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Height, Timestamp } from '../../chain/index.js'
 import type { Member } from '../../base/members.js'
@@ -29,8 +30,7 @@ import type { CatalogModule, ApplyContext } from './catalog-module.js'
 /** maximum number of a node's addresses, and their maximum length: as in a tail record */
 export const ADDRESSES_MAX = 8
 export const ADDRESS_LENGTH_MAX = 400
-/** maximum number of valid tickets, and of nodes that one admits */
-export const TICKETS_MAX = 1024
+/** maximum number of nodes that a ticket admits */
 export const TICKET_USES_MAX = PEERS_MAX
 /** the ticket of a join secret, which is in the genesis: valid until an operator issues another one for its key */
 const JOIN_SECRET = { uses: 2 ** 32 - 1, until: Number.MAX_SAFE_INTEGER, replaces: '', by: '' }

@@ -1,7 +1,7 @@
 /** Answers requests about erasures, and checks new ones against the stream. */
 import { hashToId } from '../../chain/index.js'
 import { decodeRuns, encodeRuns } from '../../groups/run-codec.js'
-import { ERASURES_PAGE } from '../../protocols/admin/erasure-calls.js'
+import { ERASURES_PAGE } from '../../chain/pb/options.pb.js'
 import type { Clock } from '../../base/clock.js'
 import type { HeightRange } from '../../chain/index.js'
 import type { Client } from '../../client/index.js'

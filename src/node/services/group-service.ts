@@ -337,8 +337,8 @@ export class NodeGroupService implements GroupService {
       }
       await coordinator.submit({ type: 'change', change: request.change })
       this.#known.delete(request.stream)
-    } else if ('given' in request) {
-      await coordinator.settleGiven(request.given, request.heights)
+    } else if ('deadLetters' in request) {
+      await coordinator.settleGiven(request.deadLetters.given, request.deadLetters.heights)
     } else {
       await coordinator.submit('pause' in request ? { type: 'pause', reason: request.pause } : { type: 'resume' })
     }

@@ -1,6 +1,6 @@
 import { successorOf } from '../../actors/lifecycle/open-proof.js'
 import { holdersOf } from '../../placement/holders.js'
-import { HELD_PAGE } from '../../protocols/admin/calls.js'
+import { HELD_PAGE } from '../../chain/pb/options.pb.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { Members } from '../../base/members.js'
 import type { Shard } from '../../chain/index.js'

@@ -4,8 +4,8 @@
  */
 import { majority } from '../../chain/index.js'
 import { holdersOf, shardsWanted } from '../../placement/holders.js'
-import { HELD_PAGE } from '../../protocols/admin/calls.js'
 import { StopReservation } from './stop-reservation.js'
+import { HELD_PAGE } from '../../chain/pb/options.pb.js'
 import type { SealedSegments } from '../../actors/archive/sealed-segments.js'
 import type { SegmentList } from '../../actors/archive/segment-list.js'
 import type { SegmentId } from '../../chain/index.js'

@@ -1,14 +1,15 @@
-import { decodeCertificate, encodeCertificate, FRAME_BYTES_MAX, idToHash, parseFrame } from '../../chain/index.js'
+/**
+ * Converts between the messages of `append.proto` and the types of the service. This is written by hand for speed:
+ * frames are passed on as pieces, and never copied into a message.
+ */
+import { FRAME_BYTES_MAX, parseFrame } from '../../chain/index.js'
 import { ProtocolError } from '../../base/errors.js'
+import { checkPresent, NO_BYTES } from '../../base/protobuf.js'
 import { isTraceparent } from '../../base/tracer.js'
 import { bytesField } from '../wire/channel.js'
 import { encodeError } from '../wire/errors.js'
-import { decodeWith, hashField, idField, integerField, millisecondsField, NOTHING } from '../wire/fields.js'
 import { AppendAnswer as PbAnswer, AppendRequest as PbRequest } from './append.pb.js'
-import { PLACES_MAX, PRODUCER_NAME_MAX, STORED_SALTS_BYTES_MAX } from './service.js'
-import type { StoredSalts } from '../../chain/index.js'
-import type { Ack } from '../../replication/types.js'
-import type { AppendPlace as PbPlace } from './append.pb.js'
+import { STORED_SALTS_BYTES_MAX } from './service.js'
 import type { AppendAck, AppendPlace, AppendRequest } from './service.js'
 
 export const APPEND_PROTOCOL = '/catenary/append/1'
@@ -18,22 +19,23 @@ export const APPEND_ANSWER_BYTES_MAX = 16 * 1024 + 2 * STORED_SALTS_BYTES_MAX
 /** number of the field `frame` */
 const FRAME_FIELD = 14
 
-const ACKS: readonly Ack[] = ['none', 'master', 'quorum', 'all']
+const NO_SALTS = { salts: NO_BYTES, erased: NO_BYTES }
 
 /** Encodes the request as pieces, without copying the frame's bytes. */
 export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8Array, Uint8Array, Uint8Array] {
   const { frame, expectTail } = request
   const head = PbRequest.encode({
-    id: BigInt(id),
-    streamId: idToHash(request.stream),
-    ack: ACKS.indexOf(request.ack),
-    follows: BigInt(request.follows),
+    id,
+    stream: request.stream,
+    ack: request.ack,
+    follows: request.follows,
     producerName: request.producerName,
-    expectTail: expectTail == null || expectTail === 'empty' ? NOTHING : expectTail,
+    expectTail: expectTail === 'empty' ? undefined : expectTail,
     expectEmpty: expectTail === 'empty',
     ackTimeoutMs: request.ackTimeoutMs,
     proof: request.proof === true,
-    traceparent: request.traceparent ?? ''
+    traceparent: request.traceparent ?? '',
+    frame: NO_BYTES
   })
 
   return [head, bytesField(FRAME_FIELD, frame.length), frame.bytes]
@@ -41,35 +43,22 @@ export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8
 
 /** `frame` aliases `bytes`. @throws {ProtocolError} {@link InvalidFrameError} */
 export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: AppendRequest } {
-  const pb = decodeWith('An append request', () => PbRequest.decode(bytes))
-  const ack = ACKS[pb.ack]
-  if (ack == null) {
-    throw new ProtocolError(`Unknown ack ${pb.ack}`)
-  }
-  if (pb.producerName.length > PRODUCER_NAME_MAX) {
-    throw new ProtocolError(
-      `A producer's name of ${pb.producerName.length} characters is over the limit of ${PRODUCER_NAME_MAX}`
-    )
-  }
+  const pb = PbRequest.decode(bytes)
   const frame = parseFrame(pb.frame)
   if (frame.length !== pb.frame.length) {
     throw new ProtocolError(`${pb.frame.length - frame.length} unexpected bytes after the frame`)
   }
 
   return {
-    id: integerField(pb.id, 'request id'),
+    id: pb.id,
     request: {
-      stream: idField(pb.streamId, 'stream id'),
+      stream: pb.stream,
       frame,
-      ack,
-      follows: integerField(pb.follows, 'follows'),
+      ack: pb.ack,
+      follows: pb.follows,
       producerName: pb.producerName,
-      expectTail: pb.expectEmpty
-        ? 'empty'
-        : pb.expectTail.length === 0
-        ? undefined
-        : hashField(pb.expectTail, 'expectTail'),
-      ackTimeoutMs: millisecondsField(pb.ackTimeoutMs, 'ackTimeoutMs'),
+      expectTail: pb.expectEmpty ? 'empty' : pb.expectTail,
+      ackTimeoutMs: pb.ackTimeoutMs,
       proof: pb.proof,
       // ignore an invalid one
       traceparent: isTraceparent(pb.traceparent) ? pb.traceparent : undefined
@@ -86,27 +75,23 @@ export interface AppendAnswer {
 }
 
 export function encodeAppendAnswer ({ id, ack, failure, credit }: AppendAnswer): Uint8Array {
+  const { salts, erased } = ack?.stored ?? NO_SALTS
+
   return PbAnswer.encode({
-    id: BigInt(id),
-    segmentId: ack == null ? NOTHING : idToHash(ack.segment),
-    height: BigInt(ack?.height ?? 0),
-    timestamp: BigInt(ack?.timestamp ?? 0),
-    prevHash: ack?.prevHash ?? NOTHING,
-    lastHash: ack?.lastHash ?? NOTHING,
-    credit: BigInt(credit),
-    receipt: ack?.receipt == null ? NOTHING : encodeCertificate(ack.receipt),
+    id,
+    segment: ack?.segment,
+    height: ack?.height ?? 0,
+    timestamp: ack?.timestamp ?? 0,
+    prevHash: ack?.prevHash,
+    lastHash: ack?.lastHash,
+    credit,
+    receipt: ack?.receipt,
     count: ack?.count ?? 0,
-    more: (ack?.more ?? []).map(({ height, timestamp, prevHash, lastHash, count = 0, stored }) => ({
-      height: BigInt(height),
-      timestamp: BigInt(timestamp),
-      prevHash,
-      lastHash,
-      count,
-      ...encodeSalts(stored)
-    })),
-    ...encodeSalts(ack?.stored),
-    repeat: ack?.isRepeat === true,
-    failure: failure == null ? NOTHING : encodeError(failure)
+    more: ack?.more?.map(place => ({ ...place, count: place.count ?? 0, ...place.stored ?? NO_SALTS })) ?? [],
+    isRepeat: ack?.isRepeat === true,
+    salts,
+    erased,
+    failure: failure == null ? NO_BYTES : encodeError(failure)
   })
 }
 
@@ -114,35 +99,30 @@ export function encodeAppendAnswer ({ id, ack, failure, credit }: AppendAnswer):
 export function decodeAppendAnswer (
   bytes: Uint8Array
 ): { id: number, ack?: AppendAck, failure: Uint8Array, credit: number } {
-  const pb = decodeWith('An append answer', () => PbAnswer.decode(bytes, { limits: { more: PLACES_MAX - 1 } }))
-  const hasAck = pb.id !== 0n && pb.failure.length === 0
+  const pb = PbAnswer.decode(bytes)
 
   return {
-    id: integerField(pb.id, 'request id'),
-    credit: integerField(pb.credit, 'credit'),
+    id: pb.id,
+    credit: pb.credit,
     failure: pb.failure,
-    ack: hasAck
+    ack: pb.id !== 0 && pb.failure.length === 0
       ? {
-        segment: idField(pb.segmentId, 'segment id'),
-        ...decodePlace(pb),
-        ...(pb.more.length === 0 ? {} : { more: pb.more.map(decodePlace) }),
-        ...(pb.receipt.length === 0 ? {} : { receipt: decodeCertificate(pb.receipt) }),
-        ...(pb.repeat ? { isRepeat: true } : {})
+        segment: checkPresent(pb.segment, 'AppendAnswer.segment'),
+        ...placeOf(pb),
+        ...(pb.more.length === 0 ? {} : { more: pb.more.map(placeOf) }),
+        ...(pb.receipt == null ? {} : { receipt: pb.receipt }),
+        ...(pb.isRepeat ? { isRepeat: true } : {})
       }
       : undefined
   }
 }
 
-function encodeSalts (stored: StoredSalts | undefined): StoredSalts {
-  return stored ?? { salts: NOTHING, erased: NOTHING }
-}
-
-function decodePlace (pb: PbPlace): AppendPlace {
+function placeOf (pb: PbAnswer | PbAnswer['more'][number]): AppendPlace {
   return {
-    height: integerField(pb.height, 'height'),
-    timestamp: integerField(pb.timestamp, 'timestamp'),
-    prevHash: hashField(pb.prevHash, 'prevHash'),
-    lastHash: hashField(pb.lastHash, 'lastHash'),
+    height: pb.height,
+    timestamp: pb.timestamp,
+    prevHash: checkPresent(pb.prevHash, 'AppendAnswer.prevHash'),
+    lastHash: checkPresent(pb.lastHash, 'AppendAnswer.lastHash'),
     ...(pb.count === 0 ? {} : { count: pb.count }),
     ...(pb.salts.length === 0 ? {} : { stored: { salts: pb.salts, erased: pb.erased } })
   }

@@ -1,3 +1,4 @@
+import { MORE_PLACES_MAX } from '../../chain/pb/options.pb.js'
 import type {
   Frame,
   Height,
@@ -10,10 +11,8 @@ import type {
 } from '../../chain/index.js'
 import type { Ack } from '../../replication/types.js'
 
-/** maximum length of a producer's name, in characters */
-export const PRODUCER_NAME_MAX = 255
-/** maximum number of positions in an ack: each takes about 100 bytes of the 16 KiB that an answer has besides salts */
-export const PLACES_MAX = 64
+/** maximum number of positions in an ack */
+export const PLACES_MAX = 1 + MORE_PLACES_MAX
 /** maximum bytes of salts in an ack, enough for 4,000 blocks. The producer resends the blocks beyond that */
 export const STORED_SALTS_BYTES_MAX = 64 * 1024
 

@@ -42,7 +42,7 @@ export interface SealStep {
 export interface SealWalkOptions {
   /** peer ids of the nodes that can be asked */
   readonly peers: () => readonly string[]
-  readonly ask: (peerId: string, request: SealsRequest, signal: AbortSignal) => Promise<CertifiedSeal[]>
+  readonly ask: (peerId: string, request: SealsRequest, signal: AbortSignal) => Promise<readonly CertifiedSeal[]>
   readonly verify: VerifySignature
   /** called when a peer has sent a seal that fails verification */
   readonly onInvalid?: (peerId: string, err: Error) => void

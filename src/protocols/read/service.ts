@@ -1,4 +1,5 @@
-import type { Anchor, Certificate, Frame, Height, SegmentId, StreamId, Timestamp } from '../../chain/index.js'
+import type { Anchor, Frame, Height, SegmentId, StreamId, Timestamp } from '../../chain/index.js'
+import type { ReadEnd, ReadSegment, ReadTail } from './read.pb.js'
 
 /** how often a waiting read reports that there is no more data, in ms: if a node is silent for longer, it hangs */
 export const TAIL_EVERY_MS = 5_000
@@ -47,20 +48,7 @@ export interface FramesAhead {
 }
 
 export type ReadEvent =
-  /**
-   * sent first: the segment, and the first requested block. The frame that contains it may start before it. A read by
-   * time starts one block earlier if the segment has one, which shows the reader that no block was left out
-   */
-  | {
-    readonly type: 'segment',
-    readonly segment: SegmentId,
-    readonly number: number,
-    readonly descriptorBytes: Uint8Array,
-    readonly height: Height,
-    readonly commitEnd: Height,
-    /** of the seal, if the segment is sealed and anchors were requested */
-    readonly certificate?: Certificate
-  }
+  | ({ readonly type: 'segment' } & ReadSegment)
   /** the ends and last hashes of consecutive frames, as `frameHashesOf` lists them */
   | { readonly type: 'hashes', readonly bytes: Uint8Array }
   /** whole frames, side by side; may alias a mapped file: valid as long as it is referenced */
@@ -73,16 +61,8 @@ export type ReadEvent =
     /** set by the receiving side for large parts */
     readonly ahead?: FramesAhead
   }
-  /**
-   * everything committed has been sent, and the read waits for more; repeated every {@link TAIL_EVERY_MS} while nothing
-   * arrives
-   */
-  | { readonly type: 'tail', readonly commitEnd: Height }
-  /**
-   * sent last. `sealed`: the segment has ended, and its seal was sent; `limit`: the requested
-   * number of blocks was sent; `timeout`: no more data arrived in time, or another node may have more
-   */
-  | { readonly type: 'end', readonly reason: 'sealed' | 'limit' | 'timeout' }
+  | ({ readonly type: 'tail' } & ReadTail)
+  | ({ readonly type: 'end' } & ReadEnd)
 
 /** Implements `read/1` and `hashes/1`; a client's side of it has the same interface. */
 export interface ReadService {

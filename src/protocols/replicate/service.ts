@@ -1,5 +1,8 @@
 import type { InboundMessage, OutboundMessage, Quarantined, UnknownSegment } from '../../replication/types.js'
 import type { SegmentId } from '../../chain/index.js'
+import type { Generation, Hello } from './replicate.pb.js'
+
+export type { Generation, Hello }
 
 /**
  * A message as sent: that of the core, but with the frames of an Append read from the store, as pieces of whole frames.
@@ -19,25 +22,6 @@ export interface ReplicateService {
   /** a pair's stream is open, and its hello was accepted: `incarnation` is that of the peer's data directory */
   onUp(peer: string, startId: string, incarnation: string): void
   onDown(peer: string): void
-}
-
-/** The first message of both sides of a stream. */
-export interface Hello {
-  /** the cluster's id */
-  readonly cluster: string
-  readonly incarnation: string
-  /** identifies the sending process */
-  readonly startId: string
-  /** the processes that have used its data directory, the present one last; empty if it reports none */
-  readonly generations: readonly Generation[]
-  /** each `HOST:PORT` at which the node serves Kafka clients @default none */
-  readonly kafka?: readonly string[]
-}
-
-/** A process that used a data directory. Its age increases while other nodes rely on its messages. */
-export interface Generation {
-  readonly startId: string
-  readonly age: number
 }
 
 /** Detects outdated data directorys: a folder that was restored from a copy has forgotten its promises. */

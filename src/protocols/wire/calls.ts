@@ -1,206 +1,154 @@
 /**
- * Defines a protocol of unary calls as one table: the request and the response of each call, their encoding, and the
- * right that the call needs. The server handler, the client stub, the in-process path and the rows in
- * `docs/protocol.md` are derived from the table. Each stream carries one request at a time.
+ * Defines a protocol of unary calls. Its `.proto` file has two envelopes, each a `oneof` with the same field names: one
+ * for the requests, and one for the responses. Its table adds the permission that each call needs. The server handler,
+ * the client stub and the in-process path are derived from them. Each stream carries one request at a time.
  */
 import { ProtocolError } from '../../base/errors.js'
 import { callUnary, serveUnary } from './unary-rpc.js'
-import { throwIfFailed } from './errors.js'
-import { decodeWith } from './fields.js'
-import type { DecodeOptions } from 'protons-runtime'
+import { decodeError } from './errors.js'
 import type { Need, Right } from '../../access/rights.js'
+import type { Message } from '../../base/protobuf.js'
 import type { PeerAddresses } from '../directory/service.js'
 import type { UnaryProtocol } from './unary-rpc.js'
 import type { Gate } from './gate.js'
 import type { Network } from './network.js'
 
-/** A protobuf message; `decode` enforces the limits of its lists. */
-export interface Message<T> {
-  /** its name in error messages */
-  readonly name: string
-  readonly encode: (message: T) => Uint8Array
-  readonly decode: (bytes: Uint8Array) => T
-  /** all fields unset */
-  readonly empty: T
-}
+/** The names of an envelope's fields. */
+type NameIn<Envelope> = Envelope extends unknown ? keyof Envelope & string : never
+/** The type of an envelope's field. */
+type FieldOf<Envelope, Name> = Envelope extends unknown ? Envelope[Name & keyof Envelope] : never
 
-/** Returns a message for its generated code. `limits` are those of its lists, by the generated names. */
-export function messageOf<T> (
-  name: string,
-  codec: Codec<T>,
-  empty: NoInfer<T>,
-  limits?: DecodeOptions<T>['limits']
-): Message<T> {
-  return { name, encode: codec.encode, decode: bytes => codec.decode(bytes, { limits }), empty }
-}
-
-interface Codec<T> {
-  readonly encode: (message: Partial<T>) => Uint8Array
-  readonly decode: (bytes: Uint8Array, options?: DecodeOptions<T>) => T
-}
-
-/** One call. `asks` and `answers` distinguish its messages from those of the protocol's other calls. */
-export interface Call<Q, A, Request, Answer> {
+/** What a node checks before it executes a call. */
+export interface Call<Request> {
   /** the right that it needs in general, for the documentation; `need` returns that of a request */
   readonly right: Right
   /** returns the permission that this request needs @default `right` on the cluster */
   readonly need?: (request: Request) => Need
-  readonly asks: (message: Q) => boolean
-  readonly encodeRequest: (request: Request) => Partial<Q>
-  /** @throws {ProtocolError} naming the invalid field, which aborts the sender's stream */
-  readonly decodeRequest: (message: Q) => Request
   /** @throws the error to return to the caller, before the service is called */
   readonly check?: (request: Request) => void
-  readonly answers: (message: A) => boolean
-  readonly encodeAnswer: (answer: Answer) => Partial<A>
-  /** @throws {ProtocolError} naming the field */
-  readonly decodeAnswer: (message: A) => Answer
 }
 
-// oxlint-disable-next-line typescript/no-explicit-any -- a table's calls have their own requests and responses
-type AnyCall<Q, A> = Call<Q, A, any, any>
-
-type AnswerMessage = { readonly failure: Uint8Array }
-
-export interface Calls<Q, A extends AnswerMessage, C extends Record<string, AnyCall<Q, A>>> extends UnaryProtocol {
+export interface CallsOptions<Q, A> extends Omit<UnaryProtocol, 'protocol'> {
   /** which peers may use the protocol at all */
   readonly between: 'anyone' | 'nodes'
   readonly request: Message<Q>
   readonly answer: Message<A>
-  readonly calls: C
 }
 
-export interface CallsOptions<Q, A extends AnswerMessage> extends Omit<UnaryProtocol, 'protocol'> {
-  readonly between: 'anyone' | 'nodes'
-  readonly request: Message<Q>
-  readonly answer: Message<A>
+export interface Calls<Q, A> extends CallsOptions<Q, A>, UnaryProtocol {
+  /** A call that lacks a field in the envelope of responses has the type `never`. */
+  readonly calls: { readonly [Name in NameIn<Q>]: Name extends NameIn<A> ? Call<FieldOf<Q, Name>> : never }
 }
 
 /** The arguments of a call: none if its request has no fields. */
 type Asked<Request> = [Request] extends [void] ? [] : [request: Request]
 
-type RequestOf<K> = K extends { readonly encodeRequest: (request: infer Request) => unknown } ? Request : never
-type AnswerOf<K> = K extends { readonly encodeAnswer: (answer: infer Answer) => unknown } ? Answer : never
+type Service<Q, A> = {
+  [Name in NameIn<Q>]: (...asked: [...Asked<FieldOf<Q, Name>>, caller: string]) => Promise<FieldOf<A, Name>>
+}
+
+type Dialer<Q, A> = {
+  [Name in NameIn<Q>]: (
+    peer: PeerAddresses,
+    ...asked: [...Asked<FieldOf<Q, Name>>, signal: AbortSignal]
+  ) => Promise<FieldOf<A, Name>>
+}
 
 /** The service that implements a protocol, with a method for each call. `caller` is the caller's peer id. */
-export type ServiceOf<T> = T extends { readonly calls: infer C }
-  ? { [K in keyof C]: (...asked: [...Asked<RequestOf<C[K]>>, caller: string]) => Promise<AnswerOf<C[K]>> }
-  : never
+export type ServiceOf<T> = T extends CallsOptions<infer Q, infer A> ? Service<Q, A> : never
 
 /**
  * The client of a protocol, with a function for each call. Each rejects with the signal's reason when that is aborted.
  */
-export type DialerOf<T> = T extends { readonly calls: infer C } ? {
-    [K in keyof C]: (
-      peer: PeerAddresses,
-      ...asked: [...Asked<RequestOf<C[K]>>, signal: AbortSignal]
-    ) => Promise<AnswerOf<C[K]>>
-  }
-  : never
+export type DialerOf<T> = T extends CallsOptions<infer Q, infer A> ? Dialer<Q, A> : never
 
 /** Rejects with `NotAllowedError` if the caller lacks the permission. */
 export type Guard = (caller: string, need: Need) => Promise<void>
 
-/** Defines one call of a table, with the types of its request and response. */
-export function defineCall<Q, A, Request, Answer> (call: Call<Q, A, Request, Answer>): Call<Q, A, Request, Answer> {
-  return call
-}
-
-export function defineCalls<Q, A extends AnswerMessage, C extends Record<string, AnyCall<Q, A>>> (
+export function defineCalls<Q, A> (
   protocol: string,
   options: CallsOptions<Q, A>,
-  calls: C
-): Calls<Q, A, C> {
+  calls: NoInfer<Calls<Q, A>['calls']>
+): Calls<Q, A> {
   return Object.freeze({ protocol, ...options, calls })
 }
 
-// oxlint-disable-next-line typescript/no-explicit-any -- any table
-type AnyCalls = Calls<any, any, any>
-
 /** Encodes a request. */
-export function encodeQuestion<T extends AnyCalls, N extends keyof T['calls'] & string> (
-  table: T,
-  name: N,
-  request: RequestOf<T['calls'][N]>
+export function encodeQuestion<Q, A, Name extends NameIn<Q>> (
+  table: CallsOptions<Q, A>,
+  name: Name,
+  request: NoInfer<FieldOf<Q, Name>>
 ): Uint8Array {
-  const { encodeRequest } = table.calls[name] as AnyCall<unknown, unknown>
-
-  return table.request.encode({ ...table.request.empty, ...encodeRequest(request) })
+  return table.request.encode({ [name]: request } as Q)
 }
 
 /** Returns the called function and its decoded request. @throws {ProtocolError} naming the error */
-export function decodeQuestion (table: AnyCalls, bytes: Uint8Array): { name: string, request: unknown } {
-  const message: unknown = decodeWith(table.request.name, () => table.request.decode(bytes))
-  const found = Object.entries<AnyCall<unknown, unknown>>(table.calls).find(([, { asks }]) => asks(message))
-  if (found == null) {
-    throw new ProtocolError(`${table.request.name} asks for nothing`)
-  }
+export function decodeQuestion<Q, A> (
+  table: CallsOptions<Q, A>,
+  bytes: Uint8Array
+): { name: NameIn<Q>, request: unknown } {
+  const [name, request] = Object.entries(table.request.decode(bytes) as Record<string, unknown>)[0]!
 
-  return { name: found[0], request: found[1].decodeRequest(message) }
+  return { name: name as NameIn<Q>, request }
 }
 
 /** Encodes a response. */
-export function encodeReply<T extends AnyCalls, N extends keyof T['calls'] & string> (
-  table: T,
-  name: N,
-  answer: AnswerOf<T['calls'][N]>
+export function encodeReply<Q, A, Name extends NameIn<Q>> (
+  table: CallsOptions<Q, A>,
+  name: Name,
+  answer: NoInfer<FieldOf<A, Name>>
 ): Uint8Array {
-  const { encodeAnswer } = table.calls[name] as AnyCall<unknown, unknown>
-
-  return table.answer.encode({ ...table.answer.empty, ...encodeAnswer(answer) })
+  return table.answer.encode({ [name]: answer } as A)
 }
 
 /** Decodes a response. @throws the error with which the call failed; {@link ProtocolError} if the bytes are invalid */
-export function decodeReply<T extends AnyCalls, N extends keyof T['calls'] & string> (
-  table: T,
-  name: N,
+export function decodeReply<Q, A, Name extends NameIn<Q>> (
+  table: CallsOptions<Q, A>,
+  name: Name,
   bytes: Uint8Array,
   from: string
-): AnswerOf<T['calls'][N]> {
-  const message = decodeWith(table.answer.name, () => table.answer.decode(bytes) as AnswerMessage)
-  const { answers, decodeAnswer } = table.calls[name] as AnyCall<unknown, unknown>
-  throwIfFailed(message)
-  if (!answers(message)) {
+): FieldOf<A, Name> {
+  const envelope = table.answer.decode(bytes) as Record<string, unknown>
+  if ('failure' in envelope) {
+    throw decodeError(envelope.failure as Uint8Array)
+  }
+  if (!(name in envelope)) {
     throw new ProtocolError(`${from} sent the wrong response to ${name}`)
   }
 
-  return decodeAnswer(message) as AnswerOf<T['calls'][N]>
+  return envelope[name] as FieldOf<A, Name>
 }
 
 /** Serves a protocol. Checks the caller's permission before the service is called. */
-export async function serveCalls<Q, A extends AnswerMessage, C extends Record<string, AnyCall<Q, A>>> (
+export async function serveCalls<Q, A> (
   gate: Gate,
-  table: Calls<Q, A, C>,
-  service: ServiceOf<Calls<Q, A, C>>,
+  table: Calls<Q, A>,
+  service: NoInfer<Service<Q, A>>,
   guard: Guard
 ): Promise<void> {
   await serveUnary(gate, table, { nodesOnly: table.between === 'nodes' }, (bytes, caller) => {
     const { name, request } = decodeQuestion(table, bytes)
 
-    return async () =>
-      encodeReply<AnyCalls, string>(table, name, await answerOf(table, name, service, request, caller, guard))
+    return async () => encodeReply(table, name, await answerOf(table, name, service, request, caller, guard))
   })
 }
 
 /** Returns a client that calls other nodes over the network. */
-export function dialCalls<Q, A extends AnswerMessage, C extends Record<string, AnyCall<Q, A>>> (
-  network: Network,
-  table: Calls<Q, A, C>
-): DialerOf<Calls<Q, A, C>> {
+export function dialCalls<Q, A> (network: Network, table: Calls<Q, A>): Dialer<Q, A> {
   return dialerOf(table, async (name, peer, request, signal) => {
-    const bytes = await callUnary(network, peer, table, encodeQuestion<AnyCalls, string>(table, name, request), signal)
+    const bytes = await callUnary(network, peer, table, encodeQuestion(table, name, request), signal)
 
     return decodeReply(table, name, bytes, peer.peerId)
   })
 }
 
 /** Returns a client that calls this node's own service in the process. Ignores the peer argument. */
-export function localCalls<Q, A extends AnswerMessage, C extends Record<string, AnyCall<Q, A>>> (
-  table: Calls<Q, A, C>,
-  service: ServiceOf<Calls<Q, A, C>>,
+export function localCalls<Q, A> (
+  table: Calls<Q, A>,
+  service: NoInfer<Service<Q, A>>,
   self: string,
   guard: Guard
-): DialerOf<Calls<Q, A, C>> {
+): Dialer<Q, A> {
   return dialerOf(table, async (name, _peer, request) => await answerOf(table, name, service, request, self, guard))
 }
 
@@ -218,33 +166,34 @@ export function callsBy<D extends object> (here: D, elsewhere: Readonly<D>, isHe
   ) as D
 }
 
-type AskOne = (name: string, peer: PeerAddresses, request: unknown, signal: AbortSignal) => Promise<unknown>
-
-function dialerOf<Q, A extends AnswerMessage, C extends Record<string, AnyCall<Q, A>>> (
-  table: Calls<Q, A, C>,
-  askOne: AskOne
-): DialerOf<Calls<Q, A, C>> {
+function dialerOf<Q, A> (
+  table: Calls<Q, A>,
+  ask: (name: NameIn<Q>, peer: PeerAddresses, request: FieldOf<Q, NameIn<Q>>, signal: AbortSignal) => Promise<unknown>
+): Dialer<Q, A> {
   const calls = Object.keys(table.calls).map(name => [
     name,
-    async (peer: PeerAddresses, ...asked: unknown[]): Promise<unknown> =>
-      await askOne(name, peer, asked.length > 1 ? asked[0] : undefined, asked.at(-1) as AbortSignal)
+    async (peer: PeerAddresses, ...asked: unknown[]): Promise<unknown> => {
+      const request = (asked.length > 1 ? asked[0] : undefined) as FieldOf<Q, NameIn<Q>>
+
+      return await ask(name as NameIn<Q>, peer, request, asked.at(-1) as AbortSignal)
+    }
   ])
 
-  return Object.fromEntries(calls) as DialerOf<Calls<Q, A, C>>
+  return Object.fromEntries(calls) as Dialer<Q, A>
 }
 
-async function answerOf (
-  table: AnyCalls,
-  name: string,
+async function answerOf<Q, A> (
+  table: Calls<Q, A>,
+  name: NameIn<Q>,
   service: object,
   request: unknown,
   caller: string,
   guard: Guard
-): Promise<unknown> {
-  const { check, need, right } = table.calls[name] as AnyCall<unknown, unknown>
+): Promise<FieldOf<A, NameIn<Q>>> {
+  const { check, need, right } = table.calls[name] as Call<unknown>
   check?.(request)
   await guard(caller, need?.(request) ?? { right })
-  const methods = service as Record<string, (...asked: unknown[]) => Promise<unknown>>
+  const methods = service as Record<string, (...asked: unknown[]) => Promise<FieldOf<A, NameIn<Q>>>>
 
   return await (request === undefined ? methods[name]!(caller) : methods[name]!(request, caller))
 }

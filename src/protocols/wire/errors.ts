@@ -2,12 +2,10 @@
 import * as errors from '../../base/errors.js'
 import { CatenaryError, InternalError, ProtocolError } from '../../base/errors.js'
 import { Failed, Failure } from './failure.pb.js'
-import { decodeWith } from './fields.js'
 import type { Declaration, FieldKind } from '../../base/errors.js'
 
 /** longer messages are truncated: they are meant for people to read */
 const MESSAGE_CHARACTERS_MAX = 2048
-const FIELDS_MAX = 64
 
 /** A class as `errors.ts` declares it: constructed from its values in order, or from a message. */
 interface Condition {
@@ -25,7 +23,6 @@ export function encodeError (err: unknown): Uint8Array {
   const values = known as unknown as Readonly<Record<string, string | number | readonly string[] | undefined>>
   const fields = Object.keys((known.constructor as unknown as Condition).declares.fields ?? {})
     .flatMap(name => [values[name] ?? []].flat().map(value => ({ name, value: String(value) })))
-    .slice(0, FIELDS_MAX)
 
   return Failure.encode({ code: known.wireCode, message: known.message.slice(0, MESSAGE_CHARACTERS_MAX), fields })
 }
@@ -57,10 +54,7 @@ function knownError (err: unknown): CatenaryError {
  * @throws {ProtocolError} if the bytes aren't an encoded failure
  */
 export function decodeError (bytes: Uint8Array): CatenaryError {
-  const { code, message, fields } = decodeWith(
-    'A failure',
-    () => Failure.decode(bytes, { limits: { fields: FIELDS_MAX } })
-  )
+  const { code, message, fields } = Failure.decode(bytes)
   if (code === 0) {
     throw new ProtocolError('A failure does not say of what kind it is')
   }

@@ -2,25 +2,24 @@
  * What a member reports that lies about epochs, rounds, leases, ages and times, though not about votes, hashes and
  * blocks: in each message some numbers that others may keep are as high as it pleases.
  */
-import { HASH_BYTES } from '../../../src/chain/index.js'
 import { MessageDecoder } from '../../../src/protocols/wire/message-decoder.js'
 import { DIRECTORY } from '../../../src/protocols/directory/calls.js'
-import { LookupAnswer } from '../../../src/protocols/directory/directory.pb.js'
+import { DirectoryResult } from '../../../src/protocols/directory/directory.pb.js'
 import { REPLICATE_BYTES_MAX, REPLICATE_PROTOCOL } from '../../../src/protocols/replicate/codec.js'
 import { ReplicateMessage } from '../../../src/protocols/replicate/replicate.pb.js'
 import { RESERVE } from '../../../src/protocols/reserve/calls.js'
-import { ReserveAnswer, ReserveRequest } from '../../../src/protocols/reserve/reserve.pb.js'
+import { ReserveCall, ReserveResult } from '../../../src/protocols/reserve/reserve.pb.js'
+import { CatenaryError } from '../../../src/base/errors.js'
 import { readTailRecord, signTailRecord } from '../../../src/directory/tail-record.js'
 import { random } from '../../../src/replication/random.js'
 import { signerOf } from './keys.js'
+import type { Message } from '../../../src/base/protobuf.js'
 import type { Random } from '../../../src/replication/random.js'
 
 /** part of the numbers that are false */
 const SHARE = 0.2
 /** least that is added: what is nearly right would be a lie about a vote */
 const LEAST = 1000
-const INCARNATION_BYTES = 16
-const FIRST_BYTES_TAG = 0x0a
 
 /** Replaces outgoing messages: whole messages of a protocol. */
 export function falsified (protocol: string, data: Buffer, generator: Random): Buffer {
@@ -29,7 +28,7 @@ export function falsified (protocol: string, data: Buffer, generator: Random): B
     return data
   }
 
-  const lie = (value: bigint): bigint => BigInt(falseNumber(Number(value), generator))
+  const lie = (value: number): number => falseNumber(value, generator)
   const messages: Buffer[] = []
   const decoder = new MessageDecoder(REPLICATE_BYTES_MAX)
   decoder.feed(data, message => {
@@ -61,21 +60,28 @@ function falseNumber (value: number, generator: Random): number {
   return Math.min(Number.MAX_SAFE_INTEGER, Math.max(value + LEAST, Math.floor(most)))
 }
 
-/** Length of a message's first field, if that is bytes: it distinguishes requests from responses. */
-function firstLength ([tag, length]: Uint8Array): number | undefined {
-  return tag === FIRST_BYTES_TAG ? length : undefined
+/** Returns undefined for another message: the ids of requests and responses have different lengths or positions. */
+function decodedAs<T> (codec: Message<T>, message: Uint8Array): T | undefined {
+  try {
+    return codec.decode(message)
+  } catch (err) {
+    if (err instanceof CatenaryError) {
+      return undefined
+    }
+    throw err
+  }
 }
 
-type Lie = (value: bigint) => bigint
+type Lie = (value: number) => number
 
 const CHANGES: Readonly<Record<string, (message: Uint8Array, lie: Lie) => Uint8Array>> = {
   [REPLICATE_PROTOCOL]: (message, lie) => {
     const pb = ReplicateMessage.decode(message)
     const { append, appendAnswer, preVote, vote, preVoteAnswer, voteAnswer, stepDown, heartbeat } = pb
     if (append != null) {
-      append.round = lie(append.round)
+      Object.assign(append, { round: lie(append.round) })
     } else if (heartbeat != null) {
-      heartbeat.age = lie(heartbeat.age)
+      Object.assign(heartbeat, { age: lie(heartbeat.age) })
     } else if (appendAnswer != null) {
       const epoch = lie(appendAnswer.epoch)
       Object.assign(appendAnswer, {
@@ -92,25 +98,38 @@ const CHANGES: Readonly<Record<string, (message: Uint8Array, lie: Lie) => Uint8A
       voteAnswer?.granted === false ? voteAnswer : undefined
     ]) {
       if (told != null) {
-        told.epoch = lie(told.epoch)
+        Object.assign(told, { epoch: lie(told.epoch) })
       }
     }
     return ReplicateMessage.encode(pb)
   },
   [RESERVE.protocol]: (message, lie) => {
-    if (firstLength(message) === INCARNATION_BYTES) {
-      const answer = ReserveAnswer.decode(message)
-      return ReserveAnswer.encode({ ...answer, clockMs: lie(answer.clockMs), roomBytes: lie(answer.roomBytes) })
+    const result = decodedAs(ReserveResult, message)
+    const room = result == null
+      ? undefined
+      : 'reserve' in result
+      ? result.reserve
+      : 'room' in result
+      ? result.room
+      : undefined
+    if (result != null && room != null) {
+      Object.assign(room, { clockMs: lie(room.clockMs), roomBytes: lie(room.roomBytes) })
+      return ReserveResult.encode(result)
     }
-    const request = ReserveRequest.decode(message)
-    return ReserveRequest.encode({ ...request, leaseMs: lie(request.leaseMs), keptFrom: lie(request.keptFrom) })
+    const call = decodedAs(ReserveCall, message)
+    if (call == null || !('reserve' in call)) {
+      return message
+    }
+    const { leaseMs, keptFrom = 0 } = call.reserve
+    return ReserveCall.encode({ reserve: { ...call.reserve, leaseMs: lie(leaseMs), keptFrom: lie(keptFrom) } })
   },
   [DIRECTORY.protocol]: (message, lie) => {
-    if (firstLength(message) !== HASH_BYTES) {
-      return message // a question
+    const result = decodedAs(DirectoryResult, message)
+    if (result == null || !('lookup' in result)) {
+      return message
     }
-    const answer = LookupAnswer.decode(message)
-    return LookupAnswer.encode({ ...answer, epoch: lie(answer.epoch), membersAsOf: lie(answer.membersAsOf) })
+    const { epoch, membersAsOf = 0 } = result.lookup
+    return DirectoryResult.encode({ lookup: { ...result.lookup, epoch: lie(epoch), membersAsOf: lie(membersAsOf) } })
   }
 }
 

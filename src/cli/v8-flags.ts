@@ -19,7 +19,7 @@ const WARM_MS = 10 * 60_000
 /**
  * Makes full collections less frequent. Call it once, early. Data passes through buffers outside of V8's heap, which
  * are released within milliseconds, but count as growth of the heap: under load V8 marked the whole heap seven times
- * per second, and freed almost nothing (docs/decisions/0027-the-heap-may-grow.md).
+ * per second, and freed almost nothing (docs/decisions/0027-a-nodes-heap-may-triple-before-it-is-marked.md).
  */
 export function raiseHeapLimit (): void {
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`)
@@ -35,7 +35,8 @@ export interface SchedulerTimes {
 /**
  * Makes V8 of Node.js 20 optimize functions after a seventh of its usual threshold, as later versions do, unless the
  * main thread waits for a core longer than it runs: then the compiler would slow writers down. Call it once the process
- * has started, because most code that runs before never runs again (docs/decisions/0047-a-node-is-fast-sooner.md).
+ * has started, because most code that runs before never runs again
+ * (docs/decisions/0047-v8-optimizes-a-nodes-code-earlier.md).
  *
  * @returns a function that ends this, which also happens after some minutes
  */

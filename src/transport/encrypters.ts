@@ -1,7 +1,7 @@
 /**
  * The encryption of connections: TLS or Noise, whichever the dialling side prefers. Listeners load both. Clients load
  * one, and the other only for a peer that supports nothing else: TLS alone is a third of what a client loads
- * (docs/decisions/0008-tls-before-noise.md).
+ * (docs/decisions/0008-tls-1-3-is-offered-before-noise.md).
  */
 import { serviceCapabilities } from '@libp2p/interface'
 import { IS_BUN, IS_DENO } from '../base/platform.js'

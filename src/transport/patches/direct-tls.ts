@@ -2,7 +2,7 @@
  * TLS 1.3 as libp2p specifies it (`/tls/1.0.0`), directly on the TCP socket. `@libp2p/tls` runs it over libp2p's stream
  * of that socket, so that all encrypted data passes through JavaScript again, in pieces of a TLS record. The protocol
  * on the wire is the same, and that package creates and verifies the certificates; it also handles all connections
- * without a TCP socket (docs/decisions/0022-tls-on-the-socket.md).
+ * without a TCP socket (docs/decisions/0022-tls-runs-directly-on-the-tcp-socket.md).
  */
 import { constants } from 'node:crypto'
 import { Socket } from 'node:net'

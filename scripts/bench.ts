@@ -55,7 +55,7 @@ const options = scriptArguments(
       })
       .option('write', {
         type: 'string',
-        describe: 'a document whose figures are replaced, such as docs/performance.md'
+        describe: 'a document whose figures are replaced, such as docs/benchmark-results.md'
       })
 )
 

@@ -82,7 +82,7 @@ describe('bench report', () => {
     const report = new Report({ json: false, print: () => {}, tell: () => {} })
     report.add(...figures)
 
-    expect(report.markdown()).to.contain('### append\n\n| setting | subject |').and.to.contain(
+    expect(report.markdown()).to.contain('## append\n\n| setting | subject |').and.to.contain(
       '| 3 copies | a peer | records/s | 50 |  | 1 | 0.25 |  |  |  |'
     )
   })

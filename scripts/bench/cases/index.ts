@@ -4,21 +4,16 @@
  */
 import { append } from './append.js'
 import { chain } from './chain.js'
-import { churn } from './churn.js'
 import { cold } from './cold.js'
 import { confirmed } from './confirmed.js'
-import { console, consoleQuiet, consoleTail } from './console.js'
 import { directory } from './directory.js'
 import { endToEnd } from './end-to-end.js'
 import { failover } from './failover.js'
 import { followers } from './followers.js'
-import { groupChanges } from './group-changes.js'
 import { groups } from './groups.js'
-import { idle, idleMany } from './idle.js'
 import { kafka } from './kafka.js'
 import { latency } from './latency.js'
 import { limits } from './limits.js'
-import { loopDelayCase } from './loop-delay.js'
 import { backups, erase } from './maintenance.js'
 import { many } from './many.js'
 import { memory, memoryLarge } from './memory.js'
@@ -48,18 +43,10 @@ export const CASES: readonly BenchCase[] = [
   many,
   memory,
   memoryLarge,
-  loopDelayCase,
   start,
   cold,
   failover,
-  idle,
-  idleMany,
   revoke,
-  churn,
-  groupChanges,
-  console,
-  consoleQuiet,
-  consoleTail,
   erase,
   backups
 ]

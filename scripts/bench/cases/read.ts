@@ -29,8 +29,8 @@ interface Topic {
 interface Run {
   readonly recordsPerSecond: number
   readonly cpu: ReadonlyMap<string, number>
-  /** read from a disk by servers and clients, of each byte of the records */
-  readonly fromDisk: number
+  /** bytes that servers and clients read from a disk, for any purpose */
+  readonly diskBytes: number
 }
 
 export const read: BenchCase = {
@@ -60,7 +60,7 @@ export const read: BenchCase = {
       for (const [index, { member }] of some.entries()) {
         const runs = results[index]!
         const fromDisk = isCold
-          ? `${(100 * runs.reduce((sum, run) => sum + run.fromDisk, 0) / runs.length).toFixed(0)} % of it from disk`
+          ? `${(median(runs.map(run => run.diskBytes)) / 2 ** 20).toFixed(0)} MiB read from disk`
           : undefined
         report.add({
           case: 'read',
@@ -125,13 +125,13 @@ async function warmUpReads (topic: Topic): Promise<string> {
   return `${topic.member.name}: read ${result.costs.length * READS_PER_WARM_UP_ROUND} times, ${describeWarmUp(result)}`
 }
 
-async function readAll ({ member, name, size, records }: Topic, readers: number): Promise<Run> {
+async function readAll ({ member, name, records }: Topic, readers: number): Promise<Run> {
   const clients = await member.clients(readers)
   const diskBefore = await diskBytesOf(member)
   const meter = await CpuMeter.start(member.processes)
   const results = await Promise.all(clients.map(async client => client.run('read', { topic: name, records })))
   const used = await meter.stop()
-  const fromDisk = (await diskBytesOf(member) - diskBefore) / (records * size)
+  const diskBytes = await diskBytesOf(member) - diskBefore
 
   const all = records * readers
   const slowest = Math.max(...results.map(result => result.seconds))
@@ -139,7 +139,7 @@ async function readAll ({ member, name, size, records }: Topic, readers: number)
   return {
     recordsPerSecond: all / slowest,
     cpu: new Map([...used].map(([process, cpu]) => [process, cpu / all * 1e6])),
-    fromDisk
+    diskBytes
   }
 }
 

@@ -89,7 +89,7 @@ export class Report {
 
   /** The same as Markdown, one table for each case. */
   markdown (): string {
-    const tables = [...byCase(toRows(this.#figures))].map(([name, rows]) => `### ${name}\n\n${markdownTable(rows)}`)
+    const tables = [...byCase(toRows(this.#figures))].map(([name, rows]) => `## ${name}\n\n${markdownTable(rows)}`)
     const notes = this.#notes.map(note => `- ${note}`)
 
     return [...tables, ...notes.length > 0 ? [notes.join('\n')] : []].join('\n\n')

@@ -3,14 +3,12 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { BUILD_BEFORE } from '../harness/figure.js'
 import { catenary } from './catenary.js'
-import { hypercore } from './hypercore.js'
 import { nats } from './nats.js'
 import { rabbitmq } from './rabbitmq.js'
-import { redis } from './redis.js'
 import { scraped } from './scraped.js'
 import type { Subject } from './subject.js'
 
-export const SUBJECTS: readonly Subject[] = [catenary, rabbitmq, nats, redis, hypercore]
+export const SUBJECTS: readonly Subject[] = [catenary, rabbitmq, nats]
 
 /** What it costs to be watched. */
 export const WATCHED: readonly Subject[] = [catenary, scraped]

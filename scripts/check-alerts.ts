@@ -3,7 +3,7 @@
  * load, whose count and rate must be the client's, and has each alert fire by what it is for. Needs `prometheus` and
  * `promtool`, as Debian's package prometheus has them, and a C compiler.
  *
- *   npm run check:alerts
+ *   npm run check -- alerts
  */
 import '../src/base/polyfill.js'
 import { execFile } from 'node:child_process'

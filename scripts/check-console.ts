@@ -1,7 +1,7 @@
 // Takes pictures of the console's pages, at three widths in both color schemes, from a real cluster. Look at them after
 // each change. Fails if axe-core finds that one of them isn't accessible, or if one is wider than the window.
 //
-//   npm run check:console [-- DIR]    [default: dist/console-pictures]
+//   npm run check -- console [DIR]    [default: dist/console-pictures]
 //
 // DIR/index.html shows each picture next to that of the previous run. Also updates the picture in the README.
 import { copyFile, mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises'

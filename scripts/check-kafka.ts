@@ -2,7 +2,7 @@
 // and may do only what they need. Each writes records and reads them in a group, and then continues in a second
 // process.
 //
-//   npm run check:kafka [-- NAME...]    [default: all that are installed]
+//   npm run check -- kafka [NAME...]    [default: all that are installed]
 //
 // On Debian, the packages are kcat, python3-confluent-kafka, golang-github-shopify-sarama-dev with golang-go,
 // rsyslog-kafka, syslog-ng-mod-rdkafka and tshark. For Java, set CLASSPATH to kafka-clients and its dependencies.

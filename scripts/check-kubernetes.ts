@@ -1,7 +1,7 @@
 /**
- * `npm run check:kubernetes`: builds the image, installs the chart on a real Kubernetes with one node, and performs the
- * operations that the documents describe while a client writes. It fails if a block is lost or duplicated, an append
- * fails, writes pause for too long, or a container crashes.
+ * `npm run check -- kubernetes`: builds the image, installs the chart on a real Kubernetes with one node, and performs
+ * the operations that the documents describe while a client writes. It fails if a block is lost or duplicated, an
+ * append fails, writes pause for too long, or a container crashes.
  *
  * It needs root and cgroup v1, but neither Docker nor an image registry. The cluster runs in namespaces and cgroups of
  * its own, and ends with this process.

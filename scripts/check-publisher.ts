@@ -1,5 +1,5 @@
 /**
- * `npm run check:publisher`: a publisher is killed again and again in the middle of its writes, while blocks are
+ * `npm run check -- publisher`: a publisher is killed again and again in the middle of its writes, while blocks are
  * appended, masters are killed and the stream is trimmed. In the end, its log must have the same bytes as that of a
  * publisher that ran all the time.
  */

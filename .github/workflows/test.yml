@@ -61,7 +61,7 @@ jobs:
           name: package
           path: catenary-*.tgz
           if-no-files-found: error
-      - run: npm run check:platforms
+      - run: npm run check -- platforms
 
   others:
     name: ${{ matrix.runner }}

@@ -1,4 +1,4 @@
-# Each alert fires when it should, and none when all is well: npm run check:alerts
+# Each alert fires when it should, and none when all is well: npm run check -- alerts
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 tests:

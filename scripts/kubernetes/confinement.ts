@@ -29,7 +29,7 @@ const KERNEL_SETTINGS = {
 export async function confine (folder: string): Promise<void> {
   const parent = await readFile('/proc/1/comm', 'utf8')
   if (process.ppid !== 1 || parent !== 'catatonit\n' || Object.keys(networkInterfaces()).length > 0) {
-    throw new Error('This program changes mounts and the network. Start it with: npm run check:kubernetes')
+    throw new Error('This program changes mounts and the network. Start it with: npm run check -- kubernetes')
   }
   await confineFiles(folder)
   await confineKernel()

@@ -1,4 +1,6 @@
-/** The part of `check:kubernetes` that runs in new namespaces. Its arguments are a folder and the scenarios. */
+/**
+ * The part of `npm run check -- kubernetes` that runs in new namespaces. Its arguments are a folder and the scenarios.
+ */
 import { writeFile } from 'node:fs/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { confine } from './confinement.js'

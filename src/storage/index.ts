@@ -4,5 +4,4 @@
  */
 export * from './disk-storage.js'
 export * from './file-storage.js'
-export * from './memory-storage.js'
 export type * from './segment-store.js'

@@ -8,7 +8,7 @@ import {
   StreamRemovedError
 } from '../../src/base/errors.js'
 import { encodeOpenProof } from '../../src/protocols/open/codec.js'
-import { MemoryStorage } from '../../src/storage/memory-storage.js'
+import { MemoryStorage } from '../storage/memory-storage.js'
 import { hashToId, verifyProof } from '../../src/chain/index.js'
 import { sign, signer, verifySignature } from '../chain/examples.js'
 import { SignedStream } from '../chain/signed-stream.js'

@@ -4,7 +4,7 @@ import { SealReason, decodeGenesis, encodeGenesis, streamIdOf } from '../../src/
 import { systemClock } from '../../src/base/clock.js'
 import { ClosedError, CorruptSegmentError, NoRoomError } from '../../src/base/errors.js'
 import { NodeReadService } from '../../src/node/services/read-service.js'
-import { MemoryStorage } from '../../src/storage/memory-storage.js'
+import { MemoryStorage } from '../storage/memory-storage.js'
 import {
   firstDescriptor,
   genesis,

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { ShardSender } from '../../src/actors/shard/shard-sender.js'
 import { CorruptSegmentError } from '../../src/base/errors.js'
-import { MemoryStorage } from '../../src/storage/memory-storage.js'
+import { MemoryStorage } from '../storage/memory-storage.js'
 import { signer } from '../chain/examples.js'
 import { append, segmentHeader } from '../storage/frames.js'
 import { until } from '../protocols/world.js'

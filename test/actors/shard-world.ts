@@ -4,7 +4,7 @@ import { attestSegments } from '../../src/actors/archive/attest.js'
 import { BlockKind, encodeGenesis, framesOf, hashToId, streamIdOf } from '../../src/chain/index.js'
 import { CatenaryError, StreamNotFoundError, UnknownSegmentError } from '../../src/base/errors.js'
 import { NodeDirectoryService } from '../../src/node/services/directory-service.js'
-import { MemoryStorage } from '../../src/storage/index.js'
+import { MemoryStorage } from '../storage/memory-storage.js'
 import { producer, signer, unplacedFrame, verifySignature } from '../chain/examples.js'
 import { eventually } from '../cluster/eventually.js'
 import { patientClock } from '../patient-clock.js'
@@ -19,7 +19,7 @@ import type { CopyEvent } from '../../src/protocols/copy/service.js'
 import type { LookupAnswer, LookupRequest } from '../../src/protocols/directory/service.js'
 import type { ReplicateMessage } from '../../src/protocols/replicate/service.js'
 import type { InboundMessage } from '../../src/replication/types.js'
-import type { MemoryStorageOptions } from '../../src/storage/index.js'
+import type { MemoryStorageOptions } from '../storage/memory-storage.js'
 
 const HEARTBEAT_MS = 100
 export const SEGMENT_BYTES = 64 * 1024

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { DiskWatch } from '../../src/node/disk-watch.js'
-import { MemoryStorage } from '../../src/storage/memory-storage.js'
+import { MemoryStorage } from '../storage/memory-storage.js'
 import { ManualClock } from '../manual-clock.js'
 import type { Logger } from '../../src/base/log.js'
 

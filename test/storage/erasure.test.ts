@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect } from 'chai'
 import { CorruptSegmentError, NotErasableError, StorageError, UnknownSegmentError } from '../../src/base/errors.js'
-import { MemoryStorage } from '../../src/storage/memory-storage.js'
+import { MemoryStorage } from './memory-storage.js'
 import { append, appendSeal, segmentHeader, texts } from './frames.js'
 import type { Frame } from '../../src/chain/index.js'
 import type { SegmentHeader, SegmentStore } from '../../src/storage/segment-store.js'

@@ -2,7 +2,7 @@
 import { JOURNAL_FILE } from '../../src/storage/disk/journal.js'
 import { JournaledDisk } from '../../src/storage/disk/journaled-disk.js'
 import type { DiskFile } from '../../src/storage/disk/disk.js'
-import type { MemoryDisk } from '../../src/storage/disk/memory-disk.js'
+import type { MemoryDisk } from './memory-disk.js'
 
 /** small: one is full after a few writes */
 export const HALF_BYTES = 1536

@@ -1,7 +1,7 @@
 import '../../src/base/polyfill.js'
 import { expect } from 'chai'
 import { ClosedError, StorageError } from '../../src/base/errors.js'
-import { MemoryStorage } from '../../src/storage/memory-storage.js'
+import { MemoryStorage } from './memory-storage.js'
 import { ALWAYS_DIRECT, NEVER_DIRECT, ROOM_BYTES, storageContract } from './contract.js'
 import { append, appendSeal, segmentHeader, texts } from './frames.js'
 import type { Bench } from './contract.js'

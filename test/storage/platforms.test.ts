@@ -1,4 +1,4 @@
-/** Real files under the rules of other machines. `npm run check:platforms` runs the real Node.js for Windows. */
+/** Real files under the rules of other machines. `npm run check -- platforms` runs the real Node.js for Windows. */
 import { constants } from 'node:fs'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

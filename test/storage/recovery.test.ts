@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { BLOCK_BYTES_MAX, verifyFrame } from '../../src/chain/index.js'
 import { CorruptSegmentError, FileFailedError, StorageError } from '../../src/base/errors.js'
-import { MemoryStorage } from '../../src/storage/memory-storage.js'
+import { MemoryStorage } from './memory-storage.js'
 import { withErased } from '../chain/examples.js'
 import { append, appendSeal, frameAfter, segmentHeader, texts, tipAfter, tipOf } from './frames.js'
 import type { SegmentStore } from '../../src/storage/segment-store.js'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { hashToId } from '../../src/chain/index.js'
 import { StorageError } from '../../src/base/errors.js'
-import { MemoryDisk } from '../../src/storage/disk/memory-disk.js'
+import { MemoryDisk } from './memory-disk.js'
 import { Reservations } from '../../src/storage/room/reservations.js'
 import { Room } from '../../src/storage/room/room.js'
 import type { Reservation } from '../../src/storage/segment-store.js'

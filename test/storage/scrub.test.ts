@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { parseFrame } from '../../src/chain/index.js'
 import { CorruptSegmentError } from '../../src/base/errors.js'
-import { MemoryStorage } from '../../src/storage/index.js'
+import { MemoryStorage } from './memory-storage.js'
 import { NEVER_DIRECT } from './contract.js'
 import { append, appendSeal, segmentHeader, texts } from './frames.js'
 import type { SegmentStore, Verified } from '../../src/storage/segment-store.js'

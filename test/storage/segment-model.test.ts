@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { MemoryStorage } from '../../src/storage/memory-storage.js'
+import { MemoryStorage } from './memory-storage.js'
 import { append, segmentHeader, texts } from './frames.js'
 import type { SegmentStore } from '../../src/storage/segment-store.js'
 

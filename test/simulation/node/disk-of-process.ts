@@ -3,7 +3,7 @@
  */
 import { StorageError } from '../../../src/base/errors.js'
 import { random } from '../../../src/replication/random.js'
-import { entriesIn } from '../../../src/storage/disk/memory-disk.js'
+import { entriesIn } from '../../storage/memory-disk.js'
 import { Content } from './disk-content.js'
 import type { Disk, DiskEntry, DiskFile, DiskMode, DiskRoom } from '../../../src/storage/disk/disk.js'
 import type { Change, KeyValues } from '../../../src/storage/database/key-values.js'

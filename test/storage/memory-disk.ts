@@ -1,6 +1,6 @@
 /** A disk in memory that tests can crash, like a power cut, and make fail. */
 import { dirname } from 'node:path/posix'
-import type { Disk, DiskEntry, DiskFile, DiskMode } from './disk.js'
+import type { Disk, DiskEntry, DiskFile, DiskMode } from '../../src/storage/disk/disk.js'
 
 /** What a write replaced, until it is synced. */
 interface Undo {

@@ -2,12 +2,12 @@
  * A storage in memory: the same segment code on another disk. Tests and simulations can crash it and make its disk
  * fail; synced data survives a crash.
  */
-import { DiskStorage, initialised } from './disk-storage.js'
-import { MemoryDisk } from './disk/memory-disk.js'
-import { newIncarnation, NodeState } from './database/node-state.js'
-import type { Failing } from './disk/memory-disk.js'
-import type { StorageOptions, StorageParts } from './disk-storage.js'
-import type { Change, KeyValues } from './database/key-values.js'
+import { DiskStorage, initialised } from '../../src/storage/disk-storage.js'
+import { MemoryDisk } from './memory-disk.js'
+import { newIncarnation, NodeState } from '../../src/storage/database/node-state.js'
+import type { Failing } from './memory-disk.js'
+import type { StorageOptions, StorageParts } from '../../src/storage/disk-storage.js'
+import type { Change, KeyValues } from '../../src/storage/database/key-values.js'
 
 const ROOM_BYTES_DEFAULT = 16 * 1024 * 1024 * 1024
 

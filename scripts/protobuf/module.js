@@ -3,7 +3,7 @@
 // - `uint64` is a `number`, and checked to be a safe integer in both directions.
 // - A nested message is required unless it is `optional`.
 // - A `oneof` is a union of objects with one key, and exactly one of its fields must be set.
-// - A message without fields is `void`.
+// - The message `Empty` is `void`, so it can only be used in a `oneof`.
 // - `src/chain/pb/options.proto` describes the options.
 //
 // In the generated code, `m` is the message, `w` the writer and `r` the reader. `$name` holds a field's value as it is
@@ -129,7 +129,7 @@ function typeOf (message, scope) {
   const { name, comment, unwrap, fields } = message
   const doc = docOf(comment)
   if (fields.length === 0) {
-    return [...doc, `export type ${name} = void`]
+    return [...doc, `export type ${name} = ${name === 'Empty' ? 'void' : 'Record<string, never>'}`]
   }
   if (unwrap) {
     return [
@@ -289,7 +289,7 @@ function returnMessage (message, scope) {
   const { name, unwrap, fields } = message
   const { common, variants } = partsOf(message)
   if (fields.length === 0) {
-    return []
+    return name === 'Empty' ? [] : ['return {}']
   }
   if (unwrap) {
     const value = valueOf(fields[0], scope)

@@ -55,6 +55,7 @@ function fieldOf (field, path) {
   const problem = [
     [field.map || (!isMessage && !SCALARS.includes(type)), `must be a message or one of ${SCALARS.join(', ')}`],
     [unknown != null, `has the unknown option ${unknown}`],
+    [type === 'Empty' && (optional || field.partOf == null), 'is Empty, so it must be in a oneof'],
     [isPacked, 'needs [packed = false]'],
     [options['(clamp)'] != null && options['(max)'] == null, 'has the option (clamp) without (max)'],
     [options['(max)'] != null && !repeated && !/^(string|uint)/.test(type), "can't have the option (max)"],

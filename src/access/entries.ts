@@ -1,7 +1,6 @@
 /** Lists the individual rules that apply to a peer, to explain its permissions. */
 import { ALL, covers, isMeant } from './rules.js'
 import type { Height, Quota, StreamId, Timestamp } from '../chain/index.js'
-import type { Measure } from './quotas.js'
 import type { Rules } from './rules.js'
 
 export interface Entry {
@@ -12,7 +11,7 @@ export interface Entry {
   /** peer id of the grantor; undefined for an entry of a stream's own lists */
   readonly by?: string
   readonly height: Height
-  readonly quota?: { readonly [Name in Measure]?: number }
+  readonly quota?: Quota
   /** the stream whose list contains it */
   readonly stream?: StreamId
 }
@@ -35,17 +34,11 @@ export function entriesOf (
     by,
     height,
     ...(until == null ? {} : { until }),
-    ...(quota == null ? {} : { quota: numbersOf(quota) })
+    ...(quota == null ? {} : { quota })
   }))
 
   return [...granted, ...lists].filter(entry =>
     (peer == null || isMeant(rules, entry.subject, peer)) &&
     (covers(pattern, entry.pattern) || covers(entry.pattern, pattern))
-  )
-}
-
-function numbersOf (quota: Quota): { [Name in Measure]?: number } {
-  return Object.fromEntries(
-    Object.entries(quota).flatMap(([name, value]) => value == null ? [] : [[name, Number(value)]])
   )
 }

@@ -58,7 +58,7 @@ export function boundsOf (
 }
 
 export function overQuota ({ subject, pattern, quota }: Rule, measure: Measure, retryAfterMs?: number): QuotaError {
-  return new QuotaError(MEASURED[measure].words, Number(quota![measure]), subject, pattern, retryAfterMs)
+  return new QuotaError(MEASURED[measure].words, quota![measure]!, subject, pattern, retryAfterMs)
 }
 
 /** A peer's part of a rate, which others may share. */
@@ -170,7 +170,7 @@ export class Rates {
           return []
         }
         const rule = bounds.reduce((most, bound) => bound.quota![measure]! > most.quota![measure]! ? bound : most)
-        const perSecond = Number(rule.quota![measure])
+        const perSecond = rule.quota![measure]!
         const key = `${right} ${measure} ${perSecond}`
         const limiter = this.#limiters.get(key) ?? new RateLimiter({ clock, perSecond, most: perSecond })
         this.#limiters.set(key, limiter)
@@ -209,7 +209,7 @@ export class ChangeRates {
       this.#use(payer, changes, new QuotaError('changes an hour', FREE_CHANGES_AN_HOUR, payer, ALL))
       return
     }
-    const mostOf = ({ quota }: Rule): number => CHANGES_AN_HOUR + 2 * Number(quota?.streams ?? 0)
+    const mostOf = ({ quota }: Rule): number => CHANGES_AN_HOUR + 2 * (quota?.streams ?? 0)
     const rule = bounds.reduce((most, bound) => mostOf(bound) > mostOf(most) ? bound : most)
     this.#use(
       ruleKey(rule),

@@ -191,11 +191,7 @@ export function permissionsIn (state: CatalogState): Pick<Manifest, 'permissions
       right,
       streams: pattern,
       ...until == null ? {} : { until },
-      ...quota == null ? {} : {
-        quota: Object.fromEntries(
-          Object.entries(quota).flatMap(([name, value]) => value == null ? [] : [[name, Number(value)]])
-        )
-      }
+      ...quota == null ? {} : { quota }
     })),
     keyGroups: Object.fromEntries(groups)
   }

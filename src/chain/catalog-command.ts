@@ -3,9 +3,8 @@
  * by its author, for this cluster, and counts once.
  */
 import { InvalidDescriptorError } from '../base/errors.js'
-import { concat, fromHex, fromText, toHex } from './bytes.js'
-import { decoded, hashIdOf, integer } from './decoding.js'
-import { idToHash } from './ids.js'
+import { concat, fromText } from './bytes.js'
+import { decoded } from './decoding.js'
 import { CatalogCommand as PbCatalogCommand, Command as PbCommand } from './pb/catalog.pb.js'
 import type { Signer, VerifySignature } from './certificate.js'
 import type { StreamId } from './ids.js'
@@ -15,8 +14,6 @@ export type { Granted, KeyGroup, Quota, Revoked } from './pb/catalog.pb.js'
 
 /** most bytes of a command: three lists with the most peers, and a name */
 export const COMMAND_BYTES_MAX = 128 * 1024
-/** bytes of a command's nonce */
-const NONCE_BYTES = 16
 const DOMAIN = fromText('catenary/command/1')
 
 /** What can be requested of a cluster, as fields of `Command` in `pb/catalog.proto`: exactly one of them. */
@@ -58,12 +55,7 @@ export async function signCommand (
   change: CatalogChange,
   { cluster, signer, nonce, issuedAt }: SigningOptions
 ): Promise<Uint8Array> {
-  const command = PbCommand.encode({
-    ...change,
-    cluster: idToHash(cluster),
-    nonce: fromHex(nonce),
-    issuedAt: BigInt(issuedAt)
-  })
+  const command = PbCommand.encode({ ...change, cluster, nonce, issuedAt })
 
   return PbCatalogCommand.encode({
     signed: { command, author: signer.peerId, signature: await signer.sign(signedBytes(command)) }
@@ -78,7 +70,7 @@ export async function signCommand (
  * @throws {InvalidDescriptorError} if that isn't a command, or is too long
  */
 export function stampCommand (data: Uint8Array, takenAt: Timestamp): Uint8Array {
-  const stamped = PbCatalogCommand.encode({ ...decoded(() => PbCatalogCommand.decode(data)), takenAt: BigInt(takenAt) })
+  const stamped = PbCatalogCommand.encode({ ...decoded(() => PbCatalogCommand.decode(data)), takenAt })
   checkLength(stamped)
 
   return stamped
@@ -95,28 +87,20 @@ export async function readCommand (
   verify: VerifySignature
 ): Promise<CatalogCommand> {
   checkLength(data)
-  const { streamNamed, signed, takenAt } = decoded(() => PbCatalogCommand.decode(data))
-  const taken = takenAt === 0n ? {} : { takenAt: integer(takenAt, 'taken at') }
+  const { streamNamed, signed, ...taken } = decoded(() => PbCatalogCommand.decode(data))
   if (signed == null) {
     return { change: { streamNamed }, ...taken }
   }
 
   const { cluster: meant, nonce, issuedAt, ...change } = decoded(() => PbCommand.decode(signed.command))
-  if (hashIdOf(meant, 'cluster') !== cluster) {
+  if (meant !== cluster) {
     throw new InvalidDescriptorError('the command is for another cluster')
-  }
-  if (nonce.length !== NONCE_BYTES) {
-    throw new InvalidDescriptorError(`the command's nonce has ${nonce.length} bytes, not ${NONCE_BYTES}`)
   }
   if (!await verify(signed.author, signedBytes(signed.command), signed.signature)) {
     throw new InvalidDescriptorError(`the command is not signed by ${signed.author}`)
   }
 
-  return {
-    change,
-    signed: { author: signed.author, nonce: toHex(nonce), issuedAt: integer(issuedAt, 'issued at') },
-    ...taken
-  }
+  return { change, signed: { author: signed.author, nonce, issuedAt }, ...taken }
 }
 
 function checkLength ({ length }: Uint8Array): void {

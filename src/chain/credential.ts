@@ -4,12 +4,9 @@
  */
 import { InvalidCertificateError } from '../base/errors.js'
 import { concat, fromText } from './bytes.js'
-import { decoded, hashIdOf, integer } from './decoding.js'
-import { idToHash } from './ids.js'
+import { decoded } from './decoding.js'
 import { Credential as PbCredential, SignedCredential as PbSigned } from './pb/catalog.pb.js'
 import type { Signer, VerifySignature } from './certificate.js'
-import type { StreamId } from './ids.js'
-import type { Timestamp } from './numbers.js'
 
 /** The rights that can be delegated. Only keys that the catalog knows can create, lock and remove streams. */
 export const PASSED_ON = ['append', 'read', 'consume', 'observe'] as const
@@ -18,30 +15,13 @@ export type PassedOn = typeof PASSED_ON[number]
 export const CREDENTIAL_MS_MAX = 30 * 24 * 60 * 60 * 1000
 const DOMAIN = fromText('catenary/credential/1')
 
-export interface Credential {
-  readonly cluster: StreamId
-  /** peer id of the only client that can use the credential */
-  readonly holder: string
-  /** peer id of the client that signed it */
-  readonly issuer: string
+/** Rights that their holder has delegated for a limited time. */
+export interface Credential extends PbCredential {
   readonly rights: readonly PassedOn[]
-  /** a stream's name, or a prefix that ends in `*` */
-  readonly pattern: string
-  readonly until: Timestamp
 }
 
-export async function signCredential (
-  { cluster, holder, rights, pattern, until }: Omit<Credential, 'issuer'>,
-  signer: Signer
-): Promise<Uint8Array> {
-  const bytes = PbCredential.encode({
-    cluster: idToHash(cluster),
-    holder,
-    issuer: signer.peerId,
-    rights: [...rights],
-    pattern,
-    until: BigInt(until)
-  })
+export async function signCredential (credential: Omit<Credential, 'issuer'>, signer: Signer): Promise<Uint8Array> {
+  const bytes = PbCredential.encode({ ...credential, issuer: signer.peerId })
 
   return PbSigned.encode({ credential: bytes, signature: await signer.sign(concat([DOMAIN, bytes])) })
 }
@@ -52,9 +32,7 @@ export async function signCredential (
  */
 export async function readCredential (bytes: Uint8Array, verify: VerifySignature): Promise<Credential> {
   const { credential, signature } = decoded(() => PbSigned.decode(bytes))
-  const { cluster, rights, until, ...rest } = decoded(() =>
-    PbCredential.decode(credential, { limits: { rights: PASSED_ON.length } })
-  )
+  const { rights, ...rest } = decoded(() => PbCredential.decode(credential))
   const strange = rights.find(right => !(PASSED_ON as readonly string[]).includes(right))
   if (strange != null) {
     throw new InvalidCertificateError(`a credential can not pass on '${strange}'`)
@@ -63,10 +41,5 @@ export async function readCredential (bytes: Uint8Array, verify: VerifySignature
     throw new InvalidCertificateError(`a credential is not signed by ${rest.issuer}`)
   }
 
-  return {
-    ...rest,
-    cluster: hashIdOf(cluster, 'cluster'),
-    rights: rights as PassedOn[],
-    until: integer(until, 'until')
-  }
+  return { ...rest, rights: rights as PassedOn[] }
 }

@@ -614,7 +614,7 @@ export class Stream {
    */
   async remove (options: RemoveStreamOptions = {}): Promise<void> {
     const { graceMs, signal } = REMOVE_OPTIONS.of(options)
-    await this.#context.command({ streamRemoved: { streamId: idToHash(this.id), graceMs: BigInt(graceMs) } }, signal)
+    await this.#context.command({ streamRemoved: { streamId: idToHash(this.id), graceMs } }, signal)
   }
 
   /**

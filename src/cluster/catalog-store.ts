@@ -2,7 +2,7 @@
  * The part of the catalog that a node has read, on its disk: a snapshot of the state and the blocks after it. So a
  * restarted node has at least the state that it acted on before, even while the catalog can't be read.
  */
-import { bytesEqual, readCommand, toSafeInteger } from '../chain/index.js'
+import { bytesEqual, readCommand } from '../chain/index.js'
 import { FollowedBlocks } from '../chain/pb/catalog.pb.js'
 import { InvalidDescriptorError, StorageError } from '../base/errors.js'
 import { applyBlock, decodeState, encodeState, foundCatalog } from './state/catalog-state.js'
@@ -112,13 +112,7 @@ export class CatalogStore {
       this.#bytes = 0
     }
 
-    const value = FollowedBlocks.encode({
-      blocks: blocks.map(({ height, timestamp, data }) => ({
-        height: BigInt(height),
-        timestamp: BigInt(timestamp),
-        data
-      }))
-    })
+    const value = FollowedBlocks.encode({ blocks })
     await this.#storage.putValue(blocksAt(this.#writes), value)
     this.#writes++
     this.#bytes += value.length
@@ -130,7 +124,7 @@ export class CatalogStore {
     while (true) {
       const value = await this.#storage.getValue(blocksAt(this.#writes))
       const { blocks } = value == null ? { blocks: [] } : FollowedBlocks.decode(value)
-      if (blocks[0] == null || blocks[0].height < BigInt(this.state.end)) {
+      if (blocks[0] == null || blocks[0].height < this.state.end) {
         // the process may have ended before this was saved; otherwise nothing is written, so that a node can start on a
         // full disk
         if (snapshot != null && !bytesEqual(await this.snapshot() ?? new Uint8Array(), snapshot)) {
@@ -141,10 +135,10 @@ export class CatalogStore {
 
       for (const { height, timestamp, data } of blocks) {
         const command = await commandOf(data, this.state, verify)
-        snapshot = this.#isBehindSeal(Number(height)) ? encodeState(this.state) : snapshot
+        snapshot = this.#isBehindSeal(height) ? encodeState(this.state) : snapshot
         applyBlock(this.state, {
-          height: toSafeInteger(height, 'height'),
-          timestamp: toSafeInteger(timestamp, 'timestamp'),
+          height,
+          timestamp,
           command: command instanceof InvalidDescriptorError ? undefined : command
         })
       }

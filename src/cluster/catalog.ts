@@ -312,7 +312,7 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
         this.log('rejected the command at height %d of the catalog: %e', height, wrong)
       } else if (genesisBytes != null) {
         events.emit('stream:named', this.byStream(streamIdOf(genesisBytes))!)
-      } else if (isCommand && (command.change.erasureRequested?.delayMs === 0n || command.change.erasuresDue != null)) {
+      } else if (isCommand && (command.change.erasureRequested?.delayMs === 0 || command.change.erasuresDue != null)) {
         events.emit('erasure:due', height)
       }
     }

@@ -47,7 +47,7 @@ export class StreamQuota implements StorageQuota {
     }
 
     try {
-      await catalogStream.submit({ streamGrown: { streamId: idToHash(stream), roomBytes: BigInt(bytes) } })
+      await catalogStream.submit({ streamGrown: { streamId: idToHash(stream), roomBytes: bytes } })
     } catch (err) {
       if (err instanceof QuotaError && isDue === mustAskForRoom) {
         throw err

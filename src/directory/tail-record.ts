@@ -10,24 +10,22 @@ import {
   CERTIFICATE_BYTES_MAX,
   decodeCertificate,
   HASH_BYTES,
-  hashToId,
   idToHash,
   isIncarnation,
   isPeerId,
-  SHARDS_MAX,
-  toHex,
-  toSafeInteger
+  SHARDS_MAX
 } from '../chain/index.js'
 import { InvalidRecordError, TooLargeError } from '../base/errors.js'
 import { TailEnvelope, TailPayload } from './pb/tail-record.pb.js'
+import { TAIL_ADDRESSES_MAX } from '../chain/pb/options.pb.js'
 import type { Epoch, Height, SegmentId, Shard, Signer, StreamId, Timestamp, VerifySignature } from '../chain/index.js'
 
 /**
  * maximum size of a signed record: enough for nine shards with their addresses and a certificate, and cheap for gossip
  */
 export const TAIL_RECORD_BYTES_MAX = 8 * 1024
-/** maximum number of a shard's addresses: more would not help a dialer */
-export const ADDRESSES_MAX = 8
+/** maximum number of a shard's addresses */
+export const ADDRESSES_MAX = TAIL_ADDRESSES_MAX
 /** maximum length of an address: enough for a DNS name and a peer id */
 export const ADDRESS_LENGTH_MAX = 400
 /** maximum length of a zone's name */
@@ -93,27 +91,7 @@ export async function signTailRecord (tail: Tail, signer: Signer): Promise<Uint8
     throw new InvalidRecordError(`${signer.peerId} can't sign for the master ${tail.master}`)
   }
 
-  const payload = TailPayload.encode({
-    stream: idToHash(tail.stream),
-    segment: idToHash(tail.segment),
-    number: BigInt(tail.number),
-    epoch: BigInt(tail.epoch),
-    master: tail.shards.findIndex(shard => shard.peerId === tail.master),
-    shards: tail.shards.map(({ peerId, incarnation, zone, addresses }) => ({
-      peerId,
-      incarnation: Buffer.from(incarnation, 'hex'),
-      zone,
-      addresses: [...addresses]
-    })),
-    baseHeight: BigInt(tail.baseHeight),
-    baseTimestamp: BigInt(tail.baseTimestamp),
-    end: BigInt(tail.end),
-    hash: tail.hash,
-    certificate: tail.certificate,
-    issuedAt: BigInt(tail.issuedAt),
-    locked: tail.locked,
-    keptFrom: BigInt(tail.keptFrom ?? 0)
-  })
+  const payload = TailPayload.encode({ ...tail, master: tail.shards.findIndex(({ peerId }) => peerId === tail.master) })
   const bytes = TailEnvelope.encode({
     payload,
     signature: await signer.sign(signedBytes(payload)),
@@ -163,35 +141,13 @@ function parseTailRecord (bytes: Uint8Array): { envelope: TailEnvelope, tail: Ta
   if (!bytesEqual(TailEnvelope.encode(envelope), bytes)) {
     throw new InvalidRecordError('there is more in it than what was signed')
   }
-  const pb = decoded(() =>
-    TailPayload.decode(envelope.payload, { limits: { shards: SHARDS_MAX, shards$: { addresses: ADDRESSES_MAX } } })
-  )
+  const pb = decoded(() => TailPayload.decode(envelope.payload))
   const master = pb.shards[pb.master]
   if (master == null) {
     throw new InvalidRecordError(`master ${pb.master} is not one of ${pb.shards.length} shards`)
   }
 
-  const tail: Tail = {
-    stream: idOf(pb.stream, 'stream'),
-    segment: idOf(pb.segment, 'segment'),
-    number: integer(pb.number, 'number'),
-    epoch: integer(pb.epoch, 'epoch'),
-    master: master.peerId,
-    shards: pb.shards.map(({ peerId, incarnation, zone, addresses }) => ({
-      peerId,
-      incarnation: toHex(incarnation),
-      zone,
-      addresses
-    })),
-    baseHeight: integer(pb.baseHeight, 'base height'),
-    baseTimestamp: integer(pb.baseTimestamp, 'base timestamp'),
-    end: integer(pb.end, 'end'),
-    hash: pb.hash,
-    certificate: pb.certificate,
-    issuedAt: integer(pb.issuedAt, 'issued at'),
-    locked: pb.locked,
-    ...(pb.keptFrom === 0n ? {} : { keptFrom: integer(pb.keptFrom, 'kept from') })
-  }
+  const tail: Tail = { ...pb, master: master.peerId }
   checkTail(tail)
 
   return { envelope, tail }
@@ -272,16 +228,4 @@ function decoded<T> (decode: () => T): T {
   } catch (err) {
     throw new InvalidRecordError((err as Error).message, { cause: err })
   }
-}
-
-function integer (value: bigint, name: string): number {
-  return decoded(() => toSafeInteger(value, name))
-}
-
-function idOf (bytes: Uint8Array, name: string): string {
-  if (bytes.length !== HASH_BYTES) {
-    throw new InvalidRecordError(`${name} has ${bytes.length} bytes, not ${HASH_BYTES}`)
-  }
-
-  return hashToId(bytes)
 }

@@ -1,14 +1,5 @@
 /** Encodes the blocks of a group's stream (`docs/formats.md`). */
-import {
-  concat,
-  decodeToken,
-  encodeToken,
-  formatToken,
-  hashToId,
-  idToHash,
-  parseToken,
-  toSafeInteger
-} from '../chain/index.js'
+import { concat, decodeToken, encodeToken, formatToken, hashToId, idToHash, parseToken } from '../chain/index.js'
 import { invariant, InvalidArgumentError } from '../base/errors.js'
 import { NO_KEY } from './key-index.js'
 import { countOf } from './heights.js'
@@ -35,8 +26,6 @@ import type {
 
 const ORDERS: readonly GroupOrder[] = ['any', 'key', 'strict']
 const KEY_BYTES = 4
-/** most commands of a block, and pairs of runs or entries of one command */
-export const GROUP_COMMANDS_MAX = 16_384
 /** most blocks of one command: more than a group holds at a time */
 const BLOCKS_MAX = 2_097_152
 
@@ -50,15 +39,15 @@ export interface GroupBlock {
 }
 
 export function encodeGroupBlock ({ commands, snapshotAt }: GroupBlock): Uint8Array {
-  return PbBlock.encode({ commands: commands.map(commandToPb), snapshotAt: BigInt(snapshotAt) })
+  return PbBlock.encode({ commands: commands.map(commandToPb), snapshotAt })
 }
 
 /** @throws {InvalidArgumentError} if the bytes aren't a group's block */
 export function decodeGroupBlock (bytes: Uint8Array): GroupBlock {
   try {
-    const { commands, snapshotAt } = PbBlock.decode(bytes, { limits: { commands: GROUP_COMMANDS_MAX } })
+    const { commands, snapshotAt } = PbBlock.decode(bytes)
 
-    return { commands: commands.map(commandFromPb), snapshotAt: toSafeInteger(snapshotAt, 'snapshotAt') }
+    return { commands: commands.map(commandFromPb), snapshotAt }
   } catch (err) {
     throw new InvalidArgumentError(`Not a block of a group: ${(err as Error).message}`, { cause: err })
   }
@@ -84,7 +73,7 @@ function commandToPb (command: GroupCommand): PbCommand {
         released: {
           runs: runsToPb(command.runs),
           failed: command.failed,
-          delayMs: BigInt(command.delayMs),
+          delayMs: command.delayMs,
           most: command.most,
           isPostponed: command.isPostponed === true
         }
@@ -93,11 +82,11 @@ function commandToPb (command: GroupCommand): PbCommand {
       return {
         ...none,
         deadLettered: {
-          height: BigInt(command.height),
+          height: command.height,
           deliveries: command.deliveries,
           encryptedReason: command.encryptedReason,
           token: tokenToPb(command.token),
-          timestamp: BigInt(command.timestamp),
+          timestamp: command.timestamp,
           failed: command.failed
         }
       }
@@ -120,7 +109,7 @@ function commandToPb (command: GroupCommand): PbCommand {
           wanted: keysToPb(command.wanted),
           runs: runsToPb(command.runs),
           keys: keysToPb(command.keys),
-          to: BigInt(command.to)
+          to: command.to
         }
       }
     case 'paused':
@@ -128,7 +117,7 @@ function commandToPb (command: GroupCommand): PbCommand {
     case 'resumed':
       return { ...none, resumed: true }
     case 'suspended':
-      return { ...none, suspended: { delayMs: BigInt(command.delayMs) } }
+      return { ...none, suspended: { delayMs: command.delayMs } }
     case 'restored':
       return { ...none, restored: { runs: runsToPb(command.runs) } }
     case 'snapshot':
@@ -175,7 +164,7 @@ function commandFromPb (
       type: 'released',
       runs: runsFromPb(released.runs),
       failed: released.failed,
-      delayMs: toSafeInteger(released.delayMs, 'delay'),
+      delayMs: released.delayMs,
       most: released.most,
       isPostponed: released.isPostponed
     }
@@ -183,11 +172,11 @@ function commandFromPb (
   if (deadLettered != null) {
     return {
       type: 'deadLettered',
-      height: toSafeInteger(deadLettered.height, 'height'),
+      height: deadLettered.height,
       deliveries: deadLettered.deliveries,
       encryptedReason: deadLettered.encryptedReason,
       token: tokenFromPb(deadLettered.token),
-      timestamp: toSafeInteger(deadLettered.timestamp, 'time'),
+      timestamp: deadLettered.timestamp,
       failed: deadLettered.failed
     }
   }
@@ -204,7 +193,7 @@ function commandFromPb (
     return { type: 'moved', to: placeFromPb(moved) }
   }
   if (suspended != null) {
-    return { type: 'suspended', delayMs: toSafeInteger(suspended.delayMs, 'delay') }
+    return { type: 'suspended', delayMs: suspended.delayMs }
   }
   if (restored != null) {
     return { type: 'restored', runs: runsFromPb(restored.runs) }
@@ -221,7 +210,7 @@ function commandFromPb (
       wanted: keysFromPb(recalled.wanted),
       runs: runsFromPb(recalled.runs),
       keys: keysFromPb(recalled.keys),
-      to: toSafeInteger(recalled.to, 'height')
+      to: recalled.to
     }
   }
   if (snapshot != null) {
@@ -266,20 +255,13 @@ function snapshotToPb (
   return {
     settings: settingsToPb(settings),
     next: placeToPb(next),
-    leases: BigInt(leases),
-    failedInRow: failedInRow.map(({ height, failuresBefore }) => ({ height: BigInt(height), failuresBefore })),
-    suspension: suspension &&
-      {
-        delayMs: BigInt(suspension.delayMs),
-        lease: BigInt(suspension.lease),
-        setAside: suspension.setAside == null ? undefined : BigInt(suspension.setAside)
-      },
+    leases,
+    failedInRow,
+    suspension,
     paused,
-    lost: BigInt(lost),
-    deadLetters: deadLetters.map(({ height, key, token, timestamp, ...rest }) => ({
+    lost,
+    deadLetters: deadLetters.map(({ key, token, ...rest }) => ({
       ...rest,
-      timestamp: BigInt(timestamp),
-      height: BigInt(height),
       key: keysToPb(key === NO_KEY ? undefined : Int32Array.of(key)),
       token: tokenToPb(token)
     })),
@@ -290,12 +272,12 @@ function snapshotToPb (
       return {
         runs: runsToPb(runs),
         keys: runs[0]!.keys == null ? new Uint8Array(0) : concat(runs.map(({ keys }) => keysToPb(keys))),
-        lease: BigInt(lease),
+        lease,
         session: indexes.get(session) ?? 0,
         isLeased,
         failures,
         most,
-        delayMs: BigInt(delayMs)
+        delayMs
       }
     })
   }
@@ -322,23 +304,13 @@ function snapshotFromPb (
   return {
     settings,
     next: placeFromPb(next),
-    leases: toSafeInteger(leases, 'leases'),
-    failedInRow: failedInRow.map(({ height, failuresBefore }) => ({
-      height: toSafeInteger(height, 'height'),
-      failuresBefore
-    })),
-    suspension: suspension &&
-      {
-        delayMs: toSafeInteger(suspension.delayMs, 'delay'),
-        lease: toSafeInteger(suspension.lease, 'lease'),
-        setAside: suspension.setAside == null ? undefined : toSafeInteger(suspension.setAside, 'height')
-      },
+    leases,
+    failedInRow,
+    suspension,
     paused,
-    lost: toSafeInteger(lost, 'lost'),
-    deadLetters: deadLetters.map(({ height, key, token, timestamp, ...rest }) => ({
+    lost,
+    deadLetters: deadLetters.map(({ key, token, ...rest }) => ({
       ...rest,
-      timestamp: toSafeInteger(timestamp, 'time'),
-      height: toSafeInteger(height, 'height'),
       key: keysFromPb(key)[0] ?? NO_KEY,
       token: tokenFromPb(token)
     })),
@@ -351,12 +323,12 @@ function snapshotFromPb (
         throw new InvalidArgumentError('entries that are none')
       }
       const alike = {
-        lease: toSafeInteger(lease, 'lease'),
+        lease,
         session: known,
         isLeased,
         failures,
         most,
-        delayMs: toSafeInteger(delayMs, 'delay')
+        delayMs
       }
       let index = 0
       return runs.map(({ from, to }) => ({ from, to, keys: keys?.subarray(index, index += to - from), ...alike }))
@@ -367,8 +339,8 @@ function snapshotFromPb (
 function deferredToPb (keys: ReadonlyArray<KeyFrom & Partial<DeferredKey>>): PbDeferred {
   return {
     keys: keysToPb(Int32Array.from(keys, ({ key }) => key)),
-    froms: keys.map(({ from }) => BigInt(from)),
-    blocks: keys.map(({ blocks = 0 }) => BigInt(blocks))
+    froms: keys.map(({ from }) => from),
+    blocks: keys.map(({ blocks = 0 }) => blocks)
   }
 }
 
@@ -380,8 +352,8 @@ function deferredFromPb ({ keys: bytes, froms, blocks }: PbDeferred): DeferredKe
 
   return froms.map((from, index) => ({
     key: keys[index]!,
-    from: toSafeInteger(from, 'height'),
-    blocks: toSafeInteger(blocks[index]!, 'blocks')
+    from,
+    blocks: blocks[index]!
   }))
 }
 
@@ -389,9 +361,9 @@ function settingsToPb ({ source, order, sessionTimeoutMs, maxDeliveries, fenceBa
   return {
     source: idToHash(source),
     order: ORDERS.indexOf(order) + 1,
-    sessionTimeoutMs: BigInt(sessionTimeoutMs),
+    sessionTimeoutMs,
     maxDeliveries,
-    fenceBase: BigInt(fenceBase)
+    fenceBase
   }
 }
 
@@ -405,14 +377,14 @@ function settingsFromPb (settings: PbSettings | undefined): GroupSettings {
   return {
     source: hashToId(source),
     order,
-    sessionTimeoutMs: toSafeInteger(sessionTimeoutMs, 'lease'),
+    sessionTimeoutMs,
     maxDeliveries,
-    fenceBase: toSafeInteger(fenceBase, 'fence')
+    fenceBase
   }
 }
 
 function placeToPb ({ height, hash }: SourcePosition): PbPlace {
-  return { height: BigInt(height), hash: Buffer.from(hash, 'hex') }
+  return { height, hash: Buffer.from(hash, 'hex') }
 }
 
 function placeFromPb (place: PbPlace | undefined): SourcePosition {
@@ -420,7 +392,7 @@ function placeFromPb (place: PbPlace | undefined): SourcePosition {
     throw new InvalidArgumentError('a place is missing')
   }
 
-  return { height: toSafeInteger(place.height, 'height'), hash: hex(place.hash) }
+  return { height: place.height, hash: hex(place.hash) }
 }
 
 function tokenToPb (token: string): Uint8Array {

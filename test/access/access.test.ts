@@ -242,7 +242,7 @@ describe('a credential', () => {
 
   it("counts against its issuer's quota", async () => {
     const [[key, rule]] = [...now.rules] as [[string, Rule]]
-    now.rules.set(key, { ...rule, quota: { bytesPerSecond: 1000n } })
+    now.rules.set(key, { ...rule, quota: { bytesPerSecond: 1000 } })
     access.changed()
     await access.present(credential, 'holder')
     access.rates.count('holder', 'append', ORDERS, { bytes: 3000, blocks: 1 })

@@ -11,8 +11,8 @@ const ORDERS = 'the id of orders'
 
 describe('a rate quota', () => {
   const clock = new ManualClock()
-  const quotas: Array<Quota | undefined> = [{ bytesPerSecond: 1000n, blocksPerSecond: 10n }, undefined, {
-    bytesPerSecond: 500n
+  const quotas: Array<Quota | undefined> = [{ bytesPerSecond: 1000, blocksPerSecond: 10 }, undefined, {
+    bytesPerSecond: 500
   }]
   let rules: Rules
   let access: Access
@@ -105,7 +105,7 @@ describe('changes to streams under a quota', () => {
   const rules = rulesOf([['@team', 'create', 'ord*'], ['free', 'create', '*']])
   rules.groups.set('@team', ['a', 'b', 'free'])
   for (const [key, rule] of [...rules.rules].slice(0, 1)) {
-    rules.rules.set(key, { ...rule, quota: { roomBytes: 1_000_000n } })
+    rules.rules.set(key, { ...rule, quota: { roomBytes: 1_000_000 } })
   }
   let rates: ChangeRates
 

@@ -53,7 +53,7 @@ import type { GrantedRight } from '../../src/access/rules.js'
 import type { CatalogCommand, Quota, StreamId } from '../../src/chain/index.js'
 import type { CatalogState } from '../../src/cluster/state/catalog-state.js'
 
-const MEBI = 1024n * 1024n
+const MEBI = 1024 * 1024
 const GOES_ON = '22'.repeat(16)
 const fixtures = join(import.meta.dirname, '../../../test/fixtures')
 
@@ -109,9 +109,9 @@ describe("the catalog's state", () => {
         subject: subjects,
         rights,
         pattern: patterns,
-        until: fc.option(fc.bigInt(BigInt(START), BigInt(START + 100 * SECOND)), { nil: undefined }),
+        until: fc.option(fc.integer({ min: START, max: START + 100 * SECOND }), { nil: undefined }),
         quota: fc.option(
-          fc.record({ streams: fc.constantFrom(1n, 2n), roomBytes: fc.constantFrom(undefined, 512n * MEBI) }),
+          fc.record({ streams: fc.constantFrom(1, 2), roomBytes: fc.constantFrom(undefined, 512 * MEBI) }),
           { nil: undefined }
         )
       }).map(granted => ({ granted })),
@@ -119,14 +119,14 @@ describe("the catalog's state", () => {
       fc.record({ name: fc.constantFrom('@team', '@other'), peers: fc.array(peers, { maxLength: 3 }) }).map(
         keyGroup => ({ keyGroup })
       ),
-      fc.record({ creator: peers, name: streamNames, graceMs: fc.bigInt(0n, 20_000n) }).chain(
+      fc.record({ creator: peers, name: streamNames, graceMs: fc.integer({ min: 0, max: 20_000 }) }).chain(
         ({ creator, name, graceMs }) => {
           const { streamId } = hashOf(streamGenesis(creator, name))
           return fc.constantFrom(
             { streamRemoved: { streamId, graceMs } },
             { streamRestored: { streamId } },
             { streamPurged: { streamId } },
-            { streamGrown: { streamId, roomBytes: 256n * MEBI } }
+            { streamGrown: { streamId, roomBytes: 256 * MEBI } }
           )
         }
       ),
@@ -211,8 +211,8 @@ describe("the catalog's state", () => {
             subject: ALICE,
             rights: ['create', 'read'],
             pattern: 'team-a.*',
-            until: BigInt(START + SECOND),
-            quota: { roomBytes: 1024n ** 3n }
+            until: START + SECOND,
+            quota: { roomBytes: 1024 ** 3 }
           }
         },
         START,
@@ -222,7 +222,7 @@ describe("the catalog's state", () => {
       streamNamed(ALICE, 'team-a.orders'),
       signed(
         ALICE,
-        { streamRemoved: { streamId: hashOf(streamGenesis(ALICE, 'team-a.orders')).streamId, graceMs: 1000n } },
+        { streamRemoved: { streamId: hashOf(streamGenesis(ALICE, 'team-a.orders')).streamId, graceMs: 1000 } },
         START,
         '0c'.repeat(16)
       )
@@ -252,7 +252,7 @@ describe("the catalog's state", () => {
         command: { ...signed(OPERATOR, change, issuedAt, String(nonce).padStart(32, '0')), takenAt }
       })
     const granted = (until: number): CatalogCommand['change'] => ({
-      granted: { subject: ALICE, rights: ['read'], pattern: 'a', until: BigInt(until), quota: undefined }
+      granted: { subject: ALICE, rights: ['read'], pattern: 'a', until: until, quota: undefined }
     })
 
     expect(give(0, granted(START + 100 * SECOND), START, { timestamp: START })).to.equal(undefined)
@@ -350,7 +350,7 @@ describe("the catalog's state", () => {
       .to.deep.equal(['BusyError', undefined, 'NotAllowedError'])
 
     const ticket = (uses: number): CatalogCommand =>
-      signed(OPERATOR, { ticketIssued: { key: BOB, uses, until: BigInt(START + SECOND), replaces: '' } })
+      signed(OPERATOR, { ticketIssued: { key: BOB, uses, until: START + SECOND, replaces: '' } })
     expect(apply(state, ticket(1), grant(BOB, STRANGER, 'append', 'a')).map(err => err?.name)).to.deep.equal([
       undefined,
       undefined
@@ -385,10 +385,10 @@ describe('streams in the catalog', () => {
 
   it('a removed stream frees its name immediately, and can be restored within its grace period but not later', () => {
     const { streamId, id } = hashOf(streamGenesis(ALICE, 'a'))
-    const removed = (): CatalogCommand => signed(ALICE, { streamRemoved: { streamId, graceMs: 1000n } })
+    const removed = (): CatalogCommand => signed(ALICE, { streamRemoved: { streamId, graceMs: 1000 } })
     apply(state, streamNamed(ALICE, 'a'))
 
-    expect(apply(state, signed(BOB, { streamRemoved: { streamId, graceMs: 0n } }))[0]).to.be.instanceOf(NotAllowedError)
+    expect(apply(state, signed(BOB, { streamRemoved: { streamId, graceMs: 0 } }))[0]).to.be.instanceOf(NotAllowedError)
     expect(apply(state, signed(ALICE, { streamRestored: { streamId } }))[0]).to.be.instanceOf(StreamNotFoundError)
     expect(apply(state, removed(), removed()).map(err => err?.name)).to.deep.equal([undefined, 'StreamNotFoundError'])
     expect(names(state)).to.deep.equal(['catalog'])
@@ -396,7 +396,7 @@ describe('streams in the catalog', () => {
 
     apply(state, streamNamed(BOB, 'a'))
     expect(apply(state, signed(ALICE, { streamRestored: { streamId } }))[0]).to.be.instanceOf(StreamExistsError)
-    apply(state, signed(BOB, { streamRemoved: { streamId: hashOf(streamGenesis(BOB, 'a')).streamId, graceMs: 0n } }))
+    apply(state, signed(BOB, { streamRemoved: { streamId: hashOf(streamGenesis(BOB, 'a')).streamId, graceMs: 0 } }))
     expect(apply(state, signed(ALICE, { streamRestored: { streamId } }), removed())).to.deep.equal([
       undefined,
       undefined
@@ -423,7 +423,7 @@ describe('streams in the catalog', () => {
       streamNamed(ALICE, 'ab'),
       streamNamed(NODE, billing),
       streamNamed(ALICE, copy),
-      signed(ALICE, { streamRemoved: { streamId, graceMs: 1000n } })
+      signed(ALICE, { streamRemoved: { streamId, graceMs: 1000 } })
     )
     expect(names(state)).to.deep.equal(['ab', 'catalog'])
 
@@ -438,7 +438,7 @@ describe('streams in the catalog', () => {
   it('the catalog itself can not be removed', () => {
     const { streamId } = hashOf(state.genesisBytes)
 
-    expect(apply(state, signed(OPERATOR, { streamRemoved: { streamId, graceMs: 0n } }))[0]).to.be.instanceOf(
+    expect(apply(state, signed(OPERATOR, { streamRemoved: { streamId, graceMs: 0 } }))[0]).to.be.instanceOf(
       InvalidArgumentError
     )
   })
@@ -446,7 +446,7 @@ describe('streams in the catalog', () => {
 
 describe('quotas in the catalog', () => {
   // a stream of the examples has segments of 64 MiB on three nodes
-  const ofFirst = 3n * 64n * MEBI
+  const ofFirst = 3 * 64 * MEBI
   const other = '22'.repeat(16)
   let state: CatalogState
 
@@ -456,14 +456,14 @@ describe('quotas in the catalog', () => {
 
   const bounded = (subject: string, pattern: string, quota: Quota): CatalogCommand =>
     signed(OPERATOR, { granted: { subject, rights: ['create'], pattern, quota } })
-  const removed = (name: string, graceMs: bigint): CatalogCommand =>
+  const removed = (name: string, graceMs: number): CatalogCommand =>
     signed(OPERATOR, { streamRemoved: { streamId: hashOf(streamGenesis(ALICE, name)).streamId, graceMs } })
 
   it('streams are counted until they are purged, together for all peers that a grant names', () => {
     apply(
       state,
       signed(OPERATOR, { keyGroup: { name: '@team', peers: [ALICE, BOB] } }),
-      bounded('@team', 'team.*', { streams: 2n }),
+      bounded('@team', 'team.*', { streams: 2 }),
       grant(OPERATOR, BOB, 'create', 'bob')
     )
 
@@ -480,7 +480,7 @@ describe('quotas in the catalog', () => {
       undefined
     ])
 
-    apply(state, removed('team.a', 0n))
+    apply(state, removed('team.a', 0))
     expect(apply(state, streamNamed(ALICE, 'team.c'))[0]).to.be.instanceOf(QuotaError)
     apply(state, signed(NODE, { streamPurged: { streamId: hashOf(streamGenesis(ALICE, 'team.a')).streamId } }))
     expect(apply(state, streamNamed(ALICE, 'team.c'))).to.deep.equal([undefined])
@@ -488,7 +488,7 @@ describe('quotas in the catalog', () => {
 
   it("consumer groups, which nodes create, count against the quota of their stream's creator", () => {
     const group = (name: string): CatalogCommand => streamNamed(NODE, groupStreamName('team.a', name))
-    apply(state, bounded(ALICE, 'team.a', { streams: 2n, roomBytes: 3n * ofFirst }), streamNamed(ALICE, 'team.a'))
+    apply(state, bounded(ALICE, 'team.a', { streams: 2, roomBytes: 3 * ofFirst }), streamNamed(ALICE, 'team.a'))
     expect(apply(state, group('first'))).to.deep.equal([undefined])
     expect(partOf(state, streams).byName.get(groupStreamName('team.a', 'first'))).to.include({ payer: ALICE })
     expect(apply(state, group('second'))[0]).to.be.instanceOf(QuotaError).that.includes({
@@ -497,7 +497,7 @@ describe('quotas in the catalog', () => {
       subject: ALICE
     })
 
-    apply(state, bounded(ALICE, 'team.a', { roomBytes: 3n * ofFirst }))
+    apply(state, bounded(ALICE, 'team.a', { roomBytes: 3 * ofFirst }))
     expect(apply(state, group('second'), group('third')).map(err => err?.name)).to.deep.equal([undefined, 'QuotaError'])
     // the quota of room holds for groups that are created after the grant has ended, too
     apply(state, revoke(OPERATOR, ALICE, 'team.a'))
@@ -518,8 +518,8 @@ describe('quotas in the catalog', () => {
   it("a stream that replaces another one counts once, against the quota of the old stream's creator", () => {
     apply(
       state,
-      bounded(ALICE, 'team.*', { streams: 1n }),
-      bounded(BOB, 'team.*', { streams: 1n }),
+      bounded(ALICE, 'team.*', { streams: 1 }),
+      bounded(BOB, 'team.*', { streams: 1 }),
       grant(OPERATOR, BOB, 'admin', 'team.*'),
       streamNamed(ALICE, 'team.a')
     )
@@ -540,70 +540,70 @@ describe('quotas in the catalog', () => {
 
   it('space is charged for first segments, then for the growth of streams, and never beyond the quota', () => {
     const { streamId, id } = hashOf(streamGenesis(ALICE, 'a'))
-    const grown = (author: string, roomBytes: bigint): CatalogCommand =>
+    const grown = (author: string, roomBytes: number): CatalogCommand =>
       signed(author, { streamGrown: { streamId, roomBytes } })
-    const mustAsk = (bytes: bigint): boolean =>
+    const mustAsk = (bytes: number): boolean =>
       mustAskForRoom(partOf(state, access), partOf(state, streams).byId.get(id)!, Number(bytes), START)
-    apply(state, bounded(ALICE, '*', { roomBytes: 4n * ofFirst }), streamNamed(ALICE, 'a'))
+    apply(state, bounded(ALICE, '*', { roomBytes: 4 * ofFirst }), streamNamed(ALICE, 'a'))
 
-    expect([mustAsk(ofFirst), mustAsk(2n * ofFirst)]).to.deep.equal([false, true])
-    expect(apply(state, grown(ALICE, 2n * ofFirst))[0]).to.be.instanceOf(NotAllowedError)
-    expect(apply(state, grown(NODE, 2n * ofFirst))).to.deep.equal([undefined])
+    expect([mustAsk(ofFirst), mustAsk(2 * ofFirst)]).to.deep.equal([false, true])
+    expect(apply(state, grown(ALICE, 2 * ofFirst))[0]).to.be.instanceOf(NotAllowedError)
+    expect(apply(state, grown(NODE, 2 * ofFirst))).to.deep.equal([undefined])
     // a quarter more than it asked for
-    expect([mustAsk(2n * ofFirst + ofFirst / 2n), mustAsk(3n * ofFirst)]).to.deep.equal([false, true])
+    expect([mustAsk(2 * ofFirst + ofFirst / 2), mustAsk(3 * ofFirst)]).to.deep.equal([false, true])
     expect(apply(state, streamNamed(ALICE, 'b'), streamNamed(ALICE, 'c', {}, other)).map(wrong => wrong?.message)).to
       .deep.equal([
         undefined,
-        `Quota of ${ALICE} on * exceeded: at most ${4n * ofFirst} bytes of storage`
+        `Quota of ${ALICE} on * exceeded: at most ${4 * ofFirst} bytes of storage`
       ])
-    expect(apply(state, grown(NODE, 3n * ofFirst), grown(NODE, 3n * ofFirst + 1n)).map(wrong => wrong?.name)).to.deep
+    expect(apply(state, grown(NODE, 3 * ofFirst), grown(NODE, 3 * ofFirst + 1)).map(wrong => wrong?.name)).to.deep
       .equal([undefined, 'QuotaError'])
     expect(hex(decodeState(encodeState(state)))).to.equal(hex(state))
   })
 
   it('space that a stream no longer uses is available to other streams of its quota', () => {
     const { streamId } = hashOf(streamGenesis(ALICE, 'a'))
-    const grown = (roomBytes: bigint): CatalogCommand => signed(NODE, { streamGrown: { streamId, roomBytes } })
-    apply(state, bounded(ALICE, '*', { roomBytes: 4n * ofFirst }), streamNamed(ALICE, 'a'), grown(4n * ofFirst))
-    const returns = (bytes: bigint): boolean =>
+    const grown = (roomBytes: number): CatalogCommand => signed(NODE, { streamGrown: { streamId, roomBytes } })
+    apply(state, bounded(ALICE, '*', { roomBytes: 4 * ofFirst }), streamNamed(ALICE, 'a'), grown(4 * ofFirst))
+    const returns = (bytes: number): boolean =>
       hasRoomToReturn(partOf(state, access), partOf(state, streams).byName.get('a')!, Number(bytes), START)
-    expect([returns(3n * ofFirst), returns(2n * ofFirst)]).to.deep.equal([false, true])
+    expect([returns(3 * ofFirst), returns(2 * ofFirst)]).to.deep.equal([false, true])
     expect(apply(state, streamNamed(ALICE, 'b'))[0]).to.be.instanceOf(QuotaError)
 
-    expect(apply(state, grown(3n * ofFirst), streamNamed(ALICE, 'b'))).to.deep.equal([undefined, undefined])
+    expect(apply(state, grown(3 * ofFirst), streamNamed(ALICE, 'b'))).to.deep.equal([undefined, undefined])
   })
 
   it('the last quota still applies to existing streams after their creator has lost the permission to create', () => {
-    const grown = (name: string, roomBytes: bigint): CatalogCommand =>
+    const grown = (name: string, roomBytes: number): CatalogCommand =>
       signed(NODE, { streamGrown: { streamId: hashOf(streamGenesis(ALICE, name)).streamId, roomBytes } })
     apply(
       state,
-      bounded(ALICE, '*', { roomBytes: 4n * ofFirst }),
+      bounded(ALICE, '*', { roomBytes: 4 * ofFirst }),
       streamNamed(ALICE, 'a'),
       streamNamed(ALICE, 'b'),
       revoke(OPERATOR, ALICE, '*')
     )
     state = decodeState(encodeState(state))
-    const mustAsk = (bytes: bigint): boolean =>
+    const mustAsk = (bytes: number): boolean =>
       mustAskForRoom(partOf(state, access), partOf(state, streams).byName.get('a')!, Number(bytes), START)
 
-    expect(mustAsk(2n * ofFirst)).to.equal(true)
+    expect(mustAsk(2 * ofFirst)).to.equal(true)
     expect(
-      apply(state, grown('a', 3n * ofFirst), grown('a', 3n * ofFirst + 1n), grown('b', 2n * ofFirst)).map(wrong =>
+      apply(state, grown('a', 3 * ofFirst), grown('a', 3 * ofFirst + 1), grown('b', 2 * ofFirst)).map(wrong =>
         wrong?.message
       )
     ).to.deep.equal([
       undefined,
-      `Quota of ${ALICE} on a exceeded: at most ${4n * ofFirst} bytes of storage`,
-      `Quota of ${ALICE} on b exceeded: at most ${4n * ofFirst} bytes of storage`
+      `Quota of ${ALICE} on a exceeded: at most ${4 * ofFirst} bytes of storage`,
+      `Quota of ${ALICE} on b exceeded: at most ${4 * ofFirst} bytes of storage`
     ])
     // a creator with a grant that has no quota is not limited by any
     apply(state, grant(OPERATOR, ALICE, 'create', '*'))
-    expect(mustAsk(9n * ofFirst)).to.equal(false)
+    expect(mustAsk(9 * ofFirst)).to.equal(false)
   })
 
   it('the most generous of several grants counts, and a grant without a quota is unlimited', () => {
-    apply(state, bounded(ALICE, 'a*', { streams: 0n }), bounded(ALICE, '*', { streams: 1n }))
+    apply(state, bounded(ALICE, 'a*', { streams: 0 }), bounded(ALICE, '*', { streams: 1 }))
     expect(apply(state, streamNamed(ALICE, 'a'), streamNamed(ALICE, 'aa')).map(wrong => wrong?.name)).to.deep.equal([
       undefined,
       'QuotaError'
@@ -617,9 +617,9 @@ describe('quotas in the catalog', () => {
     const wrong = (rights: string[], quota: Quota): string | undefined =>
       apply(state, signed(OPERATOR, { granted: { subject: ALICE, rights, pattern: '*', quota } }))[0]?.message
 
-    expect(wrong(['read'], { streams: 1n })).to.include('goes with the right create')
-    expect(wrong(['create'], { bytesPerSecond: 1n })).to.include('goes with the right append or read')
-    expect(wrong(['append'], { blocksPerSecond: 0n })).to.include('invalid quota')
+    expect(wrong(['read'], { streams: 1 })).to.include('goes with the right create')
+    expect(wrong(['create'], { bytesPerSecond: 1 })).to.include('goes with the right append or read')
+    expect(wrong(['append'], { blocksPerSecond: 0 })).to.include('invalid quota')
   })
 })
 
@@ -647,7 +647,7 @@ describe('grants in the catalog', () => {
     apply(
       state,
       signed(OPERATOR, {
-        granted: { subject: ALICE, rights: ['append'], pattern: 'orders.*', until: BigInt(START + SECOND) }
+        granted: { subject: ALICE, rights: ['append'], pattern: 'orders.*', until: START + SECOND }
       })
     )
 
@@ -714,7 +714,7 @@ describe('grants in the catalog', () => {
       grant(STRANGER, ALICE, 'read', 'shared'),
       grant(OPERATOR, NODE, 'read', 'shared')
     )
-    apply(state, signed(ALICE, { streamRemoved: { streamId, graceMs: 1_000_000n } }), revoke(OPERATOR, ALICE, 'shared'))
+    apply(state, signed(ALICE, { streamRemoved: { streamId, graceMs: 1_000_000 } }), revoke(OPERATOR, ALICE, 'shared'))
     expect(apply(state, streamNamed(OPERATOR, 'shared', { writers: [BOB], readers: [BOB], admins: [BOB] }))[0]).to
       .equal(undefined)
 
@@ -738,7 +738,7 @@ describe('grants in the catalog', () => {
     apply(state, grant(OPERATOR, ALICE, 'create', 'pay'), grant(OPERATOR, BOB, 'create', 'pay'))
     const removed = (creator: string): CatalogCommand =>
       signed(creator, {
-        streamRemoved: { streamId: hashOf(streamGenesis(creator, 'pay')).streamId, graceMs: 1_000_000n }
+        streamRemoved: { streamId: hashOf(streamGenesis(creator, 'pay')).streamId, graceMs: 1_000_000 }
       })
     apply(
       state,
@@ -776,7 +776,7 @@ describe('grants in the catalog', () => {
 
     // an operator has the last word
     const until = signed(OPERATOR, {
-      granted: { subject: BOB, rights: ['append'], pattern: 'pay', until: BigInt(START + SECOND) }
+      granted: { subject: BOB, rights: ['append'], pattern: 'pay', until: START + SECOND }
     })
     expect(apply(state, grant(ALICE, BOB, 'append', 'pay'), until)).to.deep.equal([undefined, undefined])
     expect([START, START + 2 * SECOND].map(at => may(state, BOB, 'append', 'pay', { at }))).to.deep.equal([true, false])
@@ -801,8 +801,8 @@ describe('grants in the catalog', () => {
       signed(OPERATOR, { granted: { subject: ALICE, rights, pattern: 'a.*', quota: bounds } })
     apply(
       state,
-      quota(['create'], { streams: 1n }),
-      quota(['append'], { bytesPerSecond: 1024n }),
+      quota(['create'], { streams: 1 }),
+      quota(['append'], { bytesPerSecond: 1024 }),
       streamNamed(ALICE, 'a.1')
     )
     expect(apply(state, grant(ALICE, ALICE, 'create', 'a.1'))[0]).to.be.instanceOf(NotAllowedError)
@@ -819,7 +819,7 @@ describe('grants in the catalog', () => {
       boundsOf(partOf(state, access), peer, 'append', 'a.1', 'bytesPerSecond', START).map(({ quota }) =>
         quota!.bytesPerSecond
       )
-    expect(bounds(ALICE)).to.deep.equal([1024n])
+    expect(bounds(ALICE)).to.deep.equal([1024])
     expect(bounds(BOB)).to.deep.equal([])
     apply(state, grant(OPERATOR, ALICE, 'append', 'a.1'))
     expect(bounds(ALICE)).to.deep.equal([])
@@ -832,7 +832,7 @@ describe('grants in the catalog', () => {
           subject: author === OPERATOR ? ALICE : BOB,
           rights: [rights],
           pattern,
-          until: seconds == null ? undefined : BigInt(START + seconds * SECOND)
+          until: seconds == null ? undefined : START + seconds * SECOND
         }
       })
     apply(state, until(OPERATOR, 'operate', 30))
@@ -865,7 +865,7 @@ describe('grants in the catalog', () => {
 
   it('a grant without an expiry that rests on an expiring permission ends with the stream', () => {
     const lasting = signed(OPERATOR, {
-      granted: { subject: ALICE, rights: ['admin'], pattern: 'pay', until: BigInt(START + SECOND) }
+      granted: { subject: ALICE, rights: ['admin'], pattern: 'pay', until: START + SECOND }
     })
     apply(
       state,
@@ -879,7 +879,7 @@ describe('grants in the catalog', () => {
     expect(may(state, BOB, 'admin', 'pay')).to.equal(true)
     apply(
       state,
-      signed(ALICE, { streamRemoved: { streamId: hashOf(streamGenesis(ALICE, 'pay')).streamId, graceMs: 0n } }),
+      signed(ALICE, { streamRemoved: { streamId: hashOf(streamGenesis(ALICE, 'pay')).streamId, graceMs: 0 } }),
       streamNamed(OPERATOR, 'pay', {}, GOES_ON)
     )
     expect(may(state, OPERATOR, 'admin', 'pay')).to.equal(true)
@@ -894,7 +894,7 @@ describe('grants in the catalog', () => {
     expect(
       apply(
         state,
-        signed(ALICE, { streamRemoved: { streamId, graceMs: 5n } }),
+        signed(ALICE, { streamRemoved: { streamId, graceMs: 5 } }),
         streamNamed(NODE, group, {}, GOES_ON),
         signed(ALICE, { streamRestored: { streamId } })
       )
@@ -970,7 +970,7 @@ describe('grants in the catalog', () => {
       [grant(OPERATOR, ALICE, 'write', 'a'), 'Invalid permission write: expected one of create, append'],
       [grant(OPERATOR, ALICE, 'read', 'a*b'), '"a*b" is neither a stream\'s name'],
       [signed(OPERATOR, { granted: { subject: ALICE, rights: [], pattern: 'a' } }), 'No right'],
-      [signed(OPERATOR, { granted: { subject: ALICE, rights: ['read'], pattern: 'a', until: 5n } }), 'has ended'],
+      [signed(OPERATOR, { granted: { subject: ALICE, rights: ['read'], pattern: 'a', until: 5 } }), 'has ended'],
       [signed(OPERATOR, { keyGroup: { name: 'team', peers: [] } }), 'no name of a group'],
       [signed(OPERATOR, { keyGroup: { name: '@team', peers: ['alice'] } }), 'alice is not'],
       [signed(ALICE, { keyGroup: { name: '@team', peers: [] } }), 'Permission denied']
@@ -1046,7 +1046,7 @@ describe('a stream that replaces another one', () => {
     expect(partOf(state, streams).byId.get(old.id)).to.deep.include({ name: 'a', successor: now.stream })
     expect(encodeState(decodeState(encodeState(state)))).to.deep.equal(encodeState(state))
 
-    apply(state, signed(ALICE, { streamRemoved: { streamId: old.streamId, graceMs: 5n } }))
+    apply(state, signed(ALICE, { streamRemoved: { streamId: old.streamId, graceMs: 5 } }))
     expect(partOf(state, streams).byName.get('a')).to.equal(now)
     expect(apply(state, signed(ALICE, { streamRestored: { streamId: old.streamId } }))).to.deep.equal([undefined])
     expect(partOf(state, streams).byName.get('a')).to.equal(now)

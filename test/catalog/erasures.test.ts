@@ -44,13 +44,13 @@ function request (
 ): CatalogCommand {
   return signed(
     author,
-    { erasureRequested: { streamId, runs: encodeRuns(runs), delayMs: BigInt(delayMs), reference, lastHash } },
+    { erasureRequested: { streamId, runs: encodeRuns(runs), delayMs: delayMs, reference, lastHash } },
     at
   )
 }
 
 function cancel (author: string, erasure: number, at = START): CatalogCommand {
-  return signed(author, { erasureCanceled: { erasure: BigInt(erasure) } }, at)
+  return signed(author, { erasureCanceled: { erasure: erasure } }, at)
 }
 
 const due = (author: string, at: number): CatalogCommand => signed(author, { erasuresDue: {} }, at)
@@ -136,7 +136,7 @@ describe('erasures in the catalog', () => {
   it('count the same bytes on nodes that have read all commands and on those with a snapshot', () => {
     const longer = Buffer.from([0x80 + 4, 0, 0x80 + 1, 0])
     const padded = {
-      erasureRequested: { streamId, runs: longer, delayMs: BigInt(ERASURE_DELAY_MS), reference: '', lastHash }
+      erasureRequested: { streamId, runs: longer, delayMs: ERASURE_DELAY_MS, reference: '', lastHash }
     }
     expect(apply(state, signed(BOB, padded))).to.deep.equal([undefined])
     expect(partOf(decodeState(encodeState(state)), erasures)).to.deep.equal(partOf(state, erasures))
@@ -153,7 +153,7 @@ describe('erasures in the catalog', () => {
     const inOther = {
       streamId: others,
       runs: encodeRuns(ONE),
-      delayMs: BigInt(ERASURE_DELAY_MS),
+      delayMs: ERASURE_DELAY_MS,
       reference: '',
       lastHash
     }
@@ -167,7 +167,7 @@ describe('erasures in the catalog', () => {
 
   it('name blocks of an existing stream, and no person', () => {
     const { streamId: other } = hashOf(streamGenesis(ALICE, 'others'))
-    const none = { runs: encodeRuns(ONE), delayMs: 0n, reference: '', lastHash }
+    const none = { runs: encodeRuns(ONE), delayMs: 0, reference: '', lastHash }
     expect(apply(state, signed(ALICE, { erasureRequested: { ...none, streamId: other } }))[0]).to.be.instanceOf(
       StreamNotFoundError
     )
@@ -196,7 +196,7 @@ describe('erasures in the catalog', () => {
 
     apply(
       state,
-      signed(ALICE, { streamRemoved: { streamId, graceMs: 0n } }),
+      signed(ALICE, { streamRemoved: { streamId, graceMs: 0 } }),
       signed(NODE, { streamPurged: { streamId } })
     )
     expect(all()).to.deep.equal([])

@@ -42,12 +42,12 @@ const told = (
   addresses: ['/dns/a/tcp/1']
 })
 const ticket = (uses = 1, until = START + 60 * SECOND, replaces = ''): CatalogCommand =>
-  signed(OPERATOR, { ticketIssued: { key: TICKET, uses, until: BigInt(until), replaces } })
+  signed(OPERATOR, { ticketIssued: { key: TICKET, uses, until: until, replaces } })
 const admit = (author: string, peerId: string, incarnation?: string): CatalogCommand =>
   signed(author, { nodeAdmitted: { peerId, ...told(incarnation) } })
 const drain = (author: string, peerId: string): CatalogCommand => signed(author, { nodeDraining: { peerId } })
 const remove = (author: string, peerId: string, draining: number): CatalogCommand =>
-  signed(author, { nodeRemoved: { peerId, draining: BigInt(draining) } })
+  signed(author, { nodeRemoved: { peerId, draining: draining } })
 
 describe('the members of a cluster, in its catalog', () => {
   let state: CatalogState
@@ -166,7 +166,7 @@ describe('the members of a cluster, in its catalog', () => {
     expect(
       apply(
         state,
-        signed(ALICE, { ticketIssued: { key: TICKET, uses: 1, until: BigInt(START + SECOND), replaces: '' } })
+        signed(ALICE, { ticketIssued: { key: TICKET, uses: 1, until: START + SECOND, replaces: '' } })
       )[0]
     ).to.be.instanceOf(NotAllowedError)
     expect(apply(state, ticket(0))[0]).to.be.instanceOf(InvalidArgumentError)
@@ -181,7 +181,7 @@ describe('the members of a cluster, in its catalog', () => {
     apply(
       state,
       grant(OPERATOR, ALICE, 'operate', '*'),
-      signed(ALICE, { ticketIssued: { key: TICKET, uses: 2, until: BigInt(START + 60 * SECOND), replaces: '' } })
+      signed(ALICE, { ticketIssued: { key: TICKET, uses: 2, until: START + 60 * SECOND, replaces: '' } })
     )
     expect(apply(state, admit(TICKET, STRANGER), revoke(OPERATOR, ALICE, '*'))).to.deep.equal([undefined, undefined])
     expect(apply(state, admit(TICKET, ALICE))[0]).to.be.instanceOf(InvalidArgumentError).with.property('message').that

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { LEFT_MAX } from '../../src/chain/erasure-statement.js'
 import { hashToId, readErasureStatement, sha256, signErasureStatement } from '../../src/chain/index.js'
+import { LEFT_MAX } from '../../src/chain/pb/options.pb.js'
 import { signer, verifySignature } from './examples.js'
 
 describe('a statement of what a node has destroyed', () => {

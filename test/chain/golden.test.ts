@@ -206,8 +206,8 @@ describe('golden bytes', () => {
         subject: '*',
         rights: ['read'],
         pattern: 'orders.*',
-        until: 1_800_000_000_000_000n,
-        quota: { streams: 3n }
+        until: 1_800_000_000_000_000,
+        quota: { streams: 3 }
       }
     }
     const signed = await signCommand(change, {

@@ -61,7 +61,7 @@ describe('the code', () => {
     expect(stdout).to.equal('')
   })
 
-  it('has no numbers in messages that others pack: protons 9 misreads them', async () => {
+  it('has no numbers in messages that others pack: the generated codecs reject them', async () => {
     const protos = (await readdir(join(root, 'src'), { recursive: true })).filter(name => name.endsWith('.proto'))
     const found = protos.flatMap(name => packedFields(loadProto(name)))
     const example =
@@ -72,7 +72,7 @@ describe('the code', () => {
     expect(packedFields(protobuf.parse(example).root)).to.deep.equal(['.M.heights', '.M.kinds'])
   })
 
-  it('has no enums in messages: protons 9 refuses all of a message with a value that a newer peer added', async () => {
+  it('has no enums in messages: fields declare their choices instead', async () => {
     const protos = (await readdir(join(root, 'src'), { recursive: true })).filter(name => name.endsWith('.proto'))
     const texts = await Promise.all(protos.map(async name => await readFile(join(root, 'src', name), 'utf8')))
 

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { TailEnvelope, TailPayload } from '../../src/directory/pb/tail-record.pb.js'
+import { TailEnvelope } from '../../src/directory/pb/tail-record.pb.js'
+import { uncheckedMessage } from '../unchecked-message.js'
 import {
   compareTails,
   openTailRecord,
@@ -10,6 +11,7 @@ import {
 import { verifySignature } from '../../src/transport/signatures.js'
 import { firstTail, makeNode, nextTail, randomId, record } from './world.js'
 import type { Tail } from '../../src/directory/tail-record.js'
+import type { WireFields } from '../unchecked-message.js'
 
 const nodes = [makeNode('a'), makeNode('b'), makeNode('c')]
 
@@ -23,10 +25,13 @@ async function refusal (bytes: Uint8Array): Promise<string> {
   throw new Error('the record was accepted')
 }
 
+const TailPayload = uncheckedMessage('directory/pb/tail-record.proto', 'TailPayload')
+type WirePayload = WireFields & { hash: Uint8Array, shards: Array<{ peerId: string }> }
+
 /** A record whose payload was changed after it was checked, and signed again by its master. */
-async function forged (tail: Tail, change: (payload: TailPayload) => void, signer = nodes[0]): Promise<Uint8Array> {
+async function forged (tail: Tail, change: (payload: WirePayload) => void, signer = nodes[0]): Promise<Uint8Array> {
   const envelope = TailEnvelope.decode(await record(tail, nodes))
-  const payload = TailPayload.decode(envelope.payload)
+  const payload = TailPayload.decode(envelope.payload) as WirePayload
   change(payload)
   const bytes = TailPayload.encode(payload)
   const signature = await signer?.sign(Buffer.concat([Buffer.from('catenary/tail/1'), bytes])) as Uint8Array
@@ -157,7 +162,7 @@ describe('a tail record', () => {
     expect(
       await refusal(
         await forged(first, payload => {
-          payload.segment = payload.hash.slice().reverse()
+          payload.segment = payload.hash.toReversed()
         })
       )
     ).to.contain('segment 0')

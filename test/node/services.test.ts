@@ -210,7 +210,7 @@ describe('the quota of a client that appends', () => {
       [stream]: { name: 'orders', writers: [], readers: [], admins: [] }
     })
     for (const [key, rule] of rules.rules) {
-      rules.rules.set(key, { ...rule, quota: { bytesPerSecond: 1n } })
+      rules.rules.set(key, { ...rule, quota: { bytesPerSecond: 1 } })
     }
     const access = accessTo(rules)
     access.changed()

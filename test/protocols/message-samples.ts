@@ -48,7 +48,7 @@ const BY_SCALAR: Readonly<Record<string, unknown>> = {
 
 const paths = readdirSync(SOURCE, { recursive: true, encoding: 'utf8' })
   .map(path => path.replaceAll('\\', '/'))
-  .filter(path => /^(protocols\/.*|chain\/pb\/descriptor)\.proto$/.test(path))
+  .filter(path => path.endsWith('.proto') && !path.endsWith('/options.proto'))
   .sort()
 
 export const MESSAGES: readonly SampledMessage[] = (await Promise.all(paths.map(async path => {

@@ -70,10 +70,10 @@ describe('the generated codecs', () => {
     })
   }
 
-  it('limit every list, except those that only the size of a response limits', () => {
-    const unlimited = MESSAGES.flatMap(({ type }) => type.fieldsArray).filter(field =>
-      field.repeated && maxOf(field) == null
-    )
+  it('limit every list of a protocol, except those that only the size of a response limits', () => {
+    const unlimited = MESSAGES.filter(({ path }) => path.startsWith('protocols/')).flatMap(({ type }) =>
+      type.fieldsArray
+    ).filter(field => field.repeated && maxOf(field) == null)
 
     expect(unlimited.map(({ fullName }) => fullName)).to.have.members([
       '.DeadLetterList.deadLetters',

@@ -39,10 +39,7 @@ describe('protobuf', () => {
     for (
       const file of readdirSync('src', { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.pb.ts'))
     ) {
-      for (const line of readFileSync(join('src', file), 'utf8').split('\n')) {
-        expect(line, file).to.not.match(/\.(int64|sint64)\(/)
-        expect(/\bw\.uint64\(/.test(line), `${file}: ${line}`).to.equal(line.includes(' < 0x100000000n ? '))
-      }
+      expect(readFileSync(join('src', file), 'utf8'), file).to.not.match(/\.[us]?int64\w*\(/)
     }
   })
 })

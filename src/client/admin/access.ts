@@ -154,16 +154,14 @@ export class ClusterAccess {
    */
   async grant (options: GrantOptions): Promise<Height> {
     const { subject, rights, streams, until, quota = {}, signal } = GRANT.of(options)
-    const given = Object.entries(quota).filter(([, value]) => value != null).map((
-      [name, value]
-    ) => [name, BigInt(value as number)])
+    const given = Object.entries(quota).filter(([, value]) => value != null)
 
     return await this.#catalog.command({
       granted: {
         subject,
         rights: [...rights],
         pattern: streams,
-        until: until == null ? undefined : BigInt(microsOf(until)),
+        until: until == null ? undefined : microsOf(until),
         quota: given.length === 0 ? undefined : Object.fromEntries(given)
       }
     }, signal)

@@ -210,7 +210,7 @@ export class Cluster {
     )
     const { text, signer } = makeTicket(cluster, addresses, clock.randomHex(SEED_BYTES), { checkpoint })
     await this.#catalog.command({
-      ticketIssued: { key: signer.peerId, uses, until: BigInt(nowMicros + expiresMs * 1000), replaces }
+      ticketIssued: { key: signer.peerId, uses, until: nowMicros + expiresMs * 1000, replaces }
     }, signal)
 
     return text
@@ -351,7 +351,7 @@ export class Cluster {
       )
     }
     await this.#checkWithout(peerId, { force, acceptLoss, signal })
-    await this.#catalog.command({ nodeRemoved: { peerId, draining: BigInt(force ? 0 : draining!) } }, signal)
+    await this.#catalog.command({ nodeRemoved: { peerId, draining: force ? 0 : draining! } }, signal)
   }
 
   /**

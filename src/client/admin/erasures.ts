@@ -125,7 +125,7 @@ export class StreamErasures {
       erasureRequested: {
         streamId: idToHash(this.#context.stream),
         runs: encodeRuns(runsOf(heights)),
-        delayMs: BigInt(delayMs),
+        delayMs,
         reference,
         lastHash
       }
@@ -156,7 +156,7 @@ export class StreamErasures {
   async cancel (erasure: Height, options: CallOptions = {}): Promise<void> {
     const { signal } = SIGNAL_OPTIONS.cancelErasure.of(options)
     await this.#context.submit(
-      { erasureCanceled: { erasure: BigInt(whole(0).needed.check(erasure, 'cancelErasure: erasure')) } },
+      { erasureCanceled: { erasure: whole(0).needed.check(erasure, 'cancelErasure: erasure') } },
       signal
     )
   }

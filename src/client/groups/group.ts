@@ -299,7 +299,7 @@ export class Group {
     const { signal } = CALL_OPTIONS.group.of(options)
     const { calls, command } = this.#source.context
     const { stream } = await calls.run(signal, async signal => await this.#contextOf(signal))
-    await command({ streamRemoved: { streamId: idToHash(stream), graceMs: 0n } }, signal)
+    await command({ streamRemoved: { streamId: idToHash(stream), graceMs: 0 } }, signal)
   }
 
   /**

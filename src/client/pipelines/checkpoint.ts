@@ -1,4 +1,4 @@
-import { concat, fromHex, fromText, hashToId, idToHash, toHex, toSafeInteger } from '../../chain/index.js'
+import { concat, fromText, idToHash } from '../../chain/index.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { PipelineCheckpoint as PbCheckpoint } from './pb/pipeline.pb.js'
 import type { Height, Sequence, Signer, StreamId, VerifySignature } from '../../chain/index.js'
@@ -52,7 +52,7 @@ export async function signPipelineCheckpoint (
   stream: StreamId,
   signer: Signer
 ): Promise<Uint8Array> {
-  return encodeCheckpoint({ ...checkpoint, signature: await signer.sign(signedBytes(checkpoint, stream)) })
+  return PbCheckpoint.encode({ ...checkpoint, signature: await signer.sign(signedBytes(checkpoint, stream)) })
 }
 
 /**
@@ -70,41 +70,13 @@ export async function isCheckpointOf (
 }
 
 function signedBytes (checkpoint: PipelineCheckpoint, stream: StreamId): Uint8Array {
-  return concat([DOMAIN, idToHash(stream), encodeCheckpoint({ ...checkpoint, signature: new Uint8Array(0) })])
-}
-
-function encodeCheckpoint (
-  { run, source, target, begun, upTo, last, targetEnd, erasedTo, ...rest }: SignedCheckpoint
-): Uint8Array {
-  return PbCheckpoint.encode({
-    ...rest,
-    run: fromHex(run),
-    source: idToHash(source),
-    target: idToHash(target),
-    begun: BigInt(begun),
-    upTo: BigInt(upTo),
-    last: BigInt(last),
-    targetEnd: BigInt(targetEnd),
-    erasedTo: BigInt(erasedTo)
-  })
+  return concat([DOMAIN, idToHash(stream), PbCheckpoint.encode({ ...checkpoint, signature: new Uint8Array(0) })])
 }
 
 /** @throws {InvalidArgumentError} if it isn't a checkpoint */
 export function decodePipelineCheckpoint (bytes: Uint8Array): SignedCheckpoint {
   try {
-    const { run, source, target, begun, upTo, last, targetEnd, erasedTo, ...rest } = PbCheckpoint.decode(bytes)
-
-    return {
-      ...rest,
-      run: toHex(run),
-      source: hashToId(source),
-      target: hashToId(target),
-      begun: toSafeInteger(begun, 'beginning'),
-      upTo: toSafeInteger(upTo, 'place'),
-      last: toSafeInteger(last, 'sequence'),
-      targetEnd: toSafeInteger(targetEnd, 'height'),
-      erasedTo: toSafeInteger(erasedTo, 'height of erasures')
-    }
+    return PbCheckpoint.decode(bytes)
   } catch (err) {
     throw new InvalidArgumentError(`Not a block of a pipeline: ${(err as Error).message}`, { cause: err })
   }

@@ -134,7 +134,7 @@ export class PipelineHandle {
   async delete (options?: CallOptions): Promise<void> {
     const { signal } = CALL_OPTIONS.delete.of(options)
     const { id } = await this.#own(signal)
-    await this.#target.command({ streamRemoved: { streamId: idToHash(id), graceMs: 0n } }, signal)
+    await this.#target.command({ streamRemoved: { streamId: idToHash(id), graceMs: 0 } }, signal)
   }
 
   /**

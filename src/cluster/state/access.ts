@@ -1,6 +1,6 @@
 /** The cluster's permissions: grants, key groups, and each stream's own lists. */
 import { CatalogFullError, InvalidArgumentError, NotAllowedError } from '../../base/errors.js'
-import { hashToId, idToHash, isPeerId, PEERS_MAX, toSafeInteger } from '../../chain/index.js'
+import { hashToId, idToHash, isPeerId, PEERS_MAX } from '../../chain/index.js'
 import { AccessPart as PbAccessPart } from '../../chain/pb/catalog.pb.js'
 import { MEASURED } from '../../access/quotas.js'
 import {
@@ -75,11 +75,11 @@ export const access: CatalogModule<Rules> = {
         subject,
         right,
         pattern,
-        ...(until == null ? {} : { until: Number(until) }),
+        ...(until == null ? {} : { until }),
         ...(quota == null ? {} : { quota }),
         by: standing.author,
         height: standing.height,
-        ...(isByRule(part, pattern, standing, Number(until ?? Infinity))
+        ...(isByRule(part, pattern, standing, until ?? Infinity)
           ? {}
           : { byList: holderOf(pattern, standing)! })
       }))
@@ -205,9 +205,7 @@ export const access: CatalogModule<Rules> = {
   encode: ({ rules, groups, lists }) => PbAccessPart.encode({
     rules: sorted(rules).map(rule => ({
       ...rule,
-      byList: rule.byList == null ? new Uint8Array(0) : idToHash(rule.byList),
-      until: rule.until == null ? undefined : BigInt(rule.until),
-      height: BigInt(rule.height)
+      byList: rule.byList == null ? new Uint8Array(0) : idToHash(rule.byList)
     })),
     groups: sorted([...groups].map(([name, peers]) => [name, { name, peers: [...peers] }])),
     lists: sorted([...lists].map(([stream, { name, writers, readers, admins, isGone = false }]) => [
@@ -228,11 +226,8 @@ export const access: CatalogModule<Rules> = {
 
     return {
       rules: new Map(
-        rules.map(({ until, height, quota, byList, ...told }): Rule => ({
+        rules.map(({ byList, ...told }): Rule => ({
           ...told as Rule,
-          ...(until == null ? {} : { until: toSafeInteger(until, 'until') }),
-          ...(quota == null ? {} : { quota }),
-          height: toSafeInteger(height, 'height'),
           ...(byList.length === 0 ? {} : { byList: hashToId(byList) })
         })).map(rule => [ruleKey(rule), rule])
       ),
@@ -257,14 +252,12 @@ function checkGranted (
   if (isMissing && !isGroupName(subject)) {
     return missing
   }
-  if (until != null && until > BigInt(Number.MAX_SAFE_INTEGER)) {
+  if (until != null && until > Number.MAX_SAFE_INTEGER) {
     return new InvalidArgumentError(`invalid time ${until}: expected microseconds since 1970`)
   }
-  if (until != null && until <= BigInt(timestamp)) {
+  if (until != null && until <= timestamp) {
     return new InvalidArgumentError(
-      `What ends at ${new Date(Number(until / 1000n)).toISOString()} has ended by ${
-        new Date(timestamp / 1000).toISOString()
-      }`
+      `What ends at ${new Date(until / 1000).toISOString()} has ended by ${new Date(timestamp / 1000).toISOString()}`
     )
   }
   const wrong = checkPattern(pattern) ?? checkRights(rights) ??
@@ -290,7 +283,7 @@ function checkGranted (
   const refused = checkMayGrant(part, { pattern, stream }, standing) ?? missing ??
     checkUntil(part, until, 'admin', { pattern, stream }, standing)
 
-  return refused ?? (rights.includes('create') && !isByRule(part, pattern, standing, Number(until ?? Infinity))
+  return refused ?? (rights.includes('create') && !isByRule(part, pattern, standing, until ?? Infinity)
     ? new NotAllowedError(author, 'let others make streams called', pattern, 'admin')
     : undefined)
 }
@@ -328,7 +321,7 @@ function isByRule (part: Rules, pattern: string, { author, timestamp }: ApplyCon
 /** Checks that a grant doesn't outlive the grantor's own permission. */
 export function checkUntil (
   part: Rules,
-  until: bigint | undefined,
+  until: number | undefined,
   right: 'admin' | 'operate',
   object: RightsObject,
   { author, timestamp }: ApplyContext
@@ -343,7 +336,7 @@ export function checkUntil (
   }
   const last = isListed ? Infinity : Math.max(...ends)
 
-  return Number(until ?? Infinity) <= last
+  return (until ?? Infinity) <= last
     ? undefined
     : new InvalidArgumentError(
       `What ${author} grants ends with the right to grant it, at ${new Date(last / 1000).toISOString()}, or before`
@@ -407,7 +400,7 @@ function checkQuota (rights: readonly string[], quota: Granted['quota']): Catena
     if (most != null && !bounded.some(right => rights.includes(right))) {
       return new InvalidArgumentError(`A quota of ${words} goes with the right ${bounded.join(' or ')}`)
     }
-    if (most != null && (most > BigInt(Number.MAX_SAFE_INTEGER) || (most === 0n && measure.endsWith('PerSecond')))) {
+    if (most != null && (most > Number.MAX_SAFE_INTEGER || (most === 0 && measure.endsWith('PerSecond')))) {
       return new InvalidArgumentError(`invalid quota of ${most} ${words}`)
     }
   }

@@ -4,7 +4,7 @@
  * accepted it; an invalid one has no effect, and returns the reason.
  */
 import { BusyError, CatenaryError, InvalidArgumentError, InvalidDescriptorError } from '../../base/errors.js'
-import { decodeGenesis, streamIdOf, toSafeInteger } from '../../chain/index.js'
+import { decodeGenesis, streamIdOf } from '../../chain/index.js'
 import { CatalogSnapshot as PbSnapshot } from '../../chain/pb/catalog.pb.js'
 import { isOperator } from '../../access/rules.js'
 import { access } from './access.js'
@@ -239,10 +239,10 @@ export function onceKey ({ author, nonce }: Signed): string {
 export function encodeState (state: CatalogState): Uint8Array {
   return PbSnapshot.encode({
     genesis: state.genesisBytes,
-    end: BigInt(state.end),
-    timestamp: BigInt(state.timestamp),
-    judgedAfter: BigInt(state.judgedAfter),
-    judged: sorted([...state.judged].map(([key, issuedAt]) => [key, { key, issuedAt: BigInt(issuedAt) }])),
+    end: state.end,
+    timestamp: state.timestamp,
+    judgedAfter: state.judgedAfter,
+    judged: sorted([...state.judged].map(([key, issuedAt]) => [key, { key, issuedAt }])),
     parts: MODULES.map(module => ({ name: module.name, state: module.encode(partOf(state, module)) }))
   })
 }
@@ -252,11 +252,11 @@ export function decodeState (bytes: Uint8Array): CatalogState {
   try {
     const { genesis, end, timestamp, judged, judgedAfter, parts } = PbSnapshot.decode(bytes)
     const state = emptyState(genesis)
-    state.end = toSafeInteger(end, 'end')
-    state.timestamp = toSafeInteger(timestamp, 'timestamp')
-    state.judgedAfter = toSafeInteger(judgedAfter, 'judged after')
+    state.end = end
+    state.timestamp = timestamp
+    state.judgedAfter = judgedAfter
     for (const { key, issuedAt } of judged) {
-      state.judged.set(key, toSafeInteger(issuedAt, 'issued at'))
+      state.judged.set(key, issuedAt)
     }
     for (const module of MODULES) {
       const part = parts.find(({ name }) => name === module.name)

@@ -10,7 +10,7 @@ import {
   StreamNotFoundError
 } from '../../base/errors.js'
 import { findGrant } from '../../access/rules.js'
-import { HASH_BYTES, hashToId, idToHash, isInternalStreamName, toSafeInteger } from '../../chain/index.js'
+import { HASH_BYTES, hashToId, idToHash, isInternalStreamName } from '../../chain/index.js'
 import { ErasuresPart as PbErasuresPart } from '../../chain/pb/catalog.pb.js'
 import { countOf, joined } from '../../groups/heights.js'
 import { decodeRuns, encodeRuns } from '../../groups/run-codec.js'
@@ -85,15 +85,15 @@ export const erasures: CatalogModule<Erasures> = {
       const blocks = countOf(runs)
       // not the requester's own encoding, which may be longer: nodes that read a snapshot would count other bytes
       const bytes = encodeRuns(runs).length
-      const needsAdmin = delayMs < BigInt(ERASURE_DELAY_MS) ||
+      const needsAdmin = delayMs < ERASURE_DELAY_MS ||
         requestedBy(part, standing.author, standing.timestamp - ERASURE_DELAY_MS * 1000) + blocks > MANY_BLOCKS
       const wrong = checkMayErase(stream, needsAdmin, standing)
       if (wrong != null) {
         return wrong
       }
-      if (delayMs > BigInt(ERASURE_DELAY_MS_MAX) || !REFERENCE.test(reference)) {
+      if (delayMs > ERASURE_DELAY_MS_MAX || !REFERENCE.test(reference)) {
         return new InvalidArgumentError(
-          delayMs > BigInt(ERASURE_DELAY_MS_MAX)
+          delayMs > ERASURE_DELAY_MS_MAX
             ? `A delay of ${delayMs} ms is over the limit of ${ERASURE_DELAY_MS_MAX}`
             : 'A reference has at most 64 characters, without spaces: it stays in the catalog, so it must not name a person'
         )
@@ -118,18 +118,18 @@ export const erasures: CatalogModule<Erasures> = {
           by: author,
           reference,
           requestedAt: timestamp,
-          dueAt: timestamp + Number(delayMs) * 1000,
+          dueAt: Math.min(timestamp + delayMs * 1000, Number.MAX_SAFE_INTEGER),
           needsAdmin
         })
         part.runsBytes += bytes
-        if (delayMs === 0n) {
+        if (delayMs === 0) {
           makeDue(part, [part.all.get(height)!], height)
         }
       }
     },
 
     erasureCanceled: (part, { erasure }, standing) => {
-      const requested = part.all.get(Number(erasure))
+      const requested = part.all.get(erasure)
       if (requested == null || requested.canceled != null) {
         return new InvalidArgumentError(`There is no erasure ${erasure} that could be canceled`)
       }
@@ -160,37 +160,17 @@ export const erasures: CatalogModule<Erasures> = {
   },
 
   encode: ({ all }) => PbErasuresPart.encode({
-    erasures: [...all.values()].map(({ height, stream, runs, blocks, requestedAt, dueAt, due, canceled, ...told }) => ({
+    erasures: [...all.values()].map(({ stream, runs, ...told }) => ({
       ...told,
-      height: BigInt(height),
       streamId: idToHash(stream),
-      runs: encodeRuns(runs),
-      blocks: BigInt(blocks),
-      requestedAt: BigInt(requestedAt),
-      dueAt: BigInt(dueAt),
-      due: due == null ? undefined : BigInt(due),
-      canceled: canceled == null ? undefined : BigInt(canceled)
+      runs: encodeRuns(runs)
     }))
   }),
 
   decode: bytes => {
     const part: Erasures = { all: new Map(), due: new Map(), lastDue: new Map(), runsBytes: 0 }
-    for (const record of PbErasuresPart.decode(bytes).erasures) {
-      const { streamId, runs, due, canceled, by, reference, needsAdmin } = record
-      const height = toSafeInteger(record.height, 'height')
-      part.all.set(height, {
-        height,
-        stream: hashToId(streamId),
-        runs: decodeRuns(runs),
-        blocks: toSafeInteger(record.blocks, 'blocks'),
-        by,
-        reference,
-        requestedAt: toSafeInteger(record.requestedAt, 'requested at'),
-        dueAt: toSafeInteger(record.dueAt, 'due at'),
-        needsAdmin,
-        ...(due == null ? {} : { due: toSafeInteger(due, 'due') }),
-        ...(canceled == null ? {} : { canceled: toSafeInteger(canceled, 'canceled') })
-      })
+    for (const { streamId, runs, ...record } of PbErasuresPart.decode(bytes).erasures) {
+      part.all.set(record.height, { ...record, stream: hashToId(streamId), runs: decodeRuns(runs) })
       part.runsBytes += runs.length
     }
     updateDue(part, new Set([...part.all.values()].map(({ stream }) => stream)))

@@ -14,8 +14,7 @@ import {
   NODE_ZONE_BYTES_MAX,
   nodesCalled,
   PEERS_MAX,
-  toHex,
-  toSafeInteger
+  toHex
 } from '../../chain/index.js'
 import { MembersPart as PbMembersPart } from '../../chain/pb/catalog.pb.js'
 import { isOperator } from '../../access/rules.js'
@@ -272,7 +271,7 @@ export const members: CatalogModule<MembersState> = {
       if (wrong != null || member == null) {
         return wrong ?? new NodeNotFoundError(peerId)
       }
-      if (draining !== 0n && draining !== BigInt(member.draining ?? 0)) {
+      if (draining !== 0 && draining !== member.draining) {
         return new InvalidArgumentError(`${peerId} was not removed: its drain was cancelled`)
       }
       if (part.members.size === 1) {
@@ -315,7 +314,7 @@ export const members: CatalogModule<MembersState> = {
       }
       if (
         !isPeerId(key) || part.members.has(key) || uses < 1 || uses > TICKET_USES_MAX ||
-        until > BigInt(Number.MAX_SAFE_INTEGER)
+        until > Number.MAX_SAFE_INTEGER
       ) {
         return new InvalidArgumentError(`A ticket needs a key of its own, an expiry, and 1 to ${TICKET_USES_MAX} uses`)
       }
@@ -329,7 +328,7 @@ export const members: CatalogModule<MembersState> = {
         valid.forEach(ticket => {
           part.tickets.set(ticket.key, ticket)
         })
-        part.tickets.set(key, { key, uses, until: Number(until), replaces, by: standing.author })
+        part.tickets.set(key, { key, uses, until, replaces, by: standing.author })
       }
     },
 
@@ -352,17 +351,14 @@ export const members: CatalogModule<MembersState> = {
       ...member,
       incarnation: fromHex(member.incarnation),
       addresses: [...member.addresses],
-      height: BigInt(member.height),
-      draining: member.draining == null ? undefined : BigInt(member.draining),
-      lost: member.lost == null ? undefined : BigInt(member.lost),
       replacedBy: member.replacedBy ?? ''
     }])),
     removed: [...removed.keys()].sort(),
-    removedAt: [...removed].sort(([a], [b]) => a < b ? -1 : 1).map(([, height]) => BigInt(height)),
+    removedAt: [...removed].sort(([a], [b]) => a < b ? -1 : 1).map(([, height]) => height),
     formerNames: [...removed.keys()].sort().map(peerId => formerNames.get(peerId) ?? ''),
     forgotten: [...forgotten].sort(),
-    tickets: sorted(tickets).map(({ until, ...ticket }) => ({ ...ticket, until: BigInt(until) })),
-    changedAt: BigInt(changedAt)
+    tickets: sorted(tickets),
+    changedAt
   }),
 
   decode: bytes => {
@@ -372,21 +368,16 @@ export const members: CatalogModule<MembersState> = {
     }
 
     return {
-      members: new Map(members.map(({ incarnation, height, draining, lost, replacedBy, ...member }) => [member.peerId, {
+      members: new Map(members.map(({ incarnation, replacedBy, ...member }) => [member.peerId, {
         ...member,
         incarnation: toHex(incarnation),
-        height: toSafeInteger(height, 'height'),
-        ...(draining == null ? {} : { draining: toSafeInteger(draining, 'draining') }),
-        ...(lost == null ? {} : { lost: toSafeInteger(lost, 'lost') }),
         ...(replacedBy === '' ? {} : { replacedBy })
       }])),
-      removed: new Map(removed.map((peerId, index) => [peerId, toSafeInteger(removedAt[index] ?? 0n, 'removed at')])),
+      removed: new Map(removed.map((peerId, index) => [peerId, removedAt[index] ?? 0])),
       formerNames: new Map(formerNames.flatMap((name, index) => name === '' ? [] : [[removed[index]!, name]])),
       forgotten: new Set(forgotten),
-      tickets: new Map(
-        tickets.map(({ until, ...ticket }) => [ticket.key, { ...ticket, until: toSafeInteger(until, 'until') }])
-      ),
-      changedAt: toSafeInteger(changedAt, 'changed at')
+      tickets: new Map(tickets.map(ticket => [ticket.key, ticket])),
+      changedAt
     }
   }
 }
@@ -521,7 +512,12 @@ function checkOperator ({ author, cluster, timestamp, part }: ApplyContext): Cat
 
 function descriptionOf (
   peerId: string,
-  { incarnation, name, zone, addresses }: { incarnation: Uint8Array, name: string, zone: string, addresses: string[] }
+  { incarnation, name, zone, addresses }: {
+    incarnation: Uint8Array,
+    name: string,
+    zone: string,
+    addresses: readonly string[]
+  }
 ): Member | InvalidArgumentError {
   const hex = toHex(incarnation)
   if (!isPeerId(peerId) || !isIncarnation(hex)) {

@@ -20,8 +20,7 @@ import {
   PEERS_MAX,
   sourceOfGroupStream,
   streamIdOf,
-  targetOfPipelineStream,
-  toSafeInteger
+  targetOfPipelineStream
 } from '../../chain/index.js'
 import { StreamsPart as PbStreamsPart } from '../../chain/pb/catalog.pb.js'
 import { boundsOf, MEASURED, overQuota } from '../../access/quotas.js'
@@ -41,7 +40,7 @@ export const GROUPS_OF_STREAM_MAX = 1_024
 /** extra storage for a growing stream under a quota, as a fraction of the requested amount */
 const GROWTH = 0.25
 /** maximum storage of a stream, so that sums remain exact */
-const ROOM_BYTES_MAX = BigInt(2 ** 52)
+const ROOM_BYTES_MAX = 2 ** 52
 /** maximum time in which a removed stream can be restored */
 export const GRACE_MS_MAX = 365 * 24 * 3_600_000
 
@@ -197,7 +196,7 @@ export const streams: CatalogModule<Streams> = {
       if (named.stream === standing.cluster) {
         return new InvalidArgumentError("The catalog can't be removed")
       }
-      if (graceMs > BigInt(GRACE_MS_MAX)) {
+      if (graceMs > GRACE_MS_MAX) {
         return new InvalidArgumentError(`A grace of ${graceMs} ms is over the limit of ${GRACE_MS_MAX}`)
       }
       const wrong = checkAdmin(named, 'remove', standing)
@@ -208,7 +207,7 @@ export const streams: CatalogModule<Streams> = {
       return () => {
         // the groups and pipelines of a removed stream don't belong to the next one with its name
         for (const gone of [named, ...belongingTo(part, named)]) {
-          takeName(part, { ...gone, purgeAt: standing.timestamp + Number(graceMs) * 1000 })
+          takeName(part, { ...gone, purgeAt: Math.min(standing.timestamp + graceMs * 1000, Number.MAX_SAFE_INTEGER) })
           markGone(standing.part(access), gone.stream, true)
         }
       }
@@ -290,14 +289,13 @@ export const streams: CatalogModule<Streams> = {
           ? new StreamNotFoundError('to reserve space for')
           : new InvalidArgumentError(`No stream has ${roomBytes} bytes of room`)
       }
-      const wanted = Number(roomBytes)
       const quota = quotaOf(part, standing.part(access), named, 'roomBytes', standing)
-      if (quota != null && wanted > quota.left) {
+      if (quota != null && roomBytes > quota.left) {
         return quota.over
       }
-      const given = wanted < roomOf(named)
-        ? wanted
-        : Math.min(quota?.left ?? wanted, wanted + Math.floor(wanted * GROWTH))
+      const given = roomBytes < roomOf(named)
+        ? roomBytes
+        : Math.min(quota?.left ?? roomBytes, roomBytes + Math.floor(roomBytes * GROWTH))
 
       return () => {
         replace(part, { ...withQuota(named, quota), roomBytes: given })
@@ -338,10 +336,10 @@ export const streams: CatalogModule<Streams> = {
       payer,
       abandonedBy,
       genesis: genesisBytes,
-      height: BigInt(height),
-      purgeAt: purgeAt == null ? undefined : BigInt(purgeAt),
-      roomBytes: roomBytes == null ? undefined : BigInt(roomBytes),
-      quotaBytes: quotaBytes == null ? undefined : BigInt(quotaBytes),
+      height,
+      purgeAt,
+      roomBytes,
+      quotaBytes,
       successor: successor == null ? new Uint8Array(0) : idToHash(successor)
     })),
     purged: [...purged].sort().map(id => idToHash(id))
@@ -356,15 +354,15 @@ export const streams: CatalogModule<Streams> = {
       purged: new Set(purged.map(hash => hashToId(hash)))
     }
     for (const { genesis, height, purgeAt, roomBytes, quotaBytes, successor, payer, abandonedBy } of streams) {
-      const named = namedBy(genesis, toSafeInteger(height, 'height'))
+      const named = namedBy(genesis, height)
       if (named instanceof CatenaryError) {
         throw named
       }
       replace(part, {
         ...named,
-        ...(purgeAt == null ? {} : { purgeAt: toSafeInteger(purgeAt, 'purge at') }),
-        ...(roomBytes == null ? {} : { roomBytes: toSafeInteger(roomBytes, 'room bytes') }),
-        ...(quotaBytes == null ? {} : { quotaBytes: toSafeInteger(quotaBytes, 'quota bytes') }),
+        ...(purgeAt == null ? {} : { purgeAt }),
+        ...(roomBytes == null ? {} : { roomBytes }),
+        ...(quotaBytes == null ? {} : { quotaBytes }),
         ...(successor.length === 0 ? {} : { successor: hashToId(successor) }),
         ...(payer === '' ? {} : { payer }),
         ...(abandonedBy === '' ? {} : { abandonedBy })
@@ -486,7 +484,7 @@ function quotaOf (
     )
     const used = others.reduce((sum, other) => sum + (measure === 'streams' ? 1 : roomOf(other)), 0)
 
-    return { left: Number(rule.quota![measure]) - used, over: overQuota(rule, measure) }
+    return { left: rule.quota![measure]! - used, over: overQuota(rule, measure) }
   })
 
   return quotas.length === 0 ? undefined : quotas.reduce((most, quota) => quota.left > most.left ? quota : most)

@@ -4,7 +4,6 @@
  * also repeats some of the values that were written longest ago.
  */
 import { ClosedError, TailMismatchError } from '../../base/errors.js'
-import { toSafeInteger } from '../../chain/index.js'
 import { KeyedBlock } from './pb/kafka-group.pb.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height } from '../../chain/index.js'
@@ -68,7 +67,7 @@ export class KeyedLog {
     }
     let from = height
     for await (const { data } of stream.stream({ from: height, until: height + 1, signal })) {
-      from = toSafeInteger(KeyedBlock.decode(data).from, 'from')
+      from = KeyedBlock.decode(data).from
     }
     for await (const { height: at, data } of stream.stream({ from, until: height + 1, signal })) {
       log.#apply(KeyedBlock.decode(data).entries.map(({ key, value }) => [key, value]), at)
@@ -188,7 +187,7 @@ export class KeyedLog {
     const [oldest] = this.#entries.values()
     const needed = oldest?.at ?? this.#next
     const block = KeyedBlock.encode({
-      from: BigInt(needed),
+      from: needed,
       entries: Array.from(changes, ([key, value]) => ({ key, value }))
     })
     this.#addBlock(this.#next, block.length)

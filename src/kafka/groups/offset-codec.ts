@@ -1,5 +1,4 @@
 /** How a group's position in a stream is stored. */
-import { toSafeInteger } from '../../chain/index.js'
 import { KafkaOffset } from './pb/kafka-group.pb.js'
 import type { Height } from '../../chain/index.js'
 
@@ -12,12 +11,10 @@ export interface Offset {
   readonly committedMs: number
 }
 
-export function encodeOffset ({ offset, metadata, committedMs }: Offset): Uint8Array {
-  return KafkaOffset.encode({ offset: BigInt(offset), metadata, committedMs: BigInt(committedMs) })
+export function encodeOffset (offset: Offset): Uint8Array {
+  return KafkaOffset.encode(offset)
 }
 
 export function decodeOffset (bytes: Uint8Array): Offset {
-  const { offset, metadata, committedMs } = KafkaOffset.decode(bytes)
-
-  return { offset: toSafeInteger(offset, 'offset'), metadata, committedMs: toSafeInteger(committedMs, 'committedMs') }
+  return KafkaOffset.decode(bytes)
 }

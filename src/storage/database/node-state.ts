@@ -120,7 +120,7 @@ export class NodeState {
     this.#known.add(segment)
     await this.#values.write([
       [KEY.shard(segment), encodeRecord(record)],
-      [KEY.hardState(segment), encodeHardState(record.hardState)]
+      [KEY.hardState(segment), StoredHardState.encode(record.hardState)]
     ], true)
   }
 
@@ -128,7 +128,7 @@ export class NodeState {
     if (!this.knows(segment)) {
       throw new UnknownSegmentError(segment)
     }
-    await this.#values.write([[KEY.hardState(segment), encodeHardState(hardState)]], true)
+    await this.#values.write([[KEY.hardState(segment), StoredHardState.encode(hardState)]], true)
   }
 
   /** Returns up to which height the segment is known to be synced. */
@@ -159,27 +159,11 @@ export class NodeState {
       return undefined
     }
 
-    return named(KEY.seal(segment), () => {
-      const stored = StoredSeal.decode(bytes)
-      return {
-        segment,
-        baseHeight: toSafeInteger(stored.baseHeight, 'base height'),
-        end: toSafeInteger(stored.end, 'end'),
-        sealOffset: toSafeInteger(stored.sealOffset, 'offset'),
-        endOffset: toSafeInteger(stored.endOffset, 'offset'),
-        lastHash: stored.lastHash
-      }
-    })
+    return named(KEY.seal(segment), () => ({ segment, ...StoredSeal.decode(bytes) }))
   }
 
   async putSeal (place: SealPlace): Promise<void> {
-    const value = StoredSeal.encode({
-      baseHeight: BigInt(place.baseHeight),
-      end: BigInt(place.end),
-      sealOffset: BigInt(place.sealOffset),
-      endOffset: BigInt(place.endOffset),
-      lastHash: place.lastHash
-    })
+    const value = StoredSeal.encode(place)
     // the marks are obsolete: a sealed segment is synced and committed
     await this.#values.write([
       [KEY.seal(place.segment), value],
@@ -360,13 +344,13 @@ function encodeRecord (record: ShardRecord): Uint8Array {
   return StoredShard.encode({
     stream: idToHash(record.stream),
     segment: idToHash(record.segment),
-    number: BigInt(record.number),
+    number: record.number,
     state: STATES.indexOf(record.state) + 1,
     openProof: record.openProof,
     certificate: record.certificate == null ? new Uint8Array(0) : encodeCertificate(record.certificate),
     reason: record.reason ?? '',
     isLastCopy: record.isLastCopy ?? false,
-    erasedTo: BigInt(record.erasedTo ?? 0),
+    erasedTo: record.erasedTo ?? 0,
     unsyncedBoot: record.unsyncedBoot ?? ''
   })
 }
@@ -383,14 +367,14 @@ function decodeRecord (bytes: Uint8Array, hardStateOf: (segment: SegmentId) => U
   return {
     stream: hashToId(stored.stream),
     segment,
-    number: toSafeInteger(stored.number, 'number'),
-    hardState: decodeHardState(hardState),
+    number: stored.number,
+    hardState: StoredHardState.decode(hardState),
     state,
     openProof: stored.openProof,
     certificate: stored.certificate.length === 0 ? undefined : decodeCertificate(stored.certificate),
     reason: stored.reason === '' ? undefined : stored.reason,
     ...(stored.isLastCopy ? { isLastCopy: true } : {}),
-    ...(stored.erasedTo === 0n ? {} : { erasedTo: toSafeInteger(stored.erasedTo, 'erased to') }),
+    ...(stored.erasedTo === 0 ? {} : { erasedTo: stored.erasedTo }),
     unsyncedBoot: stored.unsyncedBoot === '' ? undefined : stored.unsyncedBoot
   }
 }
@@ -399,26 +383,6 @@ function decodeTrimmed (bytes: Uint8Array): CertifiedSeal {
   const { sealFrame, certificate } = StoredTrimmed.decode(bytes)
 
   return { frameBytes: sealFrame, certificate: decodeCertificate(certificate) }
-}
-
-function encodeHardState ({ epoch, votedFor, logEpoch, doubt }: HardState): Uint8Array {
-  return StoredHardState.encode({
-    epoch: BigInt(epoch),
-    votedFor,
-    logEpoch: BigInt(logEpoch),
-    doubt: doubt == null ? undefined : BigInt(doubt)
-  })
-}
-
-function decodeHardState (bytes: Uint8Array): HardState {
-  const { epoch, votedFor, logEpoch, doubt } = StoredHardState.decode(bytes)
-
-  return {
-    epoch: toSafeInteger(epoch, 'epoch'),
-    votedFor,
-    logEpoch: toSafeInteger(logEpoch, 'log epoch'),
-    doubt: doubt == null ? undefined : toSafeInteger(doubt, 'doubt')
-  }
 }
 
 function text (bytes: Uint8Array): string {

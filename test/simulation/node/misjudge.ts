@@ -32,7 +32,7 @@ const MISTAKES: Partial<Record<BrokenNode, readonly [commands: object, wrong: Pa
     nodeRemoved: (part, told, standing) => nodeRemoved!(part as never, told, { ...standing, author: OPERATOR })
   }],
   'undecided-erasure': [erasures.commands, {
-    erasureRequested: (part, told, standing) => erasureRequested!(part as never, { ...told, delayMs: 0n }, standing)
+    erasureRequested: (part, told, standing) => erasureRequested!(part as never, { ...told, delayMs: 0 }, standing)
   }],
   'purged-at-once': [streams.commands, {
     streamRemoved: (part, told, standing) => {

@@ -203,7 +203,7 @@ export class SimOperator {
         { nodeAdmitted: { name: '', peerId: STRANGER, incarnation: Buffer.alloc(16, 1), zone: '', addresses: [] } },
         'a stranger was let in, by a ticket that no operator issued'
       ]
-      : [peerId, { nodeRemoved: { peerId: other.peerId, draining: 0n } }, `${name} had ${other.name} removed`]
+      : [peerId, { nodeRemoved: { peerId: other.peerId, draining: 0 } }, `${name} had ${other.name} removed`]
     try {
       await this.#command(author, order)
     } catch (err) {

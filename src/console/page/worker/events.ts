@@ -129,7 +129,7 @@ export class CatalogEvents {
         const { erasureRequested, erasureCanceled } = command.change
         const erasure = erasureRequested == null && erasureCanceled == null
           ? undefined
-          : partOf(state, erasures).all.get(Number(erasureCanceled?.erasure ?? height))
+          : partOf(state, erasures).all.get(erasureCanceled?.erasure ?? height)
         const event = erasure == null ? eventOf(command, this.#names) : erasureEventOf(command, erasure, this.#names)
         if (event != null) {
           catalog.events.push({ ...event, key: `${height}`, timestamp, kind: 'command', mark })

@@ -9,7 +9,7 @@ import { unlessAborted } from '../base/abort.js'
 import { ClosedError, NotAdmittedError } from '../base/errors.js'
 import { withIoThreads } from './io-threads.js'
 import { asksForJsonLog, logProcessEvents } from './json-log.js'
-import { raiseHeapLimit, optimizeSoon } from './v8-flags.js'
+import { raiseHeapLimit } from './v8-flags.js'
 import type { Backend } from './backend.js'
 import type { Terminal } from './terminal.js'
 
@@ -138,9 +138,7 @@ const backend: Backend = {
       await output.write(
         `${JSON.stringify({ event: 'serving', peerId: node.peerId, addresses: node.addresses, http: node.http })}\n`
       ).catch(() => {})
-      const stopOptimizing = optimizeSoon()
       await unlessAborted(node.removed, terminal.interrupt).catch(() => {/* interrupted */})
-      stopOptimizing()
       if (!terminal.interrupt.aborted) {
         throw new NotAdmittedError(node.peerId, 'its cluster: it was removed. Its data directory was kept')
       }

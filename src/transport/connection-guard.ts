@@ -14,8 +14,8 @@ import { BusyError, DeadlineError, ProtocolError } from '../base/errors.js'
 import { RejectionLog } from '../base/rejection-log.js'
 import { PEERS_MAX } from '../chain/index.js'
 import { readable } from '../protocols/wire/network.js'
+import { GuardedMuxer } from './patches/guarded-muxer.js'
 import type { Connection, ConnectionGater, Libp2p, MessageStream, MultiaddrConnection, Stream } from '@libp2p/interface'
-import type { Uint8ArrayList } from 'uint8arraylist'
 import type { Clock } from '../base/clock.js'
 import type { Member, Members } from '../base/members.js'
 
@@ -57,8 +57,6 @@ export const REFUSED_STREAMS_MAX = 256
 const REFUSED_STREAMS_PER_SECOND = 10
 /** how often to check which streams have a protocol, in ms */
 const SILENT_LOOK_MS = 50
-/** new streams of a connection that are handled before the node does other work: each takes some 50 µs of CPU */
-const STREAMS_AT_ONCE = 64
 /** yamux pings per second: peers send one every 30 seconds */
 export const PINGS_PER_SECOND = 10
 const PINGS_BURST = 100
@@ -84,33 +82,6 @@ export interface ConnectionGuardOptions {
   readonly peerConnectionsMax?: number
 }
 
-/** The properties of a connection's muxer that aren't in its interface. */
-interface Muxer {
-  readonly maConn: MessageStream
-  readonly streams: readonly Stream[]
-  readonly decoder: {
-    readonly buffer: { append(bytes: Uint8Array | Uint8ArrayList): void },
-    emitFrames(bytes: Uint8Array | Uint8ArrayList): Iterable<unknown>
-  }
-  onData(bytes: Uint8Array | Uint8ArrayList): void
-  handleFrame(frame: unknown): void
-  handlePing(header: { readonly flag: number }): void
-  incomingStream(id: number): void
-  sendFrame(header: FrameHeader, data?: unknown): boolean
-}
-
-interface FrameHeader {
-  readonly type: number
-  readonly flag: number
-  readonly streamID: number
-  readonly length: number
-}
-
-const HEADER_BYTES = 12
-/** a type of yamux frame */
-const WINDOW_UPDATE = 1
-const SYN = 1
-const RESET = 8
 const TOO_MANY_STREAMS = 'streams of peers that have too many'
 
 export class ConnectionGuard {
@@ -142,7 +113,7 @@ export class ConnectionGuard {
   /** by peer id of a member, the address of its last connection: its configured address may be a host name */
   readonly #seenAt = lruCache<string, string>(PEERS_MAX)
   /** muxers by peer, for peers that aren't members */
-  readonly #muxers = new Map<string, Set<Muxer>>()
+  readonly #muxers = new Map<string, Set<GuardedMuxer>>()
 
   constructor (
     { members, clock = systemClock, refusals = new RejectionLog({ clock }), ...most }: ConnectionGuardOptions = {}
@@ -163,9 +134,14 @@ export class ConnectionGuard {
   /** Call this before starting libp2p. */
   watch (libp2p: Pick<Libp2p, 'addEventListener'>): void {
     libp2p.addEventListener('connection:open', ({ detail: connection }) => {
-      const { muxer } = connection as Connection & { readonly muxer?: Muxer }
-      if (muxer != null && connection.direction === 'inbound' && !this.#isMember(connection.remotePeer.toString())) {
-        this.#guard(muxer, connection)
+      if (connection.direction !== 'inbound' || this.#isMember(connection.remotePeer.toString())) {
+        return
+      }
+      try {
+        this.#guard(connection)
+      } catch (err) {
+        this.refusals.count('connections that could not be guarded', connection.remotePeer.toString())
+        connection.abort(err as Error)
       }
     })
   }
@@ -232,7 +208,8 @@ export class ConnectionGuard {
     }
   }
 
-  #guard (muxer: Muxer, connection: Connection): void {
+  #guard (connection: Connection): void {
+    const muxer = new GuardedMuxer(connection)
     const peer = connection.remotePeer.toString()
     // anyone can create any number of peer ids, but has fewer addresses
     const host = hostOf(connection.remoteAddr)
@@ -251,7 +228,7 @@ export class ConnectionGuard {
       }
       connection.abort(err)
     }
-    const reading = new ReadThrottle(muxer.maConn, this.#clock, () => {
+    const reading = new ReadThrottle(muxer.transport, this.#clock, () => {
       cutOff(new DeadlineError(`${peer} didn't read for ${UNREAD_TIMEOUT_MS} ms`), "peers that send and don't read")
     })
     connection.addEventListener('close', () => {
@@ -262,88 +239,42 @@ export class ConnectionGuard {
       }
     })
 
-    const sendFrame = muxer.sendFrame.bind(muxer)
-    muxer.sendFrame = (header, data) => {
-      const canSendMore = sendFrame(header, data)
-      if (data == null && !canSendMore) {
-        reading.unread()
-      }
-      return canSendMore
-    }
-
-    const handlePing = muxer.handlePing.bind(muxer)
-    muxer.handlePing = header => {
-      if (header.flag === SYN && this.#pings.use(`${peer} ${connection.id}`) < 0) {
-        cutOff(
-          new ProtocolError(`${peer} sends more than ${PINGS_PER_SECOND} pings a second`),
-          'peers that ping without end'
-        )
-        return
-      }
-      handlePing(header)
-    }
-
-    // a single packet can open a thousand streams, and the requests of others wait meanwhile
-    let opened = 0
-    /** ids of the streams that are reset once all received bytes are handled */
-    const refused: number[] = []
-    muxer.onData = bytes => {
-      if (opened >= STREAMS_AT_ONCE) {
-        muxer.decoder.buffer.append(bytes)
-        return
-      }
-      for (const frame of muxer.decoder.emitFrames(bytes)) {
-        muxer.handleFrame(frame)
-        if (opened >= STREAMS_AT_ONCE) {
-          setImmediate(handleRest)
-          return
+    muxer.enforce({
+      admitsPing: () => {
+        const isAdmitted = this.#pings.use(`${peer} ${connection.id}`) >= 0
+        if (!isAdmitted) {
+          const err = new ProtocolError(`${peer} sends more than ${PINGS_PER_SECOND} pings a second`)
+          cutOff(err, 'peers that ping without end')
         }
-      }
-      opened = 0
-      // in one write, and not at all if the connection was closed for them: a write costs more than a reset
-      const ids = refused.splice(0)
-      if (ids.length > 0 && !isCutOff && !muxer.maConn.send(resetFrames(ids))) {
-        reading.unread(ids.length)
-      }
-    }
-    const handleRest = (): void => {
-      opened = 0
-      try {
-        muxer.onData(new Uint8Array())
-      } catch (err) {
-        connection.abort(err as Error)
-      }
-    }
-
-    const incomingStream = muxer.incomingStream.bind(muxer)
-    muxer.incomingStream = id => {
-      opened++
-      if (isCutOff) {
-        return
-      }
-      const why = this.#whyNoStream(who, own, reading)
-      if (why != null) {
+        return isAdmitted
+      },
+      admitsStream: () => {
+        const why = this.#whyNoStream(who, own, reading)
+        if (why == null) {
+          return true
+        }
         this.refusals.count(why, peer)
-        refused.push(id)
         // programs that share a key may have too many streams without any of them being at fault
         if (why !== TOO_MANY_STREAMS && this.#refusedStreams.use(`${peer} ${connection.id}`) < 0) {
           // not an offence: others at the same address may have used up the rate
           cutOff(new BusyError(`Turned away: ${why}`), 'peers that open streams without end', false)
         }
-        return
-      }
-      incomingStream(id)
-      const stream = muxer.streams.at(-1)
-      if (stream?.id === String(id)) {
+        return false
+      },
+      onStream: stream => {
         this.#silent.add(stream, who)?.abort(
           new BusyError('Reset: too many streams are open that have named no protocol')
         )
-      }
-    }
+      },
+      onUnread: frames => {
+        reading.unread(frames)
+      },
+      isCutOff: () => isCutOff
+    })
   }
 
   /** Returns why a new stream has to be reset; undefined if it is accepted. */
-  #whyNoStream (who: string, own: ReadonlySet<Muxer>, reading: ReadThrottle): string | undefined {
+  #whyNoStream (who: string, own: ReadonlySet<GuardedMuxer>, reading: ReadThrottle): string | undefined {
     const isFarOver = this.#streams.use(who, 0) < -STREAMS_OVER
     if (isFarOver || this.#streams.use(who) < 0) {
       reading.pause(this.#streams.backInMs(who))
@@ -351,7 +282,7 @@ export class ConnectionGuard {
     if (isFarOver) {
       return 'streams that came too fast'
     }
-    if ([...own].reduce((sum, { streams }) => sum + streams.length, 0) >= PEER_STREAMS_MAX) {
+    if ([...own].reduce((sum, { streamCount }) => sum + streamCount, 0) >= PEER_STREAMS_MAX) {
       return TOO_MANY_STREAMS
     }
     if (this.#silent.sizeOf(who) >= SILENT_STREAMS_MAX || this.#silent.size >= ALL_SILENT_STREAMS_MAX) {
@@ -419,7 +350,7 @@ class ReadThrottle {
   }
 
   /** Counts responses that wait for the peer to read. */
-  unread (frames = 1): void {
+  unread (frames: number): void {
     this.#unreadFrames += frames
     if (this.#unreadFrames > UNREAD_FRAMES_MAX && !this.#isBlocked) {
       this.#isBlocked = true
@@ -465,18 +396,6 @@ class ReadThrottle {
       this.#connection.abort(err as Error)
     }
   }
-}
-
-/** Encodes a yamux frame for each stream that resets it. */
-function resetFrames (ids: readonly number[]): Uint8Array {
-  const frames = Buffer.alloc(ids.length * HEADER_BYTES)
-  ids.forEach((id, index) => {
-    frames.writeUInt8(WINDOW_UPDATE, index * HEADER_BYTES + 1)
-    frames.writeUInt16BE(RESET, index * HEADER_BYTES + 2)
-    frames.writeUInt32BE(id, index * HEADER_BYTES + 4)
-  })
-
-  return frames
 }
 
 /**

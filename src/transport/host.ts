@@ -9,7 +9,6 @@ import { withTimeout } from '../base/deadline.js'
 import { rememberAddresses } from '../protocols/wire/network.js'
 import { tcpWithSocketCleanup } from './patches/tcp-with-socket-cleanup.js'
 import { quietLogger } from './quiet-logger.js'
-import { dedupePeerStoreMerges } from './patches/dedupe-peer-store-merges.js'
 import { yamuxWithBatchedWindowUpdates } from './patches/yamux-with-batched-window-updates.js'
 import type { ConnectionManagerInit, Libp2pOptions } from 'libp2p'
 import type { ComponentLogger, Libp2p, ServiceMap } from '@libp2p/interface'
@@ -55,8 +54,6 @@ export interface Host<S extends ServiceMap = ServiceMap> {
 
 /** Returns the parts of a host that don't depend on its kind. */
 export function hostOf<S extends ServiceMap> (libp2p: Libp2p<S>): Omit<Host<S>, 'start' | 'stop'> {
-  dedupePeerStoreMerges(libp2p)
-
   return {
     libp2p,
     peerId: libp2p.peerId.toString(),

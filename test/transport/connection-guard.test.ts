@@ -76,7 +76,11 @@ describe('the connection guard', () => {
     refusals.close()
   })
 
-  async function node (options: ConnectionGuardOptions = {}): Promise<Libp2p> {
+  /** @param onOpen - gets each connection before the guard does */
+  async function node (
+    options: ConnectionGuardOptions = {},
+    onOpen?: (connection: Connection) => void
+  ): Promise<Libp2p> {
     refusals = new RejectionLog({ report: () => {} })
     const door = new ConnectionGuard({ refusals, ...options })
     const libp2p = await createLibp2p({
@@ -85,6 +89,7 @@ describe('the connection guard', () => {
       addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
       connectionGater: door.gater
     })
+    libp2p.addEventListener('connection:open', ({ detail }) => onOpen?.(detail))
     door.watch(libp2p)
     await libp2p.handle(ECHO, stream => {
       stream.addEventListener('message', ({ data }) => {
@@ -170,6 +175,23 @@ describe('the connection guard', () => {
 
     expect([home, elsewhere].map(host => door.gater.denyInboundConnection!(from(host)))).to.deep.equal([false, true])
   })
+
+  for (const member of ['muxer', 'incomingStream']) {
+    it(`closes a connection that it can't guard, because the private member ${member} is missing`, async () => {
+      const libp2p = await node({}, connection => {
+        Object.assign(member === 'muxer' ? connection : rawMuxer(connection), { [member]: undefined })
+      })
+      const closed = new Promise<Connection>(resolve => {
+        libp2p.addEventListener('connection:close', ({ detail }) => {
+          resolve(detail)
+        })
+      })
+      await (await peer()).dial(libp2p.getMultiaddrs()).catch(() => {})
+
+      expect((await closed).status).to.equal('aborted')
+      expect([...refusals.counts]).to.deep.equal([['connections that could not be guarded', 1]])
+    })
+  }
 
   it('disconnects a peer that pings without end', async () => {
     const libp2p = await node()
@@ -304,6 +326,9 @@ describe('the connection guard', () => {
       const muxer = {
         maConn: Object.assign(new EventTarget(), { status: 'open', pause: () => {}, resume: () => {} }),
         streams: own,
+        decoder: { buffer: {}, emitFrames: () => [] },
+        onData: () => {},
+        handleFrame: () => {},
         handlePing: () => {},
         sendFrame: () => {
           resets++

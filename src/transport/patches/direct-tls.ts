@@ -6,14 +6,15 @@
  */
 import { constants } from 'node:crypto'
 import { Socket } from 'node:net'
-import { connect, createSecureContext, TLSSocket } from 'node:tls'
+import { connect, createSecureContext } from 'node:tls'
 import { ConnectionClosedError, serviceCapabilities, UnexpectedPeerError } from '@libp2p/interface'
 import { tls } from '@libp2p/tls'
 import { generateCertificate, toMessageStream, verifyPeerCertificate } from '@libp2p/tls/utils'
-import { systemClock } from '../../base/clock.js'
+import { nextTurn, systemClock } from '../../base/clock.js'
 import { unlessAborted } from '../../base/abort.js'
 import { batchRecords } from './batch-records.js'
-import type { SecureContext } from 'node:tls'
+import { InboundTls } from './inbound-tls.js'
+import type { SecureContext, SecureContextOptions, TLSSocket } from 'node:tls'
 import type {
   ConnectionEncrypter,
   MessageStream,
@@ -47,6 +48,17 @@ const CLOCK_BACK_MS = 60_000
  */
 const WRITE_BUFFER_BYTES = 1024 * 1024
 
+/** Certificates are self-signed: `verifyPeerCertificate` checks the extension that identifies the peer. */
+const SELF_SIGNED = { rejectUnauthorized: false } as const
+
+/** What all connections share. */
+interface OwnContext {
+  readonly options: SecureContextOptions
+  readonly outbound: SecureContext
+  /** By the muxers that they offer. */
+  readonly inbound: Map<string, InboundTls>
+}
+
 export function directTls (): (components: TLSComponents) => ConnectionEncrypter {
   return components => new DirectTls(components)
 }
@@ -57,7 +69,7 @@ class DirectTls implements ConnectionEncrypter {
   readonly [serviceCapabilities] = ['@libp2p/connection-encryption']
   readonly #components: TLSComponents
   readonly #indirect: ConnectionEncrypter
-  #context: Promise<SecureContext> | undefined
+  #context: Promise<OwnContext> | undefined
   /** by the wall clock, ms since 1970 */
   #madeAtMs = 0
 
@@ -68,7 +80,8 @@ class DirectTls implements ConnectionEncrypter {
   }
 
   async secureInbound (connection: MessageStream, options?: SecureConnectionOptions): Promise<SecuredConnection> {
-    return isOnSocket(connection)
+    // handshakes are told apart by their ports, which Unix sockets lack
+    return isOnSocket(connection) && connection.socket.remotePort != null
       ? await this.#secure(connection, true, options)
       : await this.#indirect.secureInbound(connection, options)
   }
@@ -89,34 +102,19 @@ class DirectTls implements ConnectionEncrypter {
     const { signal, remotePeer: expected } = options
     const muxers = this.#components.upgrader.getStreamMuxers()
     const names = options.skipStreamMuxerNegotiation === true ? [] : [...muxers.keys()]
-    const secureContext = await this.#ownContext()
+    const context = await this.#ownContext()
     signal?.throwIfAborted()
 
-    const shared = {
-      secureContext,
-      highWaterMark: WRITE_BUFFER_BYTES,
-      // certificates are self-signed: `verifyPeerCertificate` checks the extension that identifies the peer
-      rejectUnauthorized: false
-    } as const
     const plain = takeSocket(connection)
-    const socket = isServer
-      ? new TLSSocket(plain, {
-        ...shared,
-        isServer: true,
-        requestCert: true,
-        ALPNCallback: ({ protocols }) =>
-          protocols.find(name => names.includes(name)) ?? (protocols.includes(NO_MUXER) ? NO_MUXER : undefined)
-      })
-      : connect({ ...shared, socket: plain, ALPNProtocols: [...names, NO_MUXER] })
-
-    const abort = (err: Error): void => {
-      connection.abort(err)
-    }
-    // a server socket that no `tls.Server` has created reports invalid records only with this internal event
-    socket.on('error', abort).on('_tlsError', abort)
-
     try {
-      await handshake(socket, signal)
+      const socket = isServer
+        ? await inboundOf(context, names).accept(plain, signal)
+        : await dial(plain, { secureContext: context.outbound, names, signal })
+      socket.on('error', err => {
+        connection.abort(err)
+      })
+      // Node.js reports the handshake before it is complete: continue in a later turn
+      await nextTurn(systemClock)
       const remotePeer = await verifyPeerCertificate(socket.getPeerCertificate().raw, undefined, connection.log)
       if (expected != null && !remotePeer.equals(expected)) {
         throw new UnexpectedPeerError(`a different peer answered: ${remotePeer.toString()}`)
@@ -128,7 +126,7 @@ class DirectTls implements ConnectionEncrypter {
 
       return { remotePeer, connection: corked(secured, socket), streamMuxer: muxerOf(socket, muxers) }
     } catch (err) {
-      socket.destroy()
+      plain.destroy()
       connection.abort(err as Error)
       throw err
     }
@@ -138,7 +136,7 @@ class DirectTls implements ConnectionEncrypter {
    * Returns the certificate and settings that all connections share, since creating them costs more than a handshake.
    * If the certificate was created while the clock was ahead, peers would reject it, so a new one replaces it.
    */
-  async #ownContext (): Promise<SecureContext> {
+  async #ownContext (): Promise<OwnContext> {
     const nowMs = systemClock.nowMicros() / 1000
     if (nowMs < this.#madeAtMs - CLOCK_BACK_MS) {
       this.#context = undefined
@@ -147,7 +145,10 @@ class DirectTls implements ConnectionEncrypter {
       this.#madeAtMs = nowMs
     }
     this.#context ??= generateCertificate(this.#components.privateKey)
-      .then(certificate => createSecureContext({ ...certificate, ...SETTINGS }))
+      .then(certificate => {
+        const options = { ...certificate, ...SETTINGS }
+        return { options, outbound: createSecureContext(options), inbound: new Map() }
+      })
       .catch((err: unknown) => {
         this.#context = undefined
         throw err
@@ -202,22 +203,38 @@ function corked (stream: AbstractMessageStream, socket: TLSSocket): MessageStrea
   return stream
 }
 
-async function handshake (socket: TLSSocket, signal: AbortSignal | undefined): Promise<void> {
-  const { promise, resolve, reject } = Promise.withResolvers<void>()
-  // Node.js emits this event before the handshake is complete: continue in a later turn
-  const onSecure = (): void => {
-    systemClock.defer(resolve)
-  }
-  const onClose = (): void => {
-    reject(new Error('The connection was closed during the TLS handshake'))
-  }
-  socket.once('secure', onSecure).once('error', reject).once('close', onClose)
+/** @param names - the muxers that may be negotiated in the handshake */
+function inboundOf ({ options, inbound }: OwnContext, names: readonly string[]): InboundTls {
+  const server = inbound.get(names.join()) ?? new InboundTls({
+    ...options,
+    ...SELF_SIGNED,
+    requestCert: true,
+    ALPNCallback: ({ protocols }) =>
+      protocols.find(name => names.includes(name)) ?? (protocols.includes(NO_MUXER) ? NO_MUXER : undefined)
+  }, WRITE_BUFFER_BYTES)
+  inbound.set(names.join(), server)
 
-  try {
-    await unlessAborted(promise, signal)
-  } finally {
-    socket.off('secure', onSecure).off('error', reject).off('close', onClose)
+  return server
+}
+
+/** Performs the client's side of the handshake. */
+async function dial (
+  plain: Socket,
+  { secureContext, names, signal }: {
+    readonly secureContext: SecureContext,
+    readonly names: readonly string[],
+    readonly signal: AbortSignal | undefined
   }
+): Promise<TLSSocket> {
+  const options = { ...SELF_SIGNED, secureContext, highWaterMark: WRITE_BUFFER_BYTES }
+  const socket = connect({ ...options, socket: plain, ALPNProtocols: [...names, NO_MUXER] })
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
+  socket.once('secureConnect', resolve).on('error', reject).once('close', () => {
+    reject(new Error('The connection was closed during the TLS handshake'))
+  })
+  await unlessAborted(promise, signal)
+
+  return socket
 }
 
 function muxerOf (socket: TLSSocket, muxers: Map<string, StreamMuxerFactory>): StreamMuxerFactory | undefined {

@@ -3,6 +3,7 @@
  * at that moment, which would keep the process alive.
  */
 import { tcp } from '@libp2p/tcp'
+import { withPrivateMembers } from './private-members.js'
 import type { Socket } from 'node:net'
 import type { Libp2pOptions } from 'libp2p'
 import type { MultiaddrConnection, Startable, Transport, Upgrader } from '@libp2p/interface'
@@ -10,7 +11,7 @@ import type { MultiaddrConnection, Startable, Transport, Upgrader } from '@libp2
 export type MakeTransport = NonNullable<Libp2pOptions['transports']>[number]
 
 /** The properties of a TCP connection that aren't in its interface. */
-interface SocketConnection extends MultiaddrConnection {
+interface SocketConnection {
   readonly socket: Socket
 }
 
@@ -19,7 +20,7 @@ export function tcpWithSocketCleanup (): MakeTransport {
     const transport: Transport = tcp()(components)
     const sockets = new Set<Socket>()
     const noted = <T extends MultiaddrConnection>(connection: T): T => {
-      const { socket } = connection as unknown as SocketConnection
+      const { socket } = withPrivateMembers<SocketConnection>('a TCP connection', connection, { socket: 'object' })
       sockets.add(socket)
       socket.once('close', () => {
         sockets.delete(socket)

@@ -8,6 +8,7 @@
  */
 import { yamux } from '@libp2p/yamux'
 import { StreamState } from '@libp2p/yamux/stream'
+import { withPrivateMembers } from './private-members.js'
 import type { StreamMuxerFactory } from '@libp2p/interface'
 
 /** part of a stream's present window that may arrive without an update: so small that no sender ever waits for it */
@@ -26,7 +27,7 @@ interface WindowedStream {
 
 /** The method with which that muxer creates streams in either direction. */
 interface StreamMaker {
-  _newStream(...how: unknown[]): WindowedStream
+  _newStream(...how: unknown[]): unknown
 }
 
 export function yamuxWithBatchedWindowUpdates (init: Parameters<typeof yamux>[0]): () => StreamMuxerFactory {
@@ -37,7 +38,7 @@ export function yamuxWithBatchedWindowUpdates (init: Parameters<typeof yamux>[0]
     const createStreamMuxer = factory.createStreamMuxer.bind(factory)
     factory.createStreamMuxer = connection => {
       const muxer = createStreamMuxer(connection)
-      const maker = muxer as unknown as StreamMaker
+      const maker = withPrivateMembers<StreamMaker>("yamux's muxer", muxer, { _newStream: 'function' })
       const newStream = maker._newStream.bind(muxer)
       maker._newStream = (...how) => sparing(newStream(...how))
 
@@ -48,7 +49,14 @@ export function yamuxWithBatchedWindowUpdates (init: Parameters<typeof yamux>[0]
   }
 }
 
-function sparing (stream: WindowedStream): WindowedStream {
+function sparing (created: unknown): WindowedStream {
+  const stream = withPrivateMembers<WindowedStream>("yamux's stream", created, {
+    state: 'number',
+    recvWindow: 'number',
+    recvWindowCapacity: 'number',
+    sendWindowUpdate: 'function',
+    abort: 'function'
+  })
   const sendWindowUpdate = stream.sendWindowUpdate.bind(stream)
   stream.sendWindowUpdate = () => {
     const isDue = stream.recvWindowCapacity <= Math.min(AMPLE_BYTES, stream.recvWindow * (1 - UNANSWERED))

@@ -11,6 +11,7 @@ import { createLibp2p } from 'libp2p'
 import { createHook } from 'node:async_hooks'
 import { once } from 'node:events'
 import { createServer, Socket } from 'node:net'
+import { getDefaultHighWaterMark } from 'node:stream'
 import { mock } from 'node:test'
 import { directTls } from '../../../src/transport/patches/direct-tls.js'
 import { failureOf } from '../../cluster/eventually.js'
@@ -108,6 +109,29 @@ describe('TLS on the socket', () => {
 
     expect(made).to.include('TLSWRAP')
     expect(made).not.to.include('JSSTREAM')
+  })
+
+  it('buffers 1 MiB on both sides, and leaves the default for other streams unchanged', async () => {
+    const usual = getDefaultHighWaterMark(false)
+    const [from, to] = await pair(directTls, directTls)
+    await echoed(await from.dialProtocol(to.getMultiaddrs(), ECHO), BYTES.subarray(0, 10))
+    const sockets = [from, to].map(libp2p =>
+      (libp2p.getConnections()[0] as unknown as { muxer: { maConn: { socket: Socket } } }).muxer.maConn.socket
+    )
+
+    expect(sockets.map(socket => socket.writableHighWaterMark)).to.deep.equal([1024 * 1024, 1024 * 1024])
+    expect(getDefaultHighWaterMark(false)).to.equal(usual)
+  })
+
+  it('tells concurrent inbound handshakes apart', async () => {
+    const to = await start(directTls, ['/ip4/127.0.0.1/tcp/0'])
+    const peers = await Promise.all([1, 2, 3].map(async () => await start(directTls)))
+    const ports = await Promise.all(peers.map(async from => {
+      await echoed(await from.dialProtocol(to.getMultiaddrs(), ECHO), BYTES.subarray(0, 10))
+      return (from.getConnections()[0] as unknown as { maConn: { socket: Socket } }).maConn.socket.localPort
+    }))
+
+    expect(peers.map(({ peerId }) => getNetConfig(to.getConnections(peerId)[0]!.remoteAddr).port)).to.deep.equal(ports)
   })
 
   it('rejects a peer other than the one dialled, and keeps working', async () => {

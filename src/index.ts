@@ -6,9 +6,11 @@ export * from './base/errors.js'
 export {
   BlockKind,
   decodeProof,
+  encodeErasureFile,
   encodeProof,
   formatToken,
   parseToken,
+  verifyErasureFile,
   verifyProof,
   verifyProofFile,
   verifyProofFiles
@@ -23,7 +25,10 @@ export type {
   Descriptor,
   Durability,
   Frame,
+  ErasureEvidence,
   ErasureStatement,
+  ProvenErasures,
+  StatedErasure,
   Height,
   HeightRange,
   Proof,
@@ -43,7 +48,9 @@ export type {
 } from './chain/index.js'
 export type {
   AccessEntry,
+  CopyingPipeline,
   Erasure,
+  StreamCopies,
   NodeSeen,
   NodeStatus,
   RemovedStream,

@@ -34,16 +34,27 @@ const OF_NODES: readonly Right[] = [
   'find',
   'read',
   'consume',
+  'audit',
   'maintain',
   'command',
   'replicate'
 ]
 
 /** the rights to receive or change blocks: the cluster's initial permissions alone don't grant them */
-const OF_SHARDS: readonly Right[] = ['append', 'read', 'consume', 'lock', 'alter', 'trim', 'maintain']
+const OF_SHARDS: readonly Right[] = ['append', 'read', 'consume', 'audit', 'erase', 'lock', 'alter', 'trim', 'maintain']
 
 /** the rights that no longer apply to a removed stream */
-const OF_WHAT_IS_THERE: readonly Right[] = ['find', 'append', 'read', 'consume', 'lock', 'alter', 'trim']
+const OF_WHAT_IS_THERE: readonly Right[] = [
+  'find',
+  'append',
+  'read',
+  'consume',
+  'audit',
+  'erase',
+  'lock',
+  'alter',
+  'trim'
+]
 
 /** The catalog's content that decides, as far as this node has followed it. */
 export interface AccessCatalog {

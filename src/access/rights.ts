@@ -15,6 +15,10 @@ export type Right =
   | 'read'
   /** take part in the groups of a stream, including decisions that affect all their members */
   | 'consume'
+  /** list a stream's erasures, and request the nodes' statements about them */
+  | 'audit'
+  /** learn which streams have copies of a stream's blocks, in order to erase them */
+  | 'erase'
   /** make a stream read-only permanently */
   | 'lock'
   /** change a stream's settings */
@@ -47,12 +51,14 @@ export const NEEDED: Record<
 > = {
   describe: { words: 'describe', granted: ['read', 'append', 'create', 'observe'] },
   observe: { words: 'observe', granted: ['observe'] },
-  find: { words: 'look for', granted: ['read', 'append', 'observe'] },
+  find: { words: 'look for', granted: ['read', 'append', 'observe', 'erase'] },
   create: { words: 'make', granted: ['create'] },
   append: { words: 'append to', granted: ['append'] },
   read: { words: 'read', granted: ['read'] },
   consume: { words: 'take part in the groups of', granted: ['consume'] },
+  audit: { words: 'list the erasures of', granted: ['read', 'erase'] },
   // irreversible operations
+  erase: { words: 'erase blocks of', granted: ['erase'], byName: true },
   lock: { words: 'lock', granted: ['admin'], byName: true },
   alter: { words: 'change the settings of', granted: ['admin'] },
   trim: { words: 'trim', granted: ['admin'], byName: true },

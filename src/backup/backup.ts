@@ -3,8 +3,9 @@ import { AnySignal } from '../base/abort.js'
 import { systemClock } from '../base/clock.js'
 import { DeadlineError, NotKnownYetError, StreamUnavailableError } from '../base/errors.js'
 import { abortSignal, callback, Options, whole } from '../base/options.js'
-import { clusterAsOperator } from './as-operator.js'
+import { clusterWithRights } from './check-rights.js'
 import { access } from '../cluster/state/access.js'
+import { BACKUP_RIGHTS } from '../cluster/state/backups.js'
 import { partOf } from '../cluster/state/catalog-state.js'
 import { erasures } from '../cluster/state/erasures.js'
 import { without } from '../groups/heights.js'
@@ -25,8 +26,9 @@ import { lockFolder } from './folder-lock.js'
 import { inParallel } from './in-parallel.js'
 import { BACKUP_VERSION } from './manifest.js'
 import { Pace } from './pace.js'
+import { runsWithBlocksBelow } from './trimmed-records.js'
 import type { OptionTable } from '../base/options.js'
-import type { StreamId } from '../chain/index.js'
+import type { HeightRange, StreamId } from '../chain/index.js'
 import type { Client } from '../client/index.js'
 import type { NamedStream } from '../cluster/state/streams.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
@@ -78,20 +80,25 @@ export interface BackupReport {
   readonly bytes: number
   /** names of streams that were removed during the backup, and are missing in it */
   readonly removed: readonly string[]
+  /**
+   * streams with new erasures of which earlier runs have blocks that were trimmed since: an erasure by key finds those
+   * only if it is given the backup
+   */
+  readonly trimmed: ReadonlyArray<{ readonly name: string, readonly runs: readonly number[] }>
 }
 
 /**
  * Backs up all streams, groups and permissions of a running cluster to a directory. The first run copies everything,
  * later runs only what has changed. An interrupted backup continues where it stopped.
  *
- * @throws {NotAllowedError} unless the client's key has the right `operate`
+ * @throws {NotAllowedError} unless the client's key has the rights `observe` and `read` on all streams
  * @throws {InvalidArgumentError} if the directory contains anything else, or another process writes to it
  * @throws {StreamUnavailableError} naming the streams that couldn't be read, after completing a run with all others
  * @throws {StorageError} {@link InvalidBackupError} naming the file and what to do
  */
 export async function backup (client: Client, directory: string, options: BackupOptions = {}): Promise<BackupReport> {
   const { bytesPerSecond, keep, onProgress, signal: given = new AbortController().signal } = BACKUP_OPTIONS.of(options)
-  const cluster = await clusterAsOperator(client, 'back up', given)
+  const cluster = await clusterWithRights(client, BACKUP_RIGHTS, 'back up', given)
   const folder = await BackupFolder.claim(directory, cluster)
   const lock = await lockFolder(directory)
   const stop = new AnySignal(given, lock.lost)
@@ -164,8 +171,7 @@ export async function backup (client: Client, directory: string, options: Backup
     // the nodes hide such data, but files of earlier runs may contain it
     const eraseDue = async (id: StreamId): Promise<BackedUpStream['erased']> => {
       const due = partOf(state, erasures).due.get(id) ?? []
-      const done = (known.get(id)?.erased ?? []).map(([from, to]) => ({ from, to }))
-      await eraseInFiles(folder, id, without(due, done), 'report')
+      await eraseInFiles(folder, id, without(due, erasedIn(known.get(id))), 'report')
       return due.map(({ from, to }) => [from, to])
     }
     const copy = async (cut: StreamCut): Promise<BackedUpStream> => {
@@ -221,6 +227,7 @@ export async function backup (client: Client, directory: string, options: Backup
       )
     }
     await folder.prune(keep)
+    await client.cluster.recordBackup(moment.getTime() * 1000, signal)
 
     return {
       run: manifest.run,
@@ -228,12 +235,37 @@ export async function backup (client: Client, directory: string, options: Backup
       streams: streams.length,
       groups: manifest.groups.length + kafkaGroups.length,
       bytes,
-      removed
+      removed,
+      trimmed: await trimmedBeforeErasure(folder, streams, known)
     }
   } finally {
     stop.release()
     await lock.release()
   }
+}
+
+/** Returns the streams with new erasures, none of them of trimmed blocks, and the runs that have such blocks. */
+async function trimmedBeforeErasure (
+  folder: BackupFolder,
+  streams: readonly BackedUpStream[],
+  known: ReadonlyMap<StreamId, BackedUpStream>
+): Promise<BackupReport['trimmed']> {
+  const found = []
+  for (const stream of streams) {
+    const [first] = without(erasedIn(stream), erasedIn(known.get(stream.id)))
+    const runs = first == null || first.from < stream.from
+      ? []
+      : await runsWithBlocksBelow(folder, stream.id, stream.from)
+    if (runs.length > 0) {
+      found.push({ name: stream.name, runs: runs.map(({ run }) => run) })
+    }
+  }
+
+  return found
+}
+
+function erasedIn (stream: BackedUpStream | undefined): HeightRange[] {
+  return (stream?.erased ?? []).map(([from, to]) => ({ from, to }))
 }
 
 /** Returns each stream as of the newest run that has it, from the last complete run and those after it. */

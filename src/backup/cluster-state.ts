@@ -33,7 +33,7 @@ import type { BackedUpGroup, BackedUpKafkaGroup, BackedUpPermission, BackedUpPip
  * Returns the catalog's present state. Reads only the commands after the last run, and saves the result for the next
  * one. Before that, destroys erased data in the files of streams that no longer exist, which earlier runs still use.
  *
- * @throws {NotAllowedError} naming the right `operate`
+ * @throws {NotAllowedError} naming the right `observe`
  * @throws {InvalidBackupError} if the catalog is shorter than at the last run
  */
 export async function readCatalog (client: Client, folder: BackupFolder, signal: AbortSignal): Promise<CatalogState> {

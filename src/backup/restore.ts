@@ -10,7 +10,7 @@ import {
   pipelineProducerName,
   STREAM_NAME_BYTES_MAX
 } from '../chain/index.js'
-import { clusterAsOperator } from './as-operator.js'
+import { clusterWithRights } from './check-rights.js'
 import { blocksWithin, framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { isGone, permissionKey, readPermissions } from './cluster-state.js'
@@ -96,7 +96,7 @@ export async function restore (
     RESTORE_OPTIONS.of(options)
   const folder = await BackupFolder.open(directory)
   const manifest = await folder.manifest(run)
-  const cluster = await clusterAsOperator(client, 'restore a backup to', signal)
+  const cluster = await clusterWithRights(client, ['operate'], 'restore a backup to', signal)
   const chosen = choose(manifest, names)
   const copier = copierOf(manifest)
   const targets = await findTargets(client, chosen, { prefix, copier }, signal)

@@ -1,18 +1,46 @@
 /**
- * A node's signed statement that it has destroyed all data whose erasure was due. Companies keep it as evidence that a
- * person's data was deleted.
+ * A node's signed statement that it has destroyed all data of a stream whose erasure was due. Companies keep it as
+ * evidence that a person's data was deleted.
  */
 import { InvalidCertificateError } from '../base/errors.js'
 import { concat, fromText } from './bytes.js'
 import { decoded } from './decoding.js'
 import { ErasureStatement as PbStatement, SignedErasureStatement as PbSigned } from './pb/catalog.pb.js'
 import { LEFT_MAX } from './pb/options.pb.js'
+import { sha256 } from './sha256.js'
+import type { HeightRange } from './erased-form.js'
+import type { Height, Timestamp } from './numbers.js'
 import type { Signer, VerifySignature } from './certificate.js'
 import type { ErasureStatement } from './pb/catalog.pb.js'
 
 export type { ErasureStatement }
 
 const DOMAIN = fromText('catenary/erased/1')
+
+/** The part of an erasure that a statement covers. */
+export interface StatedErasure {
+  /** height of the request in the catalog, which identifies the erasure */
+  readonly height: Height
+  readonly reference: string
+  /** peer id of the requester */
+  readonly by: string
+  /** microseconds since 1970, of which whole milliseconds are covered */
+  readonly requestedAt: Timestamp
+  readonly ranges: readonly HeightRange[]
+}
+
+/** Returns the hash that identifies a list of erasures (`docs/formats.md`). */
+export function digestOfErasures (erasures: readonly StatedErasure[]): Uint8Array {
+  const rows = erasures.map(({ height, reference, by, requestedAt, ranges }) => [
+    height,
+    reference,
+    by,
+    Math.floor(requestedAt / 1000),
+    ranges.map(({ from, to }) => [from, to])
+  ])
+
+  return sha256(fromText(JSON.stringify(rows)))
+}
 
 export async function signErasureStatement (
   { left, ...rest }: Omit<ErasureStatement, 'peerId'>,
@@ -21,7 +49,6 @@ export async function signErasureStatement (
   const statement = PbStatement.encode({
     ...rest,
     peerId: signer.peerId,
-    // an entry without a stream counts for all of them
     left: left.length <= LEFT_MAX ? left : [...left.slice(0, LEFT_MAX - 1), 'more segments than a statement can name']
   })
 
@@ -34,7 +61,7 @@ export async function signErasureStatement (
  */
 export async function readErasureStatement (
   bytes: Uint8Array,
-  expected: Partial<Pick<ErasureStatement, 'cluster' | 'peerId' | 'nonce'>>,
+  expected: Partial<Pick<ErasureStatement, 'cluster' | 'peerId' | 'stream' | 'nonce'>>,
   verify: VerifySignature
 ): Promise<ErasureStatement> {
   const { statement, signature } = decoded(() => PbSigned.decode(bytes))
@@ -42,7 +69,7 @@ export async function readErasureStatement (
   const { peerId } = read
   if (
     read.cluster !== (expected.cluster ?? read.cluster) || peerId !== (expected.peerId ?? peerId) ||
-    read.nonce !== (expected.nonce ?? read.nonce)
+    read.stream !== (expected.stream ?? read.stream) || read.nonce !== (expected.nonce ?? read.nonce)
   ) {
     throw new InvalidCertificateError(`a statement of ${peerId} is for another request`)
   }

@@ -11,6 +11,7 @@ export * from './credential.js'
 export * from './descriptor.js'
 export { erasedRanges, eraseInPlace, isErasedIn, rangesWithin, withoutData } from './erased-form.js'
 export type { HeightRange } from './erased-form.js'
+export * from './erasure-file.js'
 export * from './erasure-statement.js'
 export * from './frame.js'
 export * from './frames.js'
@@ -27,10 +28,21 @@ export * from './numbers.js'
 export * from './producer.js'
 export * from './producers.js'
 export { LEAF_EVERY, leavesBelow, PREFIX_WORDS } from './pure-chain.js'
-export * from './proof.js'
+export { verifyProof } from './proof.js'
+export type * from './proof.js'
 export { encodeProofBlock, hashedHeaderOf } from './proof-blocks.js'
 export type { ProvenBlock, ProvenRange } from './proof-blocks.js'
-export * from './proof-file.js'
+export {
+  decodeProof,
+  decodeSeals,
+  encodeProof,
+  encodeSeals,
+  PROOF_FILE_BYTES_MAX,
+  receiptToJson,
+  verifyProofFile,
+  verifyProofFiles
+} from './proof-file.js'
+export type { ReceiptJson, VerifyFileOptions } from './proof-file.js'
 export * from './records.js'
 export * from './seal.js'
 export * from './seal-chain.js'

@@ -91,7 +91,7 @@ export function decodeSeals (bytes: Uint8Array): CertifiedSeal[] {
   return seals
 }
 
-function sealToJson ({ frameBytes, certificate }: CertifiedSeal): object {
+export function sealToJson ({ frameBytes, certificate }: CertifiedSeal): object {
   return { frame: toBase64(frameBytes), certificate: receiptToJson(certificate) }
 }
 
@@ -246,7 +246,7 @@ function parseProof (bytes: Uint8Array): Proof {
   return proofOf(new Fields(jsonOf(bytes), 'the file'))
 }
 
-function jsonOf (bytes: Uint8Array): unknown {
+export function jsonOf (bytes: Uint8Array): unknown {
   if (bytes.length > PROOF_FILE_BYTES_MAX) {
     throw new InvalidProofError(`the file has ${bytes.length} bytes, more than ${PROOF_FILE_BYTES_MAX}`)
   }
@@ -288,7 +288,7 @@ function proofOf (file: Fields): Proof {
   }
 }
 
-function sealsOf (file: Fields, stream: StreamId): CertifiedSeal[] {
+export function sealsOf (file: Fields, stream: StreamId): CertifiedSeal[] {
   return file.list('seals').map(seal => ({
     frameBytes: seal.bytes('frame'),
     certificate: receiptOf(seal.fields('certificate'), stream)
@@ -328,7 +328,7 @@ function receiptOf (fields: Fields, stream: string): Receipt {
 }
 
 /** Reads the fields of a JSON object, and throws an error that names an invalid one. */
-class Fields {
+export class Fields {
   readonly #object: Readonly<Record<string, unknown>>
   readonly #where: string
 

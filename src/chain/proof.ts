@@ -113,7 +113,7 @@ export async function verifyProof (
 }
 
 /** Returns the segment that the seals lead to. One without signatures only names the segment that a skip ends in. */
-async function verifySeals (
+export async function verifySeals (
   first: DescribedSegment,
   seals: readonly CertifiedSeal[],
   verify: VerifySignature

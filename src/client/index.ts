@@ -19,7 +19,7 @@ export type {
 } from './admin/access.js'
 export { Stream } from './stream.js'
 export { StreamErasures } from './admin/erasures.js'
-export type { EraseOptions, ErasureReport } from './admin/erasures.js'
+export type { EraseOptions, ErasureProgress, ErasureReport, GoneOptions } from './admin/erasures.js'
 export { toLines, toRecords } from './read/transforms.js'
 export type { CutOptions, LineOptions } from './read/transforms.js'
 export { blockBytesMax } from './write/frame-size.js'

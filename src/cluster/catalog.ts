@@ -5,6 +5,7 @@ import { bytesEqual, streamIdOf } from '../chain/index.js'
 import { Actor } from '../actors/runtime/actor.js'
 import { commandOf, CatalogStore } from './catalog-store.js'
 import { access } from './state/access.js'
+import { backups } from './state/backups.js'
 import { applyBlock, onceKey, partOf } from './state/catalog-state.js'
 import { countBold, dueSince, erasures, erasuresOf, isPending } from './state/erasures.js'
 import { members } from './state/members.js'
@@ -188,6 +189,11 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
 
   dueErasures (stream: StreamId, since = 0): readonly HeightRange[] | undefined {
     return dueSince(partOf(this.state, erasures), stream, since)
+  }
+
+  /** when the last complete backup began; 0 if there was none */
+  get lastBackup (): Timestamp {
+    return partOf(this.state, backups).lastBegan
   }
 
   /** Returns how many erasures since this time required an admin. */

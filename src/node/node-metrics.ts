@@ -135,6 +135,11 @@ export function registerMetrics (
     'Erasures of the last 24 hours that could not be canceled, or of over 10,000 blocks',
     () => catalog.boldErasures(clock.nowMicros() - DAY_MICROS)
   )
+  meter.gauge(
+    'catenary_backup_age_seconds',
+    'Time since the last complete backup of the cluster began; absent if there was none',
+    () => catalog.lastBackup === 0 ? [] : [{ labels: {}, value: (clock.nowMicros() - catalog.lastBackup) / 1e6 }]
+  )
   meter.total(
     'catenary_refused_total',
     'Peers turned away, by the reason',

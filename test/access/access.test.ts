@@ -14,20 +14,35 @@ const rules = rulesOf([
   ['granted', 'append', 'ord*'],
   ['creator', 'create', 'orders'],
   ['consumer', 'consume', 'ord*'],
-  ['observer', 'observe', '*']
+  ['observer', 'observe', '*'],
+  ['officer', 'erase', 'orders']
 ], lists)
 const isNode = (peer: string): boolean => peer === 'node'
 
 describe('permissions', () => {
-  const ALL = ['node', 'writer', 'reader', 'admin', 'keeper', 'granted', 'creator', 'consumer', 'observer', 'stranger']
+  const ALL = [
+    'node',
+    'writer',
+    'reader',
+    'admin',
+    'keeper',
+    'granted',
+    'creator',
+    'consumer',
+    'observer',
+    'officer',
+    'stranger'
+  ]
   const MAY: Record<Right, readonly string[]> = {
-    describe: ['node', 'writer', 'reader', 'admin', 'keeper', 'granted', 'consumer', 'observer'],
+    describe: ['node', 'writer', 'reader', 'admin', 'keeper', 'granted', 'consumer', 'observer', 'officer'],
     observe: ['node', 'keeper', 'observer'],
-    find: ['node', 'writer', 'reader', 'admin', 'keeper', 'granted', 'consumer', 'observer'],
+    find: ['node', 'writer', 'reader', 'admin', 'keeper', 'granted', 'consumer', 'observer', 'officer'],
     create: ['keeper', 'creator'],
     append: ['writer', 'admin', 'keeper', 'granted'],
     read: ['node', 'reader', 'admin', 'keeper', 'consumer'],
     consume: ['node', 'admin', 'keeper', 'consumer'],
+    audit: ['node', 'reader', 'admin', 'keeper', 'consumer', 'officer'],
+    erase: ['admin', 'keeper', 'officer'],
     lock: ['admin', 'keeper'],
     alter: ['admin', 'keeper'],
     trim: ['admin', 'keeper'],

@@ -12,7 +12,18 @@ describe('a statement of what a node has destroyed', () => {
     const stated = async (count: number): Promise<readonly string[]> => {
       const left = Array.from({ length: count }, (_, index) => `${stream}/${index}`)
       const signed = await signErasureStatement(
-        { cluster, incarnation: 'ab'.repeat(16), asOf: 7, nonce: 'cd'.repeat(16), left, removed: [] },
+        {
+          cluster,
+          incarnation: 'ab'.repeat(16),
+          asOf: 7,
+          nonce: 'cd'.repeat(16),
+          left,
+          removed: [],
+          stream,
+          erasuresDigest: new Uint8Array(32),
+          members: [],
+          time: 1
+        },
         by
       )
       return (await readErasureStatement(signed, { cluster }, verifySignature)).left

@@ -53,7 +53,7 @@ import type {
   TrimStreamRequest,
   AttestRequest
 } from '../../src/protocols/admin/service.js'
-import type { ListPage, StreamSummary } from '../../src/protocols/admin/service.js'
+import type { ListPage, StreamCopies, StreamSummary } from '../../src/protocols/admin/service.js'
 import type { AppendAck, AppendRequest, AppendSession } from '../../src/protocols/append/service.js'
 import type {
   CertifiedHeight,
@@ -799,6 +799,10 @@ export class FakeConnector implements NodeConnector {
     return this.cluster.erasures.filter(({ height, nodes }) =>
       height > after && (nodes == null || nodes.includes(peer.peerId))
     )
+  }
+
+  async findCopies (): Promise<StreamCopies> {
+    return { pipelines: [], unread: 0 }
   }
 
   async stateErased (): Promise<Uint8Array> {

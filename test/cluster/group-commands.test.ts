@@ -1,20 +1,10 @@
 import { PassThrough, Writable } from 'node:stream'
 import { expect } from 'chai'
 import { ClosedError } from '../../src/base/errors.js'
-import { run } from '../../src/cli/run.js'
 import { eventually } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Backend } from '../../src/cli/backend.js'
+import { runCommand, Sink } from './run-command.js'
 import type { Terminal } from '../../src/cli/terminal.js'
-
-class Sink extends Writable {
-  text = ''
-
-  override _write (chunk: Uint8Array, _encoding: string, done: () => void): void {
-    this.text += Buffer.from(chunk).toString()
-    done()
-  }
-}
 
 describe('the commands of groups and pipelines', () => {
   let cluster: LocalCluster
@@ -30,26 +20,7 @@ describe('the commands of groups and pipelines', () => {
     args: readonly string[],
     input = '',
     given: Partial<Terminal> = {}
-  ): Promise<{ code: number, stdout: string, stderr: string }> => {
-    const stdout = new Sink()
-    const stderr = new Sink()
-    const stdin = new PassThrough()
-    stdin.end(input)
-    const terminal: Terminal = {
-      stdin,
-      stdout,
-      stderr,
-      env: { ...process.env, CATENARY_PEERS: cluster.file.nodes.flatMap(({ addresses }) => addresses).join() },
-      cwd: '/',
-      interrupt: new AbortController().signal,
-      startedAtMs: Date.now(),
-      ...given
-    }
-    const backend = { connect: async () => await cluster.operator() } as unknown as Backend
-    const code = await run([...args], terminal, backend)
-
-    return { code, stdout: stdout.text, stderr: stderr.text }
-  }
+  ): ReturnType<typeof runCommand> => await runCommand(cluster, args, { input, cwd: '/', ...given })
 
   it('show the current number of copies of a new stream', async () => {
     expect((await catenary(['stream', 'create', 'wide', '--replication', '5'])).stderr).to.contain(

@@ -15,7 +15,7 @@ import type { NodeOptions } from '../../src/node/options.js'
 
 export type LocalOptions =
   Partial<
-    Pick<NodeOptions, 'dht' | 'gossip' | 'http' | 'kafkaCertificate' | 'repairBytesPerSecond' | 'trimDelayMs'>
+    Pick<NodeOptions, 'dht' | 'gossip' | 'http' | 'kafkaCertificate' | 'onLog' | 'repairBytesPerSecond' | 'trimDelayMs'>
   > &
   {
     /** room of node `index` */

@@ -390,7 +390,8 @@ describe('unary calls', () => {
       command: async bytes => bytes.length,
       introduce: async nodes => nodes.length,
       listErasures: async () => [],
-      stateErased: async nonce => Buffer.from(nonce),
+      stateErased: async ({ nonce }) => Buffer.from(nonce),
+      findCopies: async () => ({ pipelines: [], unread: 0 }),
       askHeld: async ({ peer }) => [{
         segment: someId(4),
         name: peer,

@@ -201,7 +201,7 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
           canceled: 12
         }]
       },
-      stateErased: { request: 'ab'.repeat(16), answer: Buffer.from('a statement') },
+      stateErased: { request: { nonce: 'ab'.repeat(16), stream: someId(1) }, answer: Buffer.from('a statement') },
       attest: {
         request: { segments: [someId(3), someId(4)], nonce: 'ab'.repeat(16) },
         answer: Buffer.from('a statement')

@@ -86,17 +86,26 @@ export const command = defineCommand(
     needs: () => ({ isBackground: true }),
     run: ({ directory, rate: bytesPerSecond, keep }) => async ({ client, terminal, output }) => {
       const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
-      const { run, moment, streams, groups, bytes, removed } = await backup(client, resolve(terminal.cwd, directory), {
-        bytesPerSecond,
-        keep,
-        signal: terminal.interrupt,
-        onProgress: ({ streams, of, bytes }) => {
-          progress.update(streams, of, { read: formatSize(bytes) })
+      const { run, moment, streams, groups, bytes, removed, trimmed } = await backup(
+        client,
+        resolve(terminal.cwd, directory),
+        {
+          bytesPerSecond,
+          keep,
+          signal: terminal.interrupt,
+          onProgress: ({ streams, of, bytes }) => {
+            progress.update(streams, of, { read: formatSize(bytes) })
+          }
         }
-      }).finally(() => {
+      ).finally(() => {
         progress.stop()
       })
-      await output.summary({ run, moment, streams, groups, bytes, removed }, [
+      await output.summary({ run, moment, streams, groups, bytes, removed, trimmed }, [
+        ...trimmed.map(({ name, runs }) =>
+          `${name} has new erasures, and these runs have blocks that it has trimmed: ${
+            runs.join(', ')
+          }. To erase a key there as well, repeat the erasure with --backup ${directory}`
+        ),
         ...removed.map(name => `${name} was removed during the backup, and isn't in it`),
         `backed up ${formatCount(streams, 'stream')} and ${
           formatCount(groups, 'group')

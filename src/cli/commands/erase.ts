@@ -1,22 +1,24 @@
-/** The commands that destroy the data of single blocks. */
-import { readFile, writeFile } from 'node:fs/promises'
+/** The command that destroys the data of single blocks. */
+import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { StreamNotFoundError } from '../../base/errors.js'
-import { bytesEqual, fromText, isInternalStreamName } from '../../chain/index.js'
 import { lostErasures } from '../../backup/lost-erasures.js'
-import { derivedFrom } from '../../client/pipelines/derived.js'
-import { runsOf } from '../../groups/heights.js'
+import { trimmedRecords } from '../../backup/trimmed-records.js'
+import { CatenaryError } from '../../base/errors.js'
+import { bytesEqual, fromText } from '../../chain/index.js'
+import { dueOf } from '../../client/admin/erasures.js'
+import { rangesOfErasures } from '../../client/read/erasure-pages.js'
 import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
+import { findCopies, streamsWithCopies } from '../erase-copies.js'
+import { openPartitions } from '../open-partitions.js'
 import { formatCount, formatTime } from '../sizes.js'
-import { makeTable } from '../table.js'
 import { UsageError } from '../usage-error.js'
-import type { Client, ErasureReport, Stream } from '../../client/index.js'
 import type { Height } from '../../chain/index.js'
+import type { Client, Stream } from '../../client/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
+import type { FoundBlocks } from '../erase-copies.js'
 import type { Output, Terminal } from '../terminal.js'
-import type { Syntax } from '../syntax.js'
 
 /** most blocks in one request, if they may all be separate */
 const BLOCKS_AT_ONCE = 16_384
@@ -27,6 +29,7 @@ interface EraseArguments {
   readonly blocks?: readonly string[]
   readonly list?: string
   readonly recordKey?: string
+  readonly backup?: string
   readonly again?: string
   readonly reference?: string
   readonly now: boolean
@@ -35,25 +38,12 @@ interface EraseArguments {
   readonly yes: boolean
 }
 
-/**
- * Blocks of one stream to erase: as tokens, because others may take their heights after a power failure.
- */
-interface Found {
-  readonly stream: Stream
-  readonly blocks: readonly FoundBlock[]
-}
+type NamedErasure = Erasure & { readonly name: string }
 
-interface FoundBlock {
-  readonly height: Height
-  /** undefined if only the height was given */
-  readonly token?: string
-}
-
-const withName = (cli: Syntax): Syntax<{ name: string }> =>
-  cli.positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
-
-export const erasureCommands = [
-  defineCommand<EraseArguments>('erase [name] [blocks..]', 'destroy the data of single blocks on all nodes', {
+export const eraseCommand = defineCommand<EraseArguments>(
+  'erase [name] [blocks..]',
+  'destroy the data of single blocks on all nodes',
+  {
     options: cli =>
       cli
         .positional('name', { type: 'string', describe: "the stream's name or id" })
@@ -63,6 +53,7 @@ export const erasureCommands = [
           'record-key',
           textOption('all records with this key up to now; also of all partitions of a Kafka topic')
         )
+        .option('backup', textOption('with --record-key: also the trimmed records that only this backup still has'))
         .option(
           'again',
           textOption(
@@ -103,6 +94,9 @@ export const erasureCommands = [
           'Name the stream and the blocks to erase: their tokens or heights, --list FILE, or --record-key KEY'
         )
       }
+      if (given.backup != null && recordKey == null) {
+        throw new UsageError('--backup searches for a key, so it needs --record-key KEY')
+      }
 
       return async ({ client, terminal, output }) => {
         if (cancel != null) {
@@ -115,87 +109,123 @@ export const erasureCommands = [
         await eraseBlocks(client, found, given, terminal, output)
       }
     }
-  }),
-  defineCommand('erasures <name>', "list a stream's erasures, and the nodes that have destroyed the data", {
-    options: cli =>
-      withName(cli)
-        .option('wait', {
-          type: 'boolean',
-          default: false,
-          describe: 'wait until all of them are due, and every node has destroyed the data'
-        })
-        .option('statement', textOption("write the nodes' signed statements to this file")),
-    run: ({ name, wait, statement }) => async ({ client, terminal, output }) => {
-      await showErasures(client, { name, wait, statement }, terminal, output)
-    }
-  })
-]
+  }
+)
 
 async function eraseBlocks (
   client: Client,
-  found: readonly Found[],
-  { name = 'the cluster', reference, now, derived, yes }: EraseArguments,
+  found: readonly FoundBlocks[],
+  given: EraseArguments,
   terminal: Terminal,
   output: Output
 ): Promise<void> {
+  const { name = 'the cluster', now, derived, yes } = given
   const signal = terminal.interrupt
-  const wanted = [...found, ...derived ? await derivedOf(client, found, signal) : []].filter(({ blocks }) =>
-    blocks.length > 0
+  const { copies, unsearched } = derived ? await findCopies(client, found, signal) : { copies: [], unsearched: [] }
+  const left = [...unsearched]
+  const trimmed = found.flatMap(({ stream: { name }, unsearchedBelow: below }) =>
+    below == null ? [] : [{ name, below }]
   )
+  for (const { name, below } of trimmed) {
+    output.note(
+      `${name} is trimmed below height ${below}. Backups may still have older records with this key: to erase them as well, add --backup DIRECTORY`
+    )
+  }
+  const wanted = [...found, ...copies].filter(({ blocks }) => blocks.length > 0)
   if (wanted.length === 0) {
-    throw new Error(`nothing to erase: ${name} has no such records`)
+    throw new Error([`nothing to erase: ${name} has no such records`, ...left].join('. '))
   }
   for (const { stream, blocks } of wanted) {
     output.note(`to erase: ${formatCount(blocks.length, 'block')} of ${stream.name}`)
+  }
+  const withCopies = derived ? [] : await streamsWithCopies(wanted, signal)
+  if (withCopies.length > 0) {
+    output.note(`${withCopies.join(', ')} may have copies. To erase them as well, add --derived`)
   }
   if (!yes && !await isConfirmed(now ? 'Destroy their data now?' : 'Destroy their data in 24 hours?', terminal)) {
     throw new Error('nothing was requested: it was not confirmed')
   }
 
-  const requested: Array<Erasure & { readonly name: string }> = []
-  for (const { stream, blocks } of wanted) {
-    for (let at = 0; at < blocks.length; at += BLOCKS_AT_ONCE) {
-      const named = blocks.slice(at, at + BLOCKS_AT_ONCE).map(({ height, token }) =>
-        token == null ? height : { height, token }
-      )
-      const erasure = await stream.erase(named, {
-        reference,
-        ...(now ? { delayMs: 0 } : {}),
-        signal
-      })
-      requested.push({ ...erasure, name: stream.name })
+  const requested: NamedErasure[] = []
+  for (const part of wanted) {
+    try {
+      for await (const erasure of requestAll(part, given, signal)) {
+        requested.push(erasure)
+      }
+    } catch (err) {
+      if (requested.length === 0 || !(err instanceof CatenaryError)) {
+        throw err
+      }
+      left.push(`${part.stream.name} can't be erased: ${err.message}`)
     }
   }
-  await output.summary(
-    { erasures: requested },
-    requested.map(erasure =>
-      erasure.due == null
-        ? `erasure ${erasure.height}: the data is destroyed at ${
-          formatTime(erasure.dueAt)
-        }. To cancel it: catenary stream erase ${erasure.name} --cancel ${erasure.height}`
-        : `erasure ${erasure.height}: nodes are destroying the data. To wait for them: catenary stream erasures ${erasure.name} --wait`
+  await output.summary({ erasures: requested, withCopies, trimmed, left }, requested.map(nextStepOf))
+  if (left.length > 0) {
+    throw new Error(`the erasure is incomplete. ${left.join('. ')}`)
+  }
+}
+
+async function* requestAll (
+  { stream, blocks }: FoundBlocks,
+  { reference, now }: EraseArguments,
+  signal: AbortSignal
+): AsyncGenerator<NamedErasure, void, undefined> {
+  for (let at = 0; at < blocks.length; at += BLOCKS_AT_ONCE) {
+    const named = blocks.slice(at, at + BLOCKS_AT_ONCE).map(({ height, token }) =>
+      token == null ? height : { height, token }
     )
-  )
+    yield { ...await stream.erase(named, { reference, ...now ? { delayMs: 0 } : {}, signal }), name: stream.name }
+  }
+}
+
+function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {
+  const time = formatTime(dueAt)
+
+  return due == null
+    ? `erasure ${height}: the data is destroyed at ${time}. To cancel it: catenary stream erase ${name} --cancel ${height}`
+    : `erasure ${height}: nodes are destroying the data. To wait for them: catenary stream erasures ${name} --wait`
 }
 
 /** Returns the blocks that the arguments name, which may be in all partitions of a topic. */
 async function blocksIn (
   client: Client,
-  { name, blocks = [], list, recordKey }: EraseArguments & { readonly name: string },
+  { name, blocks = [], list, recordKey, backup, derived }: EraseArguments & { readonly name: string },
   { cwd, interrupt: signal }: Terminal
-): Promise<Found[]> {
-  if (recordKey != null) {
-    const key = fromText(recordKey)
-    const found: Found[] = []
-    for (const stream of await partitionsOf(client, name, signal)) {
-      found.push({ stream, blocks: await blocksOfKey(stream, key, signal) })
-    }
-    return found
+): Promise<FoundBlocks[]> {
+  if (recordKey == null) {
+    const texts = list == null ? blocks : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
+    return [await blocksNamed(await client.openStream(name, { signal }), texts, signal)]
   }
 
-  const stream = await client.openStream(name, { signal })
-  const texts = list == null ? blocks : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
-  const found = new Map<Height, FoundBlock>()
+  const key = fromText(recordKey)
+  const found: FoundBlocks[] = []
+  for (const stream of await openPartitions(client, name, signal)) {
+    const kept = await blocksOfKey(stream, key, signal)
+    // asked afterwards, so that blocks which are trimmed meanwhile aren't missed
+    const descriptor = await stream.provenDescriptor(signal)
+    const below = Math.min(descriptor.firstKept?.height ?? 0, kept[0]?.height ?? Infinity)
+    const trimmed = below === 0 || backup == null ? [] : await trimmedRecords(resolve(cwd, backup), {
+      cluster: (await client.status({ signal })).find(({ status }) => status != null)!.status!.cluster,
+      stream: stream.id,
+      key,
+      below
+    }, signal)
+    // an erased record has no key any longer, so the copies of all erased ones are wanted
+    const erased = derived ? rangesOfErasures(dueOf(await stream.erasures.list({ signal }))) : []
+    found.push({
+      stream,
+      blocks: [...trimmed, ...kept],
+      erased,
+      unsearchedBelow: below > 0 && backup == null ? below : undefined
+    })
+  }
+
+  return found
+}
+
+/** @param texts - heights and tokens */
+async function blocksNamed (stream: Stream, texts: readonly string[], signal: AbortSignal): Promise<FoundBlocks> {
+  const found = new Map<Height, FoundBlocks['blocks'][number]>()
   for (const text of texts.map(text => text.trim()).filter(text => text !== '')) {
     if (/^\d+$/.test(text)) {
       const height = Number(text)
@@ -206,14 +236,14 @@ async function blocksIn (
     }
   }
 
-  return [{ stream, blocks: [...found.values()].sort((a, b) => a.height - b.height) }]
+  return { stream, blocks: [...found.values()].sort((a, b) => a.height - b.height) }
 }
 
-async function blocksOfKey (stream: Stream, key: Uint8Array, signal: AbortSignal): Promise<FoundBlock[]> {
+async function blocksOfKey (stream: Stream, key: Uint8Array, signal: AbortSignal): Promise<FoundBlocks['blocks']> {
   if (stream.settings.content !== 'records') {
     throw new UsageError(`--record-key: ${stream.name} is a stream of bytes, whose blocks have no keys`)
   }
-  const blocks: FoundBlock[] = []
+  const blocks = []
   for await (const block of stream.stream({ signal })) {
     const own = block.record().key
     if (own != null && bytesEqual(own, key)) {
@@ -222,54 +252,6 @@ async function blocksOfKey (stream: Stream, key: Uint8Array, signal: AbortSignal
   }
 
   return blocks
-}
-
-/** Returns the stream with this name or, if there is none, the streams `name/0`, `name/1` and so on. */
-async function partitionsOf (client: Client, name: string, signal: AbortSignal): Promise<Stream[]> {
-  try {
-    return [await client.openStream(name, { signal })]
-  } catch (err) {
-    const names = err instanceof StreamNotFoundError
-      ? (await client.listStreams({ signal })).filter(listed =>
-        listed.name.startsWith(`${name}/`) && /^\d+$/.test(listed.name.slice(name.length + 1))
-      )
-      : []
-    if (names.length === 0) {
-      throw err
-    }
-    return await Promise.all(names.map(async ({ stream }) => await client.openStream(stream, { signal })))
-  }
-}
-
-/** Returns the blocks that were made of the given ones, directly or through other streams. */
-async function derivedOf (client: Client, found: readonly Found[], signal: AbortSignal): Promise<Found[]> {
-  const derived: Found[] = []
-  const streams = (await client.listStreams({ signal })).filter(({ name }) => !isInternalStreamName(name))
-  let sources = found
-  while (sources.length > 0) {
-    const next: Found[] = []
-    for (const { name, stream: id } of streams) {
-      const target = await client.openStream(id, { signal }).catch((err: unknown) => {
-        throw new Error(`${name} can't be searched for copies: ${(err as Error).message}`, { cause: err })
-      })
-      const pipelines = await target.pipelines({ signal })
-      for (const { stream, blocks } of sources) {
-        const ranges = runsOf(blocks.map(({ height }) => height))
-        const own = stream.id === id ? [] : await derivedFrom({ source: stream.id, ranges, pipelines }, target, signal)
-        const known = [...found, ...derived, ...next].filter(other => other.stream.id === id)
-        const fresh = own.filter(({ height }) =>
-          !known.some(other => other.blocks.some(known => known.height === height))
-        )
-        if (fresh.length > 0) {
-          next.push({ stream: target, blocks: fresh })
-        }
-      }
-    }
-    derived.push(...next)
-    sources = next
-  }
-
-  return derived
 }
 
 async function cancelErasure (
@@ -282,50 +264,4 @@ async function cancelErasure (
   const stream = await client.openStream(name, { signal })
   await stream.erasures.cancel(erasure, { signal })
   await output.summary({ name: stream.name, canceled: erasure }, [`canceled erasure ${erasure} of ${stream.name}`])
-}
-
-async function showErasures (
-  client: Client,
-  { name, wait, statement }: { readonly name: string, readonly wait: boolean, readonly statement: string | undefined },
-  { cwd, interrupt: signal }: Terminal,
-  output: Output
-): Promise<void> {
-  const stream = await client.openStream(name, { signal })
-  const report: ErasureReport = await (wait ? stream.erasures.gone({ signal }) : stream.erasures.report({ signal }))
-  const erasures = await stream.erasures.list({ signal })
-  if (statement != null) {
-    const lines = report.statements.map(({ peerId, signed }) => `${peerId} ${Buffer.from(signed).toString('base64')}\n`)
-    await writeFile(resolve(cwd, statement), lines.join(''))
-  }
-
-  const table = makeTable(['erasure', 'state', 'blocks', 'requested', 'by', 'reference'])
-  for (const { height, due, canceled, dueAt, blocks, requestedAt, by, reference } of erasures) {
-    const state = canceled != null ? 'canceled' : due != null ? 'due' : `due ${formatTime(dueAt)}`
-    table.push([height, state, blocks, formatTime(requestedAt), by, reference])
-  }
-  const isDue = erasures.some(({ due }) => due != null)
-  const lines = erasures.length === 0 ? [`no data of ${stream.name} was erased`] : [
-    table.toString(),
-    ...(isDue
-      ? [
-        `${formatCount(report.statements.length, 'node')} stated that all due data is destroyed`,
-        ...report.missing.map(({ peerId, reason }) => `missing: ${output.named(peerId)}: ${reason}`),
-        ...report.removed.map(peerId =>
-          `removed: ${peerId} may still have the data. Delete its data directory, then run: catenary node forget ${peerId}`
-        )
-      ]
-      : [])
-  ]
-  await output.result(
-    {
-      erasures,
-      statements: report.statements.map(({ signed, ...told }) => ({
-        ...told,
-        signed: Buffer.from(signed).toString('base64')
-      })),
-      missing: report.missing,
-      removed: report.removed
-    },
-    lines.join('\n')
-  )
 }

@@ -23,7 +23,8 @@ import { formatRetention, parseRetention } from '../retention.js'
 import { formatCount, formatSize, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
 import { UsageError } from '../usage-error.js'
-import { erasureCommands } from './erase.js'
+import { eraseCommand } from './erase.js'
+import { erasuresCommand } from './erasures.js'
 import { verifyPipelines } from './pipeline.js'
 import type { Client, From } from '../../client/index.js'
 import type { Settings } from '../../chain/index.js'
@@ -218,7 +219,8 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
         await trimStream(client, { name, before, yes }, terminal, output)
       }
     }),
-    ...erasureCommands,
+    eraseCommand,
+    erasuresCommand,
     defineCommand('list', 'list the streams of the cluster', {
       options: cli =>
         cli

@@ -1,10 +1,19 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { decodeSeals, hashToId, verifyProofFiles } from '../../chain/index.js'
+import { buffer } from 'node:stream/consumers'
+import {
+  concat,
+  decodeSeals,
+  ERASURE_FILE_START_BYTES,
+  hashToId,
+  isErasureFile,
+  verifyProofFiles
+} from '../../chain/index.js'
 import { InvalidArgumentError, InvalidProofError } from '../../base/errors.js'
 import { verifySignature } from '../../transport/signatures.js'
 import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, textOption } from '../arguments.js'
+import { checkErasureFile } from '../check-erasure-file.js'
 import { defineCommand } from '../command.js'
 import { DataCheck } from '../data-check.js'
 import { checkTarget, findSources } from '../input.js'
@@ -16,7 +25,7 @@ import type { Output, Terminal } from '../terminal.js'
 
 export const command = defineCommand(
   'verify-proof <file>',
-  'verify a proof of prove or append --proof, without a cluster',
+  'verify a proof of prove or append --proof, or a statement of stream erasures, without a cluster',
   {
     options: cli =>
       cli
@@ -81,6 +90,19 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
   const { file, stream, out, data = [], skip } = options
   const [source] = await findSources([file], terminal)
   const sources = await findSources(data, terminal)
+  const chunks = (await source!.open())[Symbol.asyncIterator]() as AsyncIterableIterator<Uint8Array>
+  const start = await startOf(chunks)
+  const content = (async function* () {
+    yield start
+    yield* chunks
+  })()
+  if (isErasureFile(start)) {
+    if (out != null || data.length > 0 || options.seals != null) {
+      throw new InvalidArgumentError(`${file} is a statement about erasures, which has no data and needs no seals`)
+    }
+    await checkErasureFile(file, await buffer(content), stream, output)
+    return
+  }
   const seals = options.seals == null ? undefined : decodeSeals(await readFile(resolve(terminal.cwd, options.seals)))
   if (out != null) {
     await checkTarget(out, resolve(terminal.cwd, out), [source!, ...sources])
@@ -98,7 +120,7 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
   let misfit: string | undefined
 
   try {
-    for await (proven of verifyProofFiles(await source!.open(), verifySignature, { stream, seals })) {
+    for await (proven of verifyProofFiles(content, verifySignature, { stream, seals })) {
       terminal.interrupt.throwIfAborted()
       proofs++
       if (data.length > 0) {
@@ -183,6 +205,20 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
       ...signers.map(signer => `signed by ${signer}`)
     ].join('\n')
   )
+}
+
+/** Reads enough of a file to recognize its kind. */
+async function startOf (chunks: AsyncIterator<Uint8Array>): Promise<Uint8Array> {
+  let start: Uint8Array = new Uint8Array(0)
+  while (start.length < ERASURE_FILE_START_BYTES) {
+    const next = await chunks.next()
+    if (next.done === true) {
+      break
+    }
+    start = concat([start, next.value])
+  }
+
+  return start
 }
 
 /** Formats a block's content in one line. A proof comes from others, so it must not control the terminal. */

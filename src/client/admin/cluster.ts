@@ -364,6 +364,11 @@ export class Cluster {
     await this.#catalog.command({ nodeForgotten: { peerId: node } }, CLUSTER_OPTIONS.forget.of(options).signal)
   }
 
+  /** Records that a backup has saved everything from before a time, in microseconds since 1970. @internal */
+  async recordBackup (began: number, signal: AbortSignal): Promise<void> {
+    await this.#catalog.command({ backupCompleted: { began } }, signal)
+  }
+
   async #checkWithout (peerId: string, { force, acceptLoss, signal }: RemoveOptions): Promise<void> {
     const { needed } = await this.#holdings(peerId, { isSigned: true, signal })
     const lost = needed.filter(({ isLost }) => isLost)

@@ -2,7 +2,7 @@
  * Checks whether the data of blocks can be erased. The node that receives a request does so before anything is
  * recorded.
  */
-import { bytesEqual, firstKeptBy } from '../../chain/index.js'
+import { bytesEqual } from '../../chain/index.js'
 import { BlockNotFoundError, NotErasableError, TrimmedError } from '../../base/errors.js'
 import type { Height, HeightRange } from '../../chain/index.js'
 import type { Prover } from '../read/prover.js'
@@ -11,7 +11,7 @@ import type { ReaderContext } from '../read/read-plan.js'
 export interface RequestedErasure {
   /** heights of the blocks, ascending */
   readonly ranges: readonly HeightRange[]
-  /** hash of the last block, which identifies all of them */
+  /** hash of the last block, which identifies all of them; empty if the requester can't read it */
   readonly lastHash: Uint8Array
 }
 
@@ -36,21 +36,26 @@ export async function checkErasable (
 ): Promise<void> {
   const last = ranges.at(-1)!.to - 1
   const lastSegment = await prover.certify(last, signal).catch((err: unknown) => {
+    if (err instanceof TrimmedError && lastHash.length > 0) {
+      return undefined // the requester has found it in a backup, and no other block can take its height
+    }
     throw err instanceof BlockNotFoundError || err instanceof TrimmedError
       ? new NotErasableError(last, err instanceof TrimmedError ? 'it was trimmed' : 'there is no such block')
       : err
   })
-  const hash = await hashAt(last, signal)
-  if (hash == null || !bytesEqual(hash, lastHash)) {
-    throw new NotErasableError(last, 'another block has taken its height after a power failure')
+  if (lastSegment != null && lastHash.length > 0) {
+    const hash = await hashAt(last, signal)
+    if (hash == null || !bytesEqual(hash, lastHash)) {
+      throw new NotErasableError(last, 'another block has taken its height after a power failure')
+    }
   }
 
-  const known = context.proven.lastKnown(context.stream) ?? lastSegment
-  // trimmed blocks have no data left to erase
-  let checked = firstKeptBy(known.descriptor, known.segment)?.height ?? 0
+  // trimmed blocks are checked as well, because backups may still have them
+  const newest = lastSegment ?? await context.proven.newest(context, signal)
+  let checked = 0
   for (const { from, to } of ranges) {
     for (let height = Math.max(from, checked); height < to; height = checked) {
-      const { segment, end } = await context.proven.containing(context, height, lastSegment, signal)
+      const { segment, end } = await context.proven.containing(context, height, newest, signal)
       if (segment.descriptor.settings.erasable !== true) {
         throw new NotErasableError(height, "the stream's settings didn't allow it when the block was written")
       }

@@ -1,8 +1,22 @@
 /** Requests to destroy the data of blocks, and the nodes' signed statements that they have done so. */
 import { pause } from '../../base/deadline.js'
-import { BusyError, CatenaryError, ErasedError, InvalidArgumentError, NotErasableError } from '../../base/errors.js'
-import { abortSignal, listOf, Options, text, whole } from '../../base/options.js'
-import { idToHash, NONCE_BYTES, parseToken, readErasureStatement } from '../../chain/index.js'
+import {
+  BusyError,
+  CatenaryError,
+  ErasedError,
+  InvalidArgumentError,
+  NotAllowedError,
+  NotErasableError
+} from '../../base/errors.js'
+import { abortSignal, callback, listOf, Options, text, whole } from '../../base/options.js'
+import {
+  bytesEqual,
+  digestOfErasures,
+  idToHash,
+  NONCE_BYTES,
+  parseToken,
+  readErasureStatement
+} from '../../chain/index.js'
 import { runsOf } from '../../groups/heights.js'
 import { encodeRuns } from '../../groups/run-codec.js'
 import { allErasures, erasuresAt, erasureVotes } from '../read/erasure-pages.js'
@@ -11,8 +25,8 @@ import { blockToErase } from '../validators.js'
 import { checkErasable } from './erasable.js'
 import { NodeReports } from './node-reports.js'
 import type { OptionTable } from '../../base/options.js'
-import type { CatalogChange, ErasureStatement, Height, StreamId } from '../../chain/index.js'
-import type { Erasure } from '../../protocols/admin/service.js'
+import type { CatalogChange, ErasureEvidence, ErasureStatement, Height, StreamId } from '../../chain/index.js'
+import type { Erasure, StreamCopies } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { CallOptions } from '../options.js'
@@ -43,6 +57,18 @@ export interface EraseOptions extends CallOptions {
   readonly reference?: string | undefined
 }
 
+/** What `gone` is waiting for. */
+export interface ErasureProgress {
+  /** erasures that can still be canceled; nodes are only asked once there are none */
+  readonly pending: readonly Erasure[]
+  readonly missing: ErasureReport['missing']
+}
+
+export interface GoneOptions extends CallOptions {
+  /** called whenever the nodes were asked and the wait continues; must not throw */
+  readonly onProgress?: ((progress: ErasureProgress) => void) | undefined
+}
+
 const ERASE_TABLE = {
   delayMs: whole(0, DELAY_MS_MAX).or(DELAY_MS),
   reference: text(REFERENCE_LENGTH_MAX).or(''),
@@ -52,8 +78,16 @@ const ERASE_OPTIONS = new Options('erase', ERASE_TABLE)
 const SIGNAL_OPTIONS = {
   erasures: new Options('erasures', { signal: abortSignal }),
   cancelErasure: new Options('cancelErasure', { signal: abortSignal }),
-  erasureReport: new Options('erasureReport', { signal: abortSignal })
+  erasureReport: new Options('erasureReport', { signal: abortSignal }),
+  copies: new Options('erasures.copies', { signal: abortSignal }),
+  evidence: new Options('erasures.evidence', { signal: abortSignal })
 }
+const GONE_OPTIONS = new Options(
+  'erasures.gone',
+  { onProgress: callback<(progress: ErasureProgress) => void>(), signal: abortSignal } satisfies OptionTable<
+    GoneOptions
+  >
+)
 const blocksToErase = listOf(blockToErase)
 
 /** What the nodes state about data that must be destroyed. */
@@ -69,11 +103,7 @@ export interface ErasureReport {
   readonly removed: readonly string[]
 }
 
-interface NodeStatement {
-  readonly statement: ErasureReport['statements'][number]
-  /** the places with data that may belong to this stream */
-  readonly left: readonly string[]
-}
+type NodeStatement = ErasureReport['statements'][number]
 
 type ErasureContext = ReaderContext & ClientContext & {
   readonly submit: (change: CatalogChange, signal?: AbortSignal) => Promise<Height>
@@ -117,7 +147,7 @@ export class StreamErasures {
       throw new InvalidArgumentError('erase: no blocks given')
     }
     const token = found.get(last)
-    const lastHash = token == null ? await hashAt(this.#blocks, last, signal) : parseToken(token).block
+    const lastHash = token == null ? await this.#hashAt(last, signal) : parseToken(token).block
     if (lastHash == null) {
       throw new NotErasableError(last, 'there is no such block')
     }
@@ -133,6 +163,51 @@ export class StreamErasures {
     const [erasure] = await this.#page(height - 1, signal)
 
     return erasure!
+  }
+
+  /** Returns no bytes if the client may not read: then the height alone names the block. */
+  async #hashAt (height: Height, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
+    return await hashAt(this.#blocks, height, signal).catch((err: unknown) => {
+      if (err instanceof NotAllowedError) {
+        return new Uint8Array(0)
+      }
+      throw err
+    })
+  }
+
+  /**
+   * Returns the pipelines and dead-letter streams of this cluster that copy this stream or its copies, as one node
+   * reports them. It includes streams that the client can't see.
+   *
+   * @throws {NotAllowedError} without the permission `erase`
+   */
+  async copies (options: CallOptions = {}): Promise<StreamCopies> {
+    const { calls, connector, router, stream } = this.#context
+
+    return await calls.run(SIGNAL_OPTIONS.copies.of(options).signal, async signal =>
+      await router.call(
+        { anyNodeTo: 'find the copies' },
+        async (peer, signal) => await connector.findCopies(peer, { stream }, signal),
+        { signal }
+      ))
+  }
+
+  /**
+   * Returns the statements of a report together with what a third party needs to verify them: see `encodeErasureFile`.
+   *
+   * @throws {BusyError} if the report has no statement, or another erasure became due while it was made
+   */
+  async evidence ({ statements }: ErasureReport, options: CallOptions = {}): Promise<ErasureEvidence> {
+    return await this.#context.calls.run(SIGNAL_OPTIONS.evidence.of(options).signal, async signal => {
+      const asOf = Math.min(...statements.map(({ asOf }) => asOf))
+      const erasures = (await this.list({ signal })).filter(({ due }) => due != null && due < asOf)
+      const digest = digestOfErasures(erasures)
+      if (statements.length === 0 || !statements.every(({ erasuresDigest }) => bytesEqual(erasuresDigest, digest))) {
+        throw new BusyError('The nodes have not stated the same erasures yet. Wait until they have destroyed the data')
+      }
+
+      return { ...await this.#prover.chainToNewest(signal), erasures, statements }
+    })
   }
 
   /** Checks a request for the node that received it. @throws {NotErasableError} @internal */
@@ -193,19 +268,22 @@ export class StreamErasures {
    * Waits until everything that was requested is due, and every node of the cluster has destroyed the data. Nodes that
    * are away are waited for: `report` names them.
    */
-  async gone (options: CallOptions = {}): Promise<ErasureReport> {
+  async gone (options: GoneOptions = {}): Promise<ErasureReport> {
     const { calls, options: { clock } } = this.#context
+    const { onProgress, signal } = GONE_OPTIONS.of(options)
 
-    return await calls.run(SIGNAL_OPTIONS.erasureReport.of(options).signal, async signal => {
+    return await calls.run(signal, async signal => {
       while (true) {
         try {
-          const isPending = (await this.#listedByAny(signal)).some(({ due, canceled }) =>
+          const listed = (await this.#listedByAny(signal)).filter(({ due, canceled }) =>
             due == null && canceled == null
           )
-          const { report, isWorking } = isPending ? {} : await this.#survey(signal)
+          const pending = [...new Map(listed.map(erasure => [erasure.height, erasure])).values()]
+          const { report, isWorking } = pending.length > 0 ? {} : await this.#survey(signal)
           if (report?.missing.length === 0) {
             return report
           }
+          onProgress?.({ pending, missing: report?.missing ?? [] })
           if (isWorking != null) {
             // one node is asked until it is done: a report of all nodes every second would delay their writers
             do {
@@ -241,9 +319,12 @@ export class StreamErasures {
     signal: AbortSignal | undefined
   ): Promise<{ readonly report: ErasureReport, readonly isWorking: (() => Promise<boolean>) | undefined }> {
     const due = (await this.#listedByAny(signal)).reduce((last, erasure) => Math.max(last, erasure.due ?? -1), -1)
-    const reports = await this.#reports.once(signal)
+    const known = await this.#reports.once(signal)
+    // the client may also know nodes that have left the cluster
+    const members = new Set(known.flatMap(({ status }) => status?.nodes ?? []).map(({ peerId }) => peerId))
+    const reports = known.filter(({ peerId, status }) => status != null || members.has(peerId))
     const cluster = reports.find(({ status }) => status != null)!.status!.cluster
-    const statements: Array<ErasureReport['statements'][number]> = []
+    const statements: NodeStatement[] = []
     const missing: Array<ErasureReport['missing'][number]> = []
     let isWorking: (() => Promise<boolean>) | undefined
 
@@ -253,9 +334,9 @@ export class StreamErasures {
         if (error != null) {
           throw error
         }
-        const { statement, left } = await ask()
-        if (left.length > 0) {
-          missing.push({ peerId, reason: `still has data in ${left.join(', ')}` })
+        const statement = await ask()
+        if (statement.left.length > 0) {
+          missing.push({ peerId, reason: `still has data in ${statement.left.join(', ')}` })
           // the next report names the error
           isWorking = async () => await ask().then(({ left }) => left.length > 0, () => false)
         } else if (statement.asOf > due) {
@@ -280,12 +361,11 @@ export class StreamErasures {
       peer,
       requestTimeoutMs,
       signal,
-      async signal => connector.stateErased(peer, nonce, signal)
+      async signal => connector.stateErased(peer, { stream, nonce }, signal)
     )
-    const statement = await readErasureStatement(signed, { cluster, peerId: peer.peerId, nonce }, connector.verify)
-    const left = statement.left.filter(entry => !/^b[a-z2-7]{52}\//.test(entry) || entry.startsWith(stream))
+    const expected = { cluster, peerId: peer.peerId, stream, nonce }
 
-    return { statement: { ...statement, signed }, left }
+    return { ...await readErasureStatement(signed, expected, connector.verify), signed }
   }
 
   /** Returns what any node lists, with repetitions: one node could leave out an erasure that isn't done yet. */

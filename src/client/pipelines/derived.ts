@@ -16,6 +16,8 @@ interface Origin {
   /** heights in the source, ascending */
   readonly ranges: readonly HeightRange[]
   readonly pipelines: readonly string[]
+  /** also returns blocks that are already erased, of which others may have been made @default false */
+  readonly withErased?: boolean
 }
 
 export interface DerivedBlock {
@@ -23,6 +25,7 @@ export interface DerivedBlock {
   readonly token: string
   /** height of the block in the source that it was made of */
   readonly sourceHeight: Height
+  readonly isErased: boolean
 }
 
 /** Returns the name of one of the producers that write a dead-letter stream. Row 0 is the first one's own name. */
@@ -32,7 +35,7 @@ export function producerNameInSeries (first: string, row: number): string {
 
 /** Returns the blocks in `target` that were made of these blocks. Reads all of the target, if there is a pipeline. */
 export async function derivedFrom (
-  { source, ranges, pipelines }: Origin,
+  { source, ranges, pipelines, withErased = false }: Origin,
   target: Pick<PipedStream, 'frames'>,
   signal?: AbortSignal
 ): Promise<DerivedBlock[]> {
@@ -57,9 +60,9 @@ export async function derivedFrom (
       lookAhead(producer.first, producer.row + 1)
       // such a block's sequence is one more than the height that it was made of
       for (const cursor = new BlockCursor(frame); cursor.next();) {
-        if (!cursor.isErased && isIn(ranges, cursor.sequence - 1)) {
+        if ((withErased || !cursor.isErased) && isIn(ranges, cursor.sequence - 1)) {
           const token = `${segment}.${hashToId(frame.hashOf(cursor.index))}`
-          blocks.push({ height: cursor.height, token, sourceHeight: cursor.sequence - 1 })
+          blocks.push({ height: cursor.height, token, sourceHeight: cursor.sequence - 1, isErased: cursor.isErased })
         }
       }
     }

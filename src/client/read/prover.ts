@@ -66,11 +66,7 @@ export class Prover {
     { height, count, token, receipt: given, producer, signal = new AbortController().signal }: ProvedRange
   ): Promise<Proof> {
     const { connector, metadata, stream } = this.#context
-    const genesisBytes = this.#context.genesisBytes ?? await metadata.genesis(stream, signal)
-    if (genesisBytes == null) {
-      throw metadata.unavailable(stream)
-    }
-
+    const genesisBytes = await this.#genesis(signal)
     const isHashAlone = count === 0 && given != null
     const { segment, end } = await this.#segmentAt(height, signal, isHashAlone ? given.end - 1 : height)
     if (isHashAlone && segment.segment !== given.segment && end === Infinity) {
@@ -91,6 +87,26 @@ export class Prover {
     await verifyProof(proof, connector.verify)
 
     return proof
+  }
+
+  /** Returns the stream's genesis, and the seals that lead from there to its newest segment. */
+  async chainToNewest (signal: AbortSignal): Promise<Pick<Proof, 'genesisBytes' | 'seals'>> {
+    const { proven, router } = this.#context
+
+    return await router.repeat(signal, async signal => ({
+      genesisBytes: await this.#genesis(signal),
+      seals: await this.#sealsBefore(await proven.newest(this.#context, signal), signal)
+    }))
+  }
+
+  async #genesis (signal: AbortSignal): Promise<Uint8Array> {
+    const { metadata, stream } = this.#context
+    const genesisBytes = this.#context.genesisBytes ?? await metadata.genesis(stream, signal)
+    if (genesisBytes == null) {
+      throw metadata.unavailable(stream)
+    }
+
+    return genesisBytes
   }
 
   /**

@@ -8,6 +8,7 @@ import { decodeGenesis, streamIdOf } from '../../chain/index.js'
 import { CatalogSnapshot as PbSnapshot } from '../../chain/pb/catalog.pb.js'
 import { isOperator } from '../../access/rules.js'
 import { access } from './access.js'
+import { backups } from './backups.js'
 import { erasures } from './erasures.js'
 import { sorted } from './catalog-module.js'
 import { hasTicket, members } from './members.js'
@@ -17,7 +18,7 @@ import type { Change, CatalogModule, ApplyContext } from './catalog-module.js'
 
 /** Every module of commands; a later one may use what those before it keep. */
 // oxlint-disable-next-line typescript/no-explicit-any -- each has a part of its own
-const MODULES: ReadonlyArray<CatalogModule<any>> = [access, members, erasures, streams]
+const MODULES: ReadonlyArray<CatalogModule<any>> = [access, members, erasures, streams, backups]
 
 /**
  * Maximum difference between a signer's clock and the catalog's, µs. Each command is applied once: its nonce is kept as

@@ -98,7 +98,7 @@ export const erasures: CatalogModule<Erasures> = {
             : 'A reference has at most 64 characters, without spaces: it stays in the catalog, so it must not name a person'
         )
       }
-      if (lastHash.length !== HASH_BYTES) {
+      if (lastHash.length !== HASH_BYTES && lastHash.length !== 0) {
         return new InvalidArgumentError('An erasure names the hash of its last block, which identifies all of them')
       }
       if (part.all.size >= ERASURES_MAX) {

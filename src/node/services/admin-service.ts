@@ -35,7 +35,8 @@ import { ALL, isMeant, isOperator, rulesFor } from '../../access/rules.js'
 import { ChangeRates } from '../../access/quotas.js'
 import { decodeState, rejectionReason } from '../../cluster/state/catalog-state.js'
 import { quotaOwnerOf } from '../../cluster/state/streams.js'
-import { checkErasable, listedErasures } from './erasures.js'
+import { CopyFinder } from './copy-finder.js'
+import { checkErasable, listedErasures, statedOf } from './erasures.js'
 import { heldBy } from './held-segments.js'
 import { checkNameIsFree } from './name-check.js'
 import { JUDGED_AT_ONCE, judged, NodeStatusReader } from './node-status.js'
@@ -66,6 +67,7 @@ import type {
   ChangeStreamRequest,
   CreateStreamRequest,
   Erasure,
+  FindCopiesRequest,
   HeldSegment,
   ListErasuresRequest,
   ListPage,
@@ -74,7 +76,9 @@ import type {
   RemovedStream,
   ScrubProgress,
   ScrubRequest,
+  StateErasedRequest,
   StopObstacle,
+  StreamCopies,
   StreamSummary,
   TrimStreamRequest,
   AttestRequest
@@ -120,6 +124,7 @@ export interface NodeAdminServiceOptions extends NodeStatusOptions {
 export class NodeAdminService implements AdminService {
   readonly #options: NodeAdminServiceOptions
   readonly #status: NodeStatusReader
+  readonly #copies: CopyFinder
   readonly #changes: ChangeRates
   /** streams ordered by id, as of a height of the catalog */
   #sorted: { readonly asOf: Height, readonly streams: readonly NamedStream[] } = { asOf: -1, streams: [] }
@@ -127,6 +132,7 @@ export class NodeAdminService implements AdminService {
   constructor (options: NodeAdminServiceOptions) {
     this.#options = options
     this.#status = new NodeStatusReader(options)
+    this.#copies = new CopyFinder(options)
     this.#changes = new ChangeRates(options.clock)
   }
 
@@ -363,11 +369,21 @@ export class NodeAdminService implements AdminService {
     return listedErasures(request, this.#options.catalog)
   }
 
-  async stateErased (nonce: string): Promise<Uint8Array> {
-    const { eraser, storage: { incarnation }, catalog, cluster, signer } = this.#options
-    const state = await eraser.state()
+  async stateErased ({ stream, nonce }: StateErasedRequest): Promise<Uint8Array> {
+    const { eraser, storage: { incarnation }, catalog, cluster, members, clock, signer } = this.#options
+    const stated = statedOf(stream, await eraser.state(), catalog)
+    const nodes = { members: members.all().map(({ peerId }) => peerId), removed: catalog.unforgotten }
 
-    return await signErasureStatement({ cluster, incarnation, nonce, ...state, removed: catalog.unforgotten }, signer)
+    return await signErasureStatement(
+      { cluster, incarnation, nonce, time: clock.nowMicros(), ...stated, ...nodes },
+      signer
+    )
+  }
+
+  async findCopies ({ stream }: FindCopiesRequest): Promise<StreamCopies> {
+    await this.#options.catalogStream.catchUp()
+
+    return await this.#copies.copiesOf(stream)
   }
 
   async askHeld (asked: AskHeld): Promise<HeldSegment[]> {

@@ -1,9 +1,10 @@
 /** Answers requests about erasures, and checks new ones against the stream. */
-import { hashToId } from '../../chain/index.js'
+import { digestOfErasures, hashToId } from '../../chain/index.js'
 import { decodeRuns, encodeRuns } from '../../groups/run-codec.js'
 import { ERASURES_PAGE } from '../../chain/pb/options.pb.js'
+import type { ErasureState } from '../../actors/maintenance/eraser.js'
 import type { Clock } from '../../base/clock.js'
-import type { HeightRange } from '../../chain/index.js'
+import type { ErasureStatement, HeightRange, StreamId } from '../../chain/index.js'
 import type { Client } from '../../client/index.js'
 import type { ErasureRequested } from '../../chain/pb/catalog.pb.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
@@ -33,6 +34,23 @@ export function listedErasures (
   }
 
   return listed
+}
+
+/** Returns the part of what a node has destroyed that concerns one stream. */
+export function statedOf (
+  stream: StreamId,
+  { asOf, left }: ErasureState,
+  catalog: Pick<CatalogActor, 'erasuresOf'>
+): Pick<ErasureStatement, 'stream' | 'asOf' | 'left' | 'erasuresDigest'> {
+  const due = catalog.erasuresOf(stream).filter(({ due }) => due != null && due < asOf)
+
+  return {
+    stream,
+    asOf,
+    // an entry that doesn't begin with a stream's id counts for all streams
+    left: left.filter(entry => !/^b[a-z2-7]{52}\//.test(entry) || entry.startsWith(stream)),
+    erasuresDigest: digestOfErasures(due.map(erasure => ({ ...erasure, ranges: erasure.runs })))
+  }
 }
 
 function withoutStream<T extends { readonly stream: unknown }> ({ stream: _, ...rest }: T): Omit<T, 'stream'> {

@@ -41,8 +41,9 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   attest: { right: 'maintain' },
   catalogSnapshot: { right: 'observe' },
   introduce: { right: 'maintain' },
-  listErasures: { right: 'read', need: ({ stream }) => ({ right: 'read', stream }) },
-  stateErased: { right: 'describe' }
+  listErasures: { right: 'audit', need: ({ stream }) => ({ right: 'audit', stream }) },
+  stateErased: { right: 'audit', need: ({ stream }) => ({ right: 'audit', stream }) },
+  findCopies: { right: 'erase', need: ({ stream }) => ({ right: 'erase', stream }) }
 })
 
 export type AdminService = ServiceOf<typeof ADMIN>

@@ -83,6 +83,7 @@ export function ClusterPage (
         <div>
           <WriteRate state={state} />
           <Ongoing nodes={nodes} />
+          <LastBackup nodes={nodes} />
           <RecentEvents state={state} />
         </div>
       </div>
@@ -371,6 +372,25 @@ function Ongoing ({ nodes }: { readonly nodes: readonly NodeRow[] }): JSX.Elemen
           </li>
         ))}
       </ul>
+    </section>
+  )
+}
+
+function LastBackup ({ nodes }: { readonly nodes: readonly NodeRow[] }): JSX.Element {
+  const ages = nodes.flatMap(({ health }) => health?.backupAgeMs ?? [])
+  // a node that is behind may not know of the last one
+  const ageMs = Math.min(...ages.filter(ms => ms > 0))
+
+  return ages.length === 0 ? <></> : (
+    <section aria-labelledby='backup'>
+      <h2 id='backup'>
+        Backup <MarkOf mark='reported' />
+      </h2>
+      <p>
+        {ageMs === Infinity
+          ? 'This cluster was never backed up.'
+          : `The last complete backup began ${duration(ageMs)} ago.`}
+      </p>
     </section>
   )
 }

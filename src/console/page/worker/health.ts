@@ -24,6 +24,8 @@ export interface Health {
   readonly lastCopies: number
   readonly erasureSeconds: number
   readonly unusualErasures: number
+  /** time since the cluster's last complete backup began; 0 if there was none, undefined before the first sample */
+  readonly backupAgeMs: number | undefined
   /** for how long the node hasn't been connected to all others */
   readonly awayMs: number
   /** `leftBytes` is estimated from the segments that were copied so far */
@@ -73,6 +75,7 @@ export function healthOf ({ values, everyMs }: Series): Health {
     lastCopies: last('last_copies'),
     erasureSeconds: last('erasures_oldest_seconds'),
     unusualErasures: last('erasures_immediate'),
+    backupAgeMs: known('backup_age_seconds').length === 0 ? undefined : last('backup_age_seconds') * 1000,
     awayMs: run('members:no').length * everyMs,
     copying: copying && {
       ...copying,

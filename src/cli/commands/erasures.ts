@@ -1,0 +1,128 @@
+/** The command that shows how far erasures are, and writes the evidence that they are complete. */
+import { writeFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { encodeErasureFile, toBase64, toHex } from '../../chain/index.js'
+import { textOption } from '../arguments.js'
+import { defineCommand } from '../command.js'
+import { openPartitions } from '../open-partitions.js'
+import { formatCount, formatTime } from '../sizes.js'
+import { makeTable } from '../table.js'
+import type { ErasureProgress, ErasureReport, Stream } from '../../client/index.js'
+import type { Erasure } from '../../protocols/admin/service.js'
+import type { Output } from '../terminal.js'
+
+interface StreamReport {
+  readonly stream: Stream
+  readonly erasures: readonly Erasure[]
+  readonly report: ErasureReport
+}
+
+export const erasuresCommand = defineCommand(
+  'erasures <name>',
+  "list a stream's erasures, and the nodes that have destroyed the data",
+  {
+    options: cli =>
+      cli
+        .positional('name', {
+          type: 'string',
+          demandOption: true,
+          describe: "the stream's name or id, or a Kafka topic"
+        })
+        .option('wait', {
+          type: 'boolean',
+          default: false,
+          describe: 'wait until all of them are due, and every node has destroyed the data'
+        })
+        .option('statement', textOption("write the nodes' signed statements to this file, which verify-proof checks")),
+    run: ({ name, wait, statement }) => async ({ client, terminal: { cwd, interrupt: signal }, output }) => {
+      const all: StreamReport[] = []
+      for (const stream of await openPartitions(client, name, signal)) {
+        const report = wait
+          ? await stream.erasures.gone({ onProgress: progressNotes(stream, output), signal })
+          : await stream.erasures.report({ signal })
+        all.push({ stream, report, erasures: await stream.erasures.list({ signal }) })
+      }
+      await output.result(
+        all[0]!.stream.name === name || all[0]!.stream.id === name ? jsonOf(all[0]!) : { partitions: all.map(jsonOf) },
+        all.flatMap(one => [...all.length > 1 ? [`${one.stream.name}:`] : [], ...linesOf(one, output)]).join('\n')
+      )
+      if (statement != null) {
+        await writeStatement(resolve(cwd, statement), all, signal)
+        output.note(`wrote ${statement}. To check it: catenary verify-proof ${statement}`)
+      }
+    }
+  }
+)
+
+/** Returns a function that prints what is being waited for, whenever that changes. */
+function progressNotes ({ name }: Stream, output: Output): (progress: ErasureProgress) => void {
+  let printed: readonly string[] = []
+
+  return ({ pending, missing }) => {
+    const notes = [
+      ...pending.map(({ height, dueAt }) =>
+        `waiting for erasure ${height} of ${name}, which is due at ${formatTime(dueAt)}`
+      ),
+      ...missing.map(({ peerId, reason }) => `waiting for ${output.named(peerId)}: ${reason}`)
+    ]
+    notes.filter(note => !printed.includes(note)).forEach(note => {
+      output.note(note)
+    })
+    printed = notes
+  }
+}
+
+async function writeStatement (path: string, all: readonly StreamReport[], signal: AbortSignal): Promise<void> {
+  const erased = all.filter(({ erasures }) => erasures.some(({ due }) => due != null))
+  if (erased.length === 0) {
+    throw new Error('no statement was written, because no erasure is due yet')
+  }
+  const evidence = await Promise.all(
+    erased.map(async ({ stream, report }) => await stream.erasures.evidence(report, { signal }))
+  )
+  await writeFile(path, encodeErasureFile(evidence))
+}
+
+function stateOf ({ due, canceled }: Erasure, { statements, missing }: ErasureReport): string {
+  if (due == null) {
+    return canceled == null ? 'pending' : 'canceled'
+  }
+
+  return missing.length === 0 && statements.every(({ asOf }) => asOf > due) ? 'done' : 'in progress'
+}
+
+function linesOf ({ stream, erasures, report }: StreamReport, output: Output): string[] {
+  if (erasures.length === 0) {
+    return [`no data of ${stream.name} was erased`]
+  }
+  const table = makeTable(['erasure', 'state', 'blocks', 'requested', 'by', 'reference'])
+  for (const erasure of erasures) {
+    const { height, dueAt, blocks, requestedAt, by, reference } = erasure
+    const state = stateOf(erasure, report)
+    const shown = state === 'pending' ? `pending until ${formatTime(dueAt)}` : state
+    table.push([height, shown, blocks, formatTime(requestedAt), by, reference])
+  }
+
+  return erasures.every(({ due }) => due == null) ? [table.toString()] : [
+    table.toString(),
+    `${formatCount(report.statements.length, 'node')} stated that all due data is destroyed`,
+    ...report.missing.map(({ peerId, reason }) => `missing: ${output.named(peerId)}: ${reason}`),
+    ...report.removed.map(peerId =>
+      `removed: ${peerId} may still have the data. Delete its data directory, then run: catenary node forget ${peerId}`
+    )
+  ]
+}
+
+function jsonOf ({ stream, erasures, report }: StreamReport): object {
+  return {
+    name: stream.name,
+    erasures: erasures.map(erasure => ({ ...erasure, state: stateOf(erasure, report) })),
+    statements: report.statements.map(statement => ({
+      ...statement,
+      erasuresDigest: toHex(statement.erasuresDigest),
+      signed: toBase64(statement.signed)
+    })),
+    missing: report.missing,
+    removed: report.removed
+  }
+}

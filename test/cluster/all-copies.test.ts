@@ -1,0 +1,196 @@
+/**
+ * Holds the list "Copies of a block's data" in `docs/architecture.md`. A capability that copies data adds itself here.
+ */
+import { open, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import kafkajs from 'kafkajs'
+import { freePorts } from '../../src/node/free-ports.js'
+import { filesWith } from './data-files.js'
+import { eventually } from './eventually.js'
+import { LocalCluster } from './local-cluster.js'
+import { runCommand } from './run-command.js'
+import type { Client, Group, Stream } from '../../src/client/index.js'
+
+const MARKER = 'ada@example.org'
+const ARCHITECTURE = new URL('../../../docs/architecture.md', import.meta.url)
+const SEGMENT_BYTES = 64 * 1024
+const SMALL = { segmentBytes: SEGMENT_BYTES }
+const LAST = 'the last record'
+
+interface Copier {
+  /** makes a copy of the marked records */
+  readonly copy?: () => Promise<unknown>
+  /** returns all text that can be read through it */
+  readonly read: () => Promise<string>
+}
+
+describe('erasing a record', () => {
+  const logged: string[] = []
+  let cluster: LocalCluster
+  let client: Client
+  let orders: Stream
+  let kafkaPorts: number[]
+  let marked = 0
+
+  const catenary = async (line: string): Promise<string> => {
+    const { code, stdout, stderr } = await runCommand(cluster, line.split(' '))
+    logged.push(stderr)
+    expect(code, `${line}: ${stderr}`).to.equal(0)
+    return stdout
+  }
+  const appendMarked = async (): Promise<void> => {
+    marked++
+    await orders.append({ key: 'ada', value: `an order of ${MARKER}.` }, { ack: 'all' })
+  }
+  const textOf = async (name: string): Promise<string> => await catenary(`read ${name} --json`)
+  /** Returns the marker once for each file with it whose path matches. */
+  const inFiles = async (path: RegExp): Promise<string> =>
+    (await filesWith(cluster.dir, MARKER)).filter(file => path.test(file)).map(() => MARKER).join()
+  /** Consumes with a handler whose error quotes the marked records, until a condition holds. */
+  const failUntil = async (group: Group, isDone: () => Promise<boolean>, failsAlways = false): Promise<void> => {
+    const stop = new AbortController()
+    const consuming = group.consume(({ block }) => {
+      if (failsAlways || block.text().includes(MARKER)) {
+        throw new Error(`no account for ${MARKER}`)
+      }
+    }, { signal: stop.signal, onError: () => {}, onPause: () => {} })
+    await eventually(`group ${group.name} has failed`, isDone).finally(() => {
+      stop.abort()
+    })
+    await consuming
+  }
+
+  const COPIERS: Record<string, Copier> = {
+    'segment files': { read: async () => await inFiles(/streams.*\.data$/) },
+    'the journal': {
+      // a node uses it for small writes while others are in flight
+      copy: async () => {
+        const others = await Promise.all(
+          Array.from({ length: 8 }, async (_, index) => await client.createStream(`other-${index}`, SMALL))
+        )
+        await eventually('the journal has it', async () => {
+          await Promise.all([...others.map(async other => await other.append('x', { ack: 'all' })), appendMarked()])
+          await orders.append({ key: 'alan', value: 'x' }, { ack: 'all' })
+          return await inFiles(/node-\d.*journal/) !== ''
+        })
+        await orders.append({ key: 'alan', value: LAST }, { ack: 'all' })
+      },
+      read: async () => await inFiles(/node-\d.*journal/)
+    },
+    'the tail cache': { read: async () => await textOf('orders') },
+    "the Kafka gateway's cache": { read: readWithKafka },
+    'repair and quarantine': {
+      copy: async () => {
+        const [sealed] = (await filesWith(join(cluster.data(0), 'streams', orders.id), MARKER)).sort()
+        await using file = await open(sealed!, 'r+')
+        await file.write('X', (await readFile(sealed!)).indexOf(MARKER) + MARKER.length)
+        await client.scrub()
+      },
+      read: async () => await inFiles(/quarantined/)
+    },
+    pipelines: {
+      copy: async () => {
+        await client.createStream('invoices', { content: 'records', ...SMALL })
+        const stop = new AbortController()
+        const piping = orders.pipe(await client.openStream('invoices'), { name: 'billing', signal: stop.signal })
+        await eventually('all is copied', async () => (await textOf('invoices')).includes(LAST))
+        stop.abort()
+        await piping
+      },
+      read: async () => await textOf('invoices')
+    },
+    'dead-letter streams': {
+      copy: async () => {
+        const group = orders.group('mailing', { from: 'start', maxDeliveries: 1, deadLetters: 'orders.dead' })
+        await failUntil(group, async () => (await (await client.openStream('orders.dead')).tail()).end === marked)
+      },
+      read: async () => await textOf('orders.dead')
+    },
+    'reasons of dead letters': {
+      copy: async () => {
+        const group = orders.group('billing', { from: 'start', maxDeliveries: 1 })
+        await failUntil(group, async () => (await group.deadLetters()).length === marked)
+      },
+      read: async () => await catenary('group dead-letters orders billing')
+    },
+    'the reason of a suspended group': {
+      copy: async () => {
+        const group = orders.group('shipping', { from: 'start' })
+        await failUntil(group, async () => (await group.info()).resumesItself, true)
+      },
+      read: async () => await catenary('group info orders shipping')
+    },
+    backups: {
+      copy: async () => await catenary('backup backup'),
+      read: async () => await inFiles(/backup/)
+    },
+    'restores in the same cluster': {
+      copy: async () => await catenary('restore backup --stream orders --prefix old/'),
+      read: async () => await textOf('old/orders') + await catenary('group dead-letters old/orders billing')
+    }
+  }
+
+  async function readWithKafka (): Promise<string> {
+    const kafka = new kafkajs.Kafka({ brokers: [`127.0.0.1:${kafkaPorts[0]}`], logLevel: kafkajs.logLevel.NOTHING })
+    const consumer = kafka.consumer({ groupId: `reader-${logged.length}`, maxWaitTimeInMs: 100 })
+    let text = ''
+    try {
+      await consumer.subscribe({ topic: 'orders', fromBeginning: true })
+      await consumer.run({
+        autoCommit: false,
+        eachMessage: async ({ message }) => {
+          text += String(message.value)
+        }
+      })
+      return await eventually('the last record is read', async () => text.includes(LAST) ? text : undefined)
+    } finally {
+      await consumer.disconnect()
+    }
+  }
+
+  before(async () => {
+    kafkaPorts = await freePorts(3)
+    cluster = await LocalCluster.start(3, { kafkaPorts, onLog: ({ message }) => logged.push(message) })
+    client = await cluster.operator()
+    orders = await client.createStream('orders', { content: 'records', ...SMALL })
+    // this one is in a sealed segment, and later ones are in the open segment
+    await appendMarked()
+    for (let count = 0; count < 10; count++) {
+      await orders.append({ key: 'alan', value: 'x'.repeat(SEGMENT_BYTES / 10) }, { ack: 'all' })
+    }
+  })
+  after(async () => {
+    await cluster.stop()
+  })
+
+  it('is tested with everything that the architecture lists as a copy', async () => {
+    const [, table] = /## Copies of a block's data[^|]*([^]*?)\n\n/.exec(await readFile(ARCHITECTURE, 'utf8'))!
+    const listed = table!.split('\n').slice(2).map(row => row.split('|')[1]!.trim())
+    expect(listed).to.deep.equal(Object.keys(COPIERS))
+  })
+
+  it('removes it from everything that has copied it, from all files and from all logs', async () => {
+    for (const [name, { copy, read }] of Object.entries(COPIERS)) {
+      await copy?.()
+      expect(await read(), `${name}, before`).to.contain(MARKER)
+    }
+
+    await catenary('stream erase orders --record-key ada --derived --now')
+    await Promise.all(['orders', 'invoices', 'orders.dead', 'old/orders'].map(async name => {
+      await catenary(`stream erasures ${name} --wait`)
+    }))
+    await catenary('backup backup')
+
+    for (const [name, { read }] of Object.entries(COPIERS)) {
+      expect(await read(), `${name}, afterwards`).not.to.contain(MARKER)
+    }
+    expect(await filesWith(cluster.dir, MARKER)).to.deep.equal([])
+    expect(logged.filter(line => line.includes(MARKER))).to.deep.equal([])
+    // a manifest has the state of each group in base64
+    for (const manifest of await filesWith(join(cluster.dir, 'backup'), '"groups"')) {
+      const { groups } = JSON.parse(await readFile(manifest, 'utf8')) as { groups: Array<{ state: string }> }
+      expect(groups.filter(({ state }) => Buffer.from(state, 'base64').includes(MARKER))).to.deep.equal([])
+    }
+  })
+})

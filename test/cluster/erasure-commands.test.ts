@@ -1,0 +1,194 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { generateKeyPair } from '@libp2p/crypto/keys'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { expect } from 'chai'
+import { NotAllowedError } from '../../src/base/errors.js'
+import { filesWith } from './data-files.js'
+import { eventually, failureOf } from './eventually.js'
+import { LocalCluster } from './local-cluster.js'
+import { runCommand, Sink } from './run-command.js'
+import type { GrantedRight } from '../../src/access/rules.js'
+import type { Client, Stream } from '../../src/client/index.js'
+import type { CommandOptions } from './run-command.js'
+
+describe('the commands for erasures and backups, in a cluster with permissions', () => {
+  let cluster: LocalCluster
+  let operator: Client
+
+  before(async () => {
+    cluster = await LocalCluster.start(2, { closed: true, http: '127.0.0.1:0' })
+    operator = await cluster.operator()
+  })
+  after(async () => {
+    await cluster.stop()
+  })
+
+  const catenary = async (line: string, options?: CommandOptions): ReturnType<typeof runCommand> =>
+    await runCommand(cluster, line.split(' '), options)
+  const keyWith = async (rights: GrantedRight[], streams: string): Promise<{ connect: () => Promise<Client> }> => {
+    const privateKey = await generateKeyPair('Ed25519')
+    await operator.access.grant({ subject: peerIdFromPrivateKey(privateKey).toString(), rights, streams })
+    return { connect: async () => await cluster.connect(undefined, { privateKey }) }
+  }
+  const create = async (name: string, keys: readonly string[] = [], settings = {}): Promise<Stream> => {
+    const stream = await operator.createStream(name, { content: 'records', segmentBytes: 65_536, ...settings })
+    for (const key of keys) {
+      await stream.append({ key, value: `${name} of ${key}` })
+    }
+    return stream
+  }
+  const erasedIn = async (stream: Stream): Promise<number[]> =>
+    (await stream.erasures.list()).flatMap(({ ranges }) => ranges.map(({ from }) => from))
+  /** Creates a stream, a copy of it, and a copy of the copy. */
+  const createCopied = async (name: string): Promise<[Stream, Stream, Stream]> => {
+    const streams = [await create(name, ['alan', 'ada']), await create(`${name}-1`), await create(`${name}-2`)] as const
+    for (const index of [0, 1] as const) {
+      await streams[index].lock()
+      await streams[index].pipe(streams[index + 1]!, { name: 'copy' })
+    }
+    return [...streams]
+  }
+  const fillAndTrim = async (stream: Stream): Promise<void> => {
+    let height = 0
+    for (let count = 0; count < 12; count++) {
+      ;({ height } = await stream.append({ key: 'alan', value: 'x'.repeat(7_000) }))
+    }
+    expect((await catenary('backup backup')).code).to.equal(0)
+    expect((await catenary(`stream trim ${stream.name} --before ${height} --yes`)).code).to.equal(0)
+  }
+
+  it('name the copies that a key cannot search or erase, and fail after erasing the others', async () => {
+    const [orders, first] = await createCopied('orders')
+    const blind = await catenary(
+      'stream erase orders --record-key ada --derived',
+      await keyWith(['read', 'erase'], 'orders')
+    )
+    expect(blind).to.include({ code: 1 }).and.have.property('stderr').that.contains(
+      "orders-1, orders-2 can't be searched: this key needs the permissions 'read' and 'erase' there"
+    )
+    expect([await erasedIn(orders), await erasedIn(first)]).to.deep.equal([[1], []])
+
+    const reader = await keyWith(['read'], 'orders*')
+    const { peerId: subject } = await reader.connect()
+    expect(await failureOf((await (await reader.connect()).openStream('orders')).erasures.copies())).to.be.instanceOf(
+      NotAllowedError
+    )
+    await operator.access.grant({ subject, rights: ['erase'], streams: 'orders' })
+    const { code, stderr } = await catenary('stream erase orders 0 --derived', reader)
+    expect([code, /orders-1 can't be erased.*orders-2 can't be erased/.test(stderr)]).to.deep.equal([1, true])
+  })
+
+  it('name the streams with copies, and erase these later, also through a stream whose copy is erased', async () => {
+    const [, first, second] = await createCopied('visits')
+    expect((await catenary('stream erase visits --record-key ada --now')).stderr).to.contain(
+      'visits-1, visits-2 may have copies. To erase them as well, add --derived'
+    )
+    await first.erase([1], { delayMs: 0 })
+    await eventually('no node serves it', async () => !(await catenary('read visits-1')).stdout.includes('ada'))
+
+    expect((await catenary('stream erase visits --record-key ada --derived')).code).to.equal(0)
+    expect(await erasedIn(second)).to.deep.equal([1])
+  })
+
+  it('erase records of a key that only earlier runs of a backup have, or name these runs', async () => {
+    const stream = await create('people', ['grace'])
+    await fillAndTrim(stream)
+    await stream.append({ key: 'grace', value: 'a later one' })
+    const inBackup = async (): Promise<number> =>
+      (await filesWith(join(cluster.dir, 'backup'), 'people of grace')).length
+
+    expect((await catenary('stream erase people --record-key grace --now')).stderr).to.contain(
+      'people is trimmed below height 10. Backups may still have older records'
+    )
+    expect((await catenary('backup backup')).stderr).to.contain('these runs have blocks that it has trimmed: 1.')
+    expect(await inBackup()).to.equal(1)
+
+    expect((await catenary('stream erase people --record-key grace --now --backup backup')).code).to.equal(0)
+    expect((await catenary('backup backup')).stderr).not.to.contain('trimmed')
+    expect(await inBackup()).to.equal(0)
+    expect((await catenary('backup verify backup --run 1')).code).to.equal(0)
+  })
+
+  it('erase no trimmed record that was not erasable', async () => {
+    const stream = await create('ledger', ['grace'], { erasable: false })
+    await fillAndTrim(stream)
+    const { code, stderr } = await catenary('stream erase ledger --record-key grace --now --backup backup')
+    expect([code, stderr.includes('NotErasable'), await erasedIn(stream)]).to.deep.equal([1, true, []])
+  })
+
+  it('let a key with only `erase` request an erasure by height, and name what else it would need', async () => {
+    const stream = await create('calls', ['alan', 'ada'])
+    const officer = await keyWith(['erase'], 'calls')
+    expect((await catenary('stream erase calls 1', officer)).code).to.equal(0)
+    expect(await erasedIn(stream)).to.deep.equal([1])
+    expect((await catenary('stream erase calls 7', officer)).stderr).to.contain('there is no such block')
+    expect((await catenary('stream erase calls --record-key ada', officer)).stderr).to.contain("needs 'read'")
+    expect((await catenary('read calls', officer)).code).to.equal(1)
+
+    const [stop, stderr] = [new AbortController(), new Sink()]
+    const waiting = catenary('stream erasures calls --wait', { ...officer, stderr, interrupt: stop.signal })
+    await eventually('it says why it waits', async () => /^waiting for erasure \d+ of calls, which/.test(stderr.text))
+    stop.abort()
+    await waiting
+  })
+
+  it('let that key wait for a topic, and write a statement that shows every change', async () => {
+    const [first] = [await create('mail/0', ['ada', 'alan', 'ada']), await create('mail/1', ['ada'])]
+    await catenary('stream erase mail --record-key ada --now --reference TICKET-9')
+    const officer = await keyWith(['erase'], 'mail/*')
+    const done = await catenary('stream erasures mail --wait --statement ticket.json', officer)
+    expect(done.stdout.match(/^\d+ +done .*TICKET-9/gm), done.stderr).to.have.length(2)
+    expect(done.stderr).to.contain('waiting for')
+
+    const path = join(cluster.dir, 'ticket.json')
+    const text = await readFile(path, 'utf8')
+    const verified = async (changed: string, stream = first.id): ReturnType<typeof runCommand> => {
+      await writeFile(path, changed)
+      return await catenary(`verify-proof ticket.json --stream ${stream}`)
+    }
+    expect(text).to.contain('"heights": "0, 2"')
+    const { stdout } = await verified(text.replaceAll('\n', '\r\n'))
+    expect(stdout).to.match(/^ticket.json is valid\nstream +mail\/0.*\nerasure +\d+ \(TICKET-9\): 2 blocks/)
+    expect(stdout.match(/^destroyed by/gm)).to.have.length(2)
+
+    expect((await verified(text, (await create('other')).id)).code).to.equal(1)
+    for (
+      const [from, to] of [
+        ['TICKET-9', 'TICKET-8'],
+        ['"0, 2"', '"0-2"'],
+        ['"mail/0"', '"orders"'],
+        ['"statedAt": "2', '"statedAt": "3'],
+        ['"requestedAt": "2', '"requestedAt": "x'],
+        ['"reference"', '"reference": "TICKET-8", "reference"']
+      ] as const
+    ) {
+      expect((await verified(text.replace(from, to))).stderr, to).to.contain('InvalidProof:')
+    }
+    const file = JSON.parse(text) as { streams: Array<{ destroyedBy: unknown[] }> }
+    file.streams[1]!.destroyedBy.pop()
+    await writeFile(path, JSON.stringify(file))
+    expect(await catenary('verify-proof ticket.json')).to.include({ code: 1 }).and.have.property('stdout').that.matches(
+      /is incomplete[^]*missing +\w+ has not stated it/
+    )
+  })
+
+  it('back up with `observe` and `read`, and report the age of the last backup as a metric', async () => {
+    const age = async (): Promise<number> => {
+      const metrics = await (await fetch(`${cluster.node(0).http}/metrics`)).text()
+      return Number(/^catenary_backup_age_seconds\S* (.*)$/m.exec(metrics)?.[1])
+    }
+    await (await operator.openStream('people')).group('billing').create()
+    const partly = await keyWith(['observe'], '*')
+    await operator.access.grant({ subject: (await partly.connect()).peerId, rights: ['read'], streams: 'people' })
+    expect((await catenary('backup nightly', partly)).stderr).to.contain("needs 'read'")
+    expect((await catenary('backup nightly', await keyWith(['read'], '*'))).stderr).to.contain("needs 'observe'")
+    const lie = (await partly.connect()).cluster.recordBackup(Date.now() * 1000, new AbortController().signal)
+    expect(await failureOf(lie)).to.be.instanceOf(NotAllowedError)
+
+    const beganMs = Date.now()
+    const { code, stderr } = await catenary('backup nightly', await keyWith(['observe', 'read'], '*'))
+    expect([code, stderr.includes(' and 1 group ')], stderr).to.deep.equal([0, true])
+    await eventually('the node reports it', async () => await age() * 1000 <= Date.now() - beganMs)
+  })
+})

@@ -16,7 +16,7 @@ import {
 } from '../../src/chain/index.js'
 import { connect } from '../../src/connect.js'
 import { NotMasterError } from '../../src/base/errors.js'
-import { heightsOf } from '../../src/groups/heights.js'
+import { heightsOf } from '../../src/chain/heights.js'
 import { CREDIT_MAX } from '../../src/groups/step.js'
 import { dialAppend } from '../../src/protocols/append/dialer.js'
 import { SUBSCRIBE, GROUP } from '../../src/protocols/group/calls.js'

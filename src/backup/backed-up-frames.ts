@@ -12,7 +12,7 @@ import {
   verifySeal
 } from '../chain/index.js'
 import { CatenaryError, InvalidBackupError } from '../base/errors.js'
-import { isIn } from '../groups/heights.js'
+import { isIn } from '../chain/heights.js'
 import { verifySignature } from '../transport/signatures.js'
 import { damaged, framesIn } from './frame-file.js'
 import type { BlockCursor, DescribedSegment, Frame, Height, HeightRange } from '../chain/index.js'

@@ -8,7 +8,7 @@ import { access } from '../cluster/state/access.js'
 import { BACKUP_RIGHTS } from '../cluster/state/backups.js'
 import { partOf } from '../cluster/state/catalog-state.js'
 import { erasures } from '../cluster/state/erasures.js'
-import { without } from '../groups/heights.js'
+import { without } from '../chain/heights.js'
 import { BackupFolder } from './backup-folder.js'
 import {
   isGone,

@@ -15,7 +15,7 @@ import { applyBlock, decodeState, encodeState, foundCatalog, partOf } from '../c
 import { erasures } from '../cluster/state/erasures.js'
 import { streams } from '../cluster/state/streams.js'
 import { encodeGroupBlock } from '../groups/codec.js'
-import { without } from '../groups/heights.js'
+import { without } from '../chain/heights.js'
 import { snapshotOf } from '../groups/snapshot.js'
 import { readOffsets } from '../kafka/groups/offsets.js'
 import { verifySignature } from '../transport/signatures.js'

@@ -4,7 +4,7 @@ import { eraseInPlace, rangesWithin } from '../chain/index.js'
 import { startOf } from './backup-folder.js'
 import { framesIn } from './frame-file.js'
 import type { Frame, Height, StreamId } from '../chain/index.js'
-import type { Run } from '../groups/heights.js'
+import type { Run } from '../chain/heights.js'
 import type { BackupFolder, SegmentFile } from './backup-folder.js'
 
 const WRITE_BYTES = 4 * 1024 * 1024

@@ -1,7 +1,7 @@
 /** Finds the blocks of a restored stream by the heights of their originals. */
 import { BlockKind } from '../chain/index.js'
 import type { Height } from '../chain/index.js'
-import type { Run } from '../groups/heights.js'
+import type { Run } from '../chain/heights.js'
 
 /** Consecutive restored blocks whose originals are consecutive, too. */
 export interface Copies {

@@ -1,7 +1,7 @@
 import { hashToId } from '../chain/index.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import { hashAt } from '../client/read/hash-at.js'
-import { joined, without } from '../groups/heights.js'
+import { joined, without } from '../chain/heights.js'
 import { blocksWithin, tokenOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { isGone } from './cluster-state.js'

@@ -1,6 +1,6 @@
 import { InvalidProofError } from '../base/errors.js'
 import { verifyErasureFile } from '../chain/index.js'
-import { countOf } from '../groups/heights.js'
+import { countOf } from '../chain/heights.js'
 import { verifySignature } from '../transport/signatures.js'
 import { formatCount, formatTime } from './sizes.js'
 import type { ProvenErasures } from '../chain/index.js'

@@ -1,7 +1,7 @@
 /** Finds the copies that pipelines and dead-letter streams have made of blocks that are to be erased. */
 import { CatenaryError, NotAllowedError, StreamNotFoundError } from '../base/errors.js'
 import { derivedFrom } from '../client/pipelines/derived.js'
-import { isIn, joined, runsOf } from '../groups/heights.js'
+import { isIn, joined, runsOf } from '../chain/heights.js'
 import { formatCount } from './sizes.js'
 import type { Height, HeightRange, StreamId } from '../chain/index.js'
 import type { Client, Stream } from '../client/index.js'

@@ -2,10 +2,10 @@
 import { concat, decodeToken, encodeToken, formatToken, hashToId, idToHash, parseToken } from '../chain/index.js'
 import { invariant, InvalidArgumentError } from '../base/errors.js'
 import { NO_KEY } from './key-index.js'
-import { countOf } from './heights.js'
-import { decodeRuns, encodeRuns } from './run-codec.js'
+import { countOf } from '../chain/heights.js'
+import { decodeRuns, encodeRuns } from '../chain/run-codec.js'
 import { GroupBlock as PbBlock } from './pb/group.pb.js'
-import type { Run } from './heights.js'
+import type { Run } from '../chain/heights.js'
 import type {
   GroupCommand as PbCommand,
   GroupDeferred as PbDeferred,

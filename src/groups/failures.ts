@@ -3,7 +3,7 @@
  * or suspend the group if all blocks fail.
  */
 import { FAILED_IN_ROW_MAX } from './group-state.js'
-import { joined, runsOf } from './heights.js'
+import { joined, runsOf } from '../chain/heights.js'
 import { NO_KEY } from './key-index.js'
 import { partOf } from './span-list.js'
 import { blocksWhere, groupedBy, put } from './work.js'

@@ -6,11 +6,11 @@
  * Any number of blocks with the same properties form one span: in order `any` there is no work per block.
  */
 import { invariant } from '../base/errors.js'
-import { countOf, heightsOf, joined } from './heights.js'
+import { countOf, heightsOf, joined } from '../chain/heights.js'
 import { KeyIndex, NO_KEY, ONE_KEY } from './key-index.js'
 import { SpanList } from './span-list.js'
 import type { Height } from '../chain/index.js'
-import type { Run } from './heights.js'
+import type { Run } from '../chain/heights.js'
 import type { Session } from './session.js'
 import type { Span } from './span-list.js'
 import type {

@@ -4,12 +4,12 @@
  * reading and verifying all of it.
  */
 import { mayHoldUpKey } from './failures.js'
-import { countOf, joined, without } from './heights.js'
+import { countOf, joined, without } from '../chain/heights.js'
 import { SPANS_MAX } from './group-state.js'
 import { NO_KEY } from './key-index.js'
 import { partOf } from './span-list.js'
 import { groupedBy, heldBy, put } from './work.js'
-import type { Run } from './heights.js'
+import type { Run } from '../chain/heights.js'
 import type { Height } from '../chain/index.js'
 import type { GroupState, StuckBlocks } from './group-state.js'
 import type { Session } from './session.js'

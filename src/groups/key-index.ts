@@ -1,6 +1,6 @@
 import { invariant } from '../base/errors.js'
 import type { Height } from '../chain/index.js'
-import type { Run } from './heights.js'
+import type { Run } from '../chain/heights.js'
 import type { Span } from './span-list.js'
 import type { GroupOrder } from './types.js'
 

@@ -1,4 +1,4 @@
-import type { Run } from './heights.js'
+import type { Run } from '../chain/heights.js'
 import type { GroupPause } from './types.js'
 
 /** A member's session, as the coordinator knows it: not part of the committed state. */

@@ -1,7 +1,7 @@
 /** The blocks of a group that are not done, as spans ordered by height. */
 import { invariant } from '../base/errors.js'
 import type { Height } from '../chain/index.js'
-import type { Run } from './heights.js'
+import type { Run } from '../chain/heights.js'
 import type { AlikeRun } from './types.js'
 
 /**

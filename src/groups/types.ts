@@ -1,6 +1,6 @@
 /** A group's events, commands and answers to members. */
 import type { Height, StreamId, Timestamp } from '../chain/index.js'
-import type { Run } from './heights.js'
+import type { Run } from '../chain/heights.js'
 
 /**
  * `any`: any free member gets the next block; `key`: a key's blocks are processed in order; `strict`: all blocks are

@@ -4,7 +4,7 @@ import { NotMasterError, StreamNotFoundError, TailMismatchError, UnreachableErro
 import { BLOCK_BYTES_MAX } from '../../src/chain/index.js'
 import { systemClock } from '../../src/base/clock.js'
 import { decodeGroupBlock, encodeGroupBlock } from '../../src/groups/codec.js'
-import { countOf, heightsOf } from '../../src/groups/heights.js'
+import { countOf, heightsOf } from '../../src/chain/heights.js'
 import { SUBSCRIBE } from '../../src/protocols/group/calls.js'
 import { eventually } from '../cluster/eventually.js'
 import { ManualClock } from '../manual-clock.js'

@@ -10,7 +10,7 @@ import {
   erasuresOf,
   MANY_BLOCKS
 } from '../../src/cluster/state/erasures.js'
-import { encodeRuns } from '../../src/groups/run-codec.js'
+import { encodeRuns } from '../../src/chain/run-codec.js'
 import {
   ALICE,
   apply,

@@ -7,7 +7,7 @@ import {
   TrimmedError
 } from '../../src/base/errors.js'
 import { parseToken } from '../../src/chain/index.js'
-import { decodeRuns } from '../../src/groups/run-codec.js'
+import { decodeRuns } from '../../src/chain/run-codec.js'
 import { allErasures } from '../../src/client/read/erasure-pages.js'
 import { appendNumbers, rejection, setup } from './support.js'
 import type { Erasure } from '../../src/protocols/admin/service.js'

@@ -1,7 +1,7 @@
 import { unlessAborted } from '../../src/base/abort.js'
 import { groupStreamName } from '../../src/chain/index.js'
 import type { NodeConnector } from '../../src/client/ports.js'
-import type { Run } from '../../src/groups/heights.js'
+import type { Run } from '../../src/chain/heights.js'
 import type { SettledLease } from '../../src/groups/types.js'
 import type { GroupReport } from '../../src/protocols/group/service.js'
 import type { Setup } from './support.js'

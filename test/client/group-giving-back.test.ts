@@ -7,11 +7,11 @@ import { CoordinatorLink } from '../../src/client/groups/coordinator-link.js'
 import { Member } from '../../src/client/groups/member.js'
 import { Settlements } from '../../src/client/groups/settlements.js'
 import { VerifiedBatch } from '../../src/client/read/block.js'
-import { countOf } from '../../src/groups/heights.js'
+import { countOf } from '../../src/chain/heights.js'
 import { SUBSCRIBE } from '../../src/protocols/group/calls.js'
 import { ManualClock } from '../manual-clock.js'
 import type { Frame } from '../../src/chain/index.js'
-import type { Run } from '../../src/groups/heights.js'
+import type { Run } from '../../src/chain/heights.js'
 import type {
   SubscriptionEvent,
   SubscriberMessage,

@@ -2,9 +2,9 @@
 import { decodeGroupBlock, encodeGroupBlock } from '../../src/groups/codec.js'
 import { GroupState } from '../../src/groups/group-state.js'
 import { nextDueMs, step, takeOver, needsSource } from '../../src/groups/step.js'
-import { heightsOf } from '../../src/groups/heights.js'
+import { heightsOf } from '../../src/chain/heights.js'
 import { snapshotOf } from '../../src/groups/snapshot.js'
-import type { Run } from '../../src/groups/heights.js'
+import type { Run } from '../../src/chain/heights.js'
 import type { GroupAnswer, GroupCommand, GroupEvent, GroupOrder, SourcePosition } from '../../src/groups/types.js'
 import type { Player } from '../play-scripts.js'
 

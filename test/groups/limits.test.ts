@@ -2,11 +2,11 @@ import { expect } from 'chai'
 import { decodeGroupBlock, encodeGroupBlock } from '../../src/groups/codec.js'
 import { GroupState, SPANS_MAX } from '../../src/groups/group-state.js'
 import { whyFull } from '../../src/groups/hand-out.js'
-import { countOf, heightsOf, runsOf } from '../../src/groups/heights.js'
+import { countOf, heightsOf, runsOf } from '../../src/chain/heights.js'
 import { step, neededKeys, needsSource, CREDIT_MAX } from '../../src/groups/step.js'
 import { snapshotOf } from '../../src/groups/snapshot.js'
 import { DEAD_LETTERS_MAX } from '../../src/chain/pb/options.pb.js'
-import type { Run } from '../../src/groups/heights.js'
+import type { Run } from '../../src/chain/heights.js'
 import type { GroupCommand, GroupEvent, GroupOrder, GroupReady } from '../../src/groups/types.js'
 
 const HASH = '00'.repeat(32)

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { GroupState } from '../../src/groups/group-state.js'
-import { heightsOf, isIn, runsOf } from '../../src/groups/heights.js'
+import { heightsOf, isIn, runsOf } from '../../src/chain/heights.js'
 import { step, takeOver } from '../../src/groups/step.js'
 import { random, randomInteger } from '../../src/replication/random.js'
 import { snapshotOf } from '../../src/groups/snapshot.js'

@@ -5,7 +5,7 @@
  */
 import { decodeGroupBlock, encodeGroupBlock } from '../../src/groups/codec.js'
 import { GroupState } from '../../src/groups/group-state.js'
-import { heightsOf, runsOf } from '../../src/groups/heights.js'
+import { heightsOf, runsOf } from '../../src/chain/heights.js'
 import { needsProof, step, takeOver, neededKeys, needsSource } from '../../src/groups/step.js'
 import { random, randomInteger } from '../../src/replication/random.js'
 import { snapshotOf } from '../../src/groups/snapshot.js'

@@ -2,7 +2,7 @@
 import { onAbort } from '../../base/abort.js'
 import { BusyError } from '../../base/errors.js'
 import type { Clock } from '../../base/clock.js'
-import type { Run } from '../../groups/heights.js'
+import type { Run } from '../../chain/heights.js'
 import type { GroupAnswer, GroupEvent } from '../../groups/types.js'
 import type { SubscriptionEvent, SubscriberMessage, SettleRequest } from '../../protocols/group/service.js'
 import type { Listen } from '../../protocols/wire/streaming-rpc.js'

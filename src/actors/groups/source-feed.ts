@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { GroupState } from '../../groups/group-state.js'
-import type { Run } from '../../groups/heights.js'
+import type { Run } from '../../chain/heights.js'
 import type { GroupEvent, SourceBlocks, SourcePosition } from '../../groups/types.js'
 
 /** pause before a failed read of the source is repeated, in ms */

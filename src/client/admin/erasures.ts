@@ -17,8 +17,8 @@ import {
   parseToken,
   readErasureStatement
 } from '../../chain/index.js'
-import { runsOf } from '../../groups/heights.js'
-import { encodeRuns } from '../../groups/run-codec.js'
+import { runsOf } from '../../chain/heights.js'
+import { encodeRuns } from '../../chain/run-codec.js'
 import { allErasures, erasuresAt, erasureVotes } from '../read/erasure-pages.js'
 import { hashAt } from '../read/hash-at.js'
 import { blockToErase } from '../validators.js'

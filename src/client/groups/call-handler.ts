@@ -1,7 +1,7 @@
 /** Calls the handlers of a group's members, and settles the blocks according to the result. */
 import { warn } from '../../base/warn.js'
 import { LeaseLostError } from '../../base/errors.js'
-import { isIn } from '../../groups/heights.js'
+import { isIn } from '../../chain/heights.js'
 import { toldReason } from './delivery.js'
 import type { Delivery } from './delivery.js'
 import type { ConsumeOptions } from './group-options.js'

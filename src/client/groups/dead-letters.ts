@@ -27,7 +27,7 @@ import {
   TooLargeError,
   TrimmedError
 } from '../../base/errors.js'
-import { runsOf } from '../../groups/heights.js'
+import { runsOf } from '../../chain/heights.js'
 import { producerNameInSeries } from '../pipelines/derived.js'
 import { ErasureForwarder } from '../pipelines/erasure-forwarder.js'
 import { recordOrigin, openOrCreate, openPipelineStream } from '../pipelines/own-stream.js'

@@ -3,12 +3,12 @@
  * per block until it is delivered. Uses neither time nor network.
  */
 import { BlockKind, keysOf } from '../../chain/index.js'
-import { countOf, isIn, runsOf, without } from '../../groups/heights.js'
+import { countOf, isIn, runsOf, without } from '../../chain/heights.js'
 import { NO_KEY } from '../../groups/key-index.js'
 import { StreamBlock } from '../read/block.js'
 import { Delivery } from './delivery.js'
 import type { BlockCursor, Frame, Height, SegmentId } from '../../chain/index.js'
-import type { Run } from '../../groups/heights.js'
+import type { Run } from '../../chain/heights.js'
 import type { GroupOrder } from '../../groups/types.js'
 import type { VerifiedBatch } from '../read/block.js'
 import type { Holder, Lease } from './delivery.js'

@@ -2,7 +2,7 @@
 import { AnySignal, unlessAborted } from '../../base/abort.js'
 import { pause } from '../../base/deadline.js'
 import { ClosedError, TrimmedError } from '../../base/errors.js'
-import { joined } from '../../groups/heights.js'
+import { joined } from '../../chain/heights.js'
 import { isRetryable } from '../routing/attempts.js'
 import { CoordinatorLink } from './coordinator-link.js'
 import { Credit } from './credit.js'

@@ -1,10 +1,10 @@
 /** Settles a member's leases: collects settlements, and reports each once to the group's coordinator. */
 import { AnySignal } from '../../base/abort.js'
 import { ClosedError } from '../../base/errors.js'
-import { countOf, isIn, joined } from '../../groups/heights.js'
+import { countOf, isIn, joined } from '../../chain/heights.js'
 import { isRetryableForKnownStream } from '../routing/attempts.js'
 import type { Clock } from '../../base/clock.js'
-import type { Run } from '../../groups/heights.js'
+import type { Run } from '../../chain/heights.js'
 import type { SettledLease, Settlement } from '../../protocols/group/service.js'
 import type { CoordinatorLink, Decision, Subscriber } from './coordinator-link.js'
 import type { Delivery, NackOptions } from './delivery.js'

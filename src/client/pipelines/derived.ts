@@ -1,6 +1,6 @@
 /** Finds the blocks that pipelines and dead-letter streams have made of a stream's blocks. */
 import { BlockCursor, hashToId, pipelineProducerId, pipelineProducerName, toHex } from '../../chain/index.js'
-import { isIn } from '../../groups/heights.js'
+import { isIn } from '../../chain/heights.js'
 import type { Height, HeightRange, StreamId } from '../../chain/index.js'
 import type { PipedStream } from './streams.js'
 

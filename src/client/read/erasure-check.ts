@@ -4,7 +4,7 @@
  */
 import { erasedRanges, headersOf, majority } from '../../chain/index.js'
 import { BrokenChainError, CatenaryError, UnconfirmedError } from '../../base/errors.js'
-import { without } from '../../groups/heights.js'
+import { without } from '../../chain/heights.js'
 import { erasureVotes, rangesOfErasures } from './erasure-pages.js'
 import type { HeightRange } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'

@@ -2,7 +2,7 @@
 import { TimeLimit } from '../../base/deadline.js'
 import { ClosedError, ProtocolError } from '../../base/errors.js'
 import { majority } from '../../chain/index.js'
-import { joined } from '../../groups/heights.js'
+import { joined } from '../../chain/heights.js'
 import { ERASURES_MAX } from '../../protocols/admin/service.js'
 import type { Height, HeightRange } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'

@@ -12,13 +12,13 @@ import {
 import { findGrant } from '../../access/rules.js'
 import { HASH_BYTES, hashToId, idToHash, isInternalStreamName } from '../../chain/index.js'
 import { ErasuresPart as PbErasuresPart } from '../../chain/pb/catalog.pb.js'
-import { countOf, joined } from '../../groups/heights.js'
-import { decodeRuns, encodeRuns } from '../../groups/run-codec.js'
+import { countOf, joined } from '../../chain/heights.js'
+import { decodeRuns, encodeRuns } from '../../chain/run-codec.js'
 import { ERASURES_MAX } from '../../protocols/admin/service.js'
 import { access } from './access.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Height, StreamId, Timestamp } from '../../chain/index.js'
-import type { Run } from '../../groups/heights.js'
+import type { Run } from '../../chain/heights.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
 
 /** maximum number of bytes for the heights of all erased blocks: every node keeps them */

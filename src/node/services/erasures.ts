@@ -1,6 +1,6 @@
 /** Answers requests about erasures, and checks new ones against the stream. */
 import { digestOfErasures, hashToId } from '../../chain/index.js'
-import { decodeRuns, encodeRuns } from '../../groups/run-codec.js'
+import { decodeRuns, encodeRuns } from '../../chain/run-codec.js'
 import { ERASURES_PAGE } from '../../chain/pb/options.pb.js'
 import type { ErasureState } from '../../actors/maintenance/eraser.js'
 import type { Clock } from '../../base/clock.js'

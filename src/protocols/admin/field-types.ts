@@ -3,7 +3,7 @@ import { isNodeName } from '../../chain/index.js'
 import { Settings } from '../../chain/pb/descriptor.pb.js'
 import { ProtocolError } from '../../base/errors.js'
 import { NO_BYTES } from '../../base/protobuf.js'
-import { decodeRuns, encodeRuns } from '../../groups/run-codec.js'
+import { decodeRuns, encodeRuns } from '../../chain/run-codec.js'
 import type { FieldType } from '../../base/protobuf.js'
 import type { HeightRange } from '../../chain/index.js'
 

@@ -1,10 +1,10 @@
 /** The types of fields that only `group.proto` has. */
 import { ProtocolError } from '../../base/errors.js'
-import { countOf } from '../../groups/heights.js'
-import { decodeRuns, encodeRuns } from '../../groups/run-codec.js'
+import { countOf } from '../../chain/heights.js'
+import { decodeRuns, encodeRuns } from '../../chain/run-codec.js'
 import { CREDIT_MAX } from '../../groups/step.js'
 import type { FieldType } from '../../base/protobuf.js'
-import type { Run } from '../../groups/heights.js'
+import type { Run } from '../../chain/heights.js'
 import type { SettledLease } from '../../groups/types.js'
 
 export type { SettledLease }

@@ -6,7 +6,7 @@
 import { Client } from '../../../src/client/index.js'
 import { CatenaryError, ErasureDueError, StreamNotFoundError } from '../../../src/base/errors.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'
-import { isIn } from '../../../src/groups/heights.js'
+import { isIn } from '../../../src/chain/heights.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { judgeOptions } from './blame.js'
 import { peerIdOf, signerOf, verify } from './keys.js'

@@ -1,4 +1,4 @@
-import type { Height } from '../chain/index.js'
+import type { Height } from './index.js'
 
 /** Heights `[from, to)`. */
 export interface Run {

@@ -1,4 +1,5 @@
 /** Copies the new blocks of a stream into a backup. */
+import { equals } from 'uint8arrays/equals'
 import {
   BlockKind,
   bytesEqual,
@@ -262,7 +263,7 @@ async function copyRange (
   const certificates = [...seals!.map(({ certificate }) => certificate), receipt!]
   const signed = new Map(certificates.map(({ end, hash }) => [end, hash]))
   const checkSigned = (): void => {
-    if (writer != null && Buffer.compare(signed.get(at) ?? new Uint8Array(0), lastHash) !== 0) {
+    if (writer != null && !equals(signed.get(at) ?? new Uint8Array(0), lastHash)) {
       throw new BrokenChainError(`a node sent other blocks of ${stream.name} than its shards have signed`, at - 1)
     }
   }
@@ -308,7 +309,7 @@ async function copyRange (
 
 /** @throws {InvalidBackupError} if the cluster has lost blocks that the backup contains */
 function checkFollows (batch: VerifiedBatch, prevHash: Uint8Array, { file, hash }: FileEnd, stream: Stream): void {
-  if (Buffer.compare(prevHash, hash) !== 0) {
+  if (!equals(prevHash, hash)) {
     throw lostBlocks(stream.name, `its blocks below height ${batch.from} are not those in ${file.path}`)
   }
 }

@@ -11,6 +11,8 @@ import { readFile } from 'node:fs/promises'
 import { request as requestPlain } from 'node:http'
 import { request as requestOverTls } from 'node:https'
 import { text as textOf } from 'node:stream/consumers'
+import { fromString as bytesFromString } from 'uint8arrays/from-string'
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import { Job } from '../actors/runtime/job.js'
 import { systemClock } from '../base/clock.js'
 import { withTimeout } from '../base/deadline.js'
@@ -297,7 +299,7 @@ class Refusal extends Error {}
 
 function addressesIn (value: string): string[] {
   try {
-    const addresses = JSON.parse(Buffer.from(value, 'base64').toString()) as unknown
+    const addresses = JSON.parse(bytesToString(bytesFromString(value, 'base64pad'))) as unknown
     return Array.isArray(addresses) ? addresses.filter(isAddress) : []
   } catch {
     // another application's value under this prefix
@@ -306,5 +308,5 @@ function addressesIn (value: string): string[] {
 }
 
 function base64 (text: string): string {
-  return Buffer.from(text).toString('base64')
+  return bytesToString(bytesFromString(text), 'base64pad')
 }

@@ -2,6 +2,7 @@
  * A secret that a cluster's nodes share in a file. A node that has it may join, and gets the addresses of the others.
  */
 import { readFile } from 'node:fs/promises'
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import { InvalidArgumentError, NotAdmittedError } from '../base/errors.js'
 import { fromText, sha256 } from '../chain/index.js'
 import { signerOfSeed } from '../client/seed-signer.js'
@@ -28,7 +29,7 @@ export class JoinSecret {
       )
     }
     const seed = sha256(fromText(`${DOMAIN} ${text.trim()}`))
-    this.seed = Buffer.from(seed).toString('hex')
+    this.seed = bytesToString(seed, 'hex')
     this.#signer = signerOfSeed(seed)
   }
 

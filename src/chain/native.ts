@@ -63,6 +63,9 @@ export function allocate (length: number): Uint8Array {
   return Buffer.allocUnsafeSlow(length)
 }
 
+// These functions are on the hot path, and return Buffers. Elsewhere, `uint8arrays` does the same work: it compares and
+// encodes in JavaScript, which is slower.
+
 export function concat (parts: readonly Uint8Array[]): Uint8Array {
   return Buffer.concat(parts)
 }

@@ -1,7 +1,10 @@
 /** Replaces `native.ts` in browsers and on other platforms without Node: no addon, and plain arrays. */
 import { base16 } from 'multiformats/bases/base16'
 import { base64pad, base64url } from 'multiformats/bases/base64'
+import { concat as concatArrays } from 'uint8arrays/concat'
 import type { FrameChain } from './native.js'
+
+export { equals as bytesEqual } from 'uint8arrays/equals'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
@@ -21,18 +24,7 @@ export function allocate (length: number): Uint8Array {
 }
 
 export function concat (parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(parts.reduce((length, part) => length + part.length, 0))
-  let at = 0
-  for (const part of parts) {
-    bytes.set(part, at)
-    at += part.length
-  }
-
-  return bytes
-}
-
-export function bytesEqual (a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, at) => byte === b[at])
+  return concatArrays([...parts])
 }
 
 export function toHex (bytes: Uint8Array): string {

@@ -6,6 +6,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { equals } from 'uint8arrays/equals'
 import { onAbort } from '../base/abort.js'
 import { toLines } from '../client/index.js'
 import { DeadlineError, InternalError, InvalidArgumentError } from '../base/errors.js'
@@ -169,7 +170,7 @@ async function readBackFrom (
     for await (const batch of stream.frames({ node: node.peerId, signal })) {
       for (const block of batch.blocks()) {
         const line = lines[readBack++]
-        matched += line != null && Buffer.compare(line, block.data) === 0 ? 1 : 0
+        matched += line != null && equals(line, block.data) ? 1 : 0
       }
     }
 

@@ -1,5 +1,6 @@
 /** The text format of a cluster's members, with validation of every field. */
 import { multiaddr } from '@multiformats/multiaddr'
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import {
   decodeGenesis,
   isIncarnation,
@@ -66,7 +67,7 @@ function isEverywhere (address: string): boolean {
 export function formatCluster ({ cluster, genesisBytes, nodes, isJoined, asOf, checkpoint }: ClusterFile): string {
   return `${
     JSON.stringify(
-      { cluster, genesis: Buffer.from(genesisBytes).toString('base64'), joined: isJoined, asOf, checkpoint, nodes },
+      { cluster, genesis: bytesToString(genesisBytes, 'base64pad'), joined: isJoined, asOf, checkpoint, nodes },
       undefined,
       2
     )

@@ -2,6 +2,7 @@
  * Keeps this node's members list in step with the catalog, and updates the node's own entry there when its addresses
  * change.
  */
+import { fromString as bytesFromString } from 'uint8arrays/from-string'
 import { Backoff } from '../base/backoff.js'
 import { signCommand } from '../chain/index.js'
 import { Job } from '../actors/runtime/job.js'
@@ -94,7 +95,7 @@ export class MemberSync extends Job {
     try {
       const { incarnation, zone, addresses } = described
       const order = {
-        nodeDescribed: { incarnation: Buffer.from(incarnation, 'hex'), name, zone, addresses: [...addresses] }
+        nodeDescribed: { incarnation: bytesFromString(incarnation, 'hex'), name, zone, addresses: [...addresses] }
       }
       const height = await catalogStream.append(
         await signCommand(order, { cluster, signer, nonce: clock.randomHex(16), issuedAt: clock.nowMicros() }),

@@ -5,6 +5,7 @@
  * A record is a hint. Its signature proves who claims to be master, not that the claim is true: the node that receives
  * a write checks that it is master.
  */
+import { concat } from 'uint8arrays/concat'
 import {
   bytesEqual,
   CERTIFICATE_BYTES_MAX,
@@ -219,7 +220,7 @@ function checkCertificate (tail: Tail): void {
 }
 
 function signedBytes (payload: Uint8Array): Uint8Array {
-  return Buffer.concat([DOMAIN, payload])
+  return concat([DOMAIN, payload])
 }
 
 function decoded<T> (decode: () => T): T {

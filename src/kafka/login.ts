@@ -2,6 +2,7 @@
  * Passwords for Kafka clients: a peer's signature, which every node can verify. There is nothing to store, and a
  * password gives the permissions that the peer has at each moment.
  */
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import { concat, fromBase64Url, fromText, idToHash, isPeerId } from '../chain/index.js'
 import { RateLimiter } from '../base/rate-limiter.js'
 import { KAFKA } from './errors.js'
@@ -29,7 +30,7 @@ const SIGNATURE_BYTES = 64
 export async function makePassword (signer: Signer, cluster: StreamId, untilMs: number): Promise<string> {
   const until = Math.floor(untilMs / 1000)
 
-  return `${until}.${Buffer.from(await signer.sign(signedBytes(cluster, until))).toString('base64url')}`
+  return `${until}.${bytesToString(await signer.sign(signedBytes(cluster, until)), 'base64url')}`
 }
 
 /** Returns how long a password remains valid, in ms; undefined if it is wrong or has expired. */
@@ -92,7 +93,7 @@ export class Login {
     { isPrivate, host, logIn, signal }: Session
   ): Promise<ResponseOf<'SaslAuthenticate'>> {
     const { cluster, verify, clock } = this.#runtime
-    const [, user = '', password = ''] = Buffer.from(authBytes).toString().split('\0')
+    const [, user = '', password = ''] = bytesToString(authBytes).split('\0')
     const mayTry = this.#attempts.backInMs(host) === 0
     this.#attempts.use(host)
     const leftMs = isPrivate && mayTry

@@ -6,6 +6,7 @@
  * data.
  */
 import PQueue from 'p-queue'
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import { StaleDirectoryError } from '../base/errors.js'
 import { GENERATIONS_MAX } from '../chain/pb/options.pb.js'
 import type { Clock } from '../base/clock.js'
@@ -198,7 +199,7 @@ export class DataDirGenerations implements Generations, Service {
   async #read<T> (name: string): Promise<T | undefined> {
     const value = await this.#options.storage.getValue(name)
 
-    return value == null ? undefined : JSON.parse(Buffer.from(value).toString()) as T
+    return value == null ? undefined : JSON.parse(bytesToString(value)) as T
   }
 
   async #write (name: string, value: unknown): Promise<void> {

@@ -1,6 +1,7 @@
 /** Connects a node with a cluster without an operator's file: it founds one, or joins one with a ticket. */
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
+import { fromString as bytesFromString } from 'uint8arrays/from-string'
 import { decodeGenesis, NODE_ZONE_BYTES_MAX, NONCE_BYTES, signCommand, streamIdOf } from '../chain/index.js'
 import { unlessAborted } from '../base/abort.js'
 import { Backoff } from '../base/backoff.js'
@@ -232,7 +233,7 @@ async function admit (
   const { peerId, zone } = node
   const addresses = (announce.length > 0 ? announce.map(text => dialable(text)!) : addressesForOthers(node.addresses))
     .slice(0, ADDRESSES_MAX).map(address => `${address}/p2p/${peerId}`)
-  const described = { incarnation: Buffer.from(node.incarnation, 'hex'), name, zone, addresses }
+  const described = { incarnation: bytesFromString(node.incarnation, 'hex'), name, zone, addresses }
   const issuedAt = Date.now() * 1000
   const command = async (change: CatalogChange, signer: Signer): Promise<Height> =>
     await admin.command(

@@ -1,5 +1,6 @@
 /** Opens and locks a node's data directory, after checking its owner. */
 import { join } from 'node:path'
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import { DirectoryLockedError, WrongDirectoryError } from '../base/errors.js'
 import { CLUSTER_VALUE, initFolder, isInitialised, openFileStorage } from '../storage/index.js'
 import { exists } from '../storage/disk/fresh-file.js'
@@ -67,10 +68,10 @@ export async function openNodeFolder (
   const storage = await openUnlessTaken(folder, { ...options, clusterId: cluster })
   try {
     const owner = await storage.getValue(PEER_VALUE)
-    if (owner != null && Buffer.from(owner).toString() !== peerId) {
+    if (owner != null && bytesToString(owner) !== peerId) {
       throw new WrongDirectoryError(
         folder,
-        `belongs to ${Buffer.from(owner).toString()}, and its key is that of ${peerId}`
+        `belongs to ${bytesToString(owner)}, and its key is that of ${peerId}`
       )
     }
   } catch (err) {

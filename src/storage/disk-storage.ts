@@ -3,6 +3,7 @@
  * reserved for future segments (`docs/storage.md`). It knows nothing of peers, the meaning of epochs, or permissions.
  */
 import PQueue from 'p-queue'
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import { systemClock } from '../base/clock.js'
 import { idToHash } from '../chain/index.js'
 import { ClosedError, CorruptSegmentError, UnknownSegmentError, WrongDirectoryError } from '../base/errors.js'
@@ -591,7 +592,7 @@ export class DiskStorage implements Storage, SegmentContext {
 
 /** Returns the part of a segment's hash that its files' names contain. */
 function keyOf (segment: SegmentId): string {
-  return Buffer.from(idToHash(segment).subarray(0, 8)).toString('hex')
+  return bytesToString(idToHash(segment).subarray(0, 8), 'hex')
 }
 
 /** @throws {WrongDirectoryError} if the folder was never initialised */

@@ -1,6 +1,7 @@
 /** Creates and opens a node's data directory on a real file system. */
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import { StorageError, WrongDirectoryError } from '../base/errors.js'
 import { DiskStorage, STREAMS_FOLDER } from './disk-storage.js'
 import { isMissing, orIfMissing } from './disk/disk.js'
@@ -102,10 +103,10 @@ export async function openFileStorage (
     }
     const storage = await DiskStorage.open(parts, { ...options, bootId: options.bootId ?? await readBootId() })
     const cluster = await storage.getValue(CLUSTER_VALUE)
-    if (options.clusterId != null && cluster != null && Buffer.from(cluster).toString() !== options.clusterId) {
+    if (options.clusterId != null && cluster != null && bytesToString(cluster) !== options.clusterId) {
       throw new WrongDirectoryError(
         folder,
-        `belongs to cluster ${Buffer.from(cluster).toString()}, not ${options.clusterId}`
+        `belongs to cluster ${bytesToString(cluster)}, not ${options.clusterId}`
       )
     }
 

@@ -3,6 +3,7 @@
  * and verify don't load libp2p. Key objects are cached, because creating one costs as much as using it.
  */
 import { createPublicKey, verify } from 'node:crypto'
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import { lruCache } from '../base/lru-cache.js'
 import { publicKeyOf } from '../chain/index.js'
 import type { KeyObject } from 'node:crypto'
@@ -39,5 +40,5 @@ function keyOf (peerId: string): KeyObject | undefined {
 }
 
 export function base64url (bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64url')
+  return bytesToString(bytes, 'base64url')
 }

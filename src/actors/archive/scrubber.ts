@@ -2,6 +2,8 @@
  * Verifies sealed segments on disk, continuously and slowly, so that a changed bit is found before the other copies are
  * damaged as well. Each segment gets an equal share of the period.
  */
+import { equals } from 'uint8arrays/equals'
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import { CorruptSegmentError } from '../../base/errors.js'
 import { Job } from '../runtime/job.js'
 import type { Clock } from '../../base/clock.js'
@@ -164,7 +166,7 @@ export class Scrubber extends Job {
   protected async run (signal: AbortSignal): Promise<void> {
     const { storage, clock, log } = this.#options
     const kept = await storage.getValue(CURSOR_VALUE)
-    let cursor = kept == null ? '' : Buffer.from(kept).toString()
+    let cursor = kept == null ? '' : bytesToString(kept)
 
     while (!signal.aborted) {
       const all = this.#sealed()
@@ -198,7 +200,7 @@ export class Scrubber extends Job {
       const store = await sealedSegments.store(record.segment)
       const { certificate } = record
       if (
-        certificate == null || certificate.end !== store.end || !Buffer.from(store.lastHash).equals(certificate.hash)
+        certificate == null || certificate.end !== store.end || !equals(store.lastHash, certificate.hash)
       ) {
         throw new CorruptSegmentError(`segment ${record.segment}`, 'its seal is not the one that is certified', 0)
       }

@@ -3,6 +3,7 @@
  * tail records. A segment has exactly one seal. Two certificates that can't both belong to it prove that a majority of
  * its shards signed two histories: both are saved for an operator, and the second one is rejected.
  */
+import { fromString as bytesFromString } from 'uint8arrays/from-string'
 import {
   bytesEqual,
   decodeCertificate,
@@ -234,8 +235,8 @@ function decodeForks (value: Uint8Array): Fork[] {
     return (JSON.parse(toText(value)) as StoredFork[]).map(({ height, foundAt, first, second }) => ({
       height,
       foundAt,
-      first: decodeCertificate(Buffer.from(first, 'base64')),
-      second: decodeCertificate(Buffer.from(second, 'base64'))
+      first: decodeCertificate(bytesFromString(first, 'base64pad')),
+      second: decodeCertificate(bytesFromString(second, 'base64pad'))
     }))
   } catch (err) {
     throw new StorageError(`The stored record of forks is damaged: ${(err as Error).message}`, { cause: err })

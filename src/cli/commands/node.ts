@@ -1,3 +1,4 @@
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import { describeObstacle } from '../../protocols/admin/stop-obstacle.js'
 import { shortAddress } from '../addresses.js'
 import { defineCommand } from '../command.js'
@@ -224,7 +225,7 @@ async function showNode (client: Client, peerId: string, signal: AbortSignal, ou
       needed,
       statements: statements.map(({ statement, bytes }) => ({
         ...statement,
-        signed: Buffer.from(bytes).toString('base64')
+        signed: bytesToString(bytes, 'base64pad')
       }))
     },
     (needed.length === 0

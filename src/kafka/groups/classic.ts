@@ -3,6 +3,7 @@
  * the partitions; the others get their part by SyncGroup. `step` changes the state, and returns the answers for the
  * requests that it settles, which may include earlier ones.
  */
+import { equals } from 'uint8arrays/equals'
 import { KAFKA } from '../errors.js'
 import type { ResponseOf } from '../apis.js'
 import type { ItemOf } from '../schema.js'
@@ -544,9 +545,7 @@ function supports ({ protocols }: Member, name: string): boolean {
 
 function sameProtocols (some: readonly Protocol[], others: readonly Protocol[]): boolean {
   return some.length === others.length &&
-    some.every(({ name, metadata }, index) =>
-      name === others[index]!.name && Buffer.compare(metadata, others[index]!.metadata) === 0
-    )
+    some.every(({ name, metadata }, index) => name === others[index]!.name && equals(metadata, others[index]!.metadata))
 }
 
 /** Older clients have a single timeout. */

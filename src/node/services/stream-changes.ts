@@ -1,4 +1,5 @@
 /** Changes open streams: a seal contains the settings of the next segment. */
+import { equals } from 'uint8arrays/equals'
 import {
   BlockKind,
   checkSettings,
@@ -31,7 +32,7 @@ export async function changeSettings (owner: SegmentOwner, change: SettingsChang
   const { descriptor } = owner
   const settings = changed(descriptor.settings, change)
   checkChange(descriptor, settings)
-  if (Buffer.compare(encodeDescriptor({ ...descriptor, settings }), encodeDescriptor(descriptor)) === 0) {
+  if (equals(encodeDescriptor({ ...descriptor, settings }), encodeDescriptor(descriptor))) {
     await owner.confirm(CONFIRM_TIMEOUT_MS) // a replaced master doesn't know the current settings
     return owner.store.header.descriptorBytes
   }

@@ -36,6 +36,7 @@ export type {
   ProvenBlock,
   Receipt,
   RecordHeader,
+  Recovery,
   SegmentId,
   Sequence,
   Settings,

@@ -39,6 +39,10 @@ export interface ShardCatalog {
   isPurged(stream: StreamId): boolean
   /** returns true for a stream that another one has replaced: its shards are retired */
   isReplaced(stream: StreamId): boolean
+  /** the keys that new segments name */
+  readonly recoveryKeys: readonly string[]
+  /** returns true for the current list of recovery keys, and for recent ones */
+  hasHadRecoveryKeys(keys: readonly string[] | undefined): boolean
   /** height after the last block of the catalog that counts here */
   readonly end: Height
   /**

@@ -55,7 +55,7 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
     if (at?.segment !== receipt.segment) {
       throw new InvalidBackupError(`its seals don't lead to segment ${receipt.segment}`)
     }
-    await verifyCertificate(receipt, at.descriptor.shards, verifySignature)
+    await verifyCertificate(receipt, at.descriptor, verifySignature)
     segments.push({ ...at, end, endHash: receipt.hash })
 
     return segments.slice(stream.firstSegment)

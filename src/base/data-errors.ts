@@ -112,6 +112,29 @@ export class InvalidProofError extends CatenaryError {
   }
 }
 
+/** Blocks rest on a recovery that the caller hasn't accepted. `timestamp` is in microseconds since 1970. */
+export class RecoveryNotAcceptedError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'RecoveryNotAcceptedError',
+    wireCode: 90,
+    fields: { stream: 'text', id: 'text', key: 'text', timestamp: 'number', cut: 'number' }
+  }
+
+  constructor (
+    readonly stream: string,
+    readonly id: string,
+    readonly key: string,
+    readonly timestamp: number,
+    readonly cut: number
+  ) {
+    super(
+      `Recovery ${id} is not accepted: key ${key} has cut stream ${stream} at height ${cut} on ${
+        new Date(timestamp / 1000).toISOString()
+      }, instead of its shards. Confirm this id with the stream's owner, and then pass it with --recovery`
+    )
+  }
+}
+
 /** A published log is damaged, or belongs to another stream, origin or key. */
 export class InvalidLogError extends CatenaryError {
   static override readonly declares: Declaration = { name: 'InvalidLogError', wireCode: 78, fields: { reason: 'text' } }

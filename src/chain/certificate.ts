@@ -5,19 +5,22 @@
 import { InvalidCertificateError } from '../base/errors.js'
 import { fromHex, fromText } from './bytes.js'
 import { majority } from './descriptor.js'
-import { idToHash, isIncarnation, isPeerId } from './ids.js'
+import { hashToId, idToHash, isIncarnation, isPeerId } from './ids.js'
 import { writeUint64 } from './numbers.js'
 import { Receipt as PbReceipt } from './pb/descriptor.pb.js'
-import { HASH_BYTES } from './sha256.js'
-import type { Shard } from './descriptor.js'
-import type { SegmentId, StreamId } from './ids.js'
+import { HASH_BYTES, sha256 } from './sha256.js'
+import type { Descriptor } from './descriptor.js'
+import type { HashId, SegmentId, StreamId } from './ids.js'
 import type { Epoch, Height } from './numbers.js'
 import type { Signature as ShardSignature } from './pb/descriptor.pb.js'
 
 export type { ShardSignature }
 
 const DOMAIN = fromText('catenary/durable/2')
+const RECOVERED_DOMAIN = fromText('catenary/recovered/1')
 const INCARNATION_BYTES = 16
+/** a recovery key has no data directory */
+const NO_INCARNATION = '00'.repeat(INCARNATION_BYTES)
 /** bytes of an Ed25519 signature */
 const SIGNATURE_BYTES = 64
 /** most bytes of an encoded certificate */
@@ -39,6 +42,8 @@ export interface DurableClaim {
 /** A claim with the signatures of the shards that make it. The `.proto` files and formats call it a Receipt. */
 export interface Certificate extends DurableClaim {
   readonly signatures: readonly ShardSignature[]
+  /** set for the certificate of a recovery's seal: a recovery key has signed it instead of the shards */
+  readonly recovered?: boolean
 }
 
 /** What the author of an append gets as proof: a certificate that covers it. */
@@ -52,7 +57,19 @@ export interface Signer {
 }
 
 /** Verifies one signature with the public key that an Ed25519 peer id contains. */
-export type VerifySignature = (peerId: string, bytes: Uint8Array, signature: Uint8Array) => boolean | Promise<boolean>
+export interface VerifySignature {
+  (peerId: string, bytes: Uint8Array, signature: Uint8Array): boolean | Promise<boolean>
+  /** peer ids that may sign recoveries although the chain doesn't name them: see {@link trusting} */
+  readonly trustedKeys?: readonly string[]
+}
+
+/** Returns a verifier that also accepts recoveries that these keys have signed, as in a drill with a new key. */
+export function trusting (verify: VerifySignature, keys: readonly string[] = []): VerifySignature {
+  return keys.length === 0 ? verify : Object.assign(
+    (peerId: string, bytes: Uint8Array, signature: Uint8Array) => verify(peerId, bytes, signature),
+    { trustedKeys: [...verify.trustedKeys ?? [], ...keys] }
+  )
+}
 
 /**
  * Returns the bytes that a shard signs: domain, stream, segment, epoch, end, hash, root and the shard's incarnation, at
@@ -61,39 +78,71 @@ export type VerifySignature = (peerId: string, bytes: Uint8Array, signature: Uin
  * @throws {InvalidCertificateError} if a hash or the incarnation has another width
  */
 export function claimBytes (claim: DurableClaim, incarnation: string): Uint8Array {
-  if (claim.hash.length !== HASH_BYTES || claim.root.length !== HASH_BYTES || !isIncarnation(incarnation)) {
+  if (!isIncarnation(incarnation)) {
+    throw new InvalidCertificateError(`incarnation ${incarnation} can't be claimed`)
+  }
+
+  return signedBytes(DOMAIN, claim, fromHex(incarnation))
+}
+
+/** Returns the bytes that a recovery key signs: like `claimBytes`, with another domain and without an incarnation. */
+export function recoveryBytes (claim: DurableClaim): Uint8Array {
+  return signedBytes(RECOVERED_DOMAIN, claim, new Uint8Array(0))
+}
+
+/**
+ * Returns the id of a recovery, given its certificate. The seal's hash wouldn't do: a thief of the key could sign that
+ * again with a false root.
+ */
+export function recoveryIdOf (claim: DurableClaim): HashId {
+  return hashToId(sha256(recoveryBytes(claim)))
+}
+
+/** Returns the certificate of a recovery's seal, signed with a recovery key. */
+export async function signRecovery (claim: DurableClaim, signer: Signer): Promise<Certificate> {
+  const signature = await signer.sign(recoveryBytes(claim))
+
+  return { ...claim, signatures: [{ peerId: signer.peerId, incarnation: NO_INCARNATION, signature }], recovered: true }
+}
+
+function signedBytes (domain: Uint8Array, claim: DurableClaim, suffix: Uint8Array): Uint8Array {
+  if (claim.hash.length !== HASH_BYTES || claim.root.length !== HASH_BYTES) {
     throw new InvalidCertificateError(
-      `a hash of ${claim.hash.length} bytes, a root of ${claim.root.length} or incarnation ${incarnation} can't be claimed`
+      `a hash of ${claim.hash.length} bytes or a root of ${claim.root.length} can't be claimed`
     )
   }
 
-  const bytes = new Uint8Array(DOMAIN.length + 4 * HASH_BYTES + 16 + INCARNATION_BYTES)
+  const bytes = new Uint8Array(domain.length + 4 * HASH_BYTES + 16 + suffix.length)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  let at = DOMAIN.length
-  bytes.set(DOMAIN)
+  let at = domain.length
+  bytes.set(domain)
   bytes.set(idToHash(claim.stream), at)
   bytes.set(idToHash(claim.segment), at += HASH_BYTES)
   writeUint64(view, at += HASH_BYTES, claim.epoch)
   writeUint64(view, at += 8, claim.end)
   bytes.set(claim.hash, at += 8)
   bytes.set(claim.root, at += HASH_BYTES)
-  bytes.set(fromHex(incarnation), at += HASH_BYTES)
+  bytes.set(suffix, at += HASH_BYTES)
 
   return bytes
 }
 
 /**
- * Verifies that a majority of `shards` signed this certificate. The caller checks that it is about the segment that
- * these shards belong to.
+ * Verifies that a majority of a segment's shards signed this certificate, or one of its recovery keys if it is marked
+ * as `recovered`. The caller checks that it is about this segment, and that a marked one is that of a recovery's seal.
  *
  * @throws {InvalidCertificateError} if a signature is wrong, duplicated or not from one of the shards, or if there are
  *   too few
  */
 export async function verifyCertificate (
   certificate: Certificate,
-  shards: readonly Shard[],
+  { shards, recoveryKeys }: Pick<Descriptor, 'shards' | 'recoveryKeys'>,
   verify: VerifySignature
 ): Promise<void> {
+  if (certificate.recovered === true) {
+    await verifyRecovered(certificate, recoveryKeys ?? [], verify)
+    return
+  }
   const signers = new Set<string>()
 
   // do these checks before verifying a signature: an invalid certificate then costs no curve arithmetic
@@ -119,6 +168,25 @@ export async function verifyCertificate (
     if (!await verify(peerId, claimBytes(certificate, incarnation), signature)) {
       throw new InvalidCertificateError(`the signature of ${peerId} is wrong`)
     }
+  }
+}
+
+async function verifyRecovered (
+  certificate: Certificate,
+  keys: readonly string[],
+  verify: VerifySignature
+): Promise<void> {
+  const [only, ...more] = certificate.signatures
+  if (only?.incarnation !== NO_INCARNATION || only.signature.length !== SIGNATURE_BYTES || more.length > 0) {
+    throw new InvalidCertificateError('a recovery must have exactly one signature, without an incarnation')
+  }
+  if (!keys.includes(only.peerId) && verify.trustedKeys?.includes(only.peerId) !== true) {
+    throw new InvalidCertificateError(
+      `${only.peerId} has signed a recovery, but isn't a recovery key of segment ${certificate.segment}. If this is a drill, or all recovery keys were lost, pass that key with --trust-key`
+    )
+  }
+  if (!await verify(only.peerId, recoveryBytes(certificate), only.signature)) {
+    throw new InvalidCertificateError(`the signature of ${only.peerId} is wrong`)
   }
 }
 

@@ -8,11 +8,13 @@ import { decoded } from './decoding.js'
 import { FRAME_BYTES_MAX } from './frame.js'
 import { hashToId, isIncarnation, isPeerId } from './ids.js'
 import { Descriptor as PbDescriptor } from './pb/descriptor.pb.js'
+import { RECOVERY_KEYS_MAX } from './pb/options.pb.js'
 import { checkSettings, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, SHARDS_MAX } from './settings.js'
 import type { SegmentId } from './ids.js'
 import type { Descriptor, FirstKept } from './pb/descriptor.pb.js'
 
-export type { Descriptor, FirstKept, Shard } from './pb/descriptor.pb.js'
+export { RECOVERY_KEYS_MAX }
+export type { Descriptor, FirstKept, LastRecovery, Shard } from './pb/descriptor.pb.js'
 
 /** most bytes of an encoded descriptor: it must fit a segment file's header */
 export const DESCRIPTOR_BYTES_MAX = 60 * 1024
@@ -52,6 +54,28 @@ export function majority (shards: number): number {
   return Math.floor(shards / 2) + 1
 }
 
+/** Returns true if no recovery is between two segments of a stream. */
+export function haveSameLastRecovery (a: Descriptor, b: Descriptor): boolean {
+  return a.lastRecovery?.number === b.lastRecovery?.number && a.lastRecovery?.gaps === b.lastRecovery?.gaps
+}
+
+/** Returns true if two lists have the same keys in the same order. */
+export function areSameKeys (a: readonly string[] = [], b: readonly string[] = []): boolean {
+  return a.length === b.length && a.every((key, index) => key === b[index])
+}
+
+/** Returns why these can't be a cluster's recovery keys; undefined if they can. */
+export function whyNotRecoveryKeys (keys: readonly string[]): string | undefined {
+  const wrong = keys.find(key => !isPeerId(key))
+  if (wrong != null) {
+    return `the recovery key ${wrong} is not an Ed25519 peer id`
+  }
+
+  return keys.length < 1 || keys.length > RECOVERY_KEYS_MAX || new Set(keys).size !== keys.length
+    ? `expected 1 to ${RECOVERY_KEYS_MAX} different recovery keys, but got ${keys.join(', ') || 'none'}`
+    : undefined
+}
+
 /** @throws {InvalidDescriptorError} naming the invalid field */
 export function encodeDescriptor (descriptor: Descriptor): Uint8Array {
   checkDescriptor(descriptor)
@@ -81,6 +105,7 @@ function checkSize (bytes: Uint8Array, limit: number): void {
 function checkDescriptor (descriptor: Descriptor): void {
   checkPlace(descriptor)
   checkShards(descriptor)
+  checkRecovery(descriptor)
   if (descriptor.capacity < SEGMENT_BYTES_MIN || descriptor.capacity > SEGMENT_BYTES_MAX) {
     throw new InvalidDescriptorError(
       `capacity ${descriptor.capacity} is not from ${SEGMENT_BYTES_MIN} to ${SEGMENT_BYTES_MAX}`
@@ -139,5 +164,21 @@ function checkShards ({ shards, master }: Descriptor): void {
   }
   if (master >= shards.length) {
     throw new InvalidDescriptorError(`master ${master} is not one of ${shards.length} shards`)
+  }
+}
+
+function checkRecovery ({ recoveryKeys, lastRecovery, number, baseHeight }: Descriptor): void {
+  const reason = recoveryKeys == null ? undefined : whyNotRecoveryKeys(recoveryKeys)
+  if (reason != null) {
+    throw new InvalidDescriptorError(reason)
+  }
+  if (
+    lastRecovery != null &&
+    !(lastRecovery.number >= 1 && lastRecovery.number <= number && lastRecovery.gaps >= 1 &&
+      lastRecovery.gaps < baseHeight)
+  ) {
+    throw new InvalidDescriptorError(
+      `segment ${number} at height ${baseHeight} can't follow a recovery before segment ${lastRecovery.number} with gaps of ${lastRecovery.gaps}`
+    )
   }
 }

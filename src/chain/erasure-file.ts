@@ -9,10 +9,13 @@ import { digestOfErasures, readErasureStatement } from './erasure-statement.js'
 import { Fields, jsonOf, sealsOf, sealToJson } from './proof-file.js'
 import { verifySeals } from './proof.js'
 import { firstSegment } from './seal-chain.js'
+import { trusting } from './certificate.js'
+import { acceptedRecoveries } from './recovery.js'
 import type { VerifySignature } from './certificate.js'
 import type { ErasureStatement, StatedErasure } from './erasure-statement.js'
 import type { StreamId } from './ids.js'
 import type { CertifiedSeal } from './seal-chain.js'
+import type { VerifyProofOptions } from './proof.js'
 
 const TYPE = 'catenary-erasure-statement'
 const VERSION = 1
@@ -60,8 +63,13 @@ export function isErasureFile (start: Uint8Array): boolean {
  * Verifies a file of `encodeErasureFile`, without a cluster. Compare the streams' ids with those that you know.
  *
  * @throws {InvalidProofError} {@link InvalidCertificateError} {@link InvalidDescriptorError} naming the invalid part
+ * @throws {RecoveryNotAcceptedError} if a stream's shards were named by a recovery whose id wasn't given
  */
-export async function verifyErasureFile (bytes: Uint8Array, verify: VerifySignature): Promise<ProvenErasures[]> {
+export async function verifyErasureFile (
+  bytes: Uint8Array,
+  verify: VerifySignature,
+  { recoveries, trustKeys }: Omit<VerifyProofOptions, 'stream'> = {}
+): Promise<ProvenErasures[]> {
   const json = jsonOf(bytes)
   const file = new Fields(json, 'the file')
   if (file.integer('version') !== VERSION) {
@@ -73,16 +81,20 @@ export async function verifyErasureFile (bytes: Uint8Array, verify: VerifySignat
     throw new InvalidProofError('its text does not match what the nodes have signed')
   }
 
-  return await Promise.all(streams.map(async evidence => await verifyErasures(evidence, verify)))
+  return await Promise.all(
+    streams.map(async evidence => await verifyErasures(evidence, trusting(verify, trustKeys), recoveries))
+  )
 }
 
 /** Checks that the statements, whose signatures are already verified, are about these erasures. */
 async function verifyErasures (
   { genesisBytes, seals, erasures, statements }: ErasureEvidence,
-  verify: VerifySignature
+  verify: VerifySignature,
+  accepted: VerifyProofOptions['recoveries']
 ): Promise<ProvenErasures> {
   const first = firstSegment(genesisBytes)
   const { shards } = (await verifySeals(first, seals, verify)).descriptor
+  acceptedRecoveries(seals, accepted)
   const digest = digestOfErasures(erasures)
   const signers = new Set(statements.map(({ peerId }) => peerId))
   if (signers.size === 0 || signers.size < statements.length) {

@@ -44,6 +44,7 @@ export {
 } from './proof-file.js'
 export type { ReceiptJson, VerifyFileOptions } from './proof-file.js'
 export * from './records.js'
+export * from './recovery.js'
 export * from './seal.js'
 export * from './seal-chain.js'
 export type * from './segment-entry.js'

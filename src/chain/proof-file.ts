@@ -40,9 +40,11 @@ export interface ReceiptJson {
   readonly signatures: ReadonlyArray<
     { readonly peerId: string, readonly incarnation: string, readonly signature: string }
   >
+  /** present if a recovery key has signed it */
+  readonly recovered?: true
 }
 
-export function receiptToJson ({ segment, epoch, end, hash, root, signatures }: Certificate): ReceiptJson {
+export function receiptToJson ({ segment, epoch, end, hash, root, signatures, recovered }: Certificate): ReceiptJson {
   return {
     segment,
     epoch,
@@ -53,19 +55,21 @@ export function receiptToJson ({ segment, epoch, end, hash, root, signatures }: 
       peerId,
       incarnation,
       signature: toBase64(signature)
-    }))
+    })),
+    ...recovered === true ? { recovered } : {}
   }
 }
 
 /** Encodes a proof as a file. */
 export function encodeProof (proof: Proof): Uint8Array {
-  const { genesisBytes, seals, receipt, from, to, prevHash, blocksBytes, path } = proof
+  const { genesisBytes, seals, receipt, recoveryFrame, from, to, prevHash, blocksBytes, path } = proof
   return encodeFile({
     version: VERSION,
     stream: receipt.stream,
     genesis: toBase64(genesisBytes),
     seals: seals.map(sealToJson),
     receipt: receiptToJson(receipt),
+    recoveryFrame: recoveryFrame == null ? undefined : toBase64(recoveryFrame),
     from,
     to,
     prevHash: hashToId(prevHash),
@@ -140,7 +144,7 @@ export async function verifyProofFile (
 
 /**
  * Verifies a file with one proof, or several side by side if the blocks are too many for one. The blocks of each proof
- * follow on those of the previous one. Keeps one proof in memory at a time.
+ * follow on those of the previous one, or on the gap of a recovery. Keeps one proof in memory at a time.
  *
  * @throws {InvalidProofError} and the errors of `verifyProof`, after yielding the proofs before
  */
@@ -156,7 +160,9 @@ export async function* verifyProofFiles (
     if (before != null && proven.stream !== before.stream) {
       throw new InvalidProofError(`it is of stream ${before.stream}, and goes on with ${proven.stream}`)
     }
-    if (before != null && proven.from !== before.to) {
+    const end = before?.to
+    const isAfterGap = proven.recoveries.some(each => each.end === end && each.resumeAt === proven.from)
+    if (before != null && proven.from !== end && !isAfterGap) {
       throw new InvalidProofError(`it goes on at height ${proven.from}, and what is before ends at ${before.to}`)
     }
     yield proven
@@ -280,6 +286,7 @@ function proofOf (file: Fields): Proof {
     genesisBytes,
     seals: sealsOf(file, stream),
     receipt: receiptOf(file.fields('receipt'), stream),
+    ...file.has('recoveryFrame') ? { recoveryFrame: file.bytes('recoveryFrame') } : {},
     from: file.integer('from'),
     to: file.integer('to'),
     prevHash: idToHash(file.id('prevHash')),
@@ -323,7 +330,8 @@ function receiptOf (fields: Fields, stream: string): Receipt {
       peerId: entry.text('peerId'),
       incarnation: entry.text('incarnation'),
       signature: entry.bytes('signature')
-    }))
+    })),
+    ...fields.has('recovered') ? { recovered: true } : {}
   }
 }
 
@@ -338,6 +346,10 @@ export class Fields {
     }
     this.#object = value as Record<string, unknown>
     this.#where = where
+  }
+
+  has (name: string): boolean {
+    return name in this.#object
   }
 
   text (name: string): string {

@@ -6,8 +6,9 @@
  */
 import { InvalidArgumentError, InvalidProofError } from '../base/errors.js'
 import { verifyAnchor } from './anchor.js'
-import { verifyCertificate } from './certificate.js'
+import { trusting, verifyCertificate } from './certificate.js'
 import { firstSegment, verifySeal, verifySkip } from './seal-chain.js'
+import { acceptedRecoveries } from './recovery.js'
 import type { Anchor } from './anchor.js'
 import type { Receipt, VerifySignature } from './certificate.js'
 import type { SegmentId, StreamId } from './ids.js'
@@ -15,6 +16,7 @@ import type { Epoch, Height } from './numbers.js'
 import type { ProvenBlock, ProvenRange } from './proof-blocks.js'
 import type { CertifiedSeal, DescribedSegment } from './seal-chain.js'
 import type { Content } from './settings.js'
+import type { Recovery } from './recovery.js'
 
 /** If the proof is for the receipt's hash alone, `from` and `to` are both the receipt's end. */
 export interface Proof extends ProvenRange, Anchor {
@@ -24,6 +26,8 @@ export interface Proof extends ProvenRange, Anchor {
   readonly seals: readonly CertifiedSeal[]
   /** signed by a majority of the shards of the segment after the last seal */
   readonly receipt: Receipt
+  /** the seal's frame, if the receipt is a recovery's certificate: for blocks that the shards didn't certify */
+  readonly recoveryFrame?: Uint8Array
 }
 
 /** What a proof establishes. */
@@ -53,11 +57,20 @@ export interface Proven {
   readonly to: Height
   /** the data blocks among the proven ones */
   readonly blocks: readonly ProvenBlock[]
+  /** the accepted recoveries on which the proof rests, the oldest first */
+  readonly recoveries: readonly Recovery[]
 }
 
 export interface VerifyProofOptions {
   /** id of the expected stream, from a source that you trust @default any stream, and `isStreamConfirmed` is false */
   readonly stream?: StreamId | undefined
+  /**
+   * ids of the recoveries to accept, from a source that you trust as much as for the stream's id. With `any`, the proof
+   * is only as strong as the recovery keys, and the caller has to check `recoveries` in the result @default none
+   */
+  readonly recoveries?: readonly string[] | 'any' | undefined
+  /** peer ids that may sign recoveries although the stream doesn't name them, as in a drill @default none */
+  readonly trustKeys?: readonly string[] | undefined
 }
 
 /**
@@ -66,18 +79,20 @@ export interface VerifyProofOptions {
  *
  * @throws {InvalidProofError} {@link InvalidCertificateError} {@link BrokenChainError} {@link InvalidFrameError} {@link
  *   InvalidDescriptorError} naming the invalid part
+ * @throws {RecoveryNotAcceptedError} if it is valid, but rests on a recovery whose id wasn't given
  */
 export async function verifyProof (
   proof: Proof,
-  verify: VerifySignature,
-  { stream }: VerifyProofOptions = {}
+  verifySignature: VerifySignature,
+  { stream, recoveries: accepted, trustKeys }: VerifyProofOptions = {}
 ): Promise<Proven> {
-  if (typeof verify !== 'function') {
+  if (typeof verifySignature !== 'function') {
     throw new InvalidArgumentError(
       'verifyProof: verify is what checks signatures, as verifySignature does, and was not given'
     )
   }
-  const { receipt } = proof
+  const verify = trusting(verifySignature, trustKeys)
+  const { receipt, recoveryFrame } = proof
   const first = firstSegment(proof.genesisBytes)
   const last = await verifySeals(first, proof.seals, verify)
   const { shards, baseHeight } = last.descriptor
@@ -92,7 +107,14 @@ export async function verifyProof (
   if (stream != null && stream !== last.stream) {
     throw new InvalidProofError(`it is of stream ${last.stream}, not of ${stream}`)
   }
-  await verifyCertificate(receipt, shards, verify)
+  if ((receipt.recovered === true) !== (recoveryFrame != null)) {
+    throw new InvalidProofError("it must have a recovery's seal if, and only if, a recovery key has signed the receipt")
+  }
+  const own = recoveryFrame == null ? undefined : { frameBytes: recoveryFrame, certificate: receipt }
+  await (own == null ? verifyCertificate(receipt, last.descriptor, verify) : verifySeal(last, own, verify))
+  const blocks = verifyAnchor(proof, proof, receipt, baseHeight)
+
+  const recoveries = acceptedRecoveries(own == null ? proof.seals : [...proof.seals, own], accepted)
 
   return {
     stream: last.stream,
@@ -108,7 +130,8 @@ export async function verifyProof (
     shardCount: shards.length,
     from: proof.from,
     to: proof.to,
-    blocks: verifyAnchor(proof, proof, receipt, baseHeight)
+    blocks,
+    recoveries
   }
 }
 

@@ -10,7 +10,7 @@ import {
 } from '../base/errors.js'
 import { bytesEqual } from './bytes.js'
 import { verifyCertificate } from './certificate.js'
-import { majority } from './descriptor.js'
+import { haveSameLastRecovery, majority } from './descriptor.js'
 import { BlockKind } from './frame.js'
 import { verifyFrame } from './frame-chain.js'
 import { parseFrame } from './frame-parser.js'
@@ -65,8 +65,8 @@ export function firstSegment (genesisBytes: Uint8Array): DescribedSegment {
 }
 
 /**
- * Verifies that this frame seals `before`, and that a majority of its shards signed that. Returns the segment that the
- * seal names; undefined if it ends the stream.
+ * Verifies that this frame seals `before`, and that a majority of its shards or a recovery key signed that. Returns the
+ * segment that the seal names; undefined if it ends the stream.
  *
  * @throws {InvalidFrameError} {@link BrokenChainError} {@link InvalidCertificateError} {@link InvalidDescriptorError}
  *   naming the invalid part
@@ -79,6 +79,7 @@ export async function verifySeal (
   const frame = soleFrame(frameBytes, BlockKind.seal)
   const { seal, segment } = readSealFrame(before, frame)
   await verifySealCertificate(before, frame, certificate, verify)
+  await verifyRecovery(before, seal, certificate, verify)
 
   return seal.successor == null || seal.successorBytes == null
     ? undefined
@@ -88,11 +89,12 @@ export async function verifySeal (
 /**
  * Returns true if a majority of a known segment's shards has signed this certificate of a later one. An honest shard is
  * then among the signers, and it opens only segments of its stream's chain, so the seals in between need no check.
+ * A skip never crosses a recovery, so that no proof hides one.
  */
-export function allowsSkip ({ shards }: Descriptor, { signatures }: Certificate): boolean {
-  const signers = shards.filter(shard => signatures.some(({ peerId }) => peerId === shard.peerId))
+export function allowsSkip (known: Descriptor, later: Descriptor, { signatures, recovered }: Certificate): boolean {
+  const signers = known.shards.filter(shard => signatures.some(({ peerId }) => peerId === shard.peerId))
 
-  return signers.length >= majority(shards.length)
+  return signers.length >= majority(known.shards.length) && recovered !== true && haveSameLastRecovery(known, later)
 }
 
 /**
@@ -114,7 +116,10 @@ export async function verifySkip (
   if (sealed?.descriptor.streamId !== known.stream || sealed.descriptor.number <= number) {
     throw new InvalidDescriptorError(`a skip from segment ${number} doesn't lead to a later segment of ${known.stream}`)
   }
-  if (!allowsSkip(known.descriptor, seal.certificate)) {
+  if (!haveSameLastRecovery(known.descriptor, sealed.descriptor)) {
+    throw new InvalidDescriptorError(`a skip from segment ${number} to ${sealed.descriptor.number} hides a recovery`)
+  }
+  if (!allowsSkip(known.descriptor, sealed.descriptor, seal.certificate)) {
     throw new InvalidCertificateError(
       `no majority of the shards of segment ${number} has signed the seal of segment ${sealed.descriptor.number}`
     )
@@ -128,7 +133,7 @@ export async function verifySkip (
  *
  * @throws {InvalidCertificateError} naming the invalid part
  */
-export async function verifySealCertificate (
+async function verifySealCertificate (
   sealed: Pick<DescribedSegment, 'stream' | 'segment' | 'descriptor'>,
   frame: Frame,
   certificate: Certificate,
@@ -138,7 +143,37 @@ export async function verifySealCertificate (
     throw new InvalidCertificateError(`it is of segment ${certificate.segment}, not of ${sealed.segment}`)
   }
   checkCertifiedFrame(frame, certificate)
-  await verifyCertificate(certificate, sealed.descriptor.shards, verify)
+  await verifyCertificate(certificate, sealed.descriptor, verify)
+}
+
+/** Verifies that a seal is a recovery if, and only if, its certificate says so, and the shards' receipt in it. */
+async function verifyRecovery (
+  { stream, segment, descriptor }: Omit<DescribedSegment, 'descriptorBytes'>,
+  { recovery }: Seal,
+  { recovered, signatures }: Certificate,
+  verify: VerifySignature
+): Promise<void> {
+  if (recovery?.signer !== (recovered === true ? signatures[0]!.peerId : undefined)) {
+    throw new InvalidCertificateError(
+      recovery == null
+        ? 'a recovery key has signed a seal that is not a recovery'
+        : `the recovery is not signed by ${recovery.signer}, which its seal names`
+    )
+  }
+  if (recovery?.receipt == null) {
+    return
+  }
+
+  const { receipt, cut } = recovery
+  if (receipt.stream !== stream || receipt.segment !== segment || receipt.recovered === true) {
+    throw new InvalidCertificateError(`the recovery's receipt is not one of the shards of segment ${segment}`)
+  }
+  if (receipt.end > cut || receipt.end <= descriptor.baseHeight) {
+    throw new InvalidCertificateError(
+      `the recovery's receipt ends at ${receipt.end}, and its segment has the heights from ${descriptor.baseHeight} to the cut at ${cut}`
+    )
+  }
+  await verifyCertificate(receipt, descriptor, verify)
 }
 
 /**
@@ -209,9 +244,35 @@ export function readSealFrame (
       `the seal keeps the stream from segment ${kept[1]} on, which was trimmed to ${kept[0]}`
     )
   }
-  if (successor != null && successor.baseHeight !== frame.end) {
-    throw new InvalidDescriptorError(`the successor starts at ${successor.baseHeight}, not at ${frame.end}`)
+  if (successor != null) {
+    checkGap(descriptor, frame, successor, seal.recovery)
   }
 
   return { seal, segment: hashToId(frame.lastHash) }
+}
+
+/** Checks that a recovery leaves a gap in the heights and records it, and that any other seal does neither. */
+function checkGap (sealed: Descriptor, frame: Frame, successor: Descriptor, recovery: Seal['recovery']): void {
+  const gap = successor.baseHeight - frame.end
+  if (recovery == null) {
+    if (gap !== 0) {
+      throw new InvalidDescriptorError(`the successor starts at ${successor.baseHeight}, not at ${frame.end}`)
+    }
+    if (!haveSameLastRecovery(sealed, successor)) {
+      throw new InvalidDescriptorError('the seal changes the last recovery, but is not a recovery')
+    }
+    return
+  }
+
+  if (recovery.cut < sealed.baseHeight || recovery.cut > frame.height) {
+    throw new InvalidDescriptorError(`the recovery's cut at ${recovery.cut} is outside its segment`)
+  }
+  const { lastRecovery } = successor
+  if (
+    gap < 1 || lastRecovery?.number !== successor.number || lastRecovery.gaps !== (sealed.lastRecovery?.gaps ?? 0) + gap
+  ) {
+    throw new InvalidDescriptorError(
+      `the recovery ends at ${frame.end}, and its successor at ${successor.baseHeight} doesn't record a gap of that size`
+    )
+  }
 }

@@ -2,8 +2,12 @@
 import { InvalidDescriptorError } from '../base/errors.js'
 import { decoded } from './decoding.js'
 import { decodeDescriptor } from './descriptor.js'
+import { isPeerId } from './ids.js'
 import { Seal as PbSeal } from './pb/descriptor.pb.js'
 import type { Descriptor } from './descriptor.js'
+import type { SealRecovery } from './pb/descriptor.pb.js'
+
+export type { SealRecovery }
 
 export enum SealReason {
   full = 1,
@@ -11,7 +15,8 @@ export enum SealReason {
   settings = 3,
   locked = 4,
   trimmed = 5,
-  erased = 6
+  erased = 6,
+  recovered = 7
 }
 
 export interface Seal {
@@ -21,12 +26,12 @@ export interface Seal {
   readonly successorBytes?: Uint8Array
   /** hash of the last block of kind producers, undefined if there is none */
   readonly producersHash?: Uint8Array
+  /** present if, and only if, the reason is `recovered` */
+  readonly recovery?: SealRecovery
 }
 
 /** Uses the successor's committed bytes unchanged. */
-export function encodeSeal (
-  seal: { reason: SealReason, successorBytes?: Uint8Array, producersHash?: Uint8Array }
-): Uint8Array {
+export function encodeSeal (seal: Omit<Seal, 'successor'>): Uint8Array {
   return PbSeal.encode(seal)
 }
 
@@ -38,6 +43,13 @@ export function decodeSeal (bytes: Uint8Array): Seal {
   }
   if ((pb.reason === SealReason.locked) !== (pb.successorBytes == null)) {
     throw new InvalidDescriptorError('a seal has no successor if, and only if, it locks the stream')
+  }
+  if ((pb.reason === SealReason.recovered) !== (pb.recovery != null)) {
+    throw new InvalidDescriptorError('a seal describes a recovery if, and only if, that is its reason')
+  }
+  const wrong = [pb.recovery?.signer, pb.recovery?.joinKey].find(key => key != null && !isPeerId(key))
+  if (wrong != null) {
+    throw new InvalidDescriptorError(`the recovery's key ${wrong} is not an Ed25519 peer id`)
   }
 
   return { ...pb, successor: pb.successorBytes && decodeDescriptor(pb.successorBytes) }

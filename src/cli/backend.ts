@@ -31,6 +31,7 @@ export interface Backend {
     options: {
       readonly timeoutMs?: number,
       readonly trust?: Trust,
+      readonly trustKeys?: readonly string[],
       readonly catalog?: CatalogPlace,
       readonly credential?: string,
       readonly isBackground?: boolean

@@ -3,7 +3,7 @@ import { verifyErasureFile } from '../chain/index.js'
 import { countOf } from '../chain/heights.js'
 import { verifySignature } from '../transport/signatures.js'
 import { formatCount, formatTime } from './sizes.js'
-import type { ProvenErasures } from '../chain/index.js'
+import type { ProvenErasures, VerifyProofOptions } from '../chain/index.js'
 import type { Output } from './terminal.js'
 
 /**
@@ -15,10 +15,10 @@ import type { Output } from './terminal.js'
 export async function checkErasureFile (
   file: string,
   bytes: Uint8Array,
-  expected: string | undefined,
+  { stream: expected, ...options }: VerifyProofOptions,
   output: Output
 ): Promise<void> {
-  const all = await verifyErasureFile(bytes, verifySignature)
+  const all = await verifyErasureFile(bytes, verifySignature, options)
   const streams = all.filter(({ stream }) => stream === (expected ?? stream))
   if (streams.length === 0) {
     throw new InvalidProofError(`it is of stream ${all.map(({ stream }) => stream).join(', ')}, not of ${expected}`)

@@ -16,6 +16,7 @@ export interface CommonOptions extends ClusterChoice {
   readonly timeoutMs?: number
   /** whose word reads accept */
   readonly trust?: Trust
+  readonly trustKey?: readonly string[]
 }
 
 /** What a command without a client runs with. */

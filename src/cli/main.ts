@@ -66,7 +66,7 @@ const backend: Backend = {
     }
     return version
   },
-  async connect (peers, keyFile, { timeoutMs, trust, catalog, credential, isBackground = false }) {
+  async connect (peers, keyFile, { timeoutMs, trust, trustKeys, catalog, credential, isBackground = false }) {
     if (isBackground) {
       const { lowerPriority } = await import('./priority.js')
       lowerPriority()
@@ -79,6 +79,7 @@ const backend: Backend = {
       encryption: isBackground ? 'tls' : 'noise',
       deadlineMs: timeoutMs,
       trust,
+      trustKeys,
       credential,
       signal: interrupt.signal,
       privateKey: keyFile == null ? undefined : await (await import('./files.js')).keyOf(keyFile, process.cwd())

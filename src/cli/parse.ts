@@ -49,6 +49,11 @@ const COMMON = new Syntax()
     choices: ['majority', 'node'],
     describe: "node: accept one node's word for blocks and names, if too few others are left [default: majority]"
   })
+  .option('trust-key', {
+    type: 'string',
+    array: true,
+    describe: "peer id of a key whose recoveries count although the stream doesn't name it, as in a drill"
+  })
 
 /** Thrown to end the parsing at `--version`, which needs no complete command. */
 class VersionRequested extends Error {}

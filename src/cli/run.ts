@@ -77,6 +77,7 @@ async function execute (
   const connecting = backend.connect(peers, keyFile, {
     timeoutMs,
     trust: options.trust,
+    trustKeys: options.trustKey,
     catalog,
     credential,
     isBackground

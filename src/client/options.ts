@@ -68,6 +68,11 @@ export interface ClientOptions {
    */
   readonly trust?: Trust | undefined
   /**
+   * peer ids of keys whose recoveries count although the streams don't name them: for a drill, or after all recovery
+   * keys were lost @default none
+   */
+  readonly trustKeys?: readonly string[] | undefined
+  /**
    * called when a node has sent data that fails verification, or that a majority contradicts. The call continues with
    * another node @default one process warning for each node
    */
@@ -111,6 +116,7 @@ export const CLIENT_TABLE = {
   backoff: group<BackoffOptions>({ firstMs: milliseconds(0), maxMs: milliseconds(0) }).or({}),
   catalog: group<CatalogPlace>({ cluster: clusterId.needed, number: whole(0).needed, segment: segmentId.needed }),
   trust: trust.or('majority'),
+  trustKeys: listOf(peer),
   onInvalidData: callback<(peerId: string, error: Error) => void>(),
   clock: objectWith<Clock>('a Clock', 'nowMs', 'after', 'random').or(systemClock)
 } satisfies OptionTable<ClientOptions>
@@ -130,6 +136,7 @@ export interface ResolvedClientOptions extends InternalOptions {
   readonly backoff: BackoffOptions
   readonly catalog: CatalogPlace | undefined
   readonly trust: Trust
+  readonly trustKeys: readonly string[] | undefined
   readonly onInvalidData: ClientOptions['onInvalidData']
   readonly clock: Clock
 }
@@ -419,6 +426,8 @@ export const CLUSTER_OPTIONS = {
     uses: whole(1, TICKET_USES_MAX).or(1),
     expiresMs: whole(1, TICKET_MS_MAX).or(3_600_000)
   }),
+  recoveryKeys: new Options('cluster.recoveryKeys', CALL_TABLE),
+  setRecoveryKeys: new Options('cluster.setRecoveryKeys', CALL_TABLE),
   tickets: new Options('cluster.tickets', CALL_TABLE),
   withdraw: new Options('cluster.withdraw', CALL_TABLE),
   replace: new Options('cluster.replace', {

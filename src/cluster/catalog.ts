@@ -10,6 +10,7 @@ import { applyBlock, onceKey, partOf } from './state/catalog-state.js'
 import { countBold, dueSince, erasures, erasuresOf, isPending } from './state/erasures.js'
 import { members } from './state/members.js'
 import { quotaOwnerOf, streams } from './state/streams.js'
+import { hasHadKeys, recoveryKeys } from './state/recovery-keys.js'
 import type { Rules, StreamLists } from '../access/rules.js'
 import type { Clock } from '../base/clock.js'
 import type { CatenaryError } from '../base/errors.js'
@@ -181,6 +182,14 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
 
   isReplaced (stream: StreamId): boolean {
     return this.allStreams.replaced.has(stream)
+  }
+
+  get recoveryKeys (): readonly string[] {
+    return partOf(this.state, recoveryKeys).current
+  }
+
+  hasHadRecoveryKeys (keys: readonly string[] | undefined): boolean {
+    return hasHadKeys(partOf(this.state, recoveryKeys), keys)
   }
 
   get end (): Height {

@@ -78,8 +78,9 @@ async function checkShards (
 
   const certificate = decodeCertificate(tail.certificate)
   const signers = await shardsOf(certificate.segment)
-  if (signers != null) {
-    await verifyCertificate(certificate, signers, verify)
+  // a recovery is verified together with its seal, when the next segment is opened
+  if (signers != null && certificate.recovered !== true) {
+    await verifyCertificate(certificate, { shards: signers }, verify)
     await checkForFork?.(certificate)
   }
 }

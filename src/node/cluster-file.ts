@@ -12,6 +12,7 @@ import {
   FRAME_BYTES_MAX,
   NONCE_BYTES,
   PEERS_MAX,
+  RECOVERY_KEYS_MAX,
   streamIdOf
 } from '../chain/index.js'
 import { CatenaryError, InvalidArgumentError, StorageError, WrongDirectoryError } from '../base/errors.js'
@@ -195,7 +196,8 @@ export function clusterOf (
       writers: peers,
       readers: [],
       admins: []
-    }
+    },
+    recoveryKeys: [...new Set(founding.operators)].slice(0, RECOVERY_KEYS_MAX)
   }
   const creator = peers[0] as string
   const genesis: Genesis = {

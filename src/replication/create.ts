@@ -12,7 +12,7 @@ import type { ShardSettings, ShardState } from './shard-state.js'
 import type { Limits, ShardInit, Timing } from './types.js'
 
 const TIMING: Timing = { heartbeatMs: 100, electionMinMs: 600, electionMaxMs: 1200, disconnectDelayMs: 50 }
-const LIMITS: Limits = {
+export const LIMITS: Limits = {
   appendBytes: 1024 * 1024,
   inFlightBytes: 4 * 1024 * 1024,
   producers: 4096,
@@ -105,7 +105,7 @@ function settingsOf (init: ShardInit): ShardSettings {
     descriptor,
     descriptorBytes,
     roomBytes: init.roomBytes,
-    reservedBytes: sealBytes(descriptorBytes.length, producers, given.producersPerBlock),
+    reservedBytes: sealBytes(descriptorBytes.length, descriptor.shards.length, producers, given.producersPerBlock),
     frameBytesMax: frameBytesMax(descriptor),
     majority: majority(descriptor.shards.length),
     lazy: descriptor.settings.durability === 'interval',

@@ -98,13 +98,13 @@ function isHeld ({ log }: ShardState, frame: Frame): boolean {
 
 /**
  * Returns true if the seal can be this segment's. A successor that began far beyond this epoch would leave no epochs
- * for its elections.
+ * for its elections, and no master may write a recovery.
  */
 function isSealOf ({ settings, hard }: ShardState, frame: Frame): boolean {
   try {
-    const { successor } = readSealFrame(settings, frame).seal
+    const { successor, recovery } = readSealFrame(settings, frame).seal
 
-    return successor == null || successor.firstEpoch <= hard.epoch + 1
+    return recovery == null && (successor == null || successor.firstEpoch <= hard.epoch + 1)
   } catch (err) {
     if (err instanceof CatenaryError) {
       return false

@@ -2,6 +2,8 @@
 export { isLastEpoch, withLowerEpochs } from './lower-epochs.js'
 export { cloneShard, createShard } from './create.js'
 export { isCurrent, isEndKnown, isServed } from './knowledge.js'
+export { sealByRecovery } from './recovery.js'
+export type { RecoveredSegment, RecoveryRequest } from './recovery.js'
 export { hasCommitNotice } from './replicate.js'
 export { readSeal } from './sealing.js'
 export { dataEnd, needsSeal, shardStatus } from './status.js'

@@ -21,6 +21,8 @@ import { invariant } from '../base/errors.js'
 import { appendFrame } from './outbox.js'
 import { isSealAppended } from './shard-state.js'
 import type { Descriptor, FirstKept, Frame, Height, ProducerEntry, SegmentId, Timestamp } from '../chain/index.js'
+import type { LogTable } from './log-table.js'
+import type { ProducersTable } from './producers-table.js'
 import type { ShardState } from './shard-state.js'
 import type { SealRequest, SuccessorPlan } from './types.js'
 
@@ -33,6 +35,10 @@ const PRODUCERS_FRAME_BYTES = FRAME_HEADER_BYTES + 32
  * ids that segment 0 lacks
  */
 const DESCRIPTOR_GROWTH_BYTES = SHARDS_MAX * SHARD_BYTES_MAX + 256
+/** most bytes of other recovery keys, and of what a recovery adds to a seal besides the signatures of its receipt */
+const RECOVERY_BYTES = 576
+/** most bytes of a signature in a receipt */
+const SIGNATURE_ENTRY_BYTES = 144
 
 /** Returns how many producers a segment of this capacity remembers: as many as fit an eighth of it. */
 export function producersLimit (capacity: number, producersPerBlock: number): number {
@@ -44,12 +50,17 @@ export function producersLimit (capacity: number, producersPerBlock: number): nu
   return Math.min(PRODUCERS_MAX, blocks * producersPerBlock + Math.max(0, rest))
 }
 
-/** Returns the most bytes that producers' blocks and seal take. */
-export function sealBytes (descriptorBytes: number, producers: number, producersPerBlock: number): number {
+/** Returns the most bytes that producers' blocks and seal take, also if the seal is a recovery's. */
+export function sealBytes (
+  descriptorBytes: number,
+  shards: number,
+  producers: number,
+  producersPerBlock: number
+): number {
   const blocks = Math.ceil(producers / producersPerBlock)
 
   return producers * PRODUCER_ENTRY_BYTES + blocks * PRODUCERS_FRAME_BYTES + FRAME_HEADER_BYTES + descriptorBytes +
-    DESCRIPTOR_GROWTH_BYTES
+    DESCRIPTOR_GROWTH_BYTES + RECOVERY_BYTES + shards * SIGNATURE_ENTRY_BYTES
 }
 
 /**
@@ -61,20 +72,12 @@ export function seal (state: ShardState, request: SealRequest): void {
     return
   }
 
-  const parts = producerParts(state)
-  const first = partsAppended(state)
-  const endOfData = state.log.end - first
-  invariant(first <= parts.length, () => `${first} producers' blocks are appended, and there are only ${parts.length}`)
-  for (let part = first; part < parts.length; part++) {
-    appendControl(
-      state,
-      BlockKind.producers,
-      encodeProducers(part, parts.length, parts[part] as ProducerEntry[]),
-      request.now
-    )
+  const endOfData = state.log.end - partsAppended(state.log)
+  for (const data of missingProducers(state.log, state.producers, state.settings.limits.producersPerBlock)) {
+    appendControl(state, BlockKind.producers, data, request.now)
   }
 
-  const producersHash = parts.length === 0 ? undefined : state.log.copyHash(state.log.rows)
+  const producersHash = producersHashOf(state.log)
   const timestamp = Math.max(request.now, state.log.lastTimestamp)
   const successorBytes = request.successor == null
     ? undefined
@@ -87,18 +90,28 @@ export function seal (state: ShardState, request: SealRequest): void {
   )
 }
 
-/** Splits the table of producers into blocks. Every master with the same log creates the same blocks. */
-function producerParts ({ producers, settings: { limits } }: ShardState): ProducerEntry[][] {
+/**
+ * Returns the data of the producers' blocks that the log doesn't end with yet. Every master with the same log creates
+ * the same blocks.
+ */
+export function missingProducers (log: LogTable, producers: ProducersTable, producersPerBlock: number): Uint8Array[] {
   const entries = producers.entries()
-  const parts: ProducerEntry[][] = []
-  for (let at = 0; at < entries.length; at += limits.producersPerBlock) {
-    parts.push(entries.slice(at, at + limits.producersPerBlock))
-  }
+  const parts = Math.ceil(entries.length / producersPerBlock)
+  const first = partsAppended(log)
+  invariant(first <= parts, () => `${first} producers' blocks are appended, and there are only ${parts}`)
 
-  return parts
+  return Array.from({ length: parts - first }, (_, index) => {
+    const part = first + index
+    return encodeProducers(part, parts, entries.slice(part * producersPerBlock, (part + 1) * producersPerBlock))
+  })
 }
 
-function partsAppended ({ log }: ShardState): number {
+/** Returns the hash of the producers' block with which the log ends; undefined if there is none. */
+export function producersHashOf (log: LogTable): Uint8Array | undefined {
+  return log.lastKind === BlockKind.producers ? log.copyHash(log.rows) : undefined
+}
+
+function partsAppended (log: LogTable): number {
   let parts = 0
   while (parts < log.rows && log.kind(log.rows - 1 - parts) === BlockKind.producers) {
     parts++
@@ -107,8 +120,8 @@ function partsAppended ({ log }: ShardState): number {
   return parts
 }
 
-function appendControl (state: ShardState, kind: BlockKind, data: Uint8Array, now: number): void {
-  const { log, settings } = state
+/** Returns a frame with one control block, placed at the end of the log. */
+export function controlFrame (log: LogTable, kind: BlockKind, data: Uint8Array, now: Timestamp): Frame {
   const builder = new FrameBuilder({ kind })
   invariant(
     builder.add(data),
@@ -116,12 +129,19 @@ function appendControl (state: ShardState, kind: BlockKind, data: Uint8Array, no
   )
 
   const frame = builder.finish()
+  fillFrame(frame, { height: log.end, timestamp: Math.max(now, log.lastTimestamp), prevHash: log.hashTo(log.rows) })
+
+  return frame
+}
+
+function appendControl (state: ShardState, kind: BlockKind, data: Uint8Array, now: Timestamp): void {
+  const { log, settings } = state
+  const frame = controlFrame(log, kind, data, now)
   invariant(
     log.bytes + frame.length <= settings.roomBytes,
     () =>
       `no room for a block of kind ${kind}: ${log.bytes} of ${settings.roomBytes} bytes are taken, and it has ${frame.length}`
   )
-  fillFrame(frame, { height: log.end, timestamp: Math.max(now, log.lastTimestamp), prevHash: log.hashTo(log.rows) })
   appendFrame(state, frame)
 }
 
@@ -149,7 +169,9 @@ function successorOf (
     shards: plan.shards,
     master: plan.master,
     settings: plan.settings ?? descriptor.settings,
-    firstKept: firstKeptAfter(descriptor, segment, plan, { baseHeight: log.end + 1, endOfData })
+    firstKept: firstKeptAfter(descriptor, segment, plan, { baseHeight: log.end + 1, endOfData }),
+    recoveryKeys: plan.recoveryKeys ?? descriptor.recoveryKeys,
+    lastRecovery: descriptor.lastRecovery
   }
 }
 

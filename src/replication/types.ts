@@ -220,6 +220,8 @@ export interface SuccessorPlan {
   readonly settings?: Settings
   /** where the stream starts @default unchanged */
   readonly firstKept?: FirstKept | AllBefore
+  /** the keys that may recover that segment @default unchanged */
+  readonly recoveryKeys?: readonly string[]
 }
 
 export interface SealRequest {

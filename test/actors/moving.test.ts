@@ -56,6 +56,24 @@ describe('open shards that are lost', () => {
     await world.stop()
   })
 
+  it('followers accept a seal with other recovery keys only once their catalog has had those', async () => {
+    await begin(3)
+    const recoveryKeys = [nodes[0].peerId]
+    let rejected = 0
+    for (const node of world.nodes.slice(1)) {
+      Object.assign(node.runtime.catalog, { hasHadRecoveryKeys: () => ++rejected < 0 })
+    }
+    Object.assign(nodes[0].runtime.catalog, { recoveryKeys, hasHadRecoveryKeys: () => true })
+    await eventually('the master has appended its seal', () => nodes[0].tail(stream)?.status.sealAppended === true)
+    const before = rejected
+    await eventually('it has sent the seal again', () => rejected > before + 10)
+    expect(world.nodes.map(node => node.tail(stream)?.status.end)).to.deep.equal([7, 6, 6])
+
+    Object.assign(nodes[1].runtime.catalog, { recoveryKeys, hasHadRecoveryKeys: () => true })
+    await eventually('the next segment is open', () => nodes[1].tail(stream)?.descriptor.number === 1)
+    expect(nodes[1].tail(stream)?.descriptor.recoveryKeys).to.deep.equal(recoveryKeys)
+  })
+
   it('a follower whose disk fails is retired, and the stream continues with another node', async () => {
     await begin(4)
     nodes[2].storage.fail('EIO: i/o error, fdatasync', 'syncs')

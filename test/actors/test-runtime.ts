@@ -28,6 +28,8 @@ export class TestRuntime extends ShardRuntime {
       genesisOf: () => undefined,
       isPurged: () => false,
       isReplaced: () => false,
+      recoveryKeys: [],
+      hasHadRecoveryKeys: () => false,
       end: 0,
       dueErasures: () => undefined,
       ...options.catalog

@@ -22,6 +22,7 @@ const OPEN_TO_ALL: Pick<Settings, 'writers' | 'readers' | 'admins'> = { writers:
 export function catalogGenesis (founding: Founding = { operators: [OPERATOR], open: true }): Uint8Array {
   const descriptor = {
     ...firstDescriptor,
+    recoveryKeys: [OPERATOR],
     settings: {
       ...firstDescriptor.settings,
       name: 'catalog',
@@ -46,6 +47,7 @@ export function streamGenesis (
 ): Uint8Array {
   const descriptor = {
     ...firstDescriptor,
+    recoveryKeys: [OPERATOR],
     settings: { ...firstDescriptor.settings, writers: [], readers: [], admins: [creator], name, ...lists }
   }
 

@@ -28,7 +28,7 @@ async function refusal (
   verify: VerifySignature = verifySignature
 ): Promise<string> {
   try {
-    await verifyCertificate(receipt, of, verify)
+    await verifyCertificate(receipt, { shards: of }, verify)
   } catch (err) {
     if (err instanceof InvalidCertificateError) {
       return err.reason
@@ -41,9 +41,9 @@ async function refusal (
 describe('a certificate', () => {
   it('is valid with the signatures of any majority', async () => {
     for (const signatures of [[first, second], [third, first], [first, second, third]]) {
-      await verifyCertificate({ ...claim, signatures }, shards, verifySignature)
+      await verifyCertificate({ ...claim, signatures }, { shards }, verifySignature)
     }
-    await verifyCertificate({ ...claim, signatures: [first] }, shards.slice(0, 1), verifySignature)
+    await verifyCertificate({ ...claim, signatures: [first] }, { shards: shards.slice(0, 1) }, verifySignature)
   })
 
   it('is invalid with those of a minority', async () => {

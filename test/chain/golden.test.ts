@@ -251,7 +251,7 @@ describe('golden bytes', () => {
 
   it('a receipt is encoded and decoded as before, and its signatures are valid', async () => {
     expect(Buffer.from(encodeCertificate(receipt)).toString('hex')).to.equal(golden('receipt').toString('hex'))
-    await verifyCertificate(decodeCertificate(golden('receipt')), shards, verifySignature)
+    await verifyCertificate(decodeCertificate(golden('receipt')), { shards }, verifySignature)
   })
 
   it('a token has 107 characters, or 64 bytes', () => {

@@ -16,6 +16,7 @@ import {
   streamIdOf
 } from '../../src/chain/index.js'
 import { genesis, rootOf, sign, signer } from './examples.js'
+import { sealByRecovery } from '../../src/replication/index.js'
 import type {
   Certificate,
   CertifiedSeal,
@@ -23,8 +24,10 @@ import type {
   Descriptor,
   Frame,
   Proof,
-  Shard
+  Shard,
+  Signer
 } from '../../src/chain/index.js'
+import type { RecoveredSegment, RecoveryRequest } from '../../src/replication/index.js'
 
 export const shardsOf = (indexes: readonly number[]): Shard[] => indexes.map(index => {
   const { peerId, incarnation, zone } = signer(index)
@@ -63,6 +66,13 @@ export function runOf (
   }
 }
 
+/** Returns one of the test keys as a recovery key. */
+export function keyOf (index: number): Signer {
+  const { peerId, privateKey } = signer(index)
+
+  return { peerId, sign: async bytes => await privateKey.sign(bytes) }
+}
+
 export class SignedStream {
   readonly genesisBytes: Uint8Array
   readonly stream: string
@@ -74,8 +84,8 @@ export class SignedStream {
   epoch = 1
   #timestamp = 1_700_000_000_000_002
 
-  constructor (capacity = 64 * 1024) {
-    const descriptor = { ...genesis.descriptor, capacity }
+  constructor (capacity = 64 * 1024, recoveryKeys?: readonly string[]) {
+    const descriptor = { ...genesis.descriptor, capacity, recoveryKeys }
     this.genesisBytes = encodeGenesis({ ...genesis, descriptor })
     this.stream = streamIdOf(this.genesisBytes)
     this.segments = [{
@@ -91,7 +101,7 @@ export class SignedStream {
   }
 
   get end (): number {
-    return this.frames.at(-1)?.end ?? 0
+    return Math.max(this.frames.at(-1)?.end ?? 0, this.segment.descriptor.baseHeight)
   }
 
   append (texts: readonly string[], kind = BlockKind.data): Frame {
@@ -154,15 +164,45 @@ export class SignedStream {
     return seal
   }
 
+  /** Returns the request that recovers the present segment with all its frames, signed by key 4. */
+  recoveryRequest (change: Partial<RecoveryRequest> = {}): RecoveryRequest {
+    const { baseHeight, capacity } = this.segment.descriptor
+
+    return {
+      segment: this.segment,
+      createdAt: genesis.createdAt,
+      producers: [],
+      frames: this.frames.filter(({ height }) => height >= baseHeight),
+      successor: { shards: shardsOf(this.signers), master: 0, capacity },
+      now: this.#timestamp + 1_000_000,
+      signer: keyOf(4),
+      ...change
+    }
+  }
+
+  /** Ends the present segment by a recovery, and continues on the same shards. */
+  async recover (change: Partial<RecoveryRequest> = {}): Promise<RecoveredSegment> {
+    const recovered = await sealByRecovery(this.recoveryRequest(change))
+    this.frames.push(...recovered.frames)
+    this.seals.push(recovered.seal)
+    this.segments.push(recovered.successor)
+    this.epoch = recovered.successor.descriptor.firstEpoch
+    this.#timestamp = recovered.recovery.timestamp
+
+    return recovered
+  }
+
   /** A proof of blocks of one segment. */
   async proof (from: number, to: number, change: Partial<Proof> = {}): Promise<Proof> {
     const index = this.segments.findLastIndex(({ descriptor }) => descriptor.baseHeight <= from)
-    const receipt = index === this.segments.length - 1 ? await this.receipt() : this.seals[index]!.certificate
+    const receipt = change.receipt ??
+      (index === this.segments.length - 1 ? await this.receipt() : this.seals[index]!.certificate)
 
     return {
       genesisBytes: this.genesisBytes,
       seals: this.seals.slice(0, index),
       receipt,
+      ...receipt.recovered === true ? { recoveryFrame: this.seals[index]!.frameBytes } : {},
       from,
       to,
       ...runOf(this.frames, this.segments[index]!.descriptor.baseHeight, receipt.end, from, to),

@@ -805,6 +805,10 @@ export class FakeConnector implements NodeConnector {
     return { pipelines: [], unread: 0 }
   }
 
+  async recoveryKeys (): Promise<readonly string[]> {
+    return []
+  }
+
   async stateErased (): Promise<Uint8Array> {
     throw new InternalError('a fake node has no files')
   }

@@ -389,6 +389,7 @@ describe('unary calls', () => {
       status: async () => status,
       command: async bytes => bytes.length,
       introduce: async nodes => nodes.length,
+      recoveryKeys: async () => [],
       listErasures: async () => [],
       stateErased: async ({ nonce }) => Buffer.from(nonce),
       findCopies: async () => ({ pipelines: [], unread: 0 }),

@@ -201,6 +201,7 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
           canceled: 12
         }]
       },
+      recoveryKeys: { request: undefined, answer: ['a key'] },
       stateErased: { request: { nonce: 'ab'.repeat(16), stream: someId(1) }, answer: Buffer.from('a statement') },
       attest: {
         request: { segments: [someId(3), someId(4)], nonce: 'ab'.repeat(16) },

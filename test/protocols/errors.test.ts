@@ -59,6 +59,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.CommittedBlocksLostError(stream, 4, 24),
   new errors.InvalidRecordError('not signed'),
   new errors.InvalidProofError('the file was changed'),
+  new errors.RecoveryNotAcceptedError(stream, stream, 'a key', 1_700_000_000_000_000, 12),
   new errors.NotKnownYetError(stream, 12),
   new errors.CatalogFullError('streams', 65_536),
   new errors.QuotaError('streams', 10, '@team', 'team.*'),

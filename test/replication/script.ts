@@ -208,7 +208,8 @@ export class Script {
       segment: stream,
       descriptor,
       descriptorBytes,
-      roomBytes: args.number('room', 20_000) + sealBytes(descriptorBytes.length, producers, producersPerBlock),
+      roomBytes: args.number('room', 20_000) +
+        sealBytes(descriptorBytes.length, descriptor.shards.length, producers, producersPerBlock),
       producers: [],
       limits: { appendBytes: args.number('appendBytes', 1024 * 1024), producers, producersPerBlock }
     })

@@ -521,6 +521,7 @@ export class ShardManager {
     const openProof = decodeOpenProof(record.openProof)
     const owner = new SegmentOwner({
       storage,
+      catalog,
       store,
       record,
       openProof,

@@ -2,19 +2,20 @@
  * Replaces missing shards of open segments: if a shard is lost, or unreachable for too long, the segment's master seals
  * it early, and the stream continues with connected nodes. Nothing moves unless more shards will be connected than
  * before, or as many without a node that is leaving the cluster. Segments whose shards are all connected move one at a
- * time, because each move pauses its writers, and many concurrent ones would make every pause longer.
+ * time, because each move pauses its writers, and many concurrent ones would make every pause longer. A segment whose
+ * recovery keys aren't the catalog's current ones is sealed in the same way.
  */
 import PQueue from 'p-queue'
 import { unlessAborted } from '../../base/abort.js'
 import { withTimeout } from '../../base/deadline.js'
-import { SealReason } from '../../chain/index.js'
+import { areSameKeys, SealReason } from '../../chain/index.js'
 import { shardsOutOf, shardsWanted, activeMembers } from '../../placement/holders.js'
 import { Job } from '../runtime/job.js'
 import type { Clock } from '../../base/clock.js'
 import type { SegmentId } from '../../chain/index.js'
 import type { ShardIndex } from '../../replication/types.js'
 import type { Logger } from '../../base/log.js'
-import type { ShardPeers } from '../ports.js'
+import type { ShardCatalog, ShardPeers } from '../ports.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
 import type { Events } from '../../base/events.js'
@@ -37,6 +38,7 @@ export interface ShardReplacerOptions {
   readonly self: string
   readonly shards: Pick<ShardManager, 'owners'>
   readonly peers: ShardPeers
+  readonly catalog: Pick<ShardCatalog, 'recoveryKeys' | 'hasHadRecoveryKeys'>
   readonly clock: Clock
   readonly log: Logger
   readonly events: Events<{ 'peer:up': string }>
@@ -115,11 +117,11 @@ export class ShardReplacer extends Job {
       this.#see(owner, nowMs)
       if (
         this.#moving.has(owner.segment) || (this.#retryAtMs.get(owner.segment) ?? 0) > nowMs ||
-        !this.#mayBeBetter(owner, takers)
+        !(this.#mayBeBetter(owner, takers) || this.#hasOtherKeys(owner))
       ) {
         continue
       }
-      if (!this.#isConnected(owner)) {
+      if (!this.#isConnected(owner) && this.#mayBeBetter(owner, takers)) {
         this.#queued.delete(owner.segment) // it can't wait for its turn
         this.beside(this.#attempt(owner))
       } else if (!this.#queued.has(owner.segment)) {
@@ -190,6 +192,14 @@ export class ShardReplacer extends Job {
     return shortage != null && (takers > shortage.present || this.#isLeft(owner))
   }
 
+  #hasOtherKeys ({ descriptor }: SegmentOwner): boolean {
+    const { catalog } = this.#options
+
+    // keys that this node's catalog hasn't had yet are newer than its own
+    return !areSameKeys(descriptor.recoveryKeys, catalog.recoveryKeys) &&
+      catalog.hasHadRecoveryKeys(descriptor.recoveryKeys)
+  }
+
   #isLeft ({ descriptor: { shards } }: SegmentOwner): boolean {
     return shards.some(({ peerId }) => !this.#stays(peerId))
   }
@@ -228,7 +238,16 @@ export class ShardReplacer extends Job {
   }
 
   async #move (owner: SegmentOwner): Promise<void> {
-    if (this.signal.aborted || owner.stopped || this.shortage(owner) == null) {
+    if (this.signal.aborted || owner.stopped) {
+      return
+    }
+    if (this.#hasOtherKeys(owner) && owner.role === 'master' && owner.certificate == null) {
+      this.#options.log('sealing segment %s, so that the stream gets the new recovery keys', owner.segment)
+      await owner.sealing.prepare() // without a reservation, the seal would block appends until there is space
+      await owner.seal(SealReason.moved, SEAL_TIMEOUT_MS)
+      return
+    }
+    if (this.shortage(owner) == null) {
       return
     }
     const promised = await owner.sealing.prepare()

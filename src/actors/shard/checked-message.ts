@@ -62,6 +62,6 @@ export async function checkCertificate (
   if (certificate.segment !== segment || certificate.stream !== stream) {
     throw new InvalidCertificateError(`it is of segment ${certificate.segment}, not of ${segment}`)
   }
-  await verifyCertificate(certificate, descriptor.shards, certificateVerifier.verify)
+  await verifyCertificate(certificate, descriptor, certificateVerifier.verify)
   await certificateVerifier.checkForFork(certificate)
 }

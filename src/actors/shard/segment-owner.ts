@@ -6,7 +6,7 @@
  *   followers, and only then synced. Batches that arrive during a sync share the next one (group commit).
  * - Nothing is awaited between a step and the execution of its Ready, so no other code sees a half-executed step.
  */
-import { encodeDescriptor, majority, SealReason } from '../../chain/index.js'
+import { areSameKeys, BlockKind, decodeSeal, encodeDescriptor, majority, SealReason } from '../../chain/index.js'
 import { AckTimeoutError, BusyError, ClosedError, StreamLockedError } from '../../base/errors.js'
 import { isPlausible, LEAP_MAX } from '../../base/peer-claims.js'
 import { hasCommitNotice, needsSeal, step } from '../../replication/index.js'
@@ -24,7 +24,16 @@ import type { Clock } from '../../base/clock.js'
 import type { StallAwareClock } from '../runtime/stall-aware-clock.js'
 import type { Logger } from '../../base/log.js'
 import type { Meter } from '../../base/meter.js'
-import type { Certificate, Descriptor, Height, ProducerEntry, Receipt, Settings, Signer } from '../../chain/index.js'
+import type {
+  Certificate,
+  Descriptor,
+  Frame,
+  Height,
+  ProducerEntry,
+  Receipt,
+  Settings,
+  Signer
+} from '../../chain/index.js'
 import type { Placement } from '../../placement/placement.js'
 import type { AppendRequest } from '../../protocols/append/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
@@ -32,7 +41,7 @@ import type { InboundMessage, Outbound, Ready, Settlement, ShardEvent, ShardInde
 import type { ShardStatus } from '../../replication/index.js'
 import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Reply } from '../runtime/actor.js'
-import type { CertificateVerifier, ShardPeers } from '../ports.js'
+import type { CertificateVerifier, ShardCatalog, ShardPeers } from '../ports.js'
 import type { Heartbeat } from './quiescence.js'
 import type { SealChange } from './sealing.js'
 import type { Made } from './group-commit.js'
@@ -59,6 +68,7 @@ export interface SegmentOwnerOptions {
   readonly justOpened: boolean
   /** known commit end of the log */
   readonly markedCommitEnd?: Height
+  readonly catalog: Pick<ShardCatalog, 'recoveryKeys' | 'hasHadRecoveryKeys'>
   readonly signer: Signer
   readonly certificateVerifier: CertificateVerifier
   readonly peers: ShardPeers
@@ -205,7 +215,10 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
         await options.mayGrow(this, keptFrom, settings)
       },
       appendSeal: request => {
-        this.#step(request)
+        const { catalog } = options
+        // keys that this node's catalog hasn't had yet are newer than its own
+        const recoveryKeys = catalog.hasHadRecoveryKeys(this.descriptor.recoveryKeys) ? catalog.recoveryKeys : undefined
+        this.#step({ ...request, successor: request.successor && { ...request.successor, recoveryKeys } })
         this.#flush()
       },
       onError
@@ -318,7 +331,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       // the core limits how far one message can raise the epoch
       this.#reportImplausible(from, `epoch ${message.epoch}, and this one is in ${this.epoch}`)
     }
-    Promise.resolve(checkedMessage(from, message, {
+    Promise.resolve(checkedMessage(from, this.#withoutFalseKeys(from, message), {
       ...this,
       certificateVerifier: this.#options.certificateVerifier,
       rootBelow: end => this.store.rootBelow(end)
@@ -329,6 +342,35 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       .catch((err: unknown) => {
         this.log.error('%s: could not process %s of shard %d: %e', this.name, message.type, from, err)
       })
+  }
+
+  /**
+   * Removes a seal from an Append if it names recovery keys that the catalog never had: a malicious master could name
+   * its own, and forge a recovery later. If this node only lags behind the catalog, it accepts the seal when it is
+   * resent.
+   */
+  #withoutFalseKeys (from: ShardIndex, message: InboundMessage): InboundMessage {
+    if (message.type !== 'append') {
+      return message
+    }
+    const index = message.frames.findIndex(frame => frame.kind === BlockKind.seal && !this.#hasTrueKeys(frame))
+    if (index === -1) {
+      return message
+    }
+    this.log('%s: rejected a seal of shard %d, whose recovery keys the catalog has not had so far', this.name, from)
+
+    return { ...message, frames: message.frames.slice(0, index) }
+  }
+
+  #hasTrueKeys (seal: Frame): boolean {
+    try {
+      const { successor } = decodeSeal([...seal.data()][0]!)
+
+      return successor == null || areSameKeys(successor.recoveryKeys, this.descriptor.recoveryKeys) ||
+        this.#options.catalog.hasHadRecoveryKeys(successor.recoveryKeys)
+    } catch {
+      return true // the core rejects a seal that can't be decoded
+    }
   }
 
   #reportImplausible (from: ShardIndex, what: string): void {

@@ -72,6 +72,31 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
         await context.output.result({ ticket }, ticket)
       }
     }),
+    defineCommand('recovery-keys [keys..]', 'show or replace the keys that may sign recoveries', {
+      options: cli =>
+        cli.positional('keys', {
+          type: 'string',
+          array: true,
+          describe: 'peer ids of 1 to 4 keys, which replace the list'
+        }),
+      run: ({ keys: wanted = [] }) => async context => {
+        await followContext(context)
+        const { client: { cluster }, terminal: { interrupt: signal }, output } = context
+        const before = await cluster.recoveryKeys({ signal })
+        if (wanted.length > 0) {
+          await cluster.setRecoveryKeys(wanted, { signal })
+        }
+        const keys = wanted.length > 0 ? wanted : before
+        await output.result({ keys }, keys.join('\n'))
+        if (before.some(key => !keys.includes(key))) {
+          output.note(
+            `Existing backups can only be restored with one of the former keys: ${
+              before.join(', ')
+            }. Keep one of them until those backups have expired, and run a new backup.`
+          )
+        }
+      }
+    }),
     defineCommand('tickets', 'list active tickets', {
       run: () => async context => {
         await followContext(context)

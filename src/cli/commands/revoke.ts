@@ -36,4 +36,10 @@ export async function revoke (
   )) {
     output.note(`${options.subject} still has ${right} on ${pattern}, which includes the revoked rights`)
   }
+  const keys: readonly string[] = await client.cluster.recoveryKeys({ signal: terminal.interrupt }).catch(() => [])
+  if (keys.includes(options.subject)) {
+    output.note(
+      `warning: ${options.subject} is still a recovery key, and can sign recoveries. Replace it with catenary cluster recovery-keys`
+    )
+  }
 }

@@ -19,7 +19,8 @@ import { DataCheck } from '../data-check.js'
 import { checkTarget, findSources } from '../input.js'
 import { parseHeader, recordMaker, recordOptions, valueOf } from '../records.js'
 import { formatCount, formatTime } from '../sizes.js'
-import type { Proven, ProvenBlock } from '../../chain/index.js'
+import { describeRecovery, recoveryJson, recoveryOption } from '../recoveries.js'
+import type { Proven, ProvenBlock, Recovery } from '../../chain/index.js'
 import type { RecordOptions } from '../records.js'
 import type { Output, Terminal } from '../terminal.js'
 
@@ -31,6 +32,7 @@ export const command = defineCommand(
       cli
         .positional('file', { type: 'string', demandOption: true, describe: 'file of the proof' })
         .option('stream', textOption('expected id of the stream; without it, only consistency is checked'))
+        .option('recovery', recoveryOption)
         .option('seals', { type: 'string', describe: 'file of seals, if the proof was made with --seals' })
         .option('out', textOption('file to save the data of the one proven block to; of a record, its value'))
         .option('data', {
@@ -47,10 +49,13 @@ export const command = defineCommand(
           default: 0
         })
         .options(recordOptions),
-    runLocally: ({ file, stream, seals, out, data, skipLines: skip, keySeparator, header, tombstones }) => {
+    runLocally: (
+      { file, stream, recovery: recoveries, seals, out, data, skipLines: skip, keySeparator, header, tombstones }
+    ) => {
       const options = {
         file,
         stream,
+        recoveries,
         seals,
         out,
         data,
@@ -59,8 +64,8 @@ export const command = defineCommand(
         headers: header.map(parseHeader),
         tombstones
       }
-      return async ({ terminal, output }) => {
-        await checkProofFile(options, terminal, output)
+      return async ({ options: { trustKey: trustKeys }, terminal, output }) => {
+        await checkProofFile({ ...options, trustKeys }, terminal, output)
       }
     }
   }
@@ -70,6 +75,9 @@ interface VerifyProofArguments extends RecordOptions {
   readonly file: string
   /** expected id of the stream */
   readonly stream?: string
+  /** ids of the accepted recoveries */
+  readonly recoveries?: readonly string[]
+  readonly trustKeys?: readonly string[]
   /** file with the seals of earlier segments */
   readonly seals?: string
   /** file to save the proven block's value to */
@@ -87,7 +95,7 @@ const CONTENT_LENGTH_MAX = 1_000
 
 /** Verifies the file of a proof, without a cluster. @throws {InvalidProofError} and others, naming the invalid part */
 async function checkProofFile (options: VerifyProofArguments, terminal: Terminal, output: Output): Promise<void> {
-  const { file, stream, out, data = [], skip } = options
+  const { file, stream, recoveries, trustKeys, out, data = [], skip } = options
   const [source] = await findSources([file], terminal)
   const sources = await findSources(data, terminal)
   const chunks = (await source!.open())[Symbol.asyncIterator]() as AsyncIterableIterator<Uint8Array>
@@ -100,7 +108,7 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
     if (out != null || data.length > 0 || options.seals != null) {
       throw new InvalidArgumentError(`${file} is a statement about erasures, which has no data and needs no seals`)
     }
-    await checkErasureFile(file, await buffer(content), stream, output)
+    await checkErasureFile(file, await buffer(content), { stream, recoveries, trustKeys }, output)
     return
   }
   const seals = options.seals == null ? undefined : decodeSeals(await readFile(resolve(terminal.cwd, options.seals)))
@@ -117,12 +125,14 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
   let count = 0
   let proofs = 0
   let proven: Proven | undefined
+  const used = new Map<string, Recovery>()
   let misfit: string | undefined
 
   try {
-    for await (proven of verifyProofFiles(content, verifySignature, { stream, seals })) {
+    for await (proven of verifyProofFiles(content, verifySignature, { stream, seals, recoveries, trustKeys })) {
       terminal.interrupt.throwIfAborted()
       proofs++
+      proven.recoveries.forEach(recovery => used.set(recovery.id, recovery))
       if (data.length > 0) {
         check ??= new DataCheck(
           sources,
@@ -167,6 +177,7 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
   }
   const contents = first.map(block => contentOf(block.data, isRecord))
   const { name, isStreamConfirmed, segment, number, epoch, end, hash, signers, shardCount } = proven!
+  const isByKey = proven!.recoveries.some(recovery => recovery.segment === segment)
   await output.result(
     {
       stream: proven!.stream,
@@ -180,12 +191,15 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
       signers,
       shards: shardCount,
       proofs,
+      recoveries: [...used.values()].map(recoveryJson),
       blocks: shown.map((block, index) => ({ ...block, ...contents[index] }))
     },
     [
       `${file} is ${isStreamConfirmed ? 'valid' : 'consistent'}: ${formatCount(count, 'block')} of ${
         isStreamConfirmed ? name : `a stream that its creator named ${name}`
-      }, stored by ${signers.length} of ${shardCount} shards${proofs > 1 ? `, in ${proofs} proofs` : ''}`,
+      }, ${isByKey ? 'vouched for by a recovery key' : `stored by ${signers.length} of ${shardCount} shards`}${
+        proofs > 1 ? `, in ${proofs} proofs` : ''
+      }`,
       ...isStreamConfirmed
         ? []
         : [
@@ -195,6 +209,7 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
         ? [`data      ${data.join(' ')} matches${skip > 0 ? `, except for the first ${skip} skipped` : ''}`]
         : [],
       `stream    ${proven!.stream}`,
+      ...[...used.values()].map(recovery => `recovery  ${describeRecovery(recovery)}`),
       ...shown.slice(0, SHOWN_MAX).flatMap(({ token, height, timestamp, bytes }, index) => [
         `block     height ${height}, ${formatTime(timestamp)}, ${bytes} bytes, ${token}`,
         `          ${printable(contents[index]!)}`

@@ -1,6 +1,6 @@
 /** Operations on the cluster's nodes, for operators: membership, tickets, and removal without data loss. */
 import { InvalidArgumentError, NodeLossError, NodeNeededError, NodeNotFoundError } from '../../base/errors.js'
-import { isPeerId, majority, NONCE_BYTES, readStatement } from '../../chain/index.js'
+import { isPeerId, majority, NONCE_BYTES, readStatement, whyNotRecoveryKeys } from '../../chain/index.js'
 import { makeTicket, readTicket, SEED_BYTES } from './ticket.js'
 import { CLUSTER_OPTIONS } from '../options.js'
 import { STATED_MAX } from '../../chain/pb/options.pb.js'
@@ -149,6 +149,37 @@ export class Cluster {
     }))
 
     return introduced.flat()
+  }
+
+  /** Returns the peer ids of the keys that may sign recoveries. At first, these are the founding operators. */
+  async recoveryKeys (options: CallOptions = {}): Promise<readonly string[]> {
+    const { calls, connector, router } = this.#context
+
+    return await calls.run(
+      CLUSTER_OPTIONS.recoveryKeys.of(options).signal,
+      async signal =>
+        await router.call(
+          { anyNodeTo: 'list the recovery keys' },
+          async (peer, signal) => await connector.recoveryKeys(peer, signal),
+          { signal }
+        )
+    )
+  }
+
+  /**
+   * Replaces the keys that may sign recoveries. Every stream then starts a new segment that names them. Backups from
+   * before still need one of the former keys.
+   *
+   * @param keys - 1 to 4 peer ids
+   * @throws {InvalidArgumentError} {@link NotAllowedError}
+   */
+  async setRecoveryKeys (keys: readonly string[], options: CallOptions = {}): Promise<void> {
+    const { signal } = CLUSTER_OPTIONS.setRecoveryKeys.of(options)
+    const reason = Array.isArray(keys) ? whyNotRecoveryKeys(keys) : 'expected a list of peer ids'
+    if (reason != null) {
+      throw new InvalidArgumentError(`The recovery keys can't be set: ${reason}`)
+    }
+    await this.#catalog.command({ recoveryKeysSet: { keys: [...keys] } }, signal)
   }
 
   /** Creates a ticket: a text that lets nodes join. It contains a secret. @throws {NotAllowedError} */

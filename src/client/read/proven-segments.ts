@@ -5,16 +5,33 @@
 import { AnySignal, unlessAborted } from '../../base/abort.js'
 import { lruCache } from '../../base/lru-cache.js'
 import { ClosedError, InvalidCertificateError, StreamUnavailableError } from '../../base/errors.js'
-import { claimBytes, firstSegment, majority, toBase64, verifyCertificate } from '../../chain/index.js'
+import {
+  claimBytes,
+  firstSegment,
+  majority,
+  recoveryOf,
+  toBase64,
+  trusting,
+  verifyCertificate
+} from '../../chain/index.js'
 import { SealWalk } from '../../protocols/directory/seal-walk.js'
 import { reportInvalidData } from './invalid-data.js'
 import type { LRUCache } from '../../base/lru-cache.js'
-import type { Certificate, CertifiedSeal, DescribedSegment, Height, StreamId } from '../../chain/index.js'
+import type {
+  Certificate,
+  CertifiedSeal,
+  DescribedSegment,
+  Height,
+  Recovery,
+  StreamId,
+  VerifySignature
+} from '../../chain/index.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ResolvedClientOptions } from '../options.js'
 import type { NodeConnector } from '../ports.js'
 import type { MetadataCache } from '../routing/metadata-cache.js'
 import type { Router } from '../routing/router.js'
+import type { CheckedSeal } from '../../protocols/directory/seal-walk.js'
 
 /** number of streams of which a client remembers segments, and of segments of each */
 const STREAMS_MAX = 1_024
@@ -39,11 +56,19 @@ export interface BoundedSegment {
   readonly end: Height
 }
 
+/** A recovery with its verified seal. */
+export interface ProvenRecovery {
+  readonly recovery: Recovery
+  readonly seal: CertifiedSeal
+}
+
 interface ProvenStream {
   readonly first: DescribedSegment
   /** by number */
   readonly later: LRUCache<number, DescribedSegment>
   last: DescribedSegment
+  /** the recoveries before a segment, by the sum of their gaps, which identifies the newest of them */
+  readonly recoveries: Map<number, readonly ProvenRecovery[]>
   /** when nodes were last asked for a later segment */
   askedMs: number
 }
@@ -51,6 +76,8 @@ interface ProvenStream {
 export class ProvenSegments {
   /** asks all nodes that the client knows */
   readonly walk: SealWalk
+  /** verifies signatures, and accepts the recoveries of the client's trusted keys */
+  readonly verify: VerifySignature
   readonly #context: ProvenSegmentsOptions
   readonly #streams = lruCache<StreamId, ProvenStream>(STREAMS_MAX)
   /** the last claim whose signatures were verified for a segment */
@@ -58,6 +85,7 @@ export class ProvenSegments {
 
   constructor (context: ProvenSegmentsOptions) {
     const { connector, metadata, router, options } = this.#context = context
+    this.verify = trusting(connector.verify, options.trustKeys)
     this.walk = new SealWalk({
       peers: () => metadata.peers.map(({ peerId }) => peerId),
       ask: async (peerId, request, signal) =>
@@ -70,7 +98,7 @@ export class ProvenSegments {
         reportInvalidData(options, peerId, err)
       },
       clock: options.clock,
-      verify: connector.verify
+      verify: this.verify
     })
   }
 
@@ -209,6 +237,35 @@ export class ProvenSegments {
     return seals
   }
 
+  /** Returns the recoveries before a proven segment, the oldest first. @throws {StreamUnavailableError} */
+  async recoveriesBefore (
+    of: StreamOf,
+    segment: DescribedSegment,
+    signal: AbortSignal
+  ): Promise<readonly ProvenRecovery[]> {
+    const { lastRecovery } = segment.descriptor
+    if (lastRecovery == null) {
+      return []
+    }
+    const { recoveries } = await this.#streamOf(of, signal)
+    if (!recoveries.has(lastRecovery.gaps)) {
+      const sealed = await this.at(of, lastRecovery.number - 1, signal)
+      const [{ seal: { frameBytes, certificate } }] = await this.walk.next(sealed, signal, 1) as [CheckedSeal]
+      const seal = { frameBytes: Uint8Array.from(frameBytes), certificate }
+      const recovery = recoveryOf(seal)
+      if (recovery == null) {
+        throw new StreamUnavailableError(
+          of.stream,
+          [],
+          [`segment ${numberOf(sealed)} has another seal than its recovery`]
+        )
+      }
+      recoveries.set(lastRecovery.gaps, [...await this.recoveriesBefore(of, sealed, signal), { recovery, seal }])
+    }
+
+    return recoveries.get(lastRecovery.gaps)!
+  }
+
   /** Verifies that a majority of a proven segment's shards has signed this. @throws {InvalidCertificateError} */
   async verifyCertificate (described: DescribedSegment, certificate: Certificate): Promise<void> {
     const { stream, segment, descriptor: { number, shards } } = described
@@ -221,7 +278,7 @@ export class ProvenSegments {
       if (certificate.stream !== stream || certificate.segment !== segment) {
         throw new InvalidCertificateError(`it is of segment ${certificate.segment}`)
       }
-      await verifyCertificate(certificate, shards, this.#context.connector.verify)
+      await verifyCertificate(certificate, described.descriptor, this.verify)
     } catch (err) {
       throw err instanceof InvalidCertificateError
         ? new InvalidCertificateError(`of segment ${number} (${segment}): ${err.reason}`)
@@ -246,7 +303,13 @@ export class ProvenSegments {
         throw metadata.unavailable(stream)
       }
       const first = firstSegment(Uint8Array.from(bytes))
-      this.#streams.set(stream, { first, last: first, later: lruCache(SEGMENTS_MAX), askedMs: -Infinity })
+      this.#streams.set(stream, {
+        first,
+        last: first,
+        later: lruCache(SEGMENTS_MAX),
+        recoveries: new Map(),
+        askedMs: -Infinity
+      })
     }
     if (remembered != null) {
       this.add(remembered)

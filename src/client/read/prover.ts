@@ -7,6 +7,7 @@ import {
   firstKeptBy,
   majority,
   parseToken,
+  recoveryIdOf,
   verifyAnchor,
   verifyCertificate,
   verifyProof
@@ -26,7 +27,7 @@ import { reportBadCopy } from './report-bad-copy.js'
 import type { CertifiedSeal, DescribedSegment, Height, Proof } from '../../chain/index.js'
 import type { SealStep } from '../../protocols/directory/seal-walk.js'
 import type { CertifiedHeight, PeerAddresses } from '../../protocols/directory/service.js'
-import type { BoundedSegment } from './proven-segments.js'
+import type { BoundedSegment, ProvenRecovery } from './proven-segments.js'
 import type { PROVE_OPTIONS } from './read-options.js'
 import type { ReaderContext } from './read-plan.js'
 
@@ -37,6 +38,11 @@ type ProvedRange = Pick<
   ReturnType<typeof PROVE_OPTIONS.of>,
   'height' | 'count' | 'token' | 'receipt' | 'producer' | 'signal'
 >
+
+interface FoundSegment extends BoundedSegment {
+  /** set if a recovery has ended it */
+  readonly recovered: ProvenRecovery | undefined
+}
 
 /**
  * Creates proofs of a stream's blocks: collects the chain from the stream's id to them, and verifies the proof before
@@ -53,7 +59,8 @@ export class Prover {
   }
 
   /**
-   * Proves the blocks of the range that are in the segment of the first one.
+   * Proves the blocks of the range that are in the segment of the first one. In a recovered segment, a proof ends
+   * with the shards' last receipt, so that it is valid without accepting the recovery.
    *
    * @throws {InvalidCertificateError} and other errors of `verifyProof`, if the given receipt is invalid, or that of
    *   every node that has one
@@ -65,26 +72,34 @@ export class Prover {
   async prove (
     { height, count, token, receipt: given, producer, signal = new AbortController().signal }: ProvedRange
   ): Promise<Proof> {
-    const { connector, metadata, stream } = this.#context
+    const { metadata, proven, stream } = this.#context
     const genesisBytes = await this.#genesis(signal)
     const isHashAlone = count === 0 && given != null
-    const { segment, end } = await this.#segmentAt(height, signal, isHashAlone ? given.end - 1 : height)
+    const found = await this.#segmentAt(height, signal, isHashAlone ? given.end - 1 : height)
+    const { segment, end, recovered } = found
     if (isHashAlone && segment.segment !== given.segment && end === Infinity) {
       throw metadata.unavailable(stream) // the nodes that answered don't know its segment yet
     }
-    const to = isHashAlone ? height : Math.min(height + count, end)
+    const to = isHashAlone ? height : Math.min(height + count, end, endOfShardsReceipt(found, height) ?? end)
     const last = Math.max(height, to - 1)
     const tail = isHashAlone
       ? { receipt: given, path: [], prevHash: given.hash, blocksBytes: new Uint8Array(0) }
-      : await this.#certified({ segment, end }, last, signal, async ({ receipt, path }) => {
+      : await this.#certified(found, last, signal, async ({ receipt, path }) => {
         const blocks = await this.#blocks(segment, height, to, anchorEndOf(to, receipt), { producer, token }, signal)
         const anchor = { blocksBytes: blocks.blocksBytes, path }
         verifyAnchor({ from: height, to, prevHash: blocks.prevHash }, anchor, receipt, segment.descriptor.baseHeight)
         return { receipt, path, ...blocks }
       })
 
-    const proof: Proof = { genesisBytes, seals: await this.#sealsBefore(segment, signal), from: height, to, ...tail }
-    await verifyProof(proof, connector.verify)
+    const proof: Proof = {
+      genesisBytes,
+      seals: await this.#sealsBefore(segment, signal),
+      from: height,
+      to,
+      ...tail,
+      ...tail.receipt.recovered === true ? { recoveryFrame: recovered?.seal.frameBytes } : {}
+    }
+    await verifyProof(proof, proven.verify, { recoveries: 'any' })
 
     return proof
   }
@@ -126,9 +141,10 @@ export class Prover {
    * Returns the segment that contains a block.
    *
    * @throws {TrimmedError} if `height` was trimmed
+   * @throws {BlockNotFoundError} if it is in the gap of a recovery
    * @throws {StreamUnavailableError} if no node proves it
    */
-  async #segmentAt (height: Height, signal: AbortSignal, block = height): Promise<BoundedSegment> {
+  async #segmentAt (height: Height, signal: AbortSignal, block = height): Promise<FoundSegment> {
     const { proven, stream } = this.#context
     const newest = await proven.newest(this.#context, signal)
     const kept = firstKeptBy(newest.descriptor, newest.segment)
@@ -136,7 +152,17 @@ export class Prover {
       throw new TrimmedError(stream, kept.height, kept.id)
     }
 
-    return await proven.containing(this.#context, block, newest, signal)
+    const { segment, end } = await proven.containing(this.#context, block, newest, signal)
+    const recovered = end === Infinity
+      ? undefined
+      : (await proven.recoveriesBefore(this.#context, newest, signal)).find(({ recovery }) =>
+        recovery.segment === segment.segment
+      )
+    if (recovered != null && block >= recovered.recovery.end) {
+      throw new BlockNotFoundError(`height ${block}, which recovery ${recovered.recovery.id} has skipped`)
+    }
+
+    return { segment, end: recovered?.recovery.end ?? end, recovered }
   }
 
   /**
@@ -145,12 +171,13 @@ export class Prover {
    * @param use - gets a verified receipt, and throws `InvalidProofError` if the path that came with it is invalid
    */
   async #certified<T> (
-    { segment: described, end }: BoundedSegment,
+    found: FoundSegment,
     height: Height,
     signal: AbortSignal,
     use: (certified: CertifiedHeight) => Promise<T>
   ): Promise<T> {
-    const { connector, metadata, router, stream } = this.#context
+    const { connector, metadata, proven, router, stream } = this.#context
+    const { segment: described, end, recovered } = found
     const { segment, descriptor: { shards } } = described
     const master = end === Infinity ? await this.#masterIfOpen(signal) : undefined
     const holders = await metadata.holders(stream, segment, shards, signal)
@@ -171,7 +198,11 @@ export class Prover {
         if (receipt.stream !== stream || receipt.segment !== segment || receipt.end <= height) {
           throw new InvalidCertificateError(`it doesn't cover the block at height ${height}`)
         }
-        await verifyCertificate(receipt, shards, connector.verify)
+        const isRecoveryNeeded = recovered != null && endOfShardsReceipt(found, height) == null
+        if (receipt.recovered === true && !(isRecoveryNeeded && recoveryIdOf(receipt) === recovered.recovery.id)) {
+          throw new InvalidCertificateError(`the block at height ${height} doesn't rest on this recovery`)
+        }
+        await verifyCertificate(receipt, described.descriptor, proven.verify)
         return certified
       }, signal).catch(failed)
       try {
@@ -272,4 +303,11 @@ export class Prover {
 
     return { prevHash, blocksBytes: concat(blocks) }
   }
+}
+
+/** Returns the end of the shards' last receipt in a recovered segment, if that receipt covers the height. */
+function endOfShardsReceipt ({ recovered }: FoundSegment, height: Height): Height | undefined {
+  const end = recovered?.recovery.receipt?.end
+
+  return end != null && height < end ? end : undefined
 }

@@ -1,5 +1,6 @@
 /** The catalog's streams: their names, and those that are removed. */
 import {
+  BusyError,
   CatalogFullError,
   CatenaryError,
   InvalidArgumentError,
@@ -9,6 +10,7 @@ import {
   StreamNotFoundError
 } from '../../base/errors.js'
 import {
+  areSameKeys,
   belongsTo,
   decodeGenesis,
   HASH_BYTES,
@@ -28,6 +30,7 @@ import { ALL, covers, isMeant, isOperator, rulesFor, findGrant } from '../../acc
 import { access, checkUntil, markGone, passOn, setLists } from './access.js'
 import { sorted } from './catalog-module.js'
 import { erasures, forgetErasures } from './erasures.js'
+import { recoveryKeys } from './recovery-keys.js'
 import type { Genesis, Height, StreamId, Timestamp } from '../../chain/index.js'
 import type { Rules } from '../../access/rules.js'
 import type { CatalogModule, ApplyContext } from './catalog-module.js'
@@ -145,6 +148,10 @@ export const streams: CatalogModule<Streams> = {
           : findGrant(rules, creator, 'create', { pattern: name }, { at: standing.timestamp }) == null)
       ) {
         return new NotAllowedError(creator, 'make', name, 'create')
+      }
+      // otherwise a malicious node could name its own key, and forge a recovery later
+      if (!areSameKeys(made.genesis.descriptor.recoveryKeys, standing.part(recoveryKeys).current)) {
+        return new BusyError(`The genesis of ${name} doesn't have the cluster's current recovery keys`)
       }
       if (part.byId.size >= STREAMS_MAX) {
         return new CatalogFullError('streams', STREAMS_MAX)

@@ -168,7 +168,8 @@ export class NodeAdminService implements AdminService {
         capacity: settings.segmentBytes,
         shards,
         master: 0,
-        settings
+        settings,
+        recoveryKeys: catalog.recoveryKeys
       }
       checkFits(descriptor)
       const genesisBytes = encodeGenesis({ descriptor, creator: peer, nonce, createdAt: clock.nowMicros(), ancestor })
@@ -227,6 +228,12 @@ export class NodeAdminService implements AdminService {
         ? { name, stream, replication, segmentBytes }
         : undefined
     })
+  }
+
+  async recoveryKeys (): Promise<readonly string[]> {
+    await this.#catalogRead()
+
+    return this.#options.catalog.recoveryKeys
   }
 
   async listRemoved ({ after }: ListPage, caller: string): Promise<RemovedStream[]> {

@@ -8,7 +8,7 @@ import {
 } from '../../base/errors.js'
 import type { StreamExistenceCache } from '../../directory/stream-existence-cache.js'
 import { anchorPathOf, SHARDS_MAX } from '../../chain/index.js'
-import { successorOf } from '../../actors/lifecycle/open-proof.js'
+import { receiptInSeal, successorOf } from '../../actors/lifecycle/open-proof.js'
 import { holdersOf } from '../../placement/holders.js'
 import type { Access } from '../../access/access.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
@@ -174,7 +174,9 @@ export class NodeDirectoryService implements DirectoryService {
       throw new BlockNotFoundError(`${segment} at height ${height}`)
     }
 
-    const receipt = certificate ?? await owner?.certify(height)
+    // a proof with the shards' own receipt is valid without accepting the recovery
+    const ofShards = certificate?.recovered === true ? await receiptInSeal(store) : undefined
+    const receipt = ofShards != null && height < ofShards.end ? ofShards : certificate ?? await owner?.certify(height)
     if (receipt == null) {
       throw new StreamUnavailableError(stream, [])
     }

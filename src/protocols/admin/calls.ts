@@ -35,6 +35,7 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   },
   command: { right: 'command' },
   present: { right: 'command' },
+  recoveryKeys: { right: 'describe' },
   askAccess: { right: 'describe' },
   askHeld: { right: 'maintain' },
   askObstacles: { right: 'maintain' },

@@ -142,13 +142,14 @@ export class SealWalk {
       if (before == null || seal == null) {
         return undefined
       }
-      if (!allowsSkip(descriptor, seal.certificate)) {
+      const sealed = await this.#blaming(peerId, Promise.resolve().then(() => namedBySeal(stream, before.frameBytes)))
+      if (sealed != null && !allowsSkip(descriptor, sealed.descriptor, seal.certificate)) {
         return { step: undefined }
       }
       const previous = { ...before, certificate: { ...before.certificate, signatures: [] } }
       const next = await this.#blaming(peerId, verifySkip(known, previous, seal, this.#options.verify))
       // a peer may have sent true seals of other segments
-      const isAsked = namedBySeal(stream, before.frameBytes)?.descriptor.number === number - 1
+      const isAsked = sealed?.descriptor.number === number - 1
 
       return isAsked ? { step: { seals: [previous, seal], next } } : undefined
     })

@@ -78,7 +78,12 @@ export class SimShard implements Watched {
       hardState: disk.hard,
       frames: disk.frames,
       markedCommitEnd: disk.markedCommitEnd,
-      roomBytes: sealBytes(opening.descriptorBytes.length, PRODUCERS, world.profile.producersPerBlock) +
+      roomBytes: sealBytes(
+        opening.descriptorBytes.length,
+        opening.descriptor.shards.length,
+        PRODUCERS,
+        world.profile.producersPerBlock
+      ) +
         world.profile.dataBytes,
       producers: opening.producers,
       lastData: opening.lastData,

@@ -1,0 +1,76 @@
+/**
+ * A recovery ends a segment whose shards are gone: a recovery key signs a seal after the last remaining block, the cut.
+ * The next segment begins after a gap in the heights, so that no lost record's height is used again.
+ */
+import { RecoveryNotAcceptedError } from '../base/errors.js'
+import { recoveryIdOf } from './certificate.js'
+import { BlockKind } from './frame.js'
+import { decodeSeal } from './seal.js'
+import { soleFrame } from './seal-chain.js'
+import type { Receipt } from './certificate.js'
+import type { HashId, SegmentId, StreamId } from './ids.js'
+import type { Height, Timestamp } from './numbers.js'
+import type { CertifiedSeal } from './seal-chain.js'
+
+/** A recovery of a stream. */
+export interface Recovery {
+  /** identifies it to verifiers: the hash of what the recovery key has signed */
+  readonly id: HashId
+  readonly stream: StreamId
+  /** the segment that it has ended, and its number */
+  readonly segment: SegmentId
+  readonly number: number
+  /** peer id of the recovery key */
+  readonly key: string
+  /** by the signer's clock, in microseconds since 1970 */
+  readonly timestamp: Timestamp
+  /** the height after the last remaining block. All records from there to `resumeAt` are lost */
+  readonly cut: Height
+  /** the height after its seal, at which the gap begins */
+  readonly end: Height
+  /** the first height of the next segment */
+  readonly resumeAt: Height
+  /** the last receipt of the segment's shards: the blocks that it covers are proven without the recovery */
+  readonly receipt?: Receipt
+}
+
+/** Returns the recovery of a verified seal; undefined for any other seal. */
+export function recoveryOf ({ frameBytes, certificate }: CertifiedSeal): Recovery | undefined {
+  if (certificate.recovered !== true) {
+    return undefined
+  }
+  const frame = soleFrame(frameBytes, BlockKind.seal)
+  const { recovery, successor } = decodeSeal([...frame.data()][0]!)
+
+  return recovery == null || successor == null ? undefined : {
+    id: recoveryIdOf(certificate),
+    stream: certificate.stream,
+    segment: certificate.segment,
+    number: successor.number - 1,
+    key: recovery.signer,
+    timestamp: frame.timestamp,
+    cut: recovery.cut,
+    end: frame.end,
+    resumeAt: successor.baseHeight,
+    ...recovery.receipt == null ? {} : { receipt: recovery.receipt }
+  }
+}
+
+/**
+ * Returns the recoveries among verified seals.
+ *
+ * @param accepted - ids of the recoveries that the caller accepts
+ * @throws {RecoveryNotAcceptedError} for any other
+ */
+export function acceptedRecoveries (
+  seals: readonly CertifiedSeal[],
+  accepted: readonly string[] | 'any' = []
+): Recovery[] {
+  const recoveries = seals.flatMap(seal => recoveryOf(seal) ?? [])
+  const unknown = recoveries.find(({ id }) => accepted !== 'any' && !accepted.includes(id))
+  if (unknown != null) {
+    throw new RecoveryNotAcceptedError(unknown.stream, unknown.id, unknown.key, unknown.timestamp, unknown.cut)
+  }
+
+  return recoveries
+}

@@ -1,0 +1,27 @@
+/** Recoveries on the command line. */
+import { isHashId } from '../chain/index.js'
+import { formatTime } from './sizes.js'
+import { UsageError } from './usage-error.js'
+import type { Recovery } from '../chain/index.js'
+
+export const recoveryOption = {
+  type: 'string',
+  array: true,
+  describe: "id of a recovery to accept, as the stream's owner has confirmed it; repeat it for each recovery",
+  coerce: (ids: string[]) =>
+    ids.map(id => {
+      if (!isHashId(id)) {
+        throw new UsageError(`expected the id of a recovery, but got ${id}`)
+      }
+      return id
+    })
+} as const
+
+/** Describes a recovery in one line. */
+export function describeRecovery ({ id, timestamp, cut, resumeAt, key }: Recovery): string {
+  return `${id}: cut at height ${cut}, continued at ${resumeAt}, ${formatTime(timestamp)}, signed by ${key}`
+}
+
+export function recoveryJson ({ receipt: _, stream: __, ...rest }: Recovery): object {
+  return rest
+}

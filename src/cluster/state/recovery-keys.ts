@@ -1,0 +1,70 @@
+/** The keys that may sign recoveries. Each new segment's descriptor gets the current list. */
+import { InvalidArgumentError, InvalidDescriptorError, NotAllowedError } from '../../base/errors.js'
+import { areSameKeys, whyNotRecoveryKeys } from '../../chain/index.js'
+import { RecoveryKeysPart as PbRecoveryKeysPart } from '../../chain/pb/catalog.pb.js'
+import { ALL, isOperator } from '../../access/rules.js'
+import { access, checkUntil } from './access.js'
+import type { CatalogModule } from './catalog-module.js'
+
+/** number of earlier lists that are kept: a master that lags behind the catalog may still seal with one of them */
+const FORMER_MAX = 16
+
+export interface RecoveryKeys {
+  current: readonly string[]
+  /** the newest first */
+  former: ReadonlyArray<readonly string[]>
+}
+
+export const recoveryKeys: CatalogModule<RecoveryKeys> = {
+  name: 'recoveryKeys',
+
+  start: ({ descriptor }, cluster) => {
+    if (descriptor.recoveryKeys == null) {
+      throw new InvalidDescriptorError(
+        `cluster ${cluster} has no recovery keys, because an earlier build of Catenary created it. Run it with that build, or create a new cluster`
+      )
+    }
+
+    return { current: descriptor.recoveryKeys, former: [] }
+  },
+
+  commands: {
+    recoveryKeysSet: (part, { keys }, context) => {
+      const { author, cluster, timestamp } = context
+      if (!isOperator(context.part(access), author, timestamp)) {
+        return new NotAllowedError(author, 'set the recovery keys of', `cluster ${cluster}`, 'operate')
+      }
+      const reason = whyNotRecoveryKeys(keys)
+      if (reason != null) {
+        return new InvalidArgumentError(`The recovery keys can't be set: ${reason}`)
+      }
+
+      // a recovery key never expires, so a temporary operator can't name one
+      return checkUntil(context.part(access), undefined, 'operate', { pattern: ALL }, context) ?? (() => {
+        setRecoveryKeys(part, keys)
+      })
+    }
+  },
+
+  encode: ({ current, former }) =>
+    PbRecoveryKeysPart.encode({ lists: [current, ...former].map(keys => ({ peers: [...keys] })) }),
+
+  decode: bytes => {
+    const [current, ...former] = PbRecoveryKeysPart.decode(bytes).lists.map(({ peers }) => peers)
+
+    return { current: current!, former }
+  }
+}
+
+/** Replaces the current list. The order of the keys has no meaning, and changing it alone has no effect. */
+export function setRecoveryKeys (part: RecoveryKeys, keys: readonly string[]): void {
+  if (!areSameKeys(part.current.toSorted(), keys.toSorted())) {
+    part.former = [part.current, ...part.former].slice(0, FORMER_MAX)
+    part.current = keys
+  }
+}
+
+/** Returns true if this is the current list, or a recent one. */
+export function hasHadKeys ({ current, former }: RecoveryKeys, keys: readonly string[] | undefined): boolean {
+  return [current, ...former].some(list => areSameKeys(list, keys))
+}

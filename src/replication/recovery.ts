@@ -1,0 +1,205 @@
+/** Ends a segment whose shards are gone: builds what its master would have appended, signed by a recovery key. */
+import {
+  BlockKind,
+  encodeDescriptor,
+  encodeSeal,
+  firstKeptBy,
+  follows,
+  HashTree,
+  hashToId,
+  idToHash,
+  recoveryOf,
+  SealReason,
+  signRecovery,
+  verifyFrame
+} from '../chain/index.js'
+import { BrokenChainError, InvalidArgumentError, InvalidCertificateError } from '../base/errors.js'
+import { LIMITS } from './create.js'
+import { LogTable } from './log-table.js'
+import { ProducersTable } from './producers-table.js'
+import { controlFrame, missingProducers, producersHashOf, producersLimit } from './sealing.js'
+import type {
+  CertifiedSeal,
+  DescribedSegment,
+  Descriptor,
+  Epoch,
+  Frame,
+  Height,
+  ProducerEntry,
+  Receipt,
+  Recovery,
+  Signer,
+  Timestamp
+} from '../chain/index.js'
+import type { SuccessorPlan } from './types.js'
+
+/** heights that every gap has in addition, for bursts and for clocks that differ */
+const GAP_MIN = 1e9
+/** a successor begins at most here, so that its heights remain safe integers */
+const BASE_HEIGHT_MAX = 2 ** 52
+
+export interface RecoveryRequest {
+  /** the stream's last segment, proven from its genesis */
+  readonly segment: Omit<DescribedSegment, 'descriptorBytes'>
+  /** the time in the stream's genesis */
+  readonly createdAt: Timestamp
+  /** the producers that the previous segment has handed over */
+  readonly producers: readonly ProducerEntry[]
+  /** the segment's remaining frames, from its first one. A seal at their end has no certificate, and is dropped */
+  readonly frames: Iterable<Frame> | AsyncIterable<Frame>
+  /** the shards' last receipt, whose signatures the caller has verified */
+  readonly receipt?: Receipt | undefined
+  /** the highest epoch that a remaining shard knows @default the receipt's, or the segment's first */
+  readonly epoch?: Epoch | undefined
+  readonly successor: Omit<SuccessorPlan, 'firstKept'>
+  /** only in a catalog: peer id of the new join secret's key */
+  readonly joinKey?: string | undefined
+  /** heights to add to the gap @default 0 */
+  readonly skip?: number | undefined
+  readonly now: Timestamp
+  /** one of the segment's recovery keys */
+  readonly signer: Signer
+  /** allows a signer that the segment doesn't name, which only verifiers that trust it accept @default false */
+  readonly isNewKey?: boolean | undefined
+}
+
+export interface RecoveredSegment {
+  readonly recovery: Recovery
+  /** the frames that follow the cut: the missing producers' blocks, then the seal */
+  readonly frames: readonly Frame[]
+  /** all producers' frames before the seal, for the successor's open proof */
+  readonly producersFrames: readonly Uint8Array[]
+  readonly seal: CertifiedSeal
+  readonly successor: DescribedSegment
+}
+
+/**
+ * Verifies the remaining frames of a segment, and returns its signed recovery. The same request always gives the same
+ * result. Nothing is signed if it throws.
+ *
+ * @throws {InvalidArgumentError} if the segment doesn't name the key, the clock is before the last block's time, or the
+ *   heights would get too large
+ * @throws {BrokenChainError} if the frames aren't a chain from the segment's start
+ * @throws {InvalidCertificateError} if the receipt isn't one of these frames
+ */
+export async function sealByRecovery (request: RecoveryRequest): Promise<RecoveredSegment> {
+  const { segment: { stream, segment, descriptor }, receipt, joinKey, now, signer } = request
+  checkSigner(request)
+  const log = new LogTable(descriptor.baseHeight, idToHash(segment), descriptor.baseTimestamp)
+  const tree = new HashTree()
+  let producersFrames: Uint8Array[] = []
+  const push = (frame: Frame): Frame => {
+    log.push(frame)
+    tree.append(frame.leaves!)
+    if (frame.kind !== BlockKind.seal) {
+      producersFrames = frame.kind === BlockKind.producers ? [...producersFrames, Uint8Array.from(frame.bytes)] : []
+    }
+    return frame
+  }
+
+  for await (const frame of request.frames) {
+    const reason = follows(frame, log.end, log.hashTo(log.rows), log.lastTimestamp)
+    if (reason != null || !verifyFrame(frame)) {
+      throw new BrokenChainError(reason ?? 'the hashes do not end in lastHash', frame.height)
+    }
+    if (frame.kind !== BlockKind.seal) {
+      push(frame)
+    }
+  }
+  if (receipt != null && (receipt.segment !== segment || log.rows === 0 || !log.holds(receipt.end, receipt.hash))) {
+    throw new InvalidCertificateError(
+      `the receipt below height ${receipt.end} is not of the remaining blocks, which end at ${log.end}`
+    )
+  }
+
+  const cut = log.end
+  const baseHeight = heightAfterGap(request, log)
+  const { producersPerBlock } = LIMITS
+  const limit = Math.min(LIMITS.producers, producersLimit(descriptor.capacity, producersPerBlock))
+  const producers = new ProducersTable(request.producers, limit)
+  producers.follow(log)
+  const frames = missingProducers(log, producers, producersPerBlock).map(data =>
+    push(controlFrame(log, BlockKind.producers, data, now))
+  )
+
+  const epoch = Math.max(request.epoch ?? 0, receipt?.epoch ?? 0, descriptor.firstEpoch)
+  const successor = successorOf(request, { baseHeight, gap: baseHeight - (log.end + 1), epoch })
+  const successorBytes = encodeDescriptor(successor)
+  const frame = push(controlFrame(
+    log,
+    BlockKind.seal,
+    encodeSeal({
+      reason: SealReason.recovered,
+      successorBytes,
+      producersHash: producersHashOf(log),
+      recovery: { signer: signer.peerId, cut, receipt, joinKey }
+    }),
+    now
+  ))
+  const claim = { stream, segment, epoch, end: log.end, hash: log.copyHash(log.rows), root: tree.root() }
+  const seal = { frameBytes: frame.bytes, certificate: await signRecovery(claim, signer) }
+
+  return {
+    recovery: recoveryOf(seal)!,
+    frames: [...frames, frame],
+    producersFrames,
+    seal,
+    successor: { stream, segment: hashToId(frame.lastHash), descriptor: successor, descriptorBytes: successorBytes }
+  }
+}
+
+function checkSigner (
+  { segment: { stream, descriptor: { recoveryKeys = [] } }, signer, isNewKey }: RecoveryRequest
+): void {
+  if (isNewKey !== true && !recoveryKeys.includes(signer.peerId)) {
+    throw new InvalidArgumentError(
+      `Key ${signer.peerId} can't recover stream ${stream}. Use one of its recovery keys: ${recoveryKeys.join(', ')}`
+    )
+  }
+}
+
+/**
+ * Returns the successor's first height, which is above the stream's age in microseconds. So it is above every lost
+ * block, and above any earlier recovery from another backup, if fewer than a million blocks were written per second.
+ */
+function heightAfterGap ({ segment: { stream }, createdAt, now, skip = 0 }: RecoveryRequest, log: LogTable): Height {
+  const { end, lastTimestamp } = log
+  if (now < lastTimestamp) {
+    throw new InvalidArgumentError(
+      `Stream ${stream} can't be recovered: its last block is from ${
+        new Date(lastTimestamp / 1000).toISOString()
+      }, which is in the future. Correct this machine's clock`
+    )
+  }
+  const height = Math.max(end, lastTimestamp - createdAt) + (now - lastTimestamp) + GAP_MIN + skip
+  if (!Number.isSafeInteger(skip) || skip < 0 || height > BASE_HEIGHT_MAX) {
+    throw new InvalidArgumentError(
+      `Stream ${stream} can't continue at height ${height}: the limit is ${BASE_HEIGHT_MAX}. Check this machine's clock, and the number of heights to skip (${skip})`
+    )
+  }
+
+  return height
+}
+
+function successorOf (
+  { segment: { stream, segment, descriptor }, successor: plan, now }: RecoveryRequest,
+  { baseHeight, gap, epoch }: { readonly baseHeight: Height, readonly gap: number, readonly epoch: Epoch }
+): Descriptor {
+  const number = descriptor.number + 1
+
+  return {
+    streamId: stream,
+    number,
+    predecessor: segment,
+    baseHeight,
+    baseTimestamp: now,
+    firstEpoch: epoch + 1,
+    capacity: plan.capacity,
+    shards: plan.shards,
+    master: plan.master,
+    settings: plan.settings ?? descriptor.settings,
+    firstKept: firstKeptBy(descriptor, segment),
+    recoveryKeys: plan.recoveryKeys ?? descriptor.recoveryKeys,
+    lastRecovery: { number, gaps: (descriptor.lastRecovery?.gaps ?? 0) + gap }
+  }
+}

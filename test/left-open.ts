@@ -1,5 +1,4 @@
 /** Fails whatever leaves sockets, servers, processes, threads or timers behind: every test closes what it opens. */
-import { Socket } from 'node:net'
 import { getActiveResourcesInfo } from 'node:process'
 import { setImmediate as turn, setTimeout as pause } from 'node:timers/promises'
 import { patienceMs } from './patience.js'
@@ -24,14 +23,19 @@ function leftOpen (): string[] {
   })
 }
 
-/** Where sockets lead to, to find the code that opened them. Node.js has no other call for it. */
-function sockets (): string {
-  const { _getActiveHandles: handles } = process as unknown as { _getActiveHandles: () => unknown[] }
+/** A handle in a diagnostic report. Only those of sockets have endpoints. */
+interface Handle {
+  readonly localEndpoint?: { readonly port: number } | null
+  readonly remoteEndpoint?: { readonly port: number } | null
+}
 
-  return handles().filter(handle => handle instanceof Socket && handle.localPort != null)
-    .map(handle => handle as Socket).map(({ localPort, remotePort, readyState }) =>
-      `${localPort} to ${remotePort ?? 'a peer that is gone'} (${readyState})`
-    ).join(', ')
+/** Returns where sockets lead to, which helps to find the code that opened them. */
+function sockets (): string {
+  const { libuv } = process.report.getReport() as { libuv: readonly Handle[] }
+
+  return libuv.flatMap(({ localEndpoint: local, remoteEndpoint: remote }) =>
+    local == null ? [] : `${local.port} to ${remote?.port ?? 'no peer'}`
+  ).join(', ')
 }
 
 export const mochaHooks = {

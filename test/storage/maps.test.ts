@@ -192,12 +192,8 @@ describe('selecting maps', () => {
     needs(this, 'memory maps')
     const script = `
       import { addon } from '${new URL('../../src/base/addon.js', import.meta.url).href}'
-      import { createRequire } from 'node:module'
-      import Module from 'node:module'
-      const load = Module._load
-      Module._load = (name, ...rest) => {
-        if (name.includes('mmap-io')) throw new Error('no binary of it')
-        return load(name, ...rest)
+      process.dlopen = () => {
+        throw new Error('no binary of it')
       }
       delete addon.maps
       const { chooseMaps } = await import('${MODULE}')

@@ -252,7 +252,7 @@ describe("the catalog's state", () => {
         command: { ...signed(OPERATOR, change, issuedAt, String(nonce).padStart(32, '0')), takenAt }
       })
     const granted = (until: number): CatalogCommand['change'] => ({
-      granted: { subject: ALICE, rights: ['read'], pattern: 'a', until: until, quota: undefined }
+      granted: { subject: ALICE, rights: ['read'], pattern: 'a', until, quota: undefined }
     })
 
     expect(give(0, granted(START + 100 * SECOND), START, { timestamp: START })).to.equal(undefined)

@@ -44,13 +44,13 @@ function request (
 ): CatalogCommand {
   return signed(
     author,
-    { erasureRequested: { streamId, runs: encodeRuns(runs), delayMs: delayMs, reference, lastHash } },
+    { erasureRequested: { streamId, runs: encodeRuns(runs), delayMs, reference, lastHash } },
     at
   )
 }
 
 function cancel (author: string, erasure: number, at = START): CatalogCommand {
-  return signed(author, { erasureCanceled: { erasure: erasure } }, at)
+  return signed(author, { erasureCanceled: { erasure } }, at)
 }
 
 const due = (author: string, at: number): CatalogCommand => signed(author, { erasuresDue: {} }, at)
@@ -68,6 +68,18 @@ describe('erasures in the catalog', () => {
       streamNamed(ALICE, 'orders'),
       grant(ALICE, BOB, 'erase', 'orders')
     )
+  })
+
+  it('can be saved even if a node reports the latest possible time, like the removal of a stream', () => {
+    const at = Number.MAX_SAFE_INTEGER - SECOND
+    const removal = signed(ALICE, { streamRemoved: { streamId, graceMs: ERASURE_DELAY_MS } }, at)
+
+    expect([request(BOB, { at }), removal].map(command => applyAt(state, at, command))).to.deep.equal([
+      undefined,
+      undefined
+    ])
+    expect(erasuresOf(partOf(decodeState(encodeState(state)), erasures), id).map(({ dueAt }) => dueAt))
+      .to.deep.equal([Number.MAX_SAFE_INTEGER])
   })
 
   it("are due only when their delay is over by the catalog's time, even if a node reports them earlier", () => {

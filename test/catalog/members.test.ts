@@ -42,12 +42,12 @@ const told = (
   addresses: ['/dns/a/tcp/1']
 })
 const ticket = (uses = 1, until = START + 60 * SECOND, replaces = ''): CatalogCommand =>
-  signed(OPERATOR, { ticketIssued: { key: TICKET, uses, until: until, replaces } })
+  signed(OPERATOR, { ticketIssued: { key: TICKET, uses, until, replaces } })
 const admit = (author: string, peerId: string, incarnation?: string): CatalogCommand =>
   signed(author, { nodeAdmitted: { peerId, ...told(incarnation) } })
 const drain = (author: string, peerId: string): CatalogCommand => signed(author, { nodeDraining: { peerId } })
 const remove = (author: string, peerId: string, draining: number): CatalogCommand =>
-  signed(author, { nodeRemoved: { peerId, draining: draining } })
+  signed(author, { nodeRemoved: { peerId, draining } })
 
 describe('the members of a cluster, in its catalog', () => {
   let state: CatalogState

@@ -23,6 +23,7 @@ import { runOf } from '../chain/signed-stream.js'
 import { patientClock } from '../patient-clock.js'
 import { fakePeerId, fakeSigner } from './fake-keys.js'
 import { FakeLog } from './fake-log.js'
+import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
 import { LISTED_MAX } from '../../src/chain/pb/options.pb.js'
 import type {
@@ -53,6 +54,7 @@ import type {
   TrimStreamRequest,
   AttestRequest
 } from '../../src/protocols/admin/service.js'
+import type { AdminDialer } from '../../src/protocols/admin/calls.js'
 import type { ListPage, StreamCopies, StreamSummary } from '../../src/protocols/admin/service.js'
 import type { AppendAck, AppendRequest, AppendSession } from '../../src/protocols/append/service.js'
 import type {
@@ -809,10 +811,6 @@ export class FakeConnector implements NodeConnector {
     return []
   }
 
-  async stateErased (): Promise<Uint8Array> {
-    throw new InternalError('a fake node has no files')
-  }
-
   async introduce (peer: PeerAddresses, nodes: readonly PeerAddresses[], signal: AbortSignal): Promise<number> {
     await this.#reach(peer, signal)
     return nodes.length
@@ -857,4 +855,12 @@ export function garbled (frame: Frame, change: (bytes: Buffer) => void): Buffer 
   change(bytes)
 
   return bytes
+}
+
+// Admin calls that the class doesn't implement fail, so that a new call needs no fake until a test uses it.
+export interface FakeConnector extends AdminDialer {}
+for (const name of Object.keys(ADMIN.calls) as Array<keyof AdminDialer>) {
+  FakeConnector.prototype[name] ??= async (): Promise<never> => {
+    throw new InternalError(`a fake node doesn't implement ${name}`)
+  }
 }

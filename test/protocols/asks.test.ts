@@ -371,7 +371,7 @@ describe('unary calls', () => {
       ],
       forks: [{ name: 'orders', height: 3, first: receipt(5), second: receipt(6), foundAt: 1_700_000_000_000_000 }]
     }
-    const service: AdminService = {
+    const service = {
       createStream: async (request, from) => {
         expect(from).to.equal(peer.peerId)
         if (request.settings.name === 'taken') {
@@ -425,7 +425,7 @@ describe('unary calls', () => {
           indexesMade: 2
         }
       }
-    }
+    } satisfies Partial<AdminService> as unknown as AdminService
 
     it('creates, lists, locks and describes streams', async () => {
       await serveCalls(node.gate, ADMIN, service, allowAll)

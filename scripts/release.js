@@ -47,6 +47,7 @@ function release (version) {
     throw new Error(`bundled packages have security advisories. Update them:\n${advisories.join('\n')}`)
   }
   show('npm', 'test')
+  show('npm', 'run', 'lint')
   show('npm', 'run', 'test:faults')
 
   try {

@@ -1,8 +1,8 @@
 // Runs the tests that are built, each file in a process that runs no other meanwhile, several processes side by side.
 //
-//   node scripts/test.js [--faults] [OPTION OF MOCHA ...]
+//   node scripts/test.js [--faults | --checkout] [OPTION OF MOCHA ...]
 //
-// With --faults it runs the long searches for faults, and without it all other tests.
+// The folder of a test decides which command runs it: see SUITES.
 import { spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -10,27 +10,13 @@ import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
-/** simulated clusters, the model and real power cuts: a fifth of all CPU time */
-const FAULTS = ['simulation/node/simulation.', 'powercut/unsynced.', 'model/model.', 'simulation/core/simulation.']
-/** what takes longest begins first, so that nothing is left alone at the end */
-const LONGEST = [
-  ...FAULTS,
-  'checkout/style',
-  'simulation/',
-  'docs/',
-  'storage/level-key-values',
-  'actors/missing-segment-finder',
-  'client/pipelines',
-  'kafka/clients',
-  'console/console',
-  'backup/',
-  'cluster/',
-  'cli/',
-  'actors/',
-  'client/',
-  'storage/',
-  'checkout/'
-]
+/** The folders of `test/` that each option selects. Without one, all other folders are run. */
+const SUITES = {
+  '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege'],
+  '--checkout': ['checkout']
+}
+/** These folders take longest. They begin first, so that nothing is left alone at the end. */
+const LONGEST = [...SUITES['--faults'], 'docs', 'kafka', 'cluster', 'cli', 'actors', 'client', 'storage']
 /** tests with real nodes wait more than they work */
 const PROCESSES = availableParallelism() + 2
 
@@ -50,12 +36,14 @@ const V8 = [
 ]
 
 const args = process.argv.slice(2)
-const isForFaults = args[0] === '--faults'
-const rank = file => (LONGEST.findIndex(start => file.startsWith(start)) + LONGEST.length + 1) % (LONGEST.length + 1)
+const suite = SUITES[args[0]]
+const folderOf = file => file.split('/')[0]
+const isSelected = folder => suite?.includes(folder) ?? !Object.values(SUITES).flat().includes(folder)
+const rank = file => (LONGEST.indexOf(folderOf(file)) + LONGEST.length + 1) % (LONGEST.length + 1)
 // found by their sources, because the build output of a deleted test remains
 const files = readdirSync(join(root, 'test'), { recursive: true }).map(file => file.replaceAll(sep, '/'))
   .filter(file => file.endsWith('.test.ts'))
-  .filter(file => FAULTS.some(start => file.startsWith(start)) === isForFaults)
+  .filter(file => isSelected(folderOf(file)))
   .sort((one, other) => rank(one) - rank(other) || (one < other ? -1 : 1))
 
 const { status, error } = spawnSync(process.execPath, [
@@ -64,7 +52,7 @@ const { status, error } = spawnSync(process.execPath, [
   '--parallel',
   '--jobs',
   PROCESSES,
-  ...args.slice(isForFaults ? 1 : 0),
+  ...args.slice(suite == null ? 0 : 1),
   ...files.map(file => join('dist/test', file.replace(/ts$/, 'js')))
 ], { cwd: root, stdio: 'inherit' })
 if (error != null) {

@@ -35,8 +35,9 @@ jobs:
       - run: npm ci
       - run: npm run testnet -- --demo
       - run: npm test
-      - run: npm run test:faults
+      - run: npm run lint
         if: matrix.node == '24'
+      - run: npm run test:faults
 
   package:
     name: Package, under Wine, qemu and Bun

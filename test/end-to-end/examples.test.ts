@@ -9,8 +9,8 @@ import { expect } from 'chai'
 import { build } from 'esbuild'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import { Postgres } from '../cluster/postgres.js'
-import { outputOf, WITHOUT_ADDON } from './snippets.js'
+import { Postgres } from '../faults/postgres.js'
+import { outputOf, WITHOUT_ADDON } from '../docs/snippets.js'
 
 const FOLDER = join(import.meta.dirname, '../../../examples')
 

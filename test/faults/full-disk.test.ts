@@ -7,9 +7,9 @@ import { joinCluster } from '../../src/node/join.js'
 import { createNode } from '../../src/node/node.js'
 import { DiskStorage } from '../../src/storage/disk-storage.js'
 import { patienceMs } from '../patience.js'
-import { eventually, failureOf } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
-import { lineOf, numberOf, writeLines } from './lines.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { lineOf, numberOf, writeLines } from '../cluster/lines.js'
 import type { Stream } from '../../src/client/index.js'
 
 const SEGMENT_BYTES = 64 * 1024

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { CatenaryError, ClosedError } from '../../src/index.js'
-import { eventually, failureOf } from './eventually.js'
-import { ProcessCluster } from './process-cluster.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { ProcessCluster } from '../cluster/process-cluster.js'
 import type { Client, Stream } from '../../src/client/index.js'
 
 describe('nodes that restart after a kill', () => {

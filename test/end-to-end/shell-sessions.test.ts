@@ -7,7 +7,7 @@ import { expect } from 'chai'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { needs } from '../needs.js'
-import { snippetsOf, WITHOUT_ADDON } from './snippets.js'
+import { snippetsOf, WITHOUT_ADDON } from '../docs/snippets.js'
 import type { Client } from '../../src/client/index.js'
 
 const ROOT = join(import.meta.dirname, '../../..')

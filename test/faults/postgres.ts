@@ -4,7 +4,7 @@ import { chownSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { eventually } from './eventually.js'
+import { eventually } from '../cluster/eventually.js'
 import type { ChildProcess } from 'node:child_process'
 
 const run = promisify(execFile)

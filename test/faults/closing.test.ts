@@ -10,8 +10,8 @@ import { Libp2pNetwork } from '../../src/protocols/wire/network.js'
 import { createClientHost } from '../../src/transport/client-host.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { needs } from '../needs.js'
-import { eventually } from './eventually.js'
-import { ProcessCluster } from './process-cluster.js'
+import { eventually } from '../cluster/eventually.js'
+import { ProcessCluster } from '../cluster/process-cluster.js'
 
 const PROGRAM = fileURLToPath(new URL('closing-program.js', import.meta.url))
 

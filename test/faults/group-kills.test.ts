@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { decodeGroupBlock } from '../../src/groups/codec.js'
 import { heightsOf } from '../../src/chain/heights.js'
-import { eventually } from './eventually.js'
-import { ProcessCluster } from './process-cluster.js'
+import { eventually } from '../cluster/eventually.js'
+import { ProcessCluster } from '../cluster/process-cluster.js'
 import type { Client, Stream } from '../../src/client/index.js'
 
 const BLOCKS = 600

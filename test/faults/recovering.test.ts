@@ -4,8 +4,8 @@ import { expect } from 'chai'
 import { InvalidArgumentError, StreamLockedError, StreamUnavailableError } from '../../src/base/errors.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { collect } from '../client/support.js'
-import { eventually, failureOf } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client } from '../../src/client/index.js'
 
 const SEGMENT_BYTES = 64 * 1024

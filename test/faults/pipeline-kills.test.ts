@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
-import { eventually } from './eventually.js'
-import { ProcessCluster } from './process-cluster.js'
+import { eventually } from '../cluster/eventually.js'
+import { ProcessCluster } from '../cluster/process-cluster.js'
 import type { ChildProcess } from 'node:child_process'
 import type { Client, StreamBlock } from '../../src/client/index.js'
 
@@ -65,7 +65,7 @@ describe('a pipeline that is killed, and whose nodes are killed', () => {
     const source = await client.createStream('source')
     const target = await client.createStream('target')
     for (const key of ['one.key', 'two.key']) {
-      const made = spawn(process.execPath, [MAIN, 'key', 'new', '--file', join(folder, key)], { stdio: 'ignore' })
+      const made = spawn(process.execPath, [MAIN, 'key', 'new', join(folder, key)], { stdio: 'ignore' })
       expect(await once(made, 'exit')).to.deep.equal([0, null])
     }
 

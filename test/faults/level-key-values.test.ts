@@ -12,7 +12,7 @@ import { LevelKeyValues } from '../../src/storage/database/level-key-values.js'
 import { encodeTally, newTally } from '../../src/storage/database/tally.js'
 import { needs } from '../needs.js'
 
-const WRITER = fileURLToPath(new URL('./values-until-full.js', import.meta.url))
+const WRITER = fileURLToPath(new URL('../storage/values-until-full.js', import.meta.url))
 /** in blocks of 512 bytes, as `ulimit` counts: 256 KiB */
 const FILE_SIZE_LIMIT = 512
 /** what LevelDB keeps in memory until it makes a table of it is 4 MiB */

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { eventually } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { eventually } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 import { Postgres } from './postgres.js'
 import type { Delivery } from '../../src/client/index.js'
 

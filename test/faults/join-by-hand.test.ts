@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { connect } from '../../src/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
-import { eventually } from './eventually.js'
+import { eventually } from '../cluster/eventually.js'
 import type { ChildProcess } from 'node:child_process'
 import type { Client } from '../../src/client/index.js'
 

@@ -49,7 +49,7 @@ export const NEEDED: Record<
   Right,
   { readonly words: string, readonly granted: readonly GrantedRight[], readonly byName?: boolean }
 > = {
-  describe: { words: 'describe', granted: ['read', 'append', 'create', 'observe'] },
+  describe: { words: 'describe', granted: ['read', 'append', 'create', 'observe', 'erase'] },
   observe: { words: 'observe', granted: ['observe'] },
   find: { words: 'look for', granted: ['read', 'append', 'observe', 'erase'] },
   create: { words: 'make', granted: ['create'] },

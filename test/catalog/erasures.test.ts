@@ -187,7 +187,7 @@ describe('erasures in the catalog', () => {
       apply(state, signed(OPERATOR, { erasureRequested: { ...none, streamId: idToHash(state.cluster) } }))[0]
     ).to.be.instanceOf(InvalidArgumentError)
     expect(
-      apply(state, signed(ALICE, { erasureRequested: { ...none, streamId, lastHash: new Uint8Array(0) } }))[0]
+      apply(state, signed(ALICE, { erasureRequested: { ...none, streamId, lastHash: new Uint8Array(31) } }))[0]
     ).to.be.instanceOf(InvalidArgumentError)
     for (const wrong of [{ runs: [] }, { reference: 'Ada Lovelace' }, { reference: 'x'.repeat(65) }]) {
       expect(apply(state, request(BOB, wrong))[0]).to.be.instanceOf(InvalidArgumentError)

@@ -9,6 +9,7 @@ import {
 import { parseToken } from '../../src/chain/index.js'
 import { decodeRuns } from '../../src/chain/run-codec.js'
 import { allErasures } from '../../src/client/read/erasure-pages.js'
+import { checkErasable } from '../../src/node/services/erasable.js'
 import { appendNumbers, rejection, setup } from './support.js'
 import type { Erasure } from '../../src/protocols/admin/service.js'
 import type { Setup } from './support.js'
@@ -27,7 +28,7 @@ describe('a request to erase blocks', () => {
 
   const hashOf = (index: number): Uint8Array => parseToken(tokens[index]!).block
   const check = async (from: number, to: number, lastHash = hashOf(to - 1)): Promise<void> =>
-    all.stream.erasures.check({ ranges: [{ from, to }], lastHash })
+    checkErasable({ ranges: [{ from, to }], lastHash }, all.stream)
 
   it('contains the hash of the last block, however the blocks are given', async () => {
     await all.stream.erase([tokens[3]!, 1])

@@ -1,9 +1,9 @@
-import { PassThrough, Writable } from 'node:stream'
+import { Writable } from 'node:stream'
 import { expect } from 'chai'
 import { ClosedError } from '../../src/base/errors.js'
 import { eventually } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
-import { runCommand, Sink } from './run-command.js'
+import { runCommand } from './run-command.js'
 import type { Terminal } from '../../src/cli/terminal.js'
 
 describe('the commands of groups and pipelines', () => {

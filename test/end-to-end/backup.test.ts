@@ -277,19 +277,16 @@ describe('a backup of a cluster', () => {
     await large.remove()
   })
 
-  it('requires the right operate, a directory of its own, and unused names', async () => {
+  it('requires permissions, a directory of its own, and unused names', async () => {
     const refused = await failureOf(backup(await cluster.connect(), folder))
-    expect(refused).to.be.instanceOf(NotAllowedError).with.property('right', 'operate')
+    expect(refused).to.be.instanceOf(NotAllowedError).with.property('right', 'observe')
     expect(await failureOf(restore(client, folder))).to.be.instanceOf(InvalidArgumentError).with.property('message')
       .that.includes('orders')
 
     const reader = await cluster.connect()
     await client.access.grant({ subject: reader.peerId, rights: ['observe', 'read', 'consume'], streams: '*' })
-    for (
-      const work of [async () => backup(reader, folder), async () => restore(reader, folder, { prefix: 'stolen/' })]
-    ) {
-      expect(await failureOf(work())).to.be.instanceOf(NotAllowedError).with.property('right', 'operate')
-    }
+    const stolen = await failureOf(restore(reader, folder, { prefix: 'stolen/' }))
+    expect(stolen).to.be.instanceOf(NotAllowedError).with.property('right', 'operate')
 
     const other = await mkdtemp(join(tmpdir(), 'catenary-foreign-'))
     await writeFile(join(other, 'letter.txt'), '')

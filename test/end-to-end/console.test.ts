@@ -504,6 +504,17 @@ describe('the console', () => {
     await people.remove()
   })
 
+  it('shows how long ago the last backup began (requires Chromium)', async function () {
+    if (browser == null) {
+      return this.skip()
+    }
+    await browser.open(`${server.url}?backup#/`)
+    await browser.textWith('This cluster was never backed up.')
+    const began = systemClock.nowMicros() - 3 * 3_600_000_000
+    await (await cluster.operator()).cluster.recordBackup(began, new AbortController().signal)
+    await browser.textWith('The last complete backup began 3 h ago.')
+  })
+
   it('lists the groups of Kafka clients, and takes no dead-letter stream for a pipeline (requires Chromium)', async function () {
     if (browser == null) {
       return this.skip()

@@ -10,6 +10,7 @@ import {
 } from '../../src/base/errors.js'
 import { encodeProof, verifyProofFile } from '../../src/chain/index.js'
 import { verifySignature } from '../../src/transport/signatures.js'
+import { patienceMs } from '../patience.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { writeLines } from '../cluster/lines.js'
@@ -158,5 +159,11 @@ describe('erased data', () => {
       const { statements, removed } = await stream.erasures.report()
       return statements.length === 2 && removed.length === 0
     })
+  })
+
+  it('is not waited for on that node by a client that still knows it', async () => {
+    await cluster.nodes[2]!.kill('SIGKILL')
+    const { statements, missing } = await stream.erasures.gone({ signal: AbortSignal.timeout(patienceMs()) })
+    expect([statements.length, missing]).to.deep.equal([2, []])
   })
 })

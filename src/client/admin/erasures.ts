@@ -22,7 +22,6 @@ import { encodeRuns } from '../../chain/run-codec.js'
 import { allErasures, erasuresAt, erasureVotes } from '../read/erasure-pages.js'
 import { hashAt } from '../read/hash-at.js'
 import { blockToErase } from '../validators.js'
-import { checkErasable } from './erasable.js'
 import { NodeReports } from './node-reports.js'
 import type { OptionTable } from '../../base/options.js'
 import type { CatalogChange, ErasureEvidence, ErasureStatement, Height, StreamId } from '../../chain/index.js'
@@ -35,7 +34,6 @@ import type { Prover } from '../read/prover.js'
 import type { ReadOptions } from '../read/read-options.js'
 import type { ReaderContext } from '../read/read-plan.js'
 import type { BlockToErase } from '../validators.js'
-import type { RequestedErasure } from './erasable.js'
 
 /** how long an erasure can be canceled, unless the caller chooses another time: 24 hours, in ms */
 export const DELAY_MS = 24 * 3_600_000
@@ -107,6 +105,14 @@ type NodeStatement = ErasureReport['statements'][number]
 
 type ErasureContext = ReaderContext & ClientContext & {
   readonly submit: (change: CatalogChange, signal?: AbortSignal) => Promise<Height>
+}
+
+/** The parts of a stream that prove its blocks and segments. @internal */
+export interface ProvenChain {
+  readonly context: ReaderContext
+  readonly prover: Pick<Prover, 'certify'>
+  /** returns the hash of a block; undefined if there is none */
+  readonly hashAt: (height: Height, signal: AbortSignal) => Promise<Uint8Array | undefined>
 }
 
 /** The parts of a stream that find its blocks. */
@@ -210,18 +216,21 @@ export class StreamErasures {
     })
   }
 
-  /** Checks a request for the node that received it. @throws {NotErasableError} @internal */
-  async check (requested: RequestedErasure, options: CallOptions = {}): Promise<void> {
+  /** Lets a node check a request against the stream's chain. Repeats the work after errors that may pass. @internal */
+  async inspect (
+    signal: AbortSignal | undefined,
+    work: (chain: ProvenChain, signal: AbortSignal) => Promise<void>
+  ): Promise<void> {
     const { calls, router } = this.#context
-    const stream = {
+    const chain = {
       context: this.#context,
       prover: this.#prover,
       hashAt: async (height: Height, signal: AbortSignal) => await hashAt(this.#blocks, height, signal)
     }
 
     await calls.run(
-      options.signal,
-      async signal => await router.repeat(signal, async signal => await checkErasable(requested, stream, signal))
+      signal,
+      async signal => await router.repeat(signal, async signal => await work(chain, signal))
     )
   }
 

@@ -55,7 +55,7 @@ export class StreamBlock extends FrameBlock {
 
   /**
    * Parses the data as JSON, as written by `json`. In a stream of records, parses the value; null for a tombstone. The
-   * type is not checked.
+   * type is not checked, and integers beyond 2^53 are rounded, as by `JSON.parse`: parse `text()` if you have such.
    *
    * @throws {InvalidArgumentError} if it isn't JSON
    */

@@ -36,7 +36,7 @@ import { ChangeRates } from '../../access/quotas.js'
 import { decodeState, rejectionReason } from '../../cluster/state/catalog-state.js'
 import { quotaOwnerOf } from '../../cluster/state/streams.js'
 import { CopyFinder } from './copy-finder.js'
-import { checkErasable, listedErasures, statedOf } from './erasures.js'
+import { checkErasureRequest, listedErasures, statedOf } from './erasures.js'
 import { heldBy } from './held-segments.js'
 import { checkNameIsFree } from './name-check.js'
 import { JUDGED_AT_ONCE, judged, NodeStatusReader } from './node-status.js'
@@ -334,7 +334,7 @@ export class NodeAdminService implements AdminService {
       readonly pattern?: string
     }
     if (command.change.erasureRequested != null) {
-      await checkErasable(command.change.erasureRequested, this.#options)
+      await checkErasureRequest(command.change.erasureRequested, this.#options)
     }
     if (command.change.nodeAdmitted != null) {
       await checkNameIsFree(command.change.nodeAdmitted, signed.author, this.#options)

@@ -2,6 +2,7 @@
 import { digestOfErasures, hashToId } from '../../chain/index.js'
 import { decodeRuns, encodeRuns } from '../../chain/run-codec.js'
 import { ERASURES_PAGE } from '../../chain/pb/options.pb.js'
+import { checkErasable } from './erasable.js'
 import type { ErasureState } from '../../actors/maintenance/eraser.js'
 import type { Clock } from '../../base/clock.js'
 import type { ErasureStatement, HeightRange, StreamId } from '../../chain/index.js'
@@ -69,11 +70,11 @@ function clipped (runs: readonly HeightRange[], { from, to }: HeightRange): Heig
  *
  * @throws {NotErasableError} naming the first block that can't be erased
  */
-export async function checkErasable (
+export async function checkErasureRequest (
   { streamId, runs, lastHash }: Pick<ErasureRequested, 'streamId' | 'runs' | 'lastHash'>,
   { client, clock }: { readonly client: Client, readonly clock: Clock }
 ): Promise<void> {
   const signal = clock.timeout(STREAM_TIMEOUT_MS)
   const stream = await client.openStream(hashToId(streamId), { signal })
-  await stream.erasures.check({ ranges: decodeRuns(runs), lastHash }, { signal })
+  await checkErasable({ ranges: decodeRuns(runs), lastHash }, stream, signal)
 }

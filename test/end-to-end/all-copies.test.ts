@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
 import { freePorts } from '../../src/node/free-ports.js'
-import { filesWith } from './data-files.js'
-import { eventually } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
-import { runCommand } from './run-command.js'
+import { filesWith } from '../cluster/data-files.js'
+import { eventually } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { runCommand } from '../cluster/run-command.js'
 import type { Client, Group, Stream } from '../../src/client/index.js'
 
 const MARKER = 'ada@example.org'
@@ -49,6 +49,7 @@ describe('erasing a record', () => {
     (await filesWith(cluster.dir, MARKER)).filter(file => path.test(file)).map(() => MARKER).join()
   /** Consumes with a handler whose error quotes the marked records, until a condition holds. */
   const failUntil = async (group: Group, isDone: () => Promise<boolean>, failsAlways = false): Promise<void> => {
+    await group.create()
     const stop = new AbortController()
     const consuming = group.consume(({ block }) => {
       if (failsAlways || block.text().includes(MARKER)) {
@@ -102,8 +103,9 @@ describe('erasing a record', () => {
     },
     'dead-letter streams': {
       copy: async () => {
+        const dead = await client.createStream('orders.dead', { content: 'records', ...SMALL })
         const group = orders.group('mailing', { from: 'start', maxDeliveries: 1, deadLetters: 'orders.dead' })
-        await failUntil(group, async () => (await (await client.openStream('orders.dead')).tail()).end === marked)
+        await failUntil(group, async () => (await dead.tail()).end === marked)
       },
       read: async () => await textOf('orders.dead')
     },

@@ -4,22 +4,15 @@
  */
 import { bytesEqual } from '../../chain/index.js'
 import { BlockNotFoundError, NotErasableError, TrimmedError } from '../../base/errors.js'
-import type { Height, HeightRange } from '../../chain/index.js'
-import type { Prover } from '../read/prover.js'
-import type { ReaderContext } from '../read/read-plan.js'
+import type { HeightRange } from '../../chain/index.js'
+import type { Stream } from '../../client/index.js'
+import type { ProvenChain } from '../../client/admin/erasures.js'
 
 export interface RequestedErasure {
   /** heights of the blocks, ascending */
   readonly ranges: readonly HeightRange[]
   /** hash of the last block, which identifies all of them; empty if the requester can't read it */
   readonly lastHash: Uint8Array
-}
-
-export interface ErasableStream {
-  readonly context: ReaderContext
-  readonly prover: Pick<Prover, 'certify'>
-  /** returns the hash of a block; undefined if there is none */
-  readonly hashAt: (height: Height, signal: AbortSignal) => Promise<Uint8Array | undefined>
 }
 
 /**
@@ -29,9 +22,15 @@ export interface ErasableStream {
  *
  * @throws {NotErasableError} naming the first block that can't be erased
  */
-export async function checkErasable (
+export async function checkErasable (requested: RequestedErasure, stream: Stream, signal?: AbortSignal): Promise<void> {
+  await stream.erasures.inspect(signal, async (chain, signal) => {
+    await checkInChain(requested, chain, signal)
+  })
+}
+
+async function checkInChain (
   { ranges, lastHash }: RequestedErasure,
-  { context, prover, hashAt }: ErasableStream,
+  { context, prover, hashAt }: ProvenChain,
   signal: AbortSignal
 ): Promise<void> {
   const last = ranges.at(-1)!.to - 1

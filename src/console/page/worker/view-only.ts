@@ -6,7 +6,7 @@ import { OBSERVE } from '../../../protocols/observe/calls.js'
 import type { Right } from '../../../access/rights.js'
 import type { NodeConnector } from '../../../client/index.js'
 
-const VIEWING: readonly Right[] = ['describe', 'observe', 'find', 'read']
+const VIEWING: readonly Right[] = ['describe', 'observe', 'find', 'read', 'audit']
 
 /** Returns a connector that rejects every call whose right allows more than viewing, whatever its key may do. */
 export function viewOnly (connector: NodeConnector): NodeConnector {

@@ -1,7 +1,7 @@
 /** The base class of all errors that Catenary throws. */
 
 /** the type of a condition's field, on the wire and in memory */
-export type FieldKind = 'text' | 'text?' | 'number' | 'texts'
+export type FieldKind = 'text' | 'text?' | 'number' | 'number?' | 'texts'
 
 /** Declares a condition once: how it is identified, and how it is rebuilt at the other side of a wire. */
 export interface Declaration {

@@ -379,6 +379,37 @@ export class BlockNotFoundError extends CatenaryError {
 }
 
 /**
+ * Blocks that this client has read or written no longer exist: a recovery has cut the stream at height `cut`. A reader
+ * can continue at the height `resumeAt`, once it has undone or accepted what it did with the blocks after `token`. A
+ * writer can write its blocks after `sequence` again.
+ */
+export class LostBlocksError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'LostBlocksError',
+    wireCode: 91,
+    fields: { stream: 'text', recovery: 'text', cut: 'number', resumeAt: 'number', token: 'text?', sequence: 'number?' }
+  }
+
+  constructor (
+    readonly stream: string,
+    /** the recovery's id */
+    readonly recovery: string,
+    readonly cut: number,
+    readonly resumeAt: number,
+    /** for a reader: of the last remaining data block, if there is one */
+    readonly token?: string,
+    /** for a writer: of its last remaining block, 0 if there is none; undefined if that is no longer known */
+    readonly sequence?: number
+  ) {
+    super(
+      `Blocks of stream ${stream} were lost: recovery ${recovery} has cut it at height ${cut}${
+        token == null ? '' : `, after block ${token}`
+      }${sequence == null ? '' : `, after this writer's sequence ${sequence}`}. It continues at height ${resumeAt}`
+    )
+  }
+}
+
+/**
  * The position was trimmed. The stream is kept starting at `height`, the first block of segment `segment`. `token` is
  * that of the first remaining data block, if there is one.
  */

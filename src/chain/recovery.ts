@@ -7,10 +7,12 @@ import { recoveryIdOf } from './certificate.js'
 import { BlockKind } from './frame.js'
 import { decodeSeal } from './seal.js'
 import { soleFrame } from './seal-chain.js'
+import { hashToId } from './ids.js'
 import type { Receipt } from './certificate.js'
 import type { HashId, SegmentId, StreamId } from './ids.js'
 import type { Height, Timestamp } from './numbers.js'
 import type { CertifiedSeal } from './seal-chain.js'
+import type { Run } from './heights.js'
 
 /** A recovery of a stream. */
 export interface Recovery {
@@ -28,8 +30,9 @@ export interface Recovery {
   readonly cut: Height
   /** the height after its seal, at which the gap begins */
   readonly end: Height
-  /** the first height of the next segment */
+  /** the first height of the next segment, and its id */
   readonly resumeAt: Height
+  readonly next: SegmentId
   /** the last receipt of the segment's shards: the blocks that it covers are proven without the recovery */
   readonly receipt?: Receipt
 }
@@ -52,6 +55,7 @@ export function recoveryOf ({ frameBytes, certificate }: CertifiedSeal): Recover
     cut: recovery.cut,
     end: frame.end,
     resumeAt: successor.baseHeight,
+    next: hashToId(frame.lastHash),
     ...recovery.receipt == null ? {} : { receipt: recovery.receipt }
   }
 }
@@ -73,4 +77,25 @@ export function acceptedRecoveries (
   }
 
   return recoveries
+}
+
+/** Returns the recovery that has cut off the record at this height; undefined if none has. */
+export function recoveryThatLost (recoveries: readonly Recovery[], height: Height): Recovery | undefined {
+  return recoveries.find(({ cut, resumeAt }) => cut <= height && height < resumeAt)
+}
+
+/** Returns the number of heights in `[from, to)` that aren't in a gap. */
+export function countWithoutGaps (recoveries: readonly Recovery[], from: Height, to: Height): number {
+  return recoveries.reduce(
+    (count, { end, resumeAt }) => count - Math.max(0, Math.min(to, resumeAt) - Math.max(from, end)),
+    Math.max(0, to - from)
+  )
+}
+
+/** Returns up to `count` consecutive heights before `end` that can have records: the range never crosses a gap. */
+export function rangeBelow (recoveries: readonly Recovery[], end: Height, count: number): Run {
+  const to = recoveries.reduceRight((to, { cut, resumeAt }) => cut < to && to <= resumeAt ? cut : to, end)
+  const start = recoveries.findLast(({ resumeAt }) => resumeAt < to)?.resumeAt ?? 0
+
+  return { from: Math.max(start, to - count), to }
 }

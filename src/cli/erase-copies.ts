@@ -32,6 +32,9 @@ export async function findCopies (
 ): Promise<FoundCopies> {
   const { pipelines, unread } = await pipelinesOf(found, signal)
   const unsearched = new Set(unread === 0 ? [] : [`${formatCount(unread, 'pipeline')} can't be read at the moment`])
+  for (const sentence of await withLostSources(client, pipelines, signal)) {
+    unsearched.add(sentence)
+  }
   const copies: FoundBlocks[] = []
   const sources = found.map(({ stream, blocks, erased = [] }) => ({
     source: stream.id,
@@ -59,6 +62,38 @@ export async function findCopies (
   }
 
   return { copies, unsearched: [...unsearched] }
+}
+
+/** Names the targets that have results of lost blocks: these may be the same person's, and nothing leads to them. */
+async function withLostSources (
+  client: Client,
+  pipelines: readonly CopyingPipeline[],
+  signal: AbortSignal
+): Promise<string[]> {
+  const sentences: string[] = []
+  for (const { name, source, target, targetName } of pipelines) {
+    try {
+      const recoveries = await (await client.openStream(source, { signal })).recoveries({ signal })
+      const ranges = recoveries.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt }))
+      const made = ranges.length === 0
+        ? []
+        : await derivedFrom({ source, ranges, pipelines: [name] }, await client.openStream(target, { signal }), signal)
+      if (made.length > 0) {
+        sentences.push(
+          `${namesAfter(target, targetName, pipelines)} can't be fully searched: a recovery has cut off the source of ${
+            formatCount(made.length, 'block')
+          } in ${targetName}, from height ${made[0]!.height} on`
+        )
+      }
+    } catch (err) {
+      // the search itself reports a stream that can't be read
+      if (!(err instanceof CatenaryError)) {
+        throw err
+      }
+    }
+  }
+
+  return sentences
 }
 
 /** Returns the names of the streams that may have copies of these. */

@@ -22,6 +22,6 @@ export function describeRecovery ({ id, timestamp, cut, resumeAt, key }: Recover
   return `${id}: cut at height ${cut}, continued at ${resumeAt}, ${formatTime(timestamp)}, signed by ${key}`
 }
 
-export function recoveryJson ({ receipt: _, stream: __, ...rest }: Recovery): object {
-  return rest
+export function recoveryJson ({ id, number, key, timestamp, cut, resumeAt }: Recovery): object {
+  return { id, number, key, timestamp, cut, resumeAt }
 }

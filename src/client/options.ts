@@ -34,7 +34,7 @@ import type { From, Trust } from './validators.js'
 import type { BackoffOptions } from '../base/backoff.js'
 import type { Clock } from '../base/clock.js'
 import type { OptionTable } from '../base/options.js'
-import type { Checkpoint, Content, Settings, StreamId } from '../chain/index.js'
+import type { Checkpoint, Content, Recovery, Settings, StreamId } from '../chain/index.js'
 import type { ScrubProgress, SettingsChange } from '../protocols/admin/service.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 
@@ -77,6 +77,11 @@ export interface ClientOptions {
    * another node @default one process warning for each node
    */
   readonly onInvalidData?: ((peerId: string, error: Error) => void) | undefined
+  /**
+   * called once for each recovery that the client meets while it verifies a stream. Clients follow every recovery that
+   * one of the stream's recovery keys has signed @default nothing
+   */
+  readonly onRecovery?: ((recovery: Recovery) => void) | undefined
   /** source of time and randomness @default the system's */
   readonly clock?: Clock | undefined
 }
@@ -118,6 +123,7 @@ export const CLIENT_TABLE = {
   trust: trust.or('majority'),
   trustKeys: listOf(peer),
   onInvalidData: callback<(peerId: string, error: Error) => void>(),
+  onRecovery: callback<(recovery: Recovery) => void>(),
   clock: objectWith<Clock>('a Clock', 'nowMs', 'after', 'random').or(systemClock)
 } satisfies OptionTable<ClientOptions>
 
@@ -138,6 +144,7 @@ export interface ResolvedClientOptions extends InternalOptions {
   readonly trust: Trust
   readonly trustKeys: readonly string[] | undefined
   readonly onInvalidData: ClientOptions['onInvalidData']
+  readonly onRecovery: ClientOptions['onRecovery']
   readonly clock: Clock
 }
 
@@ -357,6 +364,7 @@ export const CALL_OPTIONS = {
   heightAt: new Options('heightAt', CALL_TABLE),
   heightOf: new Options('heightOf', CALL_TABLE),
   info: new Options('info', CALL_TABLE),
+  recoveries: new Options('recoveries', CALL_TABLE),
   alter: new Options('alter', CALL_TABLE),
   delete: new Options('delete', CALL_TABLE),
   group: new Options('group', CALL_TABLE),

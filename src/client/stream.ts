@@ -1,5 +1,6 @@
 import {
   bytesEqual,
+  countWithoutGaps,
   decodeDescriptor,
   decodeGenesis,
   frameBytesMax,
@@ -49,6 +50,7 @@ import type {
   Descriptor,
   Height,
   Proof,
+  Recovery,
   Settings,
   StreamId,
   Timestamp
@@ -107,6 +109,9 @@ type StreamContext = ClientContext & ReaderContext & AppendContext & {
   readonly streams: StreamsOfCluster
 }
 
+/** A range of fewer heights can't cross a gap, which has at least a thousand times as many. */
+const WITHOUT_GAP_BLOCKS = 1_000_000
+
 /** A process's clock falls behind by the time that the machine slept since the process started. */
 const CLOCK_SLACK_MS = 24 * 60 * 60_000
 
@@ -137,7 +142,11 @@ export class Stream {
     this.#first = context.genesisBytes == null ? settings : decodeGenesis(context.genesisBytes).descriptor.settings
     this.name = this.#first.name
     this.#settings = withFixed(settings, this.#first)
-    this.#context = { ...context, kept: this.#kept }
+    this.#context = {
+      ...context,
+      kept: this.#kept,
+      recoveries: async signal => await context.proven.recoveries(context, signal)
+    }
     this.#calls = context.calls
     this.#prover = new Prover({ ...context, trust: 'majority' })
     this.erasures = new StreamErasures(context, this, this.#prover)
@@ -211,6 +220,7 @@ export class Stream {
   /**
    * Yields the stream's data blocks in order. A majority of each segment's shards vouches for them.
    *
+   * @throws {LostBlocksError} if a recovery has cut off the block of the token, or blocks that were already yielded
    * @throws {UnconfirmedError} after the last confirmed block, if until the deadline too few shards are available
    * @throws {NotKnownYetError} after the last block that is known to be committed, if until the deadline no reachable
    * node knew whether more blocks follow, because the nodes have just started or lost contact with the others
@@ -365,6 +375,18 @@ export class Stream {
 
       return { name: this.name, stream: this.id, settings: this.settings, locked, master, epoch, segments }
     })
+  }
+
+  /** Returns the stream's recoveries, the oldest first, as its seals prove them. */
+  async recoveries (options: CallOptions = {}): Promise<Recovery[]> {
+    const { signal } = CALL_OPTIONS.recoveries.of(options)
+
+    return this.#ask(signal, async signal => this.#context.proven.recoveries(this.#context, signal))
+  }
+
+  /** Returns the number of blocks with a height in `[from, to)`: the difference without the gaps of recoveries. */
+  async countBetween (from: Height, to: Height, options: CallOptions = {}): Promise<number> {
+    return countWithoutGaps(to - from < WITHOUT_GAP_BLOCKS ? [] : await this.recoveries(options), from, to)
   }
 
   /**

@@ -96,11 +96,12 @@ export class TailCache {
       return false
     }
 
-    const { stream, segment, number, epoch, end, master, issuedAt } = tail
+    const { stream, segment, baseHeight, number, epoch, end, master, issuedAt } = tail
     // a copy, so that the message it arrived in can be freed
     this.#entryOf(stream).tail = {
       bytes: Uint8Array.from(bytes),
       segment,
+      baseHeight,
       number,
       epoch,
       end,

@@ -70,14 +70,18 @@ export interface Tail {
 
 /** The fields that determine which record is newer. */
 export interface TailPlace {
+  readonly baseHeight: Height
   readonly number: number
   readonly epoch: Epoch
   readonly end: Height
 }
 
-/** Returns a number above 0 if `a` is newer: by number, then epoch, then end. */
+/**
+ * Returns a number above 0 if `a` is newer: by base height, then number, epoch and end. A recovery uses the numbers of
+ * lost segments again, but never their heights.
+ */
 export function compareTails (a: TailPlace, b: TailPlace): number {
-  return a.number - b.number || a.epoch - b.epoch || a.end - b.end
+  return a.baseHeight - b.baseHeight || a.number - b.number || a.epoch - b.epoch || a.end - b.end
 }
 
 /**
@@ -213,7 +217,7 @@ function checkCertificate (tail: Tail): void {
   const certificate = decoded(() => decodeCertificate(tail.certificate))
   if (
     certificate.stream !== tail.stream || !bytesEqual(certificate.hash, idToHash(tail.segment)) ||
-    certificate.end !== tail.baseHeight
+    (certificate.recovered === true ? certificate.end >= tail.baseHeight : certificate.end !== tail.baseHeight)
   ) {
     throw new InvalidRecordError(`the certificate isn't of the seal that made ${tail.segment}`)
   }

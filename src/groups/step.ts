@@ -56,6 +56,9 @@ export function step (state: GroupState, event: GroupEvent, broken?: GroupRule):
     case 'trim':
       put(work, { type: 'trimmed', runs: [], to: event.to })
       break
+    case 'cut':
+      cutOff(work, event)
+      break
     case 'credit':
       setCredit(state, event)
       break
@@ -250,6 +253,26 @@ function skip (work: Work, heights: readonly Height[]): void {
   const runs = runsOf(heights)
   notifyLost(work, work.state.within(runs))
   put(work, { type: 'skipped', runs })
+}
+
+/** Counts the blocks beyond a cut that aren't done as lost. The caller reads the source again from the new position. */
+function cutOff (work: Work, { cut, to }: Extract<GroupEvent, { type: 'cut' }>): void {
+  const { state } = work
+  state.backlog = []
+  if (state.next.height < cut) {
+    return // the group meets the recovery's seal like any other block
+  }
+
+  const letters = [...state.deadLetters.keys()].filter(height => height >= cut && height < to.height)
+  if (letters.length > 0) {
+    put(work, { type: 'retried', runs: runsOf(letters.sort((a, b) => a - b)) })
+  }
+  const spans = state.within([{ from: cut, to: to.height }])
+  notifyLost(work, spans)
+  if (spans.length > 0) {
+    put(work, { type: 'trimmed', runs: joined(spans), to: state.next })
+  }
+  put(work, { type: 'taken', runs: [], keys: new Int32Array(0), to })
 }
 
 /** Notifies the members that hold them that these blocks no longer exist. */

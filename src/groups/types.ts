@@ -20,7 +20,7 @@ export interface GroupSettings {
   readonly sessionTimeoutMs: number
   /** after so many failures a block becomes a dead letter; 0: never */
   readonly maxDeliveries: number
-  /** added to a lease's number to get its fencing token: larger in a group that was created again */
+  /** added to a lease's number to get its fencing token: larger in a group that was created again or recovered */
   readonly fenceBase: number
 }
 
@@ -179,7 +179,7 @@ export interface GroupSnapshot {
   /** why an admin, or a full list of dead letters, has paused the group; empty if it isn't paused */
   readonly paused: string
   readonly entries: readonly EntryRun[]
-  /** blocks that were trimmed before they were handled */
+  /** blocks that were trimmed, or cut off by a recovery, before they were handled */
   readonly lost: number
   readonly deadLetters: readonly KeyedDeadLetter[]
   readonly deferred: readonly DeferredKey[]
@@ -218,6 +218,8 @@ export type GroupEvent =
   | { readonly type: 'end' }
   /** the source now begins at a later position */
   | { readonly type: 'trim', readonly to: SourcePosition }
+  /** a recovery has cut off the source's blocks from `cut` on, and it continues at `to` */
+  | { readonly type: 'cut', readonly cut: Height, readonly to: SourcePosition }
   /** a heartbeat of a member that may hold up to `blocks` blocks; `isFirst`: it has received nothing yet */
   | { readonly type: 'credit', readonly session: string, readonly blocks: number, readonly isFirst?: boolean }
   /** a member left, or its connection ended without that */
@@ -235,7 +237,7 @@ export type GroupEvent =
   | { readonly type: 'move', readonly to: SourcePosition }
   /** dead letters are redelivered, or any block is skipped */
   | { readonly type: 'retry' | 'skip', readonly heights: readonly Height[] }
-  | { readonly type: 'change', readonly change: GroupChange }
+  | { readonly type: 'change', readonly change: GroupChange & Partial<Pick<GroupSettings, 'fenceBase'>> }
   | { readonly type: 'pause', readonly reason: string }
   | { readonly type: 'resume' }
 

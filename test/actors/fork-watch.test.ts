@@ -59,6 +59,18 @@ describe('two certificates of one segment', () => {
     expect(forks.forks).to.deep.equal([])
   })
 
+  it("are no fork if one is a recovery's, unless the shards have signed another block before its cut", async () => {
+    const ofShards = held!.certificate
+    expect(await refusal({ ...ofShards, hash: other, recovered: true })).to.match(/recovery/)
+    held = { ...held!, certificate: { ...ofShards, recovered: true }, cut: async () => 1 }
+    for (const end of [2, 3, 50]) {
+      expect(await refusal({ ...ofShards, end, hash: other })).to.match(/recovery/)
+    }
+    expect(forks.forks).to.deep.equal([])
+
+    expect(await refusal({ ...ofShards, end: 1, hash: other })).to.match(/a fork at height 0/)
+  })
+
   it('are not compared for a segment that is not held', async () => {
     const certificate = await planted({ hash: other })
     held = undefined

@@ -22,13 +22,15 @@ import {
   TailMismatchError
 } from '../../src/base/errors.js'
 import { rootOf } from '../chain/examples.js'
-import { fakeReceipt } from './fake-keys.js'
+import { fakePeerId, fakeReceipt, fakeSigner } from './fake-keys.js'
+import { sealByRecovery } from '../../src/replication/index.js'
 import type {
   Certificate,
   Descriptor,
   Frame,
   Height,
   Receipt,
+  Recovery,
   SegmentId,
   Settings,
   Shard,
@@ -53,6 +55,8 @@ interface Producer {
   readonly acks: Map<number, AppendAck>
 }
 
+export const RECOVERY_KEY = fakePeerId('recovery key')
+
 export class FakeLog {
   readonly stream: StreamId
   readonly genesisBytes: Uint8Array
@@ -74,7 +78,8 @@ export class FakeLog {
       capacity: settings.segmentBytes,
       shards,
       master: 0,
-      settings
+      settings,
+      recoveryKeys: [RECOVERY_KEY]
     }
     this.settings = settings
     this.genesisBytes = encodeGenesis({ descriptor, creator, nonce, createdAt: this.clock })
@@ -231,6 +236,49 @@ export class FakeLog {
       })
     }
     this.wake()
+  }
+
+  /**
+   * Cuts off all blocks from a height on, which must be between two frames, and continues after a recovery.
+   *
+   * @param receipt - of the shards, for the seal
+   */
+  async recover (cut: Height, receipt?: Receipt, key = RECOVERY_KEY): Promise<Recovery> {
+    const index = this.segments.findLastIndex(({ descriptor }) => descriptor.baseHeight <= cut)
+    const { id, descriptor, descriptorBytes, frames } = this.segments[index]!
+    const kept = frames.filter(({ end }) => end <= cut)
+    const { recovery, frames: added, seal: { certificate }, successor } = await sealByRecovery({
+      segment: { stream: this.stream, segment: id, descriptor },
+      createdAt: this.segments[0]!.descriptor.baseTimestamp,
+      producers: [],
+      frames: kept,
+      receipt,
+      successor: descriptor,
+      now: this.clock += 1_000_000,
+      signer: fakeSigner(key),
+      isNewKey: true
+    })
+    this.segments.splice(
+      index,
+      Infinity,
+      { id, descriptor, descriptorBytes, frames: [...kept, ...added], sealed: true, certificate },
+      {
+        id: successor.segment,
+        descriptor: successor.descriptor,
+        descriptorBytes: successor.descriptorBytes,
+        frames: [],
+        sealed: false
+      }
+    )
+    const remaining = this.segments.flatMap(segment => segment.frames)
+    for (const [name, producer] of this.#producers) {
+      const own = remaining.filter(frame => Buffer.from(frame.producer).toString('hex') === name)
+      producer.last = own.at(-1)?.lastSequence ?? 0
+      producer.acks.forEach(({ height }, before) => height >= cut && producer.acks.delete(before))
+    }
+    this.wake()
+
+    return recovery
   }
 
   /** Resolves when something has been appended, or the signal is aborted. */

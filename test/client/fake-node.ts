@@ -2,7 +2,15 @@
  * Nodes for a client's tests: they serve honest logs in memory through the client's port, and have switches for what
  * goes wrong.
  */
-import { anchorBlocksOf, anchorEndOf, frameHashesOf, hashToId, parseFrame, readCommand } from '../../src/chain/index.js'
+import {
+  anchorBlocksOf,
+  anchorEndOf,
+  frameHashesOf,
+  hashToId,
+  parseFrame,
+  readCommand,
+  recoveryOf
+} from '../../src/chain/index.js'
 import {
   AckTimeoutError,
   BlockNotFoundError,
@@ -275,6 +283,9 @@ export class FakeNode {
     let unknownUntil = Infinity
 
     while (true) {
+      if (!log.segments.includes(segment)) {
+        throw new Error('connection reset') // a recovery has replaced the shard
+      }
       const { frames, commitEnd, endKnown, sealed } = this.#viewOf(segment, request.fresh)
       if (next >= commitEnd && sealed) {
         yield { type: 'end', reason: 'sealed' }
@@ -709,8 +720,11 @@ export class FakeConnector implements NodeConnector {
     const log = this.cluster.log(stream)
     const segment = log.segments.find(segment => segment.id === id)!
     const { certifiesWith } = this.cluster.nodes.find(({ peerId }) => peerId === peer.peerId)!
+    const ofShards = segment.certificate?.recovered === true
+      ? recoveryOf({ frameBytes: segment.frames.at(-1)!.bytes, certificate: segment.certificate })?.receipt
+      : undefined
     const receipt = {
-      ...segment.certificate ?? log.receipt(segment),
+      ...(height < (ofShards?.end ?? 0) ? ofShards : segment.certificate) ?? log.receipt(segment),
       ...certifiesWith == null ? {} : { signatures: certifiesWith }
     }
     if (height >= receipt.end) {

@@ -282,6 +282,7 @@ describe('a pipeline that is stopped, or can not write', () => {
         source: someId(1),
         target: someId(2),
         ancestor: undefined,
+        resumedAt: async () => 0,
         start: async () => ({ begun: 0, targetEnd: 0 })
       },
       true,
@@ -365,6 +366,7 @@ describe('a pipeline that is stopped, or can not write', () => {
       source: someId(1),
       target: someId(3),
       ancestor: someId(2),
+      resumedAt: async () => 0,
       start: async () => ({ begun: 0, targetEnd: 0 })
     }
     expect(await rejection(PipelineLock.take(log, instance, true, new AbortController().signal))).to.be.instanceOf(

@@ -266,6 +266,7 @@ describe('a pipeline', () => {
       blocks: 5,
       leftOut: 0,
       notCheckable: 0,
+      ofLostBlocks: 0,
       erased: 0,
       isMapChecked: true
     })

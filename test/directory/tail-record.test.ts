@@ -182,14 +182,15 @@ describe('a tail record', () => {
     expect(err).to.have.property('name', 'TooLargeError')
   })
 
-  it('is ordered by number, then epoch, then end', () => {
-    const place = { number: 3, epoch: 5, end: 100 }
+  it('is ordered by base height, then number, then epoch, then end', () => {
+    const place = { baseHeight: 0, number: 3, epoch: 5, end: 100 }
 
-    expect(compareTails({ number: 4, epoch: 1, end: 0 }, place)).to.be.above(0)
-    expect(compareTails({ number: 3, epoch: 6, end: 0 }, place)).to.be.above(0)
-    expect(compareTails({ number: 3, epoch: 5, end: 101 }, place)).to.be.above(0)
+    expect(compareTails({ baseHeight: 0, number: 4, epoch: 1, end: 0 }, place)).to.be.above(0)
+    expect(compareTails({ baseHeight: 0, number: 3, epoch: 6, end: 0 }, place)).to.be.above(0)
+    expect(compareTails({ baseHeight: 0, number: 3, epoch: 5, end: 101 }, place)).to.be.above(0)
+    expect(compareTails({ baseHeight: 1e9, number: 1, epoch: 1, end: 1e9 }, place)).to.be.above(0)
     expect(compareTails(place, { ...place })).to.equal(0)
-    expect(compareTails({ number: 2, epoch: 9, end: 999 }, place)).to.be.below(0)
+    expect(compareTails({ baseHeight: 0, number: 2, epoch: 9, end: 999 }, place)).to.be.below(0)
   })
 
   it('belongs to the stream whose id was signed', async () => {

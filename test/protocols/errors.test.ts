@@ -60,6 +60,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.InvalidRecordError('not signed'),
   new errors.InvalidProofError('the file was changed'),
   new errors.RecoveryNotAcceptedError(stream, stream, 'a key', 1_700_000_000_000_000, 12),
+  new errors.LostBlocksError(stream, stream, 12, 1e9, `${stream}.${stream}`, 7),
   new errors.NotKnownYetError(stream, 12),
   new errors.CatalogFullError('streams', 65_536),
   new errors.QuotaError('streams', 10, '@team', 'team.*'),

@@ -5,7 +5,7 @@ import { DeadLetterBlocks } from './dead-letter-blocks.js'
 import { GroupLogWriter, readHistory, stateOf } from './group-log.js'
 import { MemberSessions } from './member-sessions.js'
 import { SourceFeed } from './source-feed.js'
-import type { Height } from '../../chain/index.js'
+import type { Height, Timestamp } from '../../chain/index.js'
 import type { GroupState } from '../../groups/group-state.js'
 import type { Run } from '../../chain/heights.js'
 import type { GroupAnswer, GroupEvent, SettledLease } from '../../groups/types.js'
@@ -32,6 +32,8 @@ const HELD_BLOCKS_PER_RUN = 128
 
 export interface CoordinatorOptions extends SourceFeedOptions {
   readonly log: GroupLog
+  /** time of the newest recovery of the group's own stream @default it has none */
+  readonly recoveredAt?: Timestamp | undefined
   /** called when it stops coordinating: the next request needs a new coordinator */
   readonly onEnd: () => void
 }
@@ -91,6 +93,11 @@ export class GroupCoordinator {
       }
     })
     takeOver(this.state, clock.nowMs())
+    const { recoveredAt = 0 } = options
+    if (this.state.settings.fenceBase < recoveredAt) {
+      // the numbers of lost leases are used again, and a store that has seen their fences would reject the new ones
+      this.happen({ type: 'change', change: { fenceBase: Math.max(recoveredAt, clock.nowMicros()) } })
+    }
     this.#feed.follow()
     this.#arm()
   }

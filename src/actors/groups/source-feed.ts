@@ -6,7 +6,7 @@ import { neededKeys, needsSource } from '../../groups/step.js'
 import { nextTurn } from '../../base/clock.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
-import type { Height, StreamId } from '../../chain/index.js'
+import type { Height, Recovery, StreamId } from '../../chain/index.js'
 import type { GroupState } from '../../groups/group-state.js'
 import type { Run } from '../../chain/heights.js'
 import type { GroupEvent, SourceBlocks, SourcePosition } from '../../groups/types.js'
@@ -36,11 +36,18 @@ export interface FailedSourceBlock {
   readonly reasonKey: Uint8Array
 }
 
+/** A recovery has cut the source at or before the group's position. */
+export class SourceCutError extends Error {
+  constructor (readonly recovery: Pick<Recovery, 'cut' | 'resumeAt' | 'next'>) {
+    super(`the source was cut at height ${recovery.cut}`)
+  }
+}
+
 /** The stream whose blocks the group delivers. */
 export interface GroupSource {
   /**
    * Yields its blocks from a position on, frame by frame, until the stream has ended. @throws {InvalidArgumentError} if
-   * another block precedes that position
+   * another block precedes that position; {@link SourceCutError} if it is beyond the cut of a recovery
    */
   follow(from: SourcePosition, order: 'any' | 'key' | 'strict', signal: AbortSignal): AsyncIterable<SourcePart>
   /** Searches a range for blocks with these keys, from its beginning; may stop early after finding many. */
@@ -114,7 +121,11 @@ export class SourceFeed {
       if (following.signal.aborted || this.#owner.signal.aborted) {
         return
       }
-      if (err instanceof TrimmedError) {
+      if (err instanceof SourceCutError) {
+        const { cut, resumeAt: height, next } = err.recovery
+        this.#owner.happen({ type: 'cut', cut, to: { height, hash: toHex(idToHash(next)) } })
+        this.follow()
+      } else if (err instanceof TrimmedError) {
         // the first remaining block follows the previous segment, whose last hash is the next segment's id
         this.#owner.happen({ type: 'trim', to: { height: err.height, hash: toHex(idToHash(err.segment)) } })
         this.follow()

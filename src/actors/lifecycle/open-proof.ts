@@ -201,17 +201,6 @@ export async function successorOf (
   return undefined
 }
 
-/** Returns the shards' last receipt, from the seal of a recovered segment; undefined if the seal has none. */
-export async function receiptInSeal (store: SegmentStore): Promise<Certificate | undefined> {
-  for await (const frame of framesBackwards(store)) {
-    return frame.kind === BlockKind.seal
-      ? decodeSeal(Uint8Array.from([...frame.data()][0]!)).recovery?.receipt
-      : undefined
-  }
-
-  return undefined
-}
-
 async function* framesBackwards (store: SegmentStore): AsyncGenerator<Frame> {
   let height = store.end
 

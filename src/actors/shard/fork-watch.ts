@@ -1,7 +1,8 @@
 /**
  * Compares every certificate that this node receives with its own: from messages of other shards, Opens, copies and
  * tail records. A segment has exactly one seal. Two certificates that can't both belong to it prove that a majority of
- * its shards signed two histories: both are saved for an operator, and the second one is rejected.
+ * its shards signed two histories: both are saved for an operator, and the second one is rejected. A recovery
+ * is no fork: the shards may well have certified blocks beyond its cut.
  */
 import { fromString as bytesFromString } from 'uint8arrays/from-string'
 import {
@@ -16,6 +17,7 @@ import {
 import { InvalidCertificateError, StorageError } from '../../base/errors.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { FORKS_MAX } from '../../chain/pb/options.pb.js'
+import { recoveryInSeal } from './recovery-in-seal.js'
 import type { Clock } from '../../base/clock.js'
 import type { Certificate, Height, SegmentId, StreamId, Timestamp, VerifySignature } from '../../chain/index.js'
 import type { OpenProof } from '../../protocols/open/service.js'
@@ -41,6 +43,8 @@ export interface HeldSeal {
   readonly certificate: Certificate
   /** returns the hash of the block below this height; undefined if the blocks aren't here */
   hashBelow(height: Height): Promise<Uint8Array | undefined>
+  /** returns the cut if the seal is a recovery, and this node has it */
+  cut?(): Promise<Height | undefined>
 }
 
 export interface ForkWatchOptions extends ShardHolders {
@@ -93,6 +97,12 @@ export class ForkWatch implements CertificateVerifier {
     const first = held.certificate
     if (first.end === certificate.end && bytesEqual(first.hash, certificate.hash)) {
       return
+    }
+
+    if (certificate.recovered === true || (first.recovered === true && certificate.end > (await held.cut?.() ?? 0))) {
+      throw new InvalidCertificateError(
+        `segment ${certificate.segment} has another seal here, below ${first.end}, and a recovery has replaced one of the two`
+      )
     }
 
     const height = await forkedAt(held, certificate)
@@ -175,11 +185,17 @@ function heldSeal (components: ShardHolders, segment: SegmentId): HeldSeal | und
     return undefined
   }
 
+  const storeOf = async (): Promise<SegmentStore | undefined> =>
+    shards.owner(segment)?.store ?? (sealedSegments.serves(segment) ? await sealedSegments.store(segment) : undefined)
+
   return {
     certificate,
+    cut: async () => {
+      const store = await storeOf()
+      return store == null ? undefined : (await recoveryInSeal(store))?.cut
+    },
     hashBelow: async height => {
-      const store = shards.owner(segment)?.store ??
-        (sealedSegments.serves(segment) ? await sealedSegments.store(segment) : undefined)
+      const store = await storeOf()
       await store?.load(height - 1, store.end, 1)
       return store == null ? undefined : hashIn(store, height)
     }

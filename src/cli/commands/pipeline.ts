@@ -74,14 +74,14 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
 })
 
 function rowOf (
-  { name, isRunning, isDeadLetters, upTo, end, openErasures, runs, peer, notedAt }: PipelineReport,
+  { name, isRunning, isDeadLetters, upTo, lag, openErasures, runs, peer, notedAt }: PipelineReport,
   output: Output
 ): Array<string | number> {
   return [
     name,
     ...isDeadLetters === true
       ? ['dead letters', '-', '-']
-      : [isRunning ? 'running' : 'stopped', upTo, end == null ? '?' : end - upTo],
+      : [isRunning ? 'running' : 'stopped', upTo, lag ?? '?'],
     openErasures,
     runs,
     peerInTable(peer, output),
@@ -102,7 +102,7 @@ async function verifyPipeline (
   const handle = target.pipeline(pipeline)
   const source = await other?.openStream((await handle.info({ signal })).source, { signal })
   const report = await handle.verify({ signal, source, map: map == null ? undefined : await loadMap(map, terminal) })
-  const { blocks, leftOut, notCheckable, erased, isMapChecked } = report
+  const { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked } = report
   await output.result(
     report,
     [
@@ -113,6 +113,9 @@ async function verifyPipeline (
       ...erased > 0 ? [`the data of ${formatCount(erased, 'block')} was erased`] : [],
       ...notCheckable > 0
         ? [`${formatCount(notCheckable, 'block')} not checked, because their source blocks were trimmed`]
+        : [],
+      ...ofLostBlocks > 0
+        ? [`${formatCount(ofLostBlocks, 'block')} not checked, because a recovery has cut off their source blocks`]
         : [],
       isMapChecked ? 'the data matches the output of the map' : 'the data was not checked: give the map with --map'
     ].join('\n')

@@ -26,6 +26,7 @@ import { UsageError } from '../usage-error.js'
 import { eraseCommand } from './erase.js'
 import { erasuresCommand } from './erasures.js'
 import { verifyPipelines } from './pipeline.js'
+import { describeRecovery, recoveryJson } from '../recoveries.js'
 import type { Client, From } from '../../client/index.js'
 import type { Settings } from '../../chain/index.js'
 import type { Output, Terminal } from '../terminal.js'
@@ -345,8 +346,9 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
   const info = await stream.info({ signal })
   // the newest end would require a majority, and a recent one is enough here
   const tail = await stream.tail({ fresh: false, signal })
+  const recoveries = await stream.recoveries({ signal })
   if (output.isJson) {
-    await output.result({ ...info, tail }, '')
+    await output.result({ ...info, tail, recoveries: recoveries.map(recoveryJson) }, '')
     return
   }
 
@@ -360,6 +362,7 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
     { epoch: info.epoch },
     { end: tail.end },
     { 'last block': tail.token ?? 'none' },
+    ...recoveries.map(recovery => ({ recovery: describeRecovery(recovery) })),
     ...settingsRows(info.settings)
   )
   const segments = makeTable(['segment', 'from height', 'since', 'state', 'shards'])
@@ -456,7 +459,7 @@ async function verifyStream (client: Client, name: string, terminal: Terminal, o
       progress.stop()
     })
   const seconds = (performance.now() - startedAt) / 1000
-  const { blocks, certificates } = result
+  const { blocks, certificates, recoveries } = result
   const total = blocks.data + blocks.seal + blocks.snapshot + blocks.producers
   const lines = [
     `verified ${stream.name}: ${formatCount(total, 'block')} in ${formatCount(result.segments, 'segment')}, ${
@@ -471,11 +474,14 @@ async function verifyStream (client: Client, name: string, terminal: Terminal, o
     result.genesis
       ? 'the genesis matches the id of the stream'
       : 'no node has the genesis: the first segment could not be checked against the id of the stream',
-    `${formatCount(certificates, 'certificate')}: each seal is signed by a majority of its segment's shards`,
+    `${formatCount(certificates, 'certificate')}: each seal is signed by a majority of its segment's shards${
+      recoveries.length > 0 ? ', except for these' : ''
+    }`,
+    ...recoveries.map(recovery => `recovery ${describeRecovery(recovery)}`),
     ...(result.erased > 0 ? [`the data of ${formatCount(result.erased, 'block')} was erased`] : []),
     ...(result.locked ? ['the stream is locked'] : [])
   ]
-  await output.result({ ...result, seconds }, lines.join('\n'))
+  await output.result({ ...result, recoveries: recoveries.map(recoveryJson), seconds }, lines.join('\n'))
 }
 
 async function verifyPublished (

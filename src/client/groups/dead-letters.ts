@@ -21,6 +21,7 @@ import {
   BlockNotFoundError,
   ErasedError,
   InvalidArgumentError,
+  LostBlocksError,
   ProducerForgottenError,
   SequenceGapError,
   SequenceTakenError,
@@ -278,7 +279,10 @@ export class DeadLetters {
     try {
       return await this.#options.source.fetch(token, { signal })
     } catch (err) {
-      if (err instanceof TrimmedError || err instanceof BlockNotFoundError || err instanceof ErasedError) {
+      if (
+        err instanceof TrimmedError || err instanceof LostBlocksError || err instanceof BlockNotFoundError ||
+        err instanceof ErasedError
+      ) {
         return undefined
       }
       throw err

@@ -1,7 +1,7 @@
 /** A member of a group: receives leases, reads the leased blocks, and delivers them to handlers. */
 import { AnySignal, unlessAborted } from '../../base/abort.js'
 import { pause } from '../../base/deadline.js'
-import { ClosedError, TrimmedError } from '../../base/errors.js'
+import { ClosedError, LostBlocksError, TrimmedError } from '../../base/errors.js'
 import { joined } from '../../chain/heights.js'
 import { isRetryable } from '../routing/attempts.js'
 import { CoordinatorLink } from './coordinator-link.js'
@@ -419,7 +419,9 @@ export class Member implements Holder {
         continue
       }
       const { from, to } = isWanted ? leased.toRead() : { from: reader!.at, to: reader!.at }
+      let isNew = false
       if (reader == null || !leased.isNear(reader.at, from)) {
+        isNew = true
         await reader?.end()
         const until = leased.isAlone ? Infinity : to
         reader = new SourceReader(
@@ -431,6 +433,10 @@ export class Member implements Holder {
       try {
         const batch = await reader.next()
         if (batch == null) {
+          if (isNew) {
+            // a recovery has cut these blocks off, and the coordinator is about to take them back
+            await pause(this.#options.context.options.clock, READ_AGAIN_MS, signal)
+          }
           reader = undefined
         } else {
           last = batch
@@ -444,6 +450,8 @@ export class Member implements Holder {
           this.#settlements.settle(leased.forgetBelow(err.height), 'trimmed').catch(
             () => {/* another member notices the same */}
           )
+        } else if (err instanceof LostBlocksError) {
+          last = undefined
         } else if (isRetryable(err)) {
           this.#handBack() // others may reach what this one doesn't
           await pause(this.#options.context.options.clock, READ_AGAIN_MS, signal)

@@ -24,6 +24,10 @@ export async function placeAt (stream: Stream, height: Height): Promise<SourcePo
     }
     throw err
   }
+  const recovery = (await stream.recoveries()).find(({ end, resumeAt }) => end < height && height <= resumeAt)
+  if (recovery != null) {
+    return { height: recovery.resumeAt, hash: toHex(idToHash(recovery.next)) }
+  }
   // the first block that is kept or still to be written follows the previous segment
   const first = (await stream.info()).segments[0]
   if (first != null && height <= first.baseHeight) {

@@ -159,6 +159,11 @@ export class IdempotentWriter {
     }
   }
 
+  /** Ends the writer with an error, which `onFailure` gets. */
+  fail (err: Error): void {
+    this.#queue.fail(err)
+  }
+
   close (): void {
     this.#queue.close()
   }

@@ -1,4 +1,10 @@
-import { BlockCursor, bytesEqual, pipelineProducerId, pipelineProducerName } from '../../chain/index.js'
+import {
+  BlockCursor,
+  bytesEqual,
+  pipelineProducerId,
+  pipelineProducerName,
+  recoveryThatLost
+} from '../../chain/index.js'
 import { BrokenChainError, TrimmedError } from '../../base/errors.js'
 import { VerifiedBatch } from '../read/block.js'
 import { bytesFor } from '../write/block-data.js'
@@ -27,6 +33,8 @@ export interface LineageReport {
   readonly leftOut: number
   /** number of the target's blocks whose source blocks were trimmed since */
   readonly notCheckable: number
+  /** number of the target's blocks whose source blocks a recovery has cut off since */
+  readonly ofLostBlocks: number
   /** number of the target's blocks whose data, or that of their source blocks, was erased since */
   readonly erased: number
   /** `map` was called again for each block, with the same results */
@@ -48,7 +56,8 @@ export async function checkLineage (
     const data = await map!(block)
     return data == null ? undefined : bytesFor(target.settings.content)(data)
   }
-  let [blocks, leftOut, notCheckable, erased] = [0, 0, 0, 0]
+  const recoveries = await source.recoveries({ signal })
+  let [blocks, leftOut, notCheckable, ofLostBlocks, erased] = [0, 0, 0, 0, 0]
   /** false if the target's first blocks were trimmed, and with them the results of the source's first ones */
   let isWhole = await firstKept(target, signal) === 0
   let last: Sequence = 0
@@ -86,6 +95,10 @@ export async function checkLineage (
             notCheckable++
             continue
           }
+          if (recoveryThatLost(recoveries, height) != null) {
+            ofLostBlocks++
+            continue
+          }
           await passUpTo(height)
           const block = await originals.peek()
           if (block?.height !== height) {
@@ -112,7 +125,7 @@ export async function checkLineage (
     await originals.end()
   }
 
-  return { blocks, leftOut, notCheckable, erased, isMapChecked: map != null }
+  return { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked: map != null }
 }
 
 export async function firstKept (source: PipedStream, signal: AbortSignal | undefined): Promise<Height> {

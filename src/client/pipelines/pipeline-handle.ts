@@ -24,6 +24,8 @@ export interface PipelineReport {
   readonly upTo: Height
   /** end of the source; undefined if that isn't a stream of this cluster */
   readonly end?: Height
+  /** number of the source's blocks from `upTo` to `end` */
+  readonly lag?: number
   /** false if it was stopped, or hasn't written a checkpoint for so long that another instance may take over */
   readonly isRunning: boolean
   /** true if a group copies its dead letters this way. Then nothing runs, and `upTo` stays 0 @default false */
@@ -82,7 +84,10 @@ export class PipelineHandle {
     const { clock } = this.#target
     const { checkpoint, notedAt } = await this.#last(signal)
     const { source, upTo, peer, runs, openErasures, released } = checkpoint
-    const end = await this.#source(checkpoint, signal).then(async stream => (await stream.tail({ signal })).end).catch(
+    const behind = await this.#source(checkpoint, signal).then(async stream => {
+      const { end } = await stream.tail({ signal })
+      return { end, lag: await stream.countBetween(upTo, end, { signal }) }
+    }).catch(
       (err: unknown) => {
         if (err instanceof CatenaryError) {
           return undefined
@@ -96,7 +101,7 @@ export class PipelineHandle {
       name: this.name,
       source,
       upTo,
-      ...end == null ? {} : { end },
+      ...behind,
       isRunning,
       ...checkpoint.run === DEAD_LETTERS_RUN ? { isDeadLetters: true } : {},
       peer,

@@ -25,6 +25,8 @@ export interface Instance {
   readonly target: StreamId
   /** the stream that the target replaces after a recovery */
   readonly ancestor: StreamId | undefined
+  /** returns the height at which the target continues after its last recovery; 0 if it has none */
+  readonly resumedAt: () => Promise<Height>
   /** returns the positions in source and target where a new pipeline begins */
   readonly start: () => Promise<Pick<PipelineCheckpoint, 'begun' | 'targetEnd'>>
 }
@@ -57,7 +59,7 @@ export class PipelineLock {
    */
   static async take (
     log: PipedStream,
-    { run, signer, verify, source, target, ancestor, start }: Instance,
+    { run, signer, verify, source, target, ancestor, resumedAt, start }: Instance,
     isStart: boolean,
     signal: AbortSignal
   ): Promise<PipelineLock> {
@@ -81,7 +83,9 @@ export class PipelineLock {
         const place = last?.target === target
           ? last
           : await start().then(begin => ({ ...begin, upTo: begin.begun, last: 0, runs: 0 }))
-        const doubted = place === last && (last.doubted || !await isCheckpointOf(peer, last, log.id, verify))
+        // a recovery may have cut off blocks that a checkpoint from before it counts as written
+        const doubted = place === last &&
+          (last.doubted || !await isCheckpointOf(peer, last, log.id, verify) || last.targetEnd < await resumedAt())
         const { begun, upTo, targetEnd } = place
         const checkpoint = {
           begun,

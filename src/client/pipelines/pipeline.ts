@@ -10,6 +10,7 @@ import { pause, withDeadline } from '../../base/deadline.js'
 import {
   DeadlineError,
   InvalidArgumentError,
+  LostBlocksError,
   PipelineStoppedError,
   ProducerForgottenError,
   SequenceGapError,
@@ -92,8 +93,16 @@ const MAP_TRIES = 6
  */
 function isPassing (err: unknown): boolean {
   return err instanceof HeldElsewhere || err instanceof SequenceGapError || err instanceof SequenceTakenError ||
-    err instanceof ProducerForgottenError ||
+    err instanceof ProducerForgottenError || err instanceof LostBlocksError ||
     (err instanceof Error && 'retryable' in err && isRetryable(err))
+}
+
+/** Returns where a stream continues after a lost block. @throws any other error */
+function afterGap (err: unknown): Height {
+  if (err instanceof LostBlocksError) {
+    return err.resumeAt
+  }
+  throw err
 }
 
 /** The position from which a pipeline continues. */
@@ -138,7 +147,9 @@ export class Pipeline {
     let begun: Height | undefined
     const start = async (): Promise<{ readonly begun: Height, readonly targetEnd: Height }> => ({
       // blocks that were trimmed before it began don't matter
-      begun: from === 'start' ? await firstKept(source, signal) : begun ??= await source.heightOf(from, { signal }),
+      begun: from === 'start'
+        ? await firstKept(source, signal)
+        : begun ??= await source.heightOf(from, { signal }).catch(afterGap),
       targetEnd: (await target.tail({ signal })).end
     })
     const instance = {
@@ -148,6 +159,7 @@ export class Pipeline {
       source: source.id,
       target: target.id,
       ancestor: target.ancestor,
+      resumedAt: async () => await this.#resumedAt(signal),
       start
     }
 
@@ -263,7 +275,11 @@ export class Pipeline {
     const upTo = Math.max(heightBehind(last), first, Math.min(checkpoint.upTo, await firstKept(source, signal)))
     lock.endDoubt(first)
 
-    return { place: { upTo, last, targetEnd }, follows }
+    return { place: { upTo, last, targetEnd: Math.max(targetEnd, end) }, follows }
+  }
+
+  async #resumedAt (signal: AbortSignal): Promise<Height> {
+    return (await this.#options.target.recoveries({ signal })).at(-1)?.resumeAt ?? 0
   }
 
   async #placeOf (checkpoint: PipelineCheckpoint, signal: AbortSignal): Promise<FoundPlace> {
@@ -317,7 +333,14 @@ export class Pipeline {
   async #look (writer: IdempotentWriter, signal: AbortSignal): Promise<void> {
     const { place } = writer
     if (place.last > 0) {
-      const { end } = await this.#options.target.tail({ fresh: true, signal })
+      const { target } = this.#options
+      const { end } = await target.tail({ fresh: true, signal })
+      // without new blocks in the source, no write would show that the target has lost some
+      const recovery = (await target.recoveries({ signal })).find(({ resumeAt }) => place.targetEnd < resumeAt)
+      if (recovery != null) {
+        writer.fail(new LostBlocksError(target.id, recovery.id, recovery.cut, recovery.resumeAt))
+        return
+      }
       const last = await unlessAborted(lastSequenceOf(this.#writing), signal)
       // others may write faster than it reads
       writer.hasSeen(last === 0 ? await this.#lastIn(place, signal, end) : { last, targetEnd: end })

@@ -1,5 +1,5 @@
 /** What a pipeline needs from streams and their cluster. */
-import type { Height, Settings, StreamId } from '../../chain/index.js'
+import type { Height, Recovery, Settings, StreamId } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { EraseOptions } from '../admin/erasures.js'
 import type { BlockToErase, From } from '../validators.js'
@@ -20,6 +20,8 @@ export interface PipedStream {
     list(options?: CallOptions): Promise<Erasure[]>,
     confirmedDue(signal: AbortSignal): Promise<Erasure[]>
   }
+  recoveries(options?: CallOptions): Promise<Recovery[]>
+  countBetween(from: Height, to: Height, options?: CallOptions): Promise<number>
   erase(blocks: readonly BlockToErase[], options?: EraseOptions): Promise<Erasure>
   append(data: BlockData, options?: AppendOptions): Promise<AppendResult>
   heightOf(position: From, options?: CallOptions): Promise<Height>

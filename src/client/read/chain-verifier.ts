@@ -59,6 +59,7 @@ export class ChainVerifier {
   #end: ChainEnd | undefined
   #sealedBy: SealedBy | undefined
   #hasProducers = false
+  #lastData: Height | undefined
 
   /** @throws {BrokenChainError} if the genesis doesn't match the stream's id */
   constructor (stream: StreamId, genesisBytes?: Uint8Array) {
@@ -93,7 +94,7 @@ export class ChainVerifier {
     return this.#descriptorBytes
   }
 
-  /** height after the last verified block; undefined before the first one */
+  /** height of the block after the last verified one; undefined before the first one */
   get end (): Height | undefined {
     return this.#end?.height
   }
@@ -101,6 +102,11 @@ export class ChainVerifier {
   /** what the next frame must follow on; undefined before the first block */
   get last (): ChainEnd | undefined {
     return this.#end
+  }
+
+  /** height of the last verified data block; undefined if there is none */
+  get lastData (): Height | undefined {
+    return this.#lastData
   }
 
   /** set once the segment's seal has been verified */
@@ -205,6 +211,8 @@ export class ChainVerifier {
     this.#number = number
     this.#descriptor = descriptorBytes == null ? undefined : decodeDescriptor(descriptorBytes)
     this.#descriptorBytes = descriptorBytes
+    const data = frames.findLast(({ kind }) => kind === BlockKind.data)
+    this.#lastData = data == null ? undefined : data.end - 1
     this.#accept(frames.at(-1)!)
 
     return this.#sealedBy == null || this.enterNext()
@@ -222,6 +230,7 @@ export class ChainVerifier {
     this.#number = successor.number
     this.#descriptor = successor
     this.#descriptorBytes = successorBytes
+    this.#end = { ...endOf(sealedBy.frame), height: successor.baseHeight }
     this.#sealedBy = undefined
     this.#hasProducers = false
 
@@ -275,6 +284,7 @@ export class ChainVerifier {
     }
 
     this.#hasProducers ||= frame.kind === BlockKind.producers
+    this.#lastData = frame.kind === BlockKind.data ? frame.end - 1 : this.#lastData
     this.#end = endOf(frame)
   }
 
@@ -289,7 +299,8 @@ export class ChainVerifier {
     if (
       successor != null && (
         successor.streamId !== this.#stream || successor.predecessor !== this.#segment ||
-        successor.number !== this.#number + 1 || successor.baseHeight !== frame.end
+        successor.number !== this.#number + 1 ||
+        (seal.recovery == null ? successor.baseHeight !== frame.end : successor.baseHeight <= frame.end)
       )
     ) {
       throw new BrokenChainError("the seal's successor doesn't follow on its segment", frame.height)

@@ -10,7 +10,7 @@ import {
   ProtocolError,
   UnconfirmedError
 } from '../../base/errors.js'
-import { bytesEqual, follows, FRAME_BYTES_MAX, verifyAnchor, verifyFrame } from '../../chain/index.js'
+import { bytesEqual, decodeDescriptor, follows, FRAME_BYTES_MAX, verifyAnchor, verifyFrame } from '../../chain/index.js'
 import { UNANCHORED_BYTES_MAX } from '../../protocols/read/service.js'
 import { dissentersOf } from '../routing/majority-votes.js'
 import { endOf, parsedAt } from './chain-verifier.js'
@@ -93,6 +93,9 @@ export class Confirmation {
    */
   async begin ({ segment, number, descriptorBytes, height, commitEnd, certificate }: SegmentEvent): Promise<void> {
     const { proven } = this.#context
+    if (segment !== proven.lastKnown(this.#context.stream)?.segment) {
+      await proven.followRecovery(this.#context, decodeDescriptor(descriptorBytes), this.#signal)
+    }
     const described = await proven.at(this.#context, number, this.#signal)
     if (described.segment !== segment || !bytesEqual(described.descriptorBytes, descriptorBytes)) {
       throw new BrokenChainError(`segment ${number} is not the one that the stream's seals name`, height)
@@ -106,7 +109,7 @@ export class Confirmation {
     this.#until = Math.min(until, limit === 0 ? Infinity : height + limit)
     const hasEnd = from.type === 'end' && height > described.descriptor.baseHeight
     if (certificate != null) {
-      await proven.verifyCertificate(described, certificate)
+      await proven.verifyCertificate(described, certificate, this.#signal)
       this.#certificate = certificate
       this.confirmedBy = certificate.signatures.length
       if (hasEnd && height > certificate.end) {

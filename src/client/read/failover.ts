@@ -26,6 +26,8 @@ export interface WantedSegment {
   readonly isOfToken: boolean
   /** only a node has said that the read's height or time is in this segment */
   readonly isHint: boolean
+  /** called with the nodes' errors after a round has failed. Returns true if the read has moved to another position */
+  readonly moves: (errors: readonly unknown[]) => Promise<boolean>
 }
 
 /**
@@ -125,11 +127,12 @@ export class Failover {
   }
 
   /**
-   * Returns the next node to ask; undefined if the read ends with the available blocks.
+   * Returns the next node to ask; undefined if the read ends with the available blocks, and `moved` if it wants
+   * another segment now.
    *
    * @throws the error that most of the nodes' answers prove, or at the deadline {@link StreamUnavailableError}
    */
-  async next (wanted: WantedSegment): Promise<PeerAddresses | undefined> {
+  async next (wanted: WantedSegment): Promise<PeerAddresses | 'moved' | undefined> {
     while (true) {
       const { current } = this.#copies
       const isLate = this.#context.options.clock.nowMs() >= this.#giveUpAt
@@ -141,6 +144,9 @@ export class Failover {
       // a master that has sent blocks has shown that the read isn't at the end
       if (this.#consistency.isOverdue && !isUnconfirmed) {
         return undefined
+      }
+      if (this.#copies.hasFailed && await wanted.moves([...this.#copies.troubles])) {
+        return 'moved'
       }
       if (this.#copies.hasFailed && wanted.isHint && !this.ignoresHint && !(failsFast && isUnconfirmed)) {
         this.ignoresHint = true

@@ -7,8 +7,11 @@ import { lruCache } from '../../base/lru-cache.js'
 import { ClosedError, InvalidCertificateError, StreamUnavailableError } from '../../base/errors.js'
 import {
   claimBytes,
+  decodeDescriptor,
   firstSegment,
+  haveSameLastRecovery,
   majority,
+  recoveryIdOf,
   recoveryOf,
   toBase64,
   trusting,
@@ -21,6 +24,7 @@ import type {
   Certificate,
   CertifiedSeal,
   DescribedSegment,
+  Descriptor,
   Height,
   Recovery,
   StreamId,
@@ -67,6 +71,8 @@ interface ProvenStream {
   /** by number */
   readonly later: LRUCache<number, DescribedSegment>
   last: DescribedSegment
+  /** ids of the recoveries that were reported to `onRecovery` */
+  readonly reported: Set<string>
   /** the recoveries before a segment, by the sum of their gaps, which identifies the newest of them */
   readonly recoveries: Map<number, readonly ProvenRecovery[]>
   /** when nodes were last asked for a later segment */
@@ -135,12 +141,37 @@ export class ProvenSegments {
       proven.first
     )
     if (numberOf(known) < number) {
-      for await (const { next } of this.walk.toward(known, number, signal)) {
+      for await (const { seals, next } of this.walk.toward(known, number, signal)) {
+        this.#report(proven, seals)
         known = this.#keep(proven, next)
       }
     }
 
     return known
+  }
+
+  /**
+   * Checks a node's claim that the stream was recovered since the last known segment. That one may be lost, so the
+   * seals are followed from the genesis again, and replace everything that is remembered.
+   *
+   * @throws {StreamUnavailableError} if no reachable node has the seals
+   */
+  async followRecovery (of: StreamOf, claimed: Descriptor, signal: AbortSignal): Promise<void> {
+    const proven = await this.#streamOf(of, signal)
+    const isNewer = (descriptor: Descriptor): boolean =>
+      descriptor.baseHeight > proven.last.descriptor.baseHeight &&
+      !haveSameLastRecovery(descriptor, proven.last.descriptor)
+    if (claimed.lastRecovery == null || !isNewer(claimed)) {
+      return
+    }
+
+    for await (const { seals, next } of this.walk.toward(proven.first, claimed.lastRecovery.number, signal)) {
+      if (next.descriptor.lastRecovery != null && isNewer(next.descriptor)) {
+        proven.later.clear()
+        this.#keep(proven, next)
+        this.#report(proven, seals)
+      }
+    }
   }
 
   /**
@@ -166,7 +197,13 @@ export class ProvenSegments {
     let proving = 0
     const ask = async (peer: PeerAddresses): Promise<void> => {
       const request = { key: { stream: of.stream }, limit: 1 }
-      const { tail: { number }, master, locked } = await metadata.ask(peer, request, asking.signal)
+      const { tail: { number }, descriptorBytes, master, locked } = await metadata.ask(peer, request, asking.signal)
+      const claimed = descriptorBytes == null ? undefined : decodeDescriptor(descriptorBytes)
+      if (claimed?.lastRecovery != null) {
+        proving++
+        await this.followRecovery(of, claimed, asking.signal).catch(() => {/* as below */})
+        proving--
+      }
       if (master != null || locked) {
         current.set(peer.peerId, number)
       }
@@ -237,6 +274,11 @@ export class ProvenSegments {
     return seals
   }
 
+  /** Returns all recoveries of a stream, the oldest first. @throws {StreamUnavailableError} */
+  async recoveries (of: StreamOf, signal: AbortSignal): Promise<Recovery[]> {
+    return (await this.recoveriesBefore(of, await this.newest(of, signal), signal)).map(({ recovery }) => recovery)
+  }
+
   /** Returns the recoveries before a proven segment, the oldest first. @throws {StreamUnavailableError} */
   async recoveriesBefore (
     of: StreamOf,
@@ -247,7 +289,8 @@ export class ProvenSegments {
     if (lastRecovery == null) {
       return []
     }
-    const { recoveries } = await this.#streamOf(of, signal)
+    const proven = await this.#streamOf(of, signal)
+    const { recoveries } = proven
     if (!recoveries.has(lastRecovery.gaps)) {
       const sealed = await this.at(of, lastRecovery.number - 1, signal)
       const [{ seal: { frameBytes, certificate } }] = await this.walk.next(sealed, signal, 1) as [CheckedSeal]
@@ -260,14 +303,20 @@ export class ProvenSegments {
           [`segment ${numberOf(sealed)} has another seal than its recovery`]
         )
       }
+      this.#report(proven, [seal])
       recoveries.set(lastRecovery.gaps, [...await this.recoveriesBefore(of, sealed, signal), { recovery, seal }])
     }
 
     return recoveries.get(lastRecovery.gaps)!
   }
 
-  /** Verifies that a majority of a proven segment's shards has signed this. @throws {InvalidCertificateError} */
-  async verifyCertificate (described: DescribedSegment, certificate: Certificate): Promise<void> {
+  /**
+   * Verifies that a majority of a proven segment's shards has signed this, or that it is that of the segment's
+   * recovery.
+   *
+   * @throws {InvalidCertificateError} {@link StreamUnavailableError}
+   */
+  async verifyCertificate (described: DescribedSegment, certificate: Certificate, signal: AbortSignal): Promise<void> {
     const { stream, segment, descriptor: { number, shards } } = described
     // a node may present an earlier receipt, so there can be several valid claims
     const claim = toBase64(claimBytes(certificate, shards[0]!.incarnation))
@@ -279,6 +328,13 @@ export class ProvenSegments {
         throw new InvalidCertificateError(`it is of segment ${certificate.segment}`)
       }
       await verifyCertificate(certificate, described.descriptor, this.verify)
+      if (certificate.recovered === true) {
+        const [{ seal }] = await this.walk.next(described, signal, 1) as [CheckedSeal]
+        if (recoveryOf(seal)?.id !== recoveryIdOf(certificate)) {
+          throw new InvalidCertificateError("a recovery key has signed it, but it isn't that of a recovery")
+        }
+        this.#report(await this.#streamOf({ stream, genesisBytes: undefined }, signal), [seal])
+      }
     } catch (err) {
       throw err instanceof InvalidCertificateError
         ? new InvalidCertificateError(`of segment ${number} (${segment}): ${err.reason}`)
@@ -308,6 +364,7 @@ export class ProvenSegments {
         last: first,
         later: lruCache(SEGMENTS_MAX),
         recoveries: new Map(),
+        reported: new Set(),
         askedMs: -Infinity
       })
     }
@@ -318,12 +375,22 @@ export class ProvenSegments {
     return this.#streams.get(stream)!
   }
 
+  #report ({ reported }: ProvenStream, seals: readonly CertifiedSeal[]): void {
+    for (const recovery of seals.flatMap(seal => recoveryOf(seal) ?? [])) {
+      if (!reported.has(recovery.id)) {
+        reported.add(recovery.id)
+        // an error of the callback is the application's, and must not count as a node's failure
+        queueMicrotask(() => this.#context.options.onRecovery?.(recovery))
+      }
+    }
+  }
+
   /** Remembers a segment, without the message that it arrived in. */
   #keep (proven: ProvenStream, segment: DescribedSegment): DescribedSegment {
     const number = numberOf(segment)
     const kept = proven.later.get(number) ?? { ...segment, descriptorBytes: Uint8Array.from(segment.descriptorBytes) }
     proven.later.set(number, kept)
-    if (number > numberOf(proven.last)) {
+    if (kept.descriptor.baseHeight > proven.last.descriptor.baseHeight) {
       proven.last = kept
       this.#context.options.checkpoints?.write(kept.stream, { number, segment: kept.segment })
     }

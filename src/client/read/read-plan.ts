@@ -20,6 +20,8 @@ export interface NodePlace {
   readonly segment: SegmentId
   readonly number: number
   readonly node: string
+  /** true if a recovery precedes the segment */
+  readonly isRecovered: boolean
 }
 
 export interface ReadPlan {

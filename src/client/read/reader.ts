@@ -22,6 +22,7 @@ import { ReadConsistency } from './read-consistency.js'
 import { readNode } from './read-node.js'
 import { isInvalidData } from './invalid-data.js'
 import { TAIL_EVERY_MS } from '../../protocols/read/service.js'
+import { recoveryToSkip } from './lost-position.js'
 import type { Clock } from '../../base/clock.js'
 import type { Frame, Height, SegmentId, Timestamp } from '../../chain/index.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
@@ -44,14 +45,14 @@ export class Reader {
   readonly #context: ReaderContext
   readonly #clock: Clock
   readonly #plan: ReadPlan
-  readonly #verifier: ChainVerifier
+  #verifier: ChainVerifier
   readonly #failover: Failover
   readonly #consistency: ReadConsistency
   readonly #erasures: ErasureCheck
   readonly #waitUntil: number
   readonly #signal: AbortSignal
   /** start of a request until a block is verified; after that requests start at the end of the verified chain */
-  readonly #startPosition: StartPosition
+  #startPosition: StartPosition
   /** segment where the read begins, if known */
   #segment: SegmentId | undefined
   /** next height to yield, if known */
@@ -105,6 +106,7 @@ export class Reader {
    * Yields verified frames in order until the plan is complete.
    *
    * @throws {BrokenChainError} naming height and node, if no node has sent a valid chain before the deadline
+   * @throws {LostBlocksError} if a recovery has cut off the block of its token, or blocks that it has yielded
    * @throws {StreamUnavailableError} if no node could serve the read before the deadline
    * @throws {UnconfirmedError} after all confirmed blocks, if until the deadline no majority confirmed the next ones
    * @throws {NotKnownYetError} after all known blocks, if until the deadline no node knew whether there are more
@@ -128,7 +130,10 @@ export class Reader {
         const isOnlyTheEnd = this.#done && (err instanceof DeadlineError || this.#signal.aborted)
         if (!isOnlyTheEnd) {
           this.#signal.throwIfAborted()
-          this.#onFailure(peer.peerId, isTrusted ? err : await this.#checked(err, request))
+          // an honest node must not be blamed for a chain that a recovery has cut
+          if (!(err instanceof BrokenChainError && await this.#skipsGap([err]))) {
+            this.#onFailure(peer.peerId, isTrusted ? err : await this.#checked(err, request))
+          }
         }
       } finally {
         confirmation?.close()
@@ -239,6 +244,27 @@ export class Reader {
     return this.#verifier.end != null || !this.#startPosition.needsFrame
   }
 
+  /**
+   * Moves the read to the end of a recovery's gap if its position is in there, and returns true.
+   *
+   * @throws {LostBlocksError}
+   */
+  async #skipsGap (errors: readonly unknown[]): Promise<boolean> {
+    const { stream, genesisBytes } = this.#context
+    const read = { verifier: this.#verifier, from: this.#startPosition.wanted, segment: this.#segment, errors }
+    const recovery = await recoveryToSkip(this.#context, read, this.#signal)
+    if (recovery == null) {
+      return false
+    }
+
+    this.#verifier = new ChainVerifier(stream, genesisBytes)
+    this.#startPosition = new StartPosition({ type: 'height', height: recovery.resumeAt }, false)
+    this.#segment = recovery.next
+    this.#failover.restart()
+
+    return true
+  }
+
   /** Replaces a node's error if it claims a trim, which only a seal proves. */
   async #checked (err: unknown, request: ReadRequest): Promise<unknown> {
     return err instanceof TrimmedError
@@ -282,7 +308,14 @@ export class Reader {
     }
 
     this.#done ||= this.#isPlaced && (this.#from ?? 0) >= (this.#plan.until ?? Number.POSITIVE_INFINITY)
-    this.#unreported = { segment, number, height: this.#from ?? height, commitEnd, node }
+    this.#unreported = {
+      segment,
+      number,
+      height: this.#from ?? height,
+      commitEnd,
+      node,
+      isRecovered: descriptor.lastRecovery != null
+    }
     this.#reportPlace()
   }
 
@@ -306,7 +339,10 @@ export class Reader {
     }
 
     const { until = Number.MAX_SAFE_INTEGER, withErased } = this.#plan
-    const from = Math.max(this.#from ?? 0, Math.min(until, this.#heightInTime(frames, last)))
+    const from = Math.max(
+      this.#from ?? 0,
+      Math.min(until, Math.max(frames[0]!.height, this.#heightInTime(frames, last)))
+    )
     let to = Math.max(from, Math.min(last.end, until))
     for (const frame of frames) {
       const wanted = dataBlocksIn(frame, from, until, withErased)
@@ -365,7 +401,8 @@ export class Reader {
       this.#onTail(end === endBefore)
     } else if (this.#verifier.sealedBy != null) {
       this.isEndConfirmed = !this.#verifier.enterNext()
-      this.#done ||= this.isEndConfirmed
+      this.#from = Math.max(this.#from ?? 0, this.#verifier.end!)
+      this.#done ||= this.isEndConfirmed || this.#verifier.end! >= (this.#plan.until ?? Infinity)
       this.#failover.restart()
     } else if (end != null || descriptor == null) {
       throw new BrokenChainError('the segment ends without a seal', end ?? place.height)
@@ -434,13 +471,17 @@ export class Reader {
       const { segment = this.#segment, descriptor, end } = this.#verifier
       const { from } = this.#plan
       try {
-        return await this.#failover.next({
+        const peer = await this.#failover.next({
           segment,
           shards: descriptor?.shards ?? this.#plan.shards ?? [],
           isOfToken: from.type === 'block' && end == null,
           isHint: segment != null && end == null &&
-            (from.type === 'time' || (from.type === 'height' && from.height > 0))
+            (from.type === 'time' || (from.type === 'height' && from.height > 0)),
+          moves: async errors => await this.#skipsGap(errors)
         })
+        if (peer !== 'moved') {
+          return peer
+        }
       } catch (err) {
         if (!(err instanceof TrimmedError)) {
           throw err

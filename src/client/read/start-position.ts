@@ -34,6 +34,11 @@ export class StartPosition {
     this.reset()
   }
 
+  /** the position at which the read should begin */
+  get wanted (): ReadFrom {
+    return this.#wanted
+  }
+
   /** the position to request from the next node */
   get asked (): ReadFrom {
     return this.#asked

@@ -1,18 +1,18 @@
 /** Reads of one stream: frames from any position, the end, and single blocks. */
-import { BlockKind, bytesEqual, decodeSeal, parseFrame } from '../../chain/index.js'
+import { BlockKind, bytesEqual, decodeSeal, parseFrame, rangeBelow } from '../../chain/index.js'
 import { pause } from '../../base/deadline.js'
-import { NotKnownYetError, TrimmedError } from '../../base/errors.js'
+import { LostBlocksError, NotKnownYetError, TrimmedError } from '../../base/errors.js'
 import { Followers } from './followers.js'
 import { resolvePlace, resolveTime } from './place.js'
 import { checkOrder } from './read-options.js'
 import { placeOf, Reader } from './reader.js'
-import type { Height, Timestamp } from '../../chain/index.js'
+import type { Height, Recovery, Timestamp } from '../../chain/index.js'
 import type { Run } from '../../chain/heights.js'
 import type { From } from '../validators.js'
 import type { StreamBlock, VerifiedBatch } from './block.js'
 import type { ReadPosition } from './place.js'
 import type { FRAMES_OPTIONS, LONG_POLL_OPTIONS } from './read-options.js'
-import type { ReaderContext, ReadPlan } from './read-plan.js'
+import type { NodePlace, ReaderContext, ReadPlan } from './read-plan.js'
 
 /** about the number of consecutive control blocks at the end of a segment */
 const CONTROL_BLOCKS = 8
@@ -39,39 +39,79 @@ export class StreamReads {
   }
 
   async tail (fresh: boolean, signal: AbortSignal): Promise<Tail> {
-    let node: string | undefined
+    const { end, node, recoveries } = await this.#end({ fresh, giveUpMs: this.#context.options.giveUpMs }, signal)
+    // a new holder of the previous segment may still be copying it, but the master has it
+    const last = await this.#lastBelow(end, recoveries, signal, node)
+
+    return last == null ? { end } : { end, token: last.token, height: last.height, timestamp: last.timestamp }
+  }
+
+  /** Returns the stream's end, the node that has reported it, and the recoveries before it. */
+  async #end (
+    plan: Pick<ReadPlan, 'fresh' | 'giveUpMs'>,
+    signal: AbortSignal
+  ): Promise<{ readonly end: Height, readonly node: string | undefined, readonly recoveries: readonly Recovery[] }> {
+    const { proven, router } = this.#context
+    let place: NodePlace | undefined
     const end = await placeOf(this.#context, {
       from: { type: 'end' },
       limit: 0,
       waitMs: 0,
-      fresh,
-      giveUpMs: this.#context.options.giveUpMs,
+      ...plan,
       signal,
-      onPlace: place => {
-        node = place.node
+      onPlace: reported => {
+        place = reported
       }
     })
+    const { node, isRecovered = false } = place ?? {}
+    const recovered = !isRecovered ? [] : await router.repeat(signal, async signal => {
+      const known = proven.lastKnown(this.#context.stream)
+      const segment = known != null && known.segment === place?.segment
+        ? known
+        : await proven.newest(this.#context, signal)
+      return await proven.recoveriesBefore(this.#context, segment, signal)
+    })
 
+    return { end, node, recoveries: recovered.map(({ recovery }) => recovery) }
+  }
+
+  /** Returns the last data block below a height, also if it is erased. */
+  async #lastBelow (
+    end: Height,
+    recoveries: readonly Recovery[],
+    signal: AbortSignal,
+    node?: string
+  ): Promise<StreamBlock | undefined> {
     // the last blocks may be control blocks: look back in growing steps for data
-    for (let back = 1, to = end, kept = 0; to > kept; back *= 8) {
-      const from = Math.max(kept, end - back)
+    for (let count = 1, below = end, kept = 0; below > kept; count *= 8) {
+      const { from, to } = rangeBelow(recoveries, below, count)
       const found = await this.#between(
-        from,
+        Math.max(kept, from),
         to,
         batch => [...batch.blocks()].slice(-1),
         signal,
-        // a new holder of the previous segment may still be copying it, but the master has it
         { giveUpMs: this.#context.options.giveUpMs, node, withErased: true }
       )
-      const last = found.all.at(-1)
-      if (last != null) {
-        return { end, token: last.token, height: last.height, timestamp: last.timestamp }
+      if (found.all.length > 0) {
+        return found.all.at(-1)
       }
-      kept = found.kept
-      to = from
+      kept = Math.max(kept, found.kept)
+      below = from
     }
 
-    return { end }
+    return undefined
+  }
+
+  /** Adds the token of the last remaining block to a `LostBlocksError`. Returns other errors unchanged. */
+  async #completed (err: unknown, signal = new AbortController().signal): Promise<unknown> {
+    if (!(err instanceof LostBlocksError) || err.token != null) {
+      return err
+    }
+    const last = await this.#context.proven.recoveries(this.#context, signal)
+      .then(async recoveries => await this.#lastBelow(err.cut, recoveries, signal))
+      .catch(() => undefined) // the heights alone are enough to continue
+
+    return new LostBlocksError(err.stream, err.recovery, err.cut, err.resumeAt, last?.token)
   }
 
   /** Returns the height of a position; for a trimmed one, the first height that is kept. */
@@ -89,7 +129,7 @@ export class StreamReads {
       })
     } catch (err) {
       if (!(err instanceof TrimmedError)) {
-        throw err
+        throw await this.#completed(err, signal)
       }
       return err.height
     }
@@ -171,7 +211,7 @@ export class StreamReads {
         !(err instanceof TrimmedError) || height != null || typeof start !== 'number' ||
         !await this.#hadAll(start, err, signal)
       ) {
-        throw err
+        throw await this.#completed(err, signal)
       }
       yield* read(await resolvePlace(this.#context.metadata, this.#context.stream, err.height, signal))
     }
@@ -197,9 +237,10 @@ export class StreamReads {
       return (await proven.listSeals(this.#context, number, number + 1, signal))[0]!
     })
     const frame = parseFrame(seal.frameBytes)
-    const { producersHash } = decodeSeal(frame.data().next().value!)
+    const { producersHash, recovery } = decodeSeal(frame.data().next().value!)
 
-    return height >= frame.height - (producersHash != null && bytesEqual(producersHash, frame.prevHash) ? 1 : 0)
+    return height >= (recovery?.cut ?? Infinity) ||
+      height >= frame.height - (producersHash != null && bytesEqual(producersHash, frame.prevHash) ? 1 : 0)
   }
 
   /**
@@ -277,15 +318,13 @@ export class StreamReads {
     fresh: ReadPlan['fresh'],
     signal: AbortSignal
   ): Promise<Height> {
-    let from = Math.min(
-      before ?? Infinity,
-      await placeOf(this.#context, { from: { type: 'end' }, limit: 0, waitMs: 0, fresh, signal })
-    )
+    const { end, recoveries } = await this.#end({ fresh }, signal)
+    let from = Math.min(before ?? Infinity, end)
     for (let missing = count, back = count, kept = 0; missing > 0 && from > kept; back = missing + CONTROL_BLOCKS) {
-      const until = from
-      from = Math.max(kept, from - back)
+      const range = rangeBelow(recoveries, from, back)
+      from = Math.max(kept, range.from)
       // stored as ranges: the number of blocks may exceed the memory
-      const found = await this.#between(from, until, dataRuns, signal)
+      const found = await this.#between(from, range.to, dataRuns, signal)
       for (const run of found.all.reverse()) {
         if (run.to - run.from >= missing) {
           return run.to - missing
@@ -336,7 +375,7 @@ export class StreamReads {
       }
     } catch (err) {
       if (!(err instanceof NotKnownYetError) || blocks.length === 0) {
-        throw err
+        throw await this.#completed(err, plan.signal)
       }
     }
 

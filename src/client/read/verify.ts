@@ -4,7 +4,7 @@ import { dataBlocksIn } from './block.js'
 import { resolvePlace } from './place.js'
 import { checkOrder } from './read-options.js'
 import { Reader } from './reader.js'
-import type { Descriptor, Frame, Height, StreamId } from '../../chain/index.js'
+import type { Descriptor, Frame, Height, Recovery, StreamId } from '../../chain/index.js'
 import type { VERIFY_OPTIONS } from './read-options.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
 
@@ -36,6 +36,8 @@ export interface VerifyResult {
   readonly erased: number
   /** number of verified seals, each vouched for by a majority of its segment's shards; 0 with `trust: 'node'` */
   readonly certificates: number
+  /** the recoveries in the range and before it, the oldest first. A recovery key vouches for their seals instead */
+  readonly recoveries: readonly Recovery[]
 }
 
 /**
@@ -107,6 +109,10 @@ export async function verifyStream (
     throw notReached(reader, String(to))
   }
 
+  const recoveries = reader.verifier.descriptor?.lastRecovery == null && reader.verifier.sealedBy?.seal.recovery == null
+    ? []
+    : await context.router.repeat(signal, async signal => await context.proven.recoveries(context, signal))
+
   return {
     stream,
     from: start ?? end,
@@ -119,7 +125,8 @@ export async function verifyStream (
     bytes,
     blocks,
     erased,
-    certificates
+    certificates,
+    recoveries: recoveries.filter(recovery => recovery.end <= end)
   }
 }
 

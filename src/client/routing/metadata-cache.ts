@@ -19,7 +19,7 @@ import {
 import { NodeHealth } from './node-health.js'
 import { SegmentWalk } from './segment-walk.js'
 import type { Clock } from '../../base/clock.js'
-import type { FirstKept, SegmentId, Settings, Shard, StreamId } from '../../chain/index.js'
+import type { FirstKept, Height, SegmentId, Settings, Shard, StreamId } from '../../chain/index.js'
 import type { NotMasterError } from '../../base/errors.js'
 import type {
   LookupAnswer,
@@ -54,8 +54,8 @@ function isRefusal (err: unknown): err is StreamNotFoundError | NotAllowedError 
 /** The probable master of a stream's open segment. */
 export interface Master {
   readonly peer: PeerAddresses
-  /** number of the segment, and epoch if known: higher ones are newer */
-  readonly number: number
+  /** of the segment, and epoch if known: higher ones are newer. A recovery may use a segment's number again */
+  readonly baseHeight: Height
   readonly epoch: number
 }
 
@@ -241,7 +241,7 @@ export class MetadataCache {
       throw this.unavailable(stream, this.peers.map(({ peerId }) => [peerId, 'knows no master'] as const))
     }
 
-    const found = { peer: master, number: answer.tail.number, epoch: answer.epoch }
+    const found = { peer: master, baseHeight: answer.tail.baseHeight, epoch: answer.epoch }
     this.#masters.set(stream, found)
 
     return found
@@ -265,7 +265,7 @@ export class MetadataCache {
     }
 
     this.learn([{ peerId: err.master, addresses: err.addresses }])
-    this.#masters.set(stream, { peer: this.peer(err.master), number: asked.number, epoch: asked.epoch })
+    this.#masters.set(stream, { peer: this.peer(err.master), baseHeight: asked.baseHeight, epoch: asked.epoch })
 
     return true
   }
@@ -390,7 +390,7 @@ export class MetadataCache {
         limit.signal.throwIfAborted()
       }
       const told = await this.ask(this.peer(peerId), { key: { segment: tail.segment }, limit: 1 }, limit.signal)
-      if (told.descriptorBytes == null || told.tail.number < tail.number) {
+      if (told.descriptorBytes == null || told.tail.baseHeight < tail.baseHeight) {
         throw new StreamNotFoundError(stream)
       }
       return told
@@ -572,7 +572,7 @@ export function firstKeptOf ({ stream, tail, descriptorBytes }: LookupAnswer): F
 }
 
 function isNewer (a: LookupAnswer, b: LookupAnswer): boolean {
-  const order = a.tail.number - b.tail.number || a.epoch - b.epoch
+  const order = a.tail.baseHeight - b.tail.baseHeight || a.epoch - b.epoch
 
   return order > 0 || (order === 0 && a.master != null && b.master == null)
 }
@@ -582,7 +582,7 @@ function isSuspect (answer: LookupAnswer, suspect: Suspect | undefined): boolean
   if (suspect == null) {
     return false
   }
-  const order = answer.tail.number - suspect.number || answer.epoch - suspect.epoch
+  const order = answer.tail.baseHeight - suspect.baseHeight || answer.epoch - suspect.epoch
 
   return answer.master?.peerId === suspect.peer.peerId ? suspect.isSilent || order <= 0 : order < 0
 }

@@ -8,15 +8,17 @@
  * frame's memory only after its acknowledgement, and never memory that an abandoned session may still send.
  *
  * A master remembers a limited number of producers. When it has forgotten this one, the queue introduces it again with
- * its next block, under the same name and sequence, if that block can't have been written before.
+ * its next block, under the same name and sequence, if that block can't have been written before. It first
+ * checks that no recovery has cut off its acknowledged blocks, which would look the same.
  */
-import { BlockCursor, Frame, FrameBuilder, splitFrame } from '../../chain/index.js'
+import { BlockCursor, Frame, FrameBuilder, recoveryThatLost, splitFrame } from '../../chain/index.js'
 import {
   AckTimeoutError,
   BrokenChainError,
   ClosedError,
   DeadlineError,
   InvalidCertificateError,
+  LostBlocksError,
   MasterReplacedError,
   NotMasterError,
   ProducerForgottenError,
@@ -30,7 +32,7 @@ import { Attempts, isRetryableForKnownStream } from '../routing/attempts.js'
 import { ResponseTimeout } from './response-timeout.js'
 import type { BackoffOptions } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
-import type { Sequence, StreamId } from '../../chain/index.js'
+import type { Height, Recovery, Sequence, StreamId } from '../../chain/index.js'
 import type { AppendAck, AppendRequest, AppendSession } from '../../protocols/append/service.js'
 import type { Ack } from '../../replication/types.js'
 import type { MetadataCache, Master } from '../routing/metadata-cache.js'
@@ -64,6 +66,8 @@ export interface AppendContext {
   readonly metadata: MetadataCache
   readonly router: Router
   readonly sessions: Sessions
+  /** returns the stream's recoveries @default none are looked for */
+  readonly recoveries?: (signal: AbortSignal) => Promise<readonly Recovery[]>
 }
 
 export interface QueuedAppend {
@@ -105,6 +109,12 @@ interface Entry extends QueuedAppend, PendingAppend {
   reject(err: Error): void
 }
 
+/** An acknowledged block. */
+interface Written {
+  readonly height: Height
+  readonly sequence: Sequence
+}
+
 interface Link {
   readonly master: Master
   readonly session: AppendSession
@@ -135,6 +145,9 @@ export class AppendQueue {
   #connecting = false
   /** a block was acknowledged that no earlier run had written, so later blocks are new as well */
   #hasNewBlock = false
+  #last: Written | undefined
+  /** the first height since a master last got to know the producer, and the block before it */
+  #introduced: { readonly height: Height, readonly before: Written } | undefined
   #failure: Error | undefined
 
   constructor (context: AppendContext, producerName: string, options: AppendQueueOptions, onSettled: () => void) {
@@ -374,6 +387,9 @@ export class AppendQueue {
     if (!entry.settled) {
       this.#attempts.succeeded()
       this.#hasNewBlock ||= ack.isRepeat !== true
+      if (this.#introduced == null || entry.introduces) {
+        this.#introduced = { height: ack.height, before: this.#last ?? { height: -1, sequence: entry.follows } }
+      }
       entry.introduces = false
       this.#context.metadata.nodeHealth.answered(link.master.peer.peerId)
       try {
@@ -382,7 +398,10 @@ export class AppendQueue {
             `${link.master.peer.peerId} acknowledged without the receipt that was asked for`
           )
         }
-        if (this.#place(entry, ack, link.master.peer.peerId)) {
+        const isWhole = this.#place(entry, ack, link.master.peer.peerId)
+        const { height, count, lastSequence: sequence } = entry.parts.at(-1)!
+        this.#last = sequence > (this.#last?.sequence ?? 0) ? { height: height + count - 1, sequence } : this.#last
+        if (isWhole) {
           this.#settle(entry, () => {
             entry.resolve(entry.parts)
           })
@@ -439,9 +458,8 @@ export class AppendQueue {
         this.#settle(entry, () => {
           entry.reject(err)
         })
-      } else if (err instanceof ProducerForgottenError && this.#mayIntroduce(entry)) {
-        entry.introduces = true
-        link.isResending = true
+      } else if (err instanceof ProducerForgottenError || err instanceof SequenceGapError) {
+        void this.#onOutOfSequence(link, entry, err)
       } else if (isRetryableForKnownStream(err)) {
         this.#onTrouble(link, err)
         return
@@ -450,6 +468,40 @@ export class AppendQueue {
       }
     }
     this.#afterAnswer(link)
+  }
+
+  /** Handles a master that doesn't know the producer's previous block. Nothing is sent until that is decided. */
+  async #onOutOfSequence (link: Link, entry: Entry, err: ProducerForgottenError | SequenceGapError): Promise<void> {
+    const { recoveries } = this.#context
+    const last = this.#last
+    link.isResending = true
+    link.inFlight++
+    try {
+      const lost = last == null || recoveries == null
+        ? undefined
+        : recoveryThatLost(await recoveries(this.#closing.signal), last.height)
+      if (lost != null) {
+        const sequence = err instanceof SequenceGapError ? err.expected - 1 : this.#sequenceBelow(lost.cut)
+        this.fail(new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt, undefined, sequence))
+      } else if (err instanceof ProducerForgottenError && this.#mayIntroduce(entry)) {
+        entry.introduces = true
+      } else {
+        this.fail(err)
+      }
+    } catch (trouble) {
+      link.trouble ??= trouble
+    }
+    if (!link.isAbandoned) {
+      link.inFlight--
+      this.#afterAnswer(link)
+    }
+  }
+
+  /** Returns the last sequence below a cut, if exactly the blocks since the last introduction are beyond it. */
+  #sequenceBelow (cut: Height): Sequence | undefined {
+    const { height, before } = this.#introduced!
+
+    return before.height < cut && cut <= height ? before.sequence : undefined
   }
 
   /**

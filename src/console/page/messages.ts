@@ -1,5 +1,5 @@
 /** What the page and its worker send each other. */
-import type { Settings } from '../../chain/index.js'
+import type { Recovery, Settings } from '../../chain/index.js'
 import type { DeadLetter, GroupMember, GroupReport, PipelineReport } from '../../client/index.js'
 import type { AccessEntry, Erasure } from '../../protocols/admin/service.js'
 import type { Series, StreamSize } from '../../protocols/observe/service.js'
@@ -73,6 +73,8 @@ export interface StreamView {
   readonly locked: boolean
   readonly master: string | undefined
   readonly segments: readonly SegmentBox[]
+  /** verified by their seals, the oldest first */
+  readonly recoveries: ReadonlyArray<Pick<Recovery, 'id' | 'key' | 'timestamp' | 'cut' | 'resumeAt'>>
   /** the newest blocks, the newest first; for a search from a position, the blocks after it in order */
   readonly rows: readonly BlockRow[]
   readonly end: number

@@ -8,8 +8,9 @@ import {
 } from '../../base/errors.js'
 import type { StreamExistenceCache } from '../../directory/stream-existence-cache.js'
 import { anchorPathOf, SHARDS_MAX } from '../../chain/index.js'
-import { receiptInSeal, successorOf } from '../../actors/lifecycle/open-proof.js'
+import { successorOf } from '../../actors/lifecycle/open-proof.js'
 import { holdersOf } from '../../placement/holders.js'
+import { recoveryInSeal } from '../../actors/shard/recovery-in-seal.js'
 import type { Access } from '../../access/access.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
@@ -175,7 +176,7 @@ export class NodeDirectoryService implements DirectoryService {
     }
 
     // a proof with the shards' own receipt is valid without accepting the recovery
-    const ofShards = certificate?.recovered === true ? await receiptInSeal(store) : undefined
+    const ofShards = certificate?.recovered === true ? (await recoveryInSeal(store))?.receipt : undefined
     const receipt = ofShards != null && height < ofShards.end ? ofShards : certificate ?? await owner?.certify(height)
     if (receipt == null) {
       throw new StreamUnavailableError(stream, [])

@@ -52,7 +52,7 @@ export async function lagOf (
     // the group notices it too, and continues after the trimmed blocks
   }
 
-  const more = Math.max(0, end - at)
+  const more = await source.countBetween(at, end, { signal })
   const age = oldest == null ? {} : { oldestMs: Math.max(0, Math.round((clock.nowMicros() - oldest) / 1000)) }
 
   return {

@@ -433,6 +433,7 @@ export class NodeGroupService implements GroupService {
       return await GroupCoordinator.start({
         stream,
         log: logOf(group),
+        recoveredAt: (await group.recoveries()).at(-1)?.timestamp,
         source: source => groupSource(source, this.#options),
         clock,
         logger: logger('groups'),

@@ -1,9 +1,10 @@
 /** A group's source stream, as its coordinator's node reads it. */
 import { failedBlockOf } from '../../actors/groups/dead-letter-blocks.js'
 import { hashBelow } from '../../client/groups/source-position.js'
-import { BlockKind, decodeSeal, follows, headersOf, keysOf, toHex } from '../../chain/index.js'
-import { InvalidArgumentError, ProtocolError, TrimmedError } from '../../base/errors.js'
+import { BlockKind, decodeSeal, follows, headersOf, keysOf, recoveryThatLost, toHex } from '../../chain/index.js'
+import { InvalidArgumentError, LostBlocksError, ProtocolError, TrimmedError } from '../../base/errors.js'
 import { isIn, runsOf } from '../../chain/heights.js'
+import { SourceCutError } from '../../actors/groups/source-feed.js'
 import type { GroupSource } from '../../actors/groups/source-feed.js'
 import type { Frame, Height, StreamId } from '../../chain/index.js'
 import type { Client, Stream } from '../../client/index.js'
@@ -48,10 +49,18 @@ export function groupSource (
     search: async (range, keys, signal) => {
       const stream = await client.openStream(id, { signal })
       const found: Array<{ readonly height: Height, readonly key: number }> = []
-      let at = range.from
+      const recoveries = await stream.recoveries({ signal })
+      /** the group's position can be at the end of a gap, after which no block exists yet */
+      const skipped = (height: Height): Height =>
+        recoveries.reduce((at, each) => recoveryThatLost([each], at)?.resumeAt ?? at, height)
+      let at = skipped(range.from)
       let bytes = 0
       try {
-        for await (const { frames } of ownFrames(stream, at, { own, peer: client.peerId }, signal)) {
+        for await (
+          const { frames } of at < range.to
+            ? ownFrames(stream, at, { own, peer: client.peerId }, signal)
+            : []
+        ) {
           for (const frame of frames.filter(({ end }) => end > at)) {
             if (frame.kind === BlockKind.data) {
               keysOf(frame).forEach((key, index) => {
@@ -61,7 +70,7 @@ export function groupSource (
               })
             }
             bytes += frame.length
-            at = frame.end
+            at = skipped(frame.end)
           }
           if (at >= range.to || found.length >= FOUND_BLOCKS || bytes >= SEARCHED_BYTES) {
             break
@@ -78,29 +87,54 @@ export function groupSource (
     },
     async *follow (from, order, signal) {
       const stream = await client.openStream(id, { signal })
-      let at = from.height
+      let at = from
+      /** @throws {SourceCutError} if the position is at the cut of a recovery, or between it and the end of its gap */
+      const checkCut = async (): Promise<void> => {
+        const recovery = recoveryThatLost(await stream.recoveries({ signal }), at.height)
+        if (recovery != null) {
+          throw new SourceCutError(recovery)
+        }
+      }
+      await checkCut()
+
       let blocks: SourceBlocks[] = []
       let bytes = 0
-      for await (const { frames, commitEnd } of ownFrames(stream, at, { own, peer: client.peerId }, signal)) {
-        for (const frame of frames.filter(({ end }) => end > at)) {
-          if (at < frame.height) {
-            // only a seal of a trimmed segment can be missing here
-            blocks.push({ from: at, to: frame.height, isData: false, hash: toHex(frame.prevHash) })
-            at = frame.height
-          } else if (at === from.height && hashBelow(frame, at) !== from.hash) {
-            throw new InvalidArgumentError(`the source has changed: another block is below height ${at}`)
+      try {
+        for await (const { frames, commitEnd } of ownFrames(stream, at.height, { own, peer: client.peerId }, signal)) {
+          for (const frame of frames.filter(({ end }) => end > at.height)) {
+            if (at.height < frame.height) {
+              await checkCut()
+              // only a seal of a trimmed segment can be missing here
+              blocks.push({ from: at.height, to: frame.height, isData: false, hash: toHex(frame.prevHash) })
+              at = { height: frame.height, hash: toHex(frame.prevHash) }
+            } else if (hashBelow(frame, at.height) !== at.hash) {
+              await checkCut()
+              throw new InvalidArgumentError(`the source has changed: another block is below height ${at.height}`)
+            }
+            blocks.push(blocksOf(frame, at.height, order))
+            bytes += frame.length
+            at = { height: blocks.at(-1)!.to, hash: blocks.at(-1)!.hash }
           }
-          blocks.push(blocksOf(frame, at, order))
-          bytes += frame.length
-          at = frame.end
+          if (at.height < commitEnd && bytes < GATHERED_BYTES) {
+            continue
+          }
+          // the next segment's blocks follow when they arrive
+          yield { blocks, hasMore: at.height < commitEnd }
+          blocks = []
+          bytes = 0
         }
-        if (at < commitEnd && bytes < GATHERED_BYTES) {
-          continue
+      } catch (err) {
+        if (err instanceof LostBlocksError) {
+          await checkCut()
         }
-        // the next segment's blocks follow when they arrive
-        yield { blocks, hasMore: at < commitEnd }
-        blocks = []
-        bytes = 0
+        if (err instanceof TrimmedError) {
+          // a gap among the trimmed heights doesn't count as lost blocks
+          const gap = (await stream.recoveries({ signal })).find(({ cut, resumeAt }) =>
+            at.height < cut && resumeAt <= err.height
+          )
+          throw gap == null ? err : new TrimmedError(id, gap.cut, gap.segment)
+        }
+        throw err
       }
       if (blocks.length > 0) {
         yield { blocks, hasMore: false }
@@ -120,7 +154,7 @@ async function* ownFrames (
   signal: AbortSignal
 ): AsyncGenerator<FramesPart, void, undefined> {
   let last: Frame | undefined
-  for (let at = from; last == null || !isEnd(last); at = last?.end ?? from) {
+  for (let at = from; last == null || !isEnd(last); at = last == null ? from : heightAfter(last)) {
     const before: Frame | undefined = last
     let isHere = false
     try {
@@ -159,10 +193,17 @@ async function* ownFrames (
 }
 
 function checkFollows (frame: Frame, last: Frame | undefined): void {
-  const reason = last == null ? undefined : follows(frame, last.end, last.lastHash, last.timestamp)
+  const reason = last == null ? undefined : follows(frame, heightAfter(last), last.lastHash, last.timestamp)
   if (reason != null) {
     throw new ProtocolError(`the frame at height ${frame.height}: ${reason}`)
   }
+}
+
+/** Returns the height of the next block, which is beyond a gap if the frame is the seal of a recovery. */
+function heightAfter (frame: Frame): Height {
+  return frame.kind === BlockKind.seal
+    ? decodeSeal(frame.data().next().value!).successor?.baseHeight ?? frame.end
+    : frame.end
 }
 
 /** Returns true if the stream is locked with this frame. */
@@ -175,7 +216,7 @@ function blocksOf (frame: Frame, from: Height, order: GroupOrder): SourceBlocks 
 
   return {
     from,
-    to: frame.end,
+    to: heightAfter(frame),
     isData,
     keys: isData && order === 'key' ? keysOf(frame).subarray(from - frame.height) : undefined,
     hash: toHex(frame.lastHash)

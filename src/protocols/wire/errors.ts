@@ -101,5 +101,7 @@ function valueOf (kind: FieldKind, [first, ...rest]: readonly string[]): unknown
       return first == null ? [] : [first, ...rest]
     case 'number':
       return Number.isSafeInteger(Number(first)) ? Number(first) : 0
+    case 'number?':
+      return Number.isSafeInteger(Number(first)) ? Number(first) : undefined
   }
 }

@@ -54,7 +54,7 @@ export function PipelinesPage (
 }
 
 function Pipeline (
-  { pipeline: { name, source, target, upTo, end, isRunning, peer, notedAt }, rate, lineage, verify }: {
+  { pipeline: { name, source, target, upTo, lag, isRunning, peer, notedAt }, rate, lineage, verify }: {
     readonly pipeline: PipelineRow,
     /** blocks per second that the target gets */
     readonly rate: number,
@@ -62,8 +62,6 @@ function Pipeline (
     readonly verify: () => void
   }
 ): JSX.Element {
-  const lag = end == null ? undefined : Math.max(0, end - upTo)
-
   return (
     <li>
       <a class='box' href={streamHash(source)}>{source}</a>

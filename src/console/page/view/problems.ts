@@ -98,18 +98,18 @@ export function problemsIn (
         link: hashOf({ page: 'group', stream: group.of, name: group.group })
       }))
     ),
-    ...pipelines.filter(({ isRunning, isDeadLetters, upTo, end = upTo }) =>
-      !isRunning && isDeadLetters !== true && end > upTo
-    ).map((
-      { name, target, source, upTo, end = upTo }
-    ) => ({
-      isSevere: false,
-      title: `Pipeline ${name} to ${target} has stopped.`,
-      text: `It is ${counted(end - upTo, 'block')} behind ${source}.`,
-      command: `catenary pipeline list ${target}`,
-      runbook: 'CatenaryPipelineStopped',
-      link: hashOf({ page: 'pipelines' })
-    }))
+    ...pipelines.filter(({ isRunning, isDeadLetters, lag = 0 }) => !isRunning && isDeadLetters !== true && lag > 0).map(
+      (
+        { name, target, source, lag = 0 }
+      ) => ({
+        isSevere: false,
+        title: `Pipeline ${name} to ${target} has stopped.`,
+        text: `It is ${counted(lag, 'block')} behind ${source}.`,
+        command: `catenary pipeline list ${target}`,
+        runbook: 'CatenaryPipelineStopped',
+        link: hashOf({ page: 'pipelines' })
+      })
+    )
   ].sort((a, b) => Number(b.isSevere) - Number(a.isSevere))
 }
 

@@ -101,6 +101,7 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
           </button>
         </span>
       </h1>
+      {stream.recoveries.length > 0 ? <Recoveries stream={stream} /> : ''}
       {hasSettings ? <SettingsOf stream={stream} /> : ''}
       <Summary text={`${counted(end, 'block')}, ${count(blocksPerSecond ?? 0)} per second`} />
       {place.hasAccess !== true
@@ -222,6 +223,22 @@ function Permissions (
       <p class='actions'>
         <Command text={`catenary grant PEER read ${name}`} /> <Command text={`catenary access ${name}`} />
       </p>
+    </section>
+  )
+}
+
+function Recoveries ({ stream: { recoveries } }: { readonly stream: StreamView }): JSX.Element {
+  return (
+    <section aria-labelledby='recoveries'>
+      <h2 id='recoveries'>
+        Recoveries <span class='quiet'>signed by a recovery key instead of the shards</span>
+      </h2>
+      {recoveries.map(({ id, key, timestamp, cut, resumeAt }) => (
+        <p key={id}>
+          On {day(timestamp, true)} at {time(timestamp, true)} UTC, key {shortPeer(key)} cut the stream at height{' '}
+          {count(cut)}. It continues at {count(resumeAt)}. <Command text={id} />
+        </p>
+      ))}
     </section>
   )
 }

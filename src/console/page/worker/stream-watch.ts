@@ -1,12 +1,12 @@
 /** Reads a stream for the page: its newest blocks as they arrive, or those that the user searches for. */
 import { systemClock } from '../../../base/clock.js'
 import { withTimeout } from '../../../base/deadline.js'
-import { StreamUnavailableError, TrimmedError, UnconfirmedError } from '../../../base/errors.js'
-import { decodeSeal, parseFrame, SealReason } from '../../../chain/index.js'
+import { LostBlocksError, StreamUnavailableError, TrimmedError, UnconfirmedError } from '../../../base/errors.js'
+import { countWithoutGaps, decodeSeal, parseFrame, rangeBelow, SealReason } from '../../../chain/index.js'
 import { batchesOf, endOf, markOf, openStream, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import { blocksOf, matcher, rowOf } from './rows.js'
 import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
-import type { Seal } from '../../../chain/index.js'
+import type { Recovery, Seal } from '../../../chain/index.js'
 import type { Client, Stream, StreamBlock, StreamInfo, Trust, VerifiedBatch } from '../../../client/index.js'
 import type { Mark, StreamView } from '../messages.js'
 import type { Search } from '../view/address.js'
@@ -59,6 +59,7 @@ export class StreamWatch {
   readonly #sample = new TailSample<Kept>()
   /** the verified seals, by the number of their segment */
   readonly #seals = new Map<number, Seal>()
+  #recoveries: readonly Recovery[] = []
   #isNameConfirmed: boolean
   #info: StreamInfo | undefined
   #end = 0
@@ -100,6 +101,9 @@ export class StreamWatch {
       this.#stream.info({ signal: this.#signal }),
       endOf(this.#stream, this.#signal)
     ])
+    if (info.segments.at(-1)!.segment !== this.#info?.segments.at(-1)!.segment) {
+      this.#recoveries = await this.#stream.recoveries({ signal: this.#signal })
+    }
     this.#info = info
     this.#isEmpty = isEmpty
     this.#end = Math.max(this.#end, end)
@@ -156,6 +160,9 @@ export class StreamWatch {
       try {
         hasEnded = await this.#followConfirmed()
       } catch (err) {
+        if (err instanceof LostBlocksError) {
+          continue // with the newest blocks that remain
+        }
         rethrowUnlessUnconfirmed(err)
         await this.#readNewest(err instanceof UnconfirmedError ? 'node' : 'majority')
         await systemClock.delay(INFO_MS, this.#signal)
@@ -220,11 +227,11 @@ export class StreamWatch {
       until > 0 && this.#kept.length < ROWS_MAX;
       size = Math.min(2 * size, SEARCH_BLOCKS_MAX)
     ) {
-      const from = Math.max(0, until - size)
+      const { from, to } = rangeBelow(this.#recoveries, until, size)
       const newer = this.#kept
       this.#kept = []
       try {
-        for await (const batch of batchesOf(this.#stream, { from, until, signal: this.#signal })) {
+        for await (const batch of batchesOf(this.#stream, { from, until: to, signal: this.#signal })) {
           this.#take(batch, isWanted)
         }
       } catch (err) {
@@ -319,6 +326,13 @@ export class StreamWatch {
           seal: reason == null ? undefined : SealReason[reason]
         }
       }),
+      recoveries: this.#recoveries.map(({ id, key, timestamp, cut, resumeAt }) => ({
+        id,
+        key,
+        timestamp,
+        cut,
+        resumeAt
+      })),
       rows: this.#isForward ? rows : rows.reverse(),
       end: this.#end,
       isEmpty: this.#isEmpty && rows.length === 0,
@@ -339,7 +353,7 @@ export class StreamWatch {
 
     return first == null || atMs - first.atMs < RATE_MS / 5
       ? undefined
-      : (this.#end - first.end) * 1000 / (atMs - first.atMs)
+      : countWithoutGaps(this.#recoveries, first.end, this.#end) * 1000 / (atMs - first.atMs)
   }
 }
 

@@ -1,0 +1,89 @@
+/** Finds out whether a read fails because a recovery has cut off its position. */
+import { BlockNotFoundError, BrokenChainError, LostBlocksError, UnknownSegmentError } from '../../base/errors.js'
+import { hashToId, recoveryThatLost } from '../../chain/index.js'
+import type { Recovery, SegmentId } from '../../chain/index.js'
+import type { ReadFrom } from '../../protocols/read/service.js'
+import type { ChainVerifier } from './chain-verifier.js'
+import type { ReaderContext } from './read-plan.js'
+
+export interface FailedRead {
+  readonly verifier: ChainVerifier
+  /** where it should begin, and in which segment */
+  readonly from: ReadFrom
+  readonly segment: SegmentId | undefined
+  /** what the nodes have answered */
+  readonly errors: readonly unknown[]
+}
+
+/**
+ * Returns the recovery after whose gap a read can continue, because it hasn't seen a lost record; undefined if no
+ * recovery explains the errors.
+ *
+ * @throws {LostBlocksError} if the read has seen lost records, or its token is lost
+ */
+export async function recoveryToSkip (
+  context: ReaderContext,
+  { verifier, from, segment, errors }: FailedRead,
+  signal: AbortSignal
+): Promise<Recovery | undefined> {
+  const has = (type: abstract new(...args: never[]) => Error): boolean => errors.some(err => err instanceof type)
+  const { end, lastData } = verifier
+  const isPlaced = end != null || from.type === 'height' || from.type === 'block'
+  if (!isPlaced || ![BlockNotFoundError, BrokenChainError, UnknownSegmentError].some(has)) {
+    return undefined
+  }
+  const unknown = (): undefined => {
+    signal.throwIfAborted() // otherwise the read reports the nodes' own errors
+    return undefined
+  }
+  const recoveries = await context.proven.recoveries(context, signal).catch(unknown) ?? []
+  if (recoveries.length === 0) {
+    return undefined
+  }
+
+  const lost = end == null
+    ? from.type === 'block' && segment != null
+      ? await recoveryOfToken(context, recoveries, segment, has(BlockNotFoundError), signal).catch(unknown)
+      : undefined
+    : lastData == null
+    ? undefined
+    : recoveryThatLost(recoveries, lastData)
+  if (lost != null) {
+    throw new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
+  }
+  if (end == null) {
+    return from.type === 'height'
+      ? recoveries.find(({ end, resumeAt }) => end <= from.height && from.height < resumeAt)
+      : undefined
+  }
+
+  // it has seen control blocks beyond a cut, which are either lost or the recovery's own
+  const recovery = recoveries.find(({ cut, resumeAt }) => cut < end && end < resumeAt)
+  const mayBeOwn = verifier.segment === recovery?.segment && end <= (recovery?.end ?? 0) && !has(BrokenChainError)
+
+  return mayBeOwn ? undefined : recovery
+}
+
+/**
+ * Returns the recovery that has lost a token's block. A token has no height, so if its segment isn't in the chain, the
+ * newest recovery is assumed.
+ *
+ * @param isMissing - a node has the segment, but not the block
+ */
+async function recoveryOfToken (
+  context: ReaderContext,
+  recoveries: readonly Recovery[],
+  segment: SegmentId,
+  isMissing: boolean,
+  signal: AbortSignal
+): Promise<Recovery | undefined> {
+  if (isMissing || segment === context.stream) {
+    return isMissing ? recoveries.find(recovery => recovery.segment === segment) : undefined
+  }
+
+  // only the seals can tell: during a restore, nodes don't have the older segments yet
+  const { proven } = context
+  const seals = await proven.listSeals(context, 0, (await proven.newest(context, signal)).descriptor.number, signal)
+
+  return seals.some(({ certificate }) => hashToId(certificate.hash) === segment) ? undefined : recoveries.at(-1)
+}

@@ -77,7 +77,7 @@ export class HistoryMismatchError extends StreamUnavailableError {
     name: 'HistoryMismatchError',
     wireCode: 74,
     retryable: true,
-    fields: { stream: 'text', tried: 'texts', reasons: 'texts', number: 'number' }
+    fields: { stream: 'text', tried: 'texts', reasons: 'texts', number: 'number', recovery: 'text?' }
   }
 
   constructor (
@@ -85,12 +85,16 @@ export class HistoryMismatchError extends StreamUnavailableError {
     tried: readonly string[],
     reasons: readonly string[],
     readonly number: number,
+    /** id of the recovery that has cut the segment off, if that is known */
+    readonly recovery?: string,
     options?: ErrorOptions
   ) {
     super(stream, tried, reasons, options)
-    this.message = `Stream ${stream} no longer has its known segment ${number}${
-      because(tried, reasons)
-    }. Its nodes were restored from an older backup, or removed from the cluster`
+    this.message = `Stream ${stream} no longer has its known segment ${number}${because(tried, reasons)}. ${
+      recovery == null
+        ? 'Its nodes were restored from an older backup, or removed from the cluster'
+        : `Recovery ${recovery} has cut it off: confirm this id with the cluster's operator`
+    }`
   }
 }
 

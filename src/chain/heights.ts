@@ -1,4 +1,4 @@
-import type { Height } from './index.js'
+import type { Height } from './numbers.js'
 
 /** Heights `[from, to)`. */
 export interface Run {

@@ -1,11 +1,13 @@
 import { bytesEqual, parseFrame } from '../chain/index.js'
 import { InvalidLogError } from '../base/errors.js'
+import { readEntries, TILE_WIDTH } from './tiles.js'
 import type { CertifiedSeal, Height } from '../chain/index.js'
 import type { Stream } from '../client/index.js'
-import type { TileBuilder } from './tiles.js'
+import type { ReadLogFile, TileBuilder } from './tiles.js'
 
 export interface EntriesOptions {
-  /** height to stop before */
+  /** height of the first block, and that to stop before. No gap may be in between */
+  readonly from: Height
   readonly until: Height
   /** wait for blocks that a node doesn't know yet */
   readonly follow: boolean
@@ -18,24 +20,27 @@ export interface EntriesOptions {
 export async function addEntries (
   stream: Stream,
   builder: TileBuilder,
-  { until, follow, signal, onFull }: EntriesOptions
+  { from, until, follow, signal, onFull }: EntriesOptions
 ): Promise<void> {
-  if (builder.size >= until) {
+  if (from >= until) {
     return
   }
-  for await (const { frames, number } of stream.frames({ from: builder.size, until, follow, signal })) {
-    if (builder.size < frames[0]!.height) {
-      addTrimmed(builder, frames[0]!.height, await stream.seals(number - 1, number, signal))
+  const offset = from - builder.size
+  for await (const { frames, number } of stream.frames({ from, until, follow, signal })) {
+    if (builder.size + offset < frames[0]!.height) {
+      addTrimmed(builder, offset, frames[0]!.height, await stream.seals(number - 1, number, signal))
     }
     for (const frame of frames) {
-      const first = builder.size - frame.height
+      const first = builder.size + offset - frame.height
       if (
         first < 0 ||
         (builder.lastEntry != null &&
           !bytesEqual(first === 0 ? frame.prevHash : frame.hashOf(first - 1), builder.lastEntry))
       ) {
         throw new InvalidLogError(
-          `the block of stream ${stream.id} at height ${builder.size} does not follow its last entry. It belongs to another stream`
+          `the block of stream ${stream.id} at height ${
+            builder.size + offset
+          } does not follow its last entry. It belongs to another stream`
         )
       }
       builder.add(frame.hashesOf(first, Math.min(frame.count, until - frame.height)))
@@ -48,18 +53,38 @@ export async function addEntries (
 /**
  * Adds the control blocks before a height that ended a segment and were trimmed with it: a reader that had all data
  * before them continues after them. The seal is known, and contains the hash of the block before it.
+ *
+ * @param offset - a block's height minus its index
  */
-function addTrimmed (builder: TileBuilder, until: Height, seals: readonly CertifiedSeal[]): void {
+function addTrimmed (builder: TileBuilder, offset: number, until: Height, seals: readonly CertifiedSeal[]): void {
   const hashes = new Map(
     seals.map(({ frameBytes }) => parseFrame(frameBytes)).flatMap(seal =>
-      [[seal.height - 1, seal.prevHash], [seal.height, seal.lastHash]] as const
+      [[seal.height - offset - 1, seal.prevHash], [seal.height - offset, seal.lastHash]] as const
     )
   )
   const last = hashes.get(builder.size - 1)
   if (last != null && !bytesEqual(last, builder.lastEntry!)) {
     return // the caller reports that the blocks don't follow
   }
-  for (let hash = hashes.get(builder.size); builder.size < until && hash != null; hash = hashes.get(builder.size)) {
+  for (
+    let hash = hashes.get(builder.size);
+    builder.size + offset < until && hash != null;
+    hash = hashes.get(builder.size)
+  ) {
     builder.add(hash)
+  }
+}
+
+/** Adds the entries below an index that are already in the log's files: those of lost blocks. */
+export async function addStored (
+  builder: TileBuilder,
+  read: ReadLogFile,
+  { until, size, onFull }: Pick<EntriesOptions, 'onFull'> & { readonly until: number, readonly size: number }
+): Promise<void> {
+  for await (const entry of readEntries(read, builder.size, until, size)) {
+    builder.add(entry)
+    if (builder.size % TILE_WIDTH === 0) {
+      await onFull(builder.takeFull())
+    }
   }
 }

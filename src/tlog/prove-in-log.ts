@@ -16,6 +16,7 @@ import { formatCheckpoint, LOG_KEY, parseNoteKey } from './checkpoint.js'
 import { logAt } from './log-files.js'
 import { KEY_FILE, readCheckpoint } from './publish.js'
 import { TileTree } from './tiles.js'
+import { indexOf, readRecoveries } from './logged-recoveries.js'
 import type { OptionTable } from '../base/options.js'
 import type { Height } from '../chain/index.js'
 import type { Stream } from '../client/index.js'
@@ -84,20 +85,21 @@ export async function proveInLog (stream: Stream, block: string | Height, option
   const { log, signal } = LOG_OPTIONS.of(options)
   const height = typeof block === 'number' ? block : (await stream.fetch(block, { signal })).height
   const { files, checkpoint } = await openLog({ log, signal })
-  if (height >= checkpoint.size) {
+  const index = indexOf((await readRecoveries(files)).filter(each => each.index < checkpoint.size), height)
+  if (index >= checkpoint.size) {
     throw new NotPublishedYetError(height, checkpoint.size)
   }
 
   const { entry, extra, data } = await readBlock(stream, height, signal)
-  const path = await new TileTree(async path => await files.read(path), checkpoint.size).inclusion(height)
-  const root = rootOfPath(entry, height, checkpoint.size, path)
+  const path = await new TileTree(async path => await files.read(path), checkpoint.size).inclusion(index)
+  const root = rootOfPath(entry, index, checkpoint.size, path)
   if (root == null || !bytesEqual(root, checkpoint.root)) {
     throw new InvalidLogError(`it does not have the block of stream ${stream.id} at height ${height}`)
   }
   const lines = [
     'c2sp.org/tlog-proof@v1',
     `extra ${toBase64(extra)}`,
-    `index ${height}`,
+    `index ${index}`,
     ...path.map(toBase64),
     '',
     formatCheckpoint(checkpoint)

@@ -1,8 +1,25 @@
-import { bytesEqual, fromText, publicKeyOf, toText } from '../chain/index.js'
+import { bytesEqual, fromText, isHashId, publicKeyOf, recoveryOf, toText } from '../chain/index.js'
 import { pause } from '../base/deadline.js'
 import { systemClock } from '../base/clock.js'
-import { CatenaryError, InvalidArgumentError, InvalidLogError, TrimmedError } from '../base/errors.js'
-import { abortSignal, callback, custom, flag, milliseconds, objectWith, Options, text } from '../base/options.js'
+import {
+  BusyError,
+  CatenaryError,
+  InvalidArgumentError,
+  InvalidLogError,
+  RecoveryNotAcceptedError,
+  TrimmedError
+} from '../base/errors.js'
+import {
+  abortSignal,
+  callback,
+  custom,
+  flag,
+  listOf,
+  milliseconds,
+  objectWith,
+  Options,
+  text
+} from '../base/options.js'
 import { loadOrMakeKey, signerOf } from '../transport/keys.js'
 import {
   checkpointBody,
@@ -13,16 +30,19 @@ import {
   parseCheckpoint,
   signatureLine
 } from './checkpoint.js'
-import { addEntries } from './entries.js'
+import { addEntries, addStored } from './entries.js'
 import { parsePolicy } from './policy.js'
-import { TileBuilder, TileTree } from './tiles.js'
+import { readEntries, storedSize, TileBuilder, TileTree } from './tiles.js'
 import { cosign } from './witnesses.js'
-import type { Signer } from '../chain/index.js'
+import { heightAfter, indexOf, readRecoveries, writeRecoveries } from './logged-recoveries.js'
+import type { Height, Recovery, Signer } from '../chain/index.js'
 import type { OptionTable } from '../base/options.js'
 import type { Stream } from '../client/index.js'
 import type { Checkpoint, NoteKey } from './checkpoint.js'
 import type { LogFiles } from './log-files.js'
 import type { Policy } from './policy.js'
+import type { EntriesOptions } from './entries.js'
+import type { LoggedRecovery } from './logged-recoveries.js'
 
 /** file with the newest checkpoint */
 export const CHECKPOINT_FILE = 'checkpoint'
@@ -54,6 +74,11 @@ export interface PublishOptions {
    * checkpoint is published once the policy's quorum has signed it @default none
    */
   readonly policy?: string | undefined
+  /**
+   * ids of the stream's recoveries that the log may follow, as the stream's owner has confirmed them. Those that its
+   * checkpoint already includes needn't be given again @default none
+   */
+  readonly recoveries?: readonly string[] | undefined
   /** time between checkpoints, in ms @default 10000 */
   readonly everyMs?: number | undefined
   /** stop at the stream's current end @default false */
@@ -77,6 +102,8 @@ const PUBLISH_OPTIONS = new Options(
     ).needed,
     keyFile: text(PATH_LENGTH_MAX).needed,
     policy: text(POLICY_LENGTH_MAX),
+    recoveries: listOf(custom<string>('the id of a recovery', value => typeof value === 'string' && isHashId(value)))
+      .or([]),
     everyMs: milliseconds(1).or(10_000),
     once: flag.or(false),
     signal: abortSignal,
@@ -92,18 +119,21 @@ interface Publication {
   readonly key: NoteKey
   readonly signer: Signer
   readonly policy: Policy | undefined
+  /** ids of the recoveries that may be followed */
+  readonly accepted: readonly string[]
   readonly signal: AbortSignal
   readonly onCheckpoint: PublishOptions['onCheckpoint']
   readonly onFailure: PublishOptions['onFailure']
 }
 
 /**
- * Publishes a stream as a transparency log: the entries are the hashes of its blocks, by height. Continues an existing
+ * Publishes a stream as a transparency log: the entries are the hashes of its blocks, in order. Continues an existing
  * log, and only includes blocks that a majority of their shards has certified. Resolves when the stream is locked and
  * completely published, when the signal aborts, or with `once` at the stream's end, with
  * the log's newest checkpoint, if there are any blocks.
  *
  * @throws {InvalidLogError} if the files belong to another stream, origin or key, or are damaged
+ * @throws {RecoveryNotAcceptedError} if the stream has a new recovery whose id isn't in `recoveries`
  * @throws {TrimmedError} if the stream's next block was deleted before it was published
  * @throws {InvalidArgumentError} if an option is invalid, or the stream has the durability `interval`
  */
@@ -113,6 +143,7 @@ export async function publish (stream: Stream, options: PublishOptions): Promise
     origin,
     keyFile,
     policy: policyText,
+    recoveries: accepted,
     everyMs,
     once,
     signal = new AbortController().signal,
@@ -133,6 +164,7 @@ export async function publish (stream: Stream, options: PublishOptions): Promise
     to,
     signer,
     policy,
+    accepted,
     key,
     signal,
     onCheckpoint: checkpoint => {
@@ -144,18 +176,19 @@ export async function publish (stream: Stream, options: PublishOptions): Promise
   await claim(publication)
 
   let checkpoint: Checkpoint | undefined
-  let size = 0
+  let reached: Height = 0
   while (!signal.aborted) {
     let isBehind = false
     try {
       // asked first: no block follows the end of a locked stream
       const isLast = once || (await stream.info({ signal })).locked
       const { end } = await stream.tail({ signal })
-      checkpoint = end === 0
+      const round = end === 0
         ? undefined
         : await extend(publication, end, policy != null && systemClock.nowMs() >= renewAtMs)
-      isBehind = checkpoint != null && checkpoint.size < end && checkpoint.size > size
-      size = checkpoint?.size ?? 0
+      checkpoint = round?.checkpoint
+      isBehind = round != null && round.end < end && round.end > reached
+      reached = round?.end ?? 0
       if (!isBehind && isLast) {
         break
       }
@@ -193,27 +226,40 @@ async function claim ({ to, key }: Publication): Promise<void> {
 }
 
 /**
- * Adds the stream's next certified blocks to the log. Returns its newest checkpoint.
+ * Adds the stream's next certified blocks to the log. Returns its newest checkpoint, and the height after it.
  *
  * @param isRenewal - whether witnesses sign the checkpoint again if there are no new blocks
  */
 async function extend (
-  { stream, to, key, signer, policy, signal, onCheckpoint, onFailure }: Publication,
-  end: number,
+  publication: Publication,
+  end: Height,
   isRenewal: boolean
-): Promise<Checkpoint> {
+): Promise<{ readonly checkpoint: Checkpoint, readonly end: Height }> {
+  const { stream, to, key, signer, policy, accepted, signal, onCheckpoint, onFailure } = publication
   const previous = await readCheckpoint(to, key)
   const builder = await TileBuilder.resume(async path => await to.read(path), previous?.size ?? 0)
   if (previous != null && !bytesEqual(await builder.root(), previous.root)) {
     throw new InvalidLogError('its tiles do not have the root of its checkpoint. Restore it from a copy')
   }
-  if (builder.size > end) {
+  const recoveries = await stream.recoveries({ signal })
+  const listed = await readRecoveries(to)
+  // the list is written before the checkpoint
+  const logged = listed.filter(({ index }) => index < builder.size)
+  const added = recoveries.filter(({ id }) => logged.every(each => each.id !== id))
+  const unknown = added.find(({ id }) => !accepted.includes(id))
+  if (unknown != null) {
+    throw new RecoveryNotAcceptedError(stream.id, unknown.id, unknown.key, unknown.timestamp, unknown.cut)
+  }
+  const from = heightAfter(logged, builder.size)
+  if (added.length === 0 && from > end) {
     throw new InvalidLogError(
-      `it has ${builder.size} blocks, and stream ${stream.id} has ${end}. It belongs to another stream`
+      `it has ${from} blocks, and stream ${stream.id} has ${end}. It belongs to another stream`
     )
   }
 
-  const proof = await stream.prove({ height: Math.min(end, builder.size + ROUND_BLOCKS) - 1, signal }).catch(
+  const until = added.at(-1)?.end ?? Math.min(end, from + ROUND_BLOCKS)
+  const height = (recoveries.find(({ resumeAt }) => resumeAt === until)?.end ?? until) - 1
+  const proof = await stream.prove({ height, signal }).catch(
     (err: unknown) => {
       if (err instanceof TrimmedError && err.height >= end && previous != null) {
         return undefined // until the next block, nothing is left that shards could certify
@@ -222,13 +268,16 @@ async function extend (
     }
   )
   if (proof == null) {
-    return previous!
+    return { checkpoint: previous!, end: from }
   }
-  const { receipt } = proof
+  const { receipt, recoveryFrame, seals } = proof
+  const used = [...seals, ...recoveryFrame == null ? [] : [{ frameBytes: recoveryFrame, certificate: receipt }]]
+  if (used.flatMap(seal => recoveryOf(seal) ?? []).some(({ id }) => recoveries.every(each => each.id !== id))) {
+    throw new BusyError(`Stream ${stream.id} has just been recovered`)
+  }
   /** folders with new full tiles */
   const grown = new Set<string>()
-  await addEntries(stream, builder, {
-    until: receipt.end,
+  const adding: Adding = {
     follow: true,
     signal,
     onFull: async files => {
@@ -237,14 +286,18 @@ async function extend (
         grown.add(path.slice(0, path.lastIndexOf('/')))
       }
     }
-  })
+  }
+  const all = added.length === 0
+    ? logged
+    : await addRecoveries(publication, builder, { recoveries, added, listed }, adding)
+  await addEntries(stream, builder, { ...adding, from: heightAfter(all, builder.size), until: receipt.end })
   if (!bytesEqual(builder.lastEntry!, receipt.hash)) {
     throw new InvalidLogError(
-      `its last block is not that of stream ${stream.id} at height ${builder.size - 1}. It belongs to another stream`
+      `its last block is not that of stream ${stream.id} at height ${receipt.end - 1}. It belongs to another stream`
     )
   }
   if (builder.size === previous?.size && !isRenewal) {
-    return previous
+    return { checkpoint: previous, end: from }
   }
 
   await writeAll(to, builder.partial())
@@ -270,7 +323,58 @@ async function extend (
   await to.write(CHECKPOINT_FILE, fromText(formatCheckpoint(checkpoint)))
   onCheckpoint?.(checkpoint)
 
-  return checkpoint
+  return { checkpoint, end: heightAfter(all, builder.size) }
+}
+
+type Adding = Omit<EntriesOptions, 'from' | 'until'>
+
+interface NewRecoveries {
+  /** all of the stream's */
+  readonly recoveries: readonly Recovery[]
+  /** those that the checkpoint doesn't include */
+  readonly added: readonly Recovery[]
+  /** as in the log's file, which may have some of them from a round that wasn't completed */
+  readonly listed: readonly LoggedRecovery[]
+}
+
+/**
+ * Adds the blocks up to the seal of the last recovery, and returns the log's new list. Entries in the files that are
+ * beyond a cut stay, even if no checkpoint has them: a witness may have signed them.
+ */
+async function addRecoveries (
+  { stream, to }: Publication,
+  builder: TileBuilder,
+  { recoveries, added, listed }: NewRecoveries,
+  adding: Adding
+): Promise<LoggedRecovery[]> {
+  const read = async (path: string): Promise<Uint8Array | undefined> => await to.read(path)
+  const logged = listed.filter(({ index }) => index < builder.size)
+  const size = await storedSize(read, builder.size)
+
+  for (const { id, cut, end, resumeAt } of added) {
+    // a restore from another backup replaces the recoveries after that backup
+    const replaced = logged.slice(1 + logged.findLastIndex(each => recoveries.some(({ id }) => id === each.id)))
+    const from = Math.min(cut, ...replaced.map(each => each.from))
+    await addEntries(stream, builder, { ...adding, from: heightAfter(logged, builder.size), until: from })
+    let before = from === 0 ? undefined : builder.lastEntry
+    if (from > 0 && heightAfter(logged, builder.size) > from) {
+      const at = indexOf(logged, (logged.find(each => each.resumeAt === from)?.end ?? from) - 1)
+      before = (await readEntries(read, at, at + 1, size).next()).value
+    }
+
+    const begun = listed[logged.length]
+    await addStored(builder, read, { ...adding, until: begun?.id === id ? begun.index : size, size })
+    logged.push({ id, index: builder.size, from, end, resumeAt })
+    if (begun?.id !== id) {
+      await writeAll(to, builder.partial())
+      await to.sync?.()
+      await writeRecoveries(to, logged)
+    }
+    builder.lastEntry = before
+    await addEntries(stream, builder, { ...adding, from, until: end })
+  }
+
+  return logged
 }
 
 async function writeAll (to: LogFiles, files: ReadonlyMap<string, Uint8Array>): Promise<void> {

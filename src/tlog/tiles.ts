@@ -8,7 +8,7 @@ import { rootOfRow, splitOf } from '../chain/hash-tree.js'
 import { InvalidLogError } from '../base/errors.js'
 
 /** hashes in a full tile */
-const TILE_WIDTH = 256
+export const TILE_WIDTH = 256
 /** levels of the tree that a tile spans */
 const TILE_LEVELS = 8
 /** bytes of an entry in its bundle, after its length of 16 bits */
@@ -30,7 +30,7 @@ export function tilePath (level: number | 'entries', index: number, width = TILE
 export class TileBuilder {
   /** number of entries */
   size = 0
-  /** the newest entry; undefined in an empty log */
+  /** the entry that the next one must follow: the newest, unless that is lost; undefined in an empty log */
   lastEntry: Uint8Array | undefined
   /** by level, the hashes of the last tile */
   readonly #rows: Uint8Array[] = []
@@ -225,6 +225,39 @@ export class TileTree {
 
     return await tile
   }
+}
+
+/** Yields the entries `[from, to)` of a log whose files have `size` entries. @throws {InvalidLogError} */
+export async function* readEntries (
+  read: ReadLogFile,
+  from: number,
+  to: number,
+  size: number
+): AsyncGenerator<Uint8Array, undefined> {
+  for (let at = from; at < to;) {
+    const index = Math.floor(at / TILE_WIDTH)
+    const bundle = await readTile(read, 'entries', index, widthOf(0, index, size))
+    for (; at < Math.min(to, (index + 1) * TILE_WIDTH); at++) {
+      const offset = at % TILE_WIDTH * BUNDLED_BYTES
+      yield bundle.subarray(offset + 2, offset + BUNDLED_BYTES)
+    }
+  }
+}
+
+/** Returns the number of entries in a log's files, which may be more than the `size` of its checkpoint. */
+export async function storedSize (read: ReadLogFile, size: number): Promise<number> {
+  const has = async (index: number, width: number): Promise<boolean> =>
+    (await read(tilePath('entries', index, width)))?.length === width * BUNDLED_BYTES
+  let index = Math.floor(size / TILE_WIDTH)
+  while (await has(index, TILE_WIDTH)) {
+    index++
+  }
+  let width = TILE_WIDTH - 1
+  while (width > 0 && index * TILE_WIDTH + width > size && !await has(index, width)) {
+    width--
+  }
+
+  return index * TILE_WIDTH + width
 }
 
 /** Returns the number of hashes in a tile of a log with this size. */

@@ -1,6 +1,11 @@
 /** Readers, writers and proofs across the gap of a recovery. */
 import { expect } from 'chai'
-import { BlockNotFoundError, LostBlocksError, RecoveryNotAcceptedError } from '../../src/base/errors.js'
+import {
+  BlockNotFoundError,
+  HistoryMismatchError,
+  LostBlocksError,
+  RecoveryNotAcceptedError
+} from '../../src/base/errors.js'
 import { verifyProof } from '../../src/chain/index.js'
 import { Client } from '../../src/client/index.js'
 import { verifySignature } from '../chain/examples.js'
@@ -8,6 +13,7 @@ import { patientClock } from '../patient-clock.js'
 import { FakeConnector } from './fake-node.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from './support.js'
 import { eventually } from '../cluster/eventually.js'
+import { findCopies } from '../../src/cli/erase-copies.js'
 import type { Recovery } from '../../src/chain/index.js'
 import type { ReadOptions, Stream } from '../../src/client/index.js'
 import type { FakeLog } from './fake-log.js'
@@ -170,12 +176,12 @@ describe('a recovered stream', () => {
     for (const [what, remaining] of [['some', 1], ['all', 0]] as const) {
       it(`to a writer that has lost ${what} of its blocks, with its last remaining sequence`, async () => {
         const writer = stream.writer()
-        await writer.write('first')
+        writer.write('first')
         await writer.flush()
-        await writer.write('second')
+        writer.write('second')
         await writer.flush()
         const recovery = await log.recover(5 + remaining)
-        await writer.write('third')
+        writer.write('third')
 
         expectLost(await rejection(writer.flush()), recovery, { sequence: remaining })
         expect(await read({ from: 5 })).to.deep.equal(['first'].slice(0, remaining))
@@ -214,6 +220,19 @@ describe('a recovered stream', () => {
       await log.recover(3)
 
       expect((await verifyProof(proof, verifySignature)).blocks[0]!.token).to.equal(tokens[4])
+    })
+  })
+
+  it("that is the catalog doesn't match a checkpoint beyond its cut, and the error names the recovery", async () => {
+    cluster.catalog.seal(cluster.shards)
+    const catalog = await clients[0]!.cluster.catalog()
+    const { id } = await cluster.catalog.recover(0)
+    clients.push(
+      new Client(new FakeConnector(cluster), { clock: patientClock, peers: cluster.peers, deadlineMs: 200, catalog })
+    )
+
+    expect(await rejection(clients[1]!.cluster.catalog())).to.be.instanceOf(HistoryMismatchError).and.include({
+      recovery: id
     })
   })
 
@@ -265,6 +284,20 @@ describe('a recovered stream', () => {
       await running
 
       expect(await target.pipeline('copy').verify()).to.include({ blocks: 4, ofLostBlocks: 2, leftOut: 0 })
+    })
+
+    it("isn't fully searched for copies to erase if it has results of lost blocks", async () => {
+      const copying = { name: 'copy', source: stream.id, target: target.id, targetName: target.name }
+      stream.erasures.copies = async () => ({ pipelines: [copying], unread: 0 })
+      const search = async (): Promise<readonly string[]> =>
+        (await findCopies(clients[0]!, [{ stream, blocks: [{ height: 0 }] }], stop.signal)).unsearched
+      await log.recover(5)
+      expect(await search()).to.deep.equal([])
+
+      await log.recover(3)
+      expect(await search()).to.deep.equal([
+        "copies can't be fully searched: a recovery has cut off the source of 2 blocks in copies, from height 3 on"
+      ])
     })
 
     it("doesn't count the gap as lag", async () => {

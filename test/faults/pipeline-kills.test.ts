@@ -125,6 +125,7 @@ describe('a pipeline that is killed, and whose nodes are killed', () => {
       blocks: blocks.length,
       leftOut: BLOCKS - blocks.length,
       notCheckable: 0,
+      ofLostBlocks: 0,
       erased: 0,
       isMapChecked: true
     })

@@ -5,6 +5,7 @@ import { durationOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { formatCount } from '../sizes.js'
 import { folder, publish } from '../../tlog/index.js'
+import { recoveryOption } from '../recoveries.js'
 
 export const command = defineCommand(
   'publish <stream> <directory>',
@@ -33,10 +34,11 @@ export const command = defineCommand(
             'tlog-policy file with the witnesses that sign each checkpoint, and the quorum that must sign it'
           )
         )
+        .option('recovery', recoveryOption)
         .option('every', { ...durationOption({ min: '1s', max: '3w' }, 'time between checkpoints'), default: '10s' })
         .option('once', { type: 'boolean', default: false, describe: "stop at the stream's current end" }),
     run:
-      ({ stream: name, directory, origin, logKey, policy, every, once }) =>
+      ({ stream: name, directory, origin, logKey, policy, recovery: recoveries, every, once }) =>
       async ({ client, terminal: { cwd, interrupt: signal }, output }) => {
         const stream = await client.openStream(name, { signal })
         const path = resolve(cwd, directory)
@@ -49,6 +51,7 @@ export const command = defineCommand(
               cause: err
             })
           }),
+          recoveries,
           everyMs: every,
           once,
           signal,

@@ -500,6 +500,9 @@ async function verifyPublished (
       `verified the log ${result.origin}: it has the hashes of the first ${
         formatCount(result.size, 'block')
       } of ${stream.name}${result.from > 0 ? `, of which ${result.from} were trimmed and could not be compared` : ''}`,
+      ...result.lost > 0
+        ? [`${formatCount(result.lost, 'block')} in it could not be compared, because a recovery has cut them off`]
+        : [],
       `its checkpoint is signed by ${result.key}`
     ].join('\n')
   )

@@ -1,12 +1,13 @@
 import { firstSegment, signCommand } from '../../chain/index.js'
 import {
+  HistoryMismatchError,
   InvalidArgumentError,
   InvalidDescriptorError,
   NotAllowedError,
   StreamNotFoundError
 } from '../../base/errors.js'
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
-import type { DescribedSegment, Height, CatalogChange, StreamId } from '../../chain/index.js'
+import type { CatalogChange, Checkpoint, DescribedSegment, Height, StreamId } from '../../chain/index.js'
 import type { ClientContext } from '../client-context.js'
 import type { CatalogPlace } from '../options.js'
 
@@ -99,14 +100,32 @@ export class CatalogClient {
       async signal =>
         await router.complete(signal, () => metadata.unavailable(cluster), async signal => {
           const { walk } = this.#context.proven
-          const known = this.#newest ?? (catalog == null || catalog.number === 0
-            ? await this.#first(cluster, signal)
-            : await walk.at(cluster, catalog, signal))
+          const checkpoint = this.#newest == null
+            ? catalog
+            : { number: this.#newest.descriptor.number, segment: this.#newest.segment }
+          const known = checkpoint == null || checkpoint.number === 0
+            ? this.#newest ?? await this.#first(cluster, signal)
+            : await this.#at(cluster, checkpoint, signal)
           const { segment, descriptor: { number } } = this.#newest = await walk.newestAfter(known, signal) ?? known
 
           return { cluster, number, segment }
         })
     )
+  }
+
+  /** Returns the segment of a checkpoint. @throws {HistoryMismatchError} naming the recovery that has cut it off */
+  async #at (cluster: StreamId, checkpoint: Checkpoint, signal: AbortSignal): Promise<DescribedSegment> {
+    const { proven } = this.#context
+    try {
+      return await proven.walk.at(cluster, checkpoint, signal)
+    } catch (err) {
+      if (!(err instanceof HistoryMismatchError)) {
+        throw err
+      }
+      const recoveries = await proven.recoveries({ stream: cluster, genesisBytes: undefined }, signal).catch(() => [])
+      const recovery = recoveries.findLast(({ number }) => number < checkpoint.number)
+      throw new HistoryMismatchError(cluster, err.tried, err.reasons, err.number, recovery?.id, { cause: err.cause })
+    }
   }
 
   /**

@@ -52,6 +52,8 @@ export class Prover {
   readonly #context: ReaderContext
   /** the seals of the last proof, most of which the next one needs too */
   #steps: readonly SealStep[] = []
+  /** the stream's gaps when these were collected: a later recovery may have cut them off */
+  #gaps: number | undefined
 
   /** @param context - its reads must be confirmed by a majority */
   constructor (context: ReaderContext) {
@@ -241,7 +243,8 @@ export class Prover {
   /** Returns few seals that lead from the genesis to a segment. */
   async #sealsBefore ({ descriptor: { number } }: DescribedSegment, signal: AbortSignal): Promise<CertifiedSeal[]> {
     const { proven } = this.#context
-    const steps = this.#steps.filter(({ next }) => next.descriptor.number <= number)
+    const gaps = proven.lastKnown(this.#context.stream)?.descriptor.lastRecovery?.gaps
+    const steps = gaps === this.#gaps ? this.#steps.filter(({ next }) => next.descriptor.number <= number) : []
     if ((steps.at(-1)?.next.descriptor.number ?? 0) < number) {
       // one skip can replace the last two steps, so that the seals don't grow from proof to proof
       steps.splice(-2)
@@ -250,6 +253,7 @@ export class Prover {
         steps.push(step)
       }
       this.#steps = steps
+      this.#gaps = gaps
     }
 
     return steps.flatMap(({ seals }) => seals)

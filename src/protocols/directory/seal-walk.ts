@@ -80,7 +80,7 @@ export class SealWalk {
       })
     } catch (err) {
       throw err instanceof StreamUnavailableError && without * 2 > this.#options.peers().length
-        ? new HistoryMismatchError(stream, err.tried, err.reasons, number, { cause: err })
+        ? new HistoryMismatchError(stream, err.tried, err.reasons, number, undefined, { cause: err })
         : err
     }
   }

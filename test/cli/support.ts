@@ -60,13 +60,14 @@ export class FakeShell {
   #backend (): Backend {
     return {
       version: async () => '1.2.3',
-      connect: async (peers, keyFile, { timeoutMs = 500, catalog, credential }) => {
+      connect: async (peers, keyFile, { timeoutMs = 500, catalog, credential, trustKeys }) => {
         this.peers = peers
         this.came = { keyFile, credential }
         return new Client(new FakeConnector(this.cluster), {
           clock: patientClock,
           peers,
           catalog,
+          trustKeys,
           requestTimeoutMs: 200,
           deadlineMs: timeoutMs,
           backoff: { firstMs: 1, maxMs: 5 }

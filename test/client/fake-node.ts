@@ -30,7 +30,7 @@ import { verifySignature } from '../chain/examples.js'
 import { runOf } from '../chain/signed-stream.js'
 import { patientClock } from '../patient-clock.js'
 import { fakePeerId, fakeSigner } from './fake-keys.js'
-import { FakeLog } from './fake-log.js'
+import { FakeLog, RECOVERY_KEY } from './fake-log.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
 import { LISTED_MAX } from '../../src/chain/pb/options.pb.js'
@@ -822,7 +822,7 @@ export class FakeConnector implements NodeConnector {
   }
 
   async recoveryKeys (): Promise<readonly string[]> {
-    return []
+    return [RECOVERY_KEY]
   }
 
   async introduce (peer: PeerAddresses, nodes: readonly PeerAddresses[], signal: AbortSignal): Promise<number> {

@@ -1,0 +1,80 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { RECOVERY_KEY } from '../client/fake-log.js'
+import { FakeShell } from './support.js'
+import type { Recovery } from '../../src/chain/index.js'
+import type { FakeLog } from '../client/fake-log.js'
+
+describe('the commands on a recovered stream', () => {
+  let shell: FakeShell
+  let log: FakeLog
+
+  beforeEach(async () => {
+    shell = new FakeShell()
+    shell.cwd = await mkdtemp(join(tmpdir(), 'catenary-recoveries-'))
+    await shell.run('stream create orders')
+    await shell.run('append orders', 'kept\n')
+    await shell.run('append orders', 'lost\n')
+    log = [...shell.cluster.logs.values()][0]!
+  })
+  afterEach(async () => {
+    await rm(shell.cwd, { recursive: true })
+  })
+
+  async function recover (key?: string): Promise<Recovery> {
+    const recovery = await log.recover(1, undefined, key)
+    await shell.run('append orders', 'new\n')
+
+    return recovery
+  }
+
+  it('list the recovery', async () => {
+    const { id, timestamp, resumeAt } = await recover()
+
+    for (const command of ['stream info orders', 'stream verify orders']) {
+      expect((await shell.run(command)).stdout).to.include(`${id}: cut at height 1, continued at ${resumeAt}`)
+      expect(JSON.parse((await shell.run(`${command} --json`)).stdout).recoveries)
+        .to.deep.equal([{ id, number: 0, key: RECOVERY_KEY, timestamp, cut: 1, resumeAt }])
+    }
+  })
+
+  it('verify a proof only with the id of its recovery, and with trust in a new key', async () => {
+    const key = shell.cluster.node(0).peerId
+    const { id, resumeAt } = await recover(key)
+    await writeFile(join(shell.cwd, 'p.json'), (await shell.run(`prove orders ${resumeAt} --trust-key ${key}`)).stdout)
+    const verify = `verify-proof p.json --stream ${log.stream}`
+
+    expect(await shell.run(`${verify} --recovery ${id}`)).to.include({ code: 1 })
+      .and.have.property('stderr').that.includes('--trust-key')
+    expect(await shell.run(`${verify} --trust-key ${key}`)).to.include({ code: 1 })
+      .and.have.property('stderr').that.includes(`Recovery ${id} is not accepted`)
+    expect(await shell.run(`${verify} --trust-key ${key} --recovery ${id}`)).to.include({ code: 0 })
+      .and.have.property('stdout').that.includes(`recovery  ${id}`)
+    expect(await shell.run(`${verify} --recovery yesterday`)).to.include({ code: 2 })
+  })
+
+  it('continue a published log with the id, and count its lost entries', async () => {
+    const publish = 'publish orders public --origin example.com/orders --once'
+    await shell.run(publish)
+    const { id } = await recover()
+
+    expect(await shell.run(publish)).to.include({ code: 1 })
+    expect(await shell.run(`${publish} --recovery ${id}`)).to.include({ code: 0 })
+    expect((await shell.run('stream verify orders --log public')).stdout).to.include(
+      '1 block in it could not be compared'
+    )
+  })
+
+  it('show and replace the recovery keys, and warn if one is revoked', async () => {
+    const key = shell.cluster.node(1).peerId
+
+    expect(await shell.run('cluster recovery-keys')).to.include({ code: 0, stdout: `${RECOVERY_KEY}\n` })
+    expect(await shell.run(`cluster recovery-keys ${key}`)).to.include({ code: 0, stdout: `${key}\n` })
+      .and.have.property('stderr').that.includes(`former keys: ${RECOVERY_KEY}`)
+    expect((await shell.run('cluster recovery-keys nobody')).stderr).to.include('nobody is not an Ed25519 peer id')
+    expect((await shell.run(`revoke ${RECOVERY_KEY} *`)).stderr).to.include('is still a recovery key')
+    expect((await shell.run(`revoke ${key} *`)).stderr).not.to.include('recovery key')
+  })
+})

@@ -53,7 +53,12 @@ module.exports = {
       comment: 'a program that only calls a cluster does not load the code of a node',
       severity: 'error',
       from: { path: '^src/client/' },
-      to: { path: '^src/(replication|storage|placement|transport)/', dependencyTypesNot: ['type-only'] }
+      to: {
+        path: '^src/(replication|storage|placement|transport)/',
+        // an operator's client builds the seal of a recovery as a master would
+        pathNot: '^src/replication/recovery\\.ts$',
+        dependencyTypesNot: ['type-only']
+      }
     },
     ...actorLayers,
     {

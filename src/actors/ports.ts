@@ -4,6 +4,7 @@ import type {
   CertifiedSeal,
   Height,
   HeightRange,
+  Recovery,
   SegmentId,
   Statement,
   StreamId,
@@ -39,6 +40,14 @@ export interface ShardCatalog {
   isPurged(stream: StreamId): boolean
   /** returns true for a stream that another one has replaced: its shards are retired */
   isReplaced(stream: StreamId): boolean
+  /** returns the stream's last recovery; the signature of its seal isn't verified */
+  lastRecoveryOf(stream: StreamId): { readonly recovery: Recovery, readonly seal: CertifiedSeal } | undefined
+  /**
+   * Compares the certificate of a seal with the listed recoveries.
+   *
+   * @throws {InvalidCertificateError} for a recovery that isn't listed, and for a seal that a listed one has replaced
+   */
+  checkSeal(certificate: Certificate, number: number | undefined): void
   /** the keys that new segments name */
   readonly recoveryKeys: readonly string[]
   /** returns true for the current list of recovery keys, and for recent ones */

@@ -61,14 +61,29 @@ export interface VerifySignature {
   (peerId: string, bytes: Uint8Array, signature: Uint8Array): boolean | Promise<boolean>
   /** peer ids that may sign recoveries although the chain doesn't name them: see {@link trusting} */
   readonly trustedKeys?: readonly string[]
+  /** Throws for a seal's certificate that the verifier rejects although it is valid: see {@link checkingSeals}. */
+  readonly checkSeal?: SealCheck
+}
+
+/** @param number - that of the sealed segment, if it is known */
+export type SealCheck = (certificate: Certificate, number: number | undefined) => void
+
+/** Returns a verifier that also checks the certificates of seals, as nodes do with their catalog's recoveries. */
+export function checkingSeals (verify: VerifySignature, checkSeal: SealCheck): VerifySignature {
+  return extended(verify, { checkSeal })
+}
+
+function extended (verify: VerifySignature, more: Pick<VerifySignature, 'trustedKeys' | 'checkSeal'>): VerifySignature {
+  return Object.assign(
+    (peerId: string, bytes: Uint8Array, signature: Uint8Array) => verify(peerId, bytes, signature),
+    verify,
+    more
+  )
 }
 
 /** Returns a verifier that also accepts recoveries that these keys have signed, as in a drill with a new key. */
 export function trusting (verify: VerifySignature, keys: readonly string[] = []): VerifySignature {
-  return keys.length === 0 ? verify : Object.assign(
-    (peerId: string, bytes: Uint8Array, signature: Uint8Array) => verify(peerId, bytes, signature),
-    { trustedKeys: [...verify.trustedKeys ?? [], ...keys] }
-  )
+  return keys.length === 0 ? verify : extended(verify, { trustedKeys: [...verify.trustedKeys ?? [], ...keys] })
 }
 
 /**
@@ -136,11 +151,12 @@ function signedBytes (domain: Uint8Array, claim: DurableClaim, suffix: Uint8Arra
  */
 export async function verifyCertificate (
   certificate: Certificate,
-  { shards, recoveryKeys }: Pick<Descriptor, 'shards' | 'recoveryKeys'>,
+  { shards, recoveryKeys, number }: Pick<Descriptor, 'shards' | 'recoveryKeys'> & { readonly number?: number },
   verify: VerifySignature
 ): Promise<void> {
   if (certificate.recovered === true) {
     await verifyRecovered(certificate, recoveryKeys ?? [], verify)
+    verify.checkSeal?.(certificate, number)
     return
   }
   const signers = new Set<string>()

@@ -144,6 +144,7 @@ async function verifySealCertificate (
   }
   checkCertifiedFrame(frame, certificate)
   await verifyCertificate(certificate, sealed.descriptor, verify)
+  verify.checkSeal?.(certificate, sealed.descriptor.number)
 }
 
 /** Verifies that a seal is a recovery if, and only if, its certificate says so, and the shards' receipt in it. */

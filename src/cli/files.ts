@@ -9,16 +9,16 @@ import { UsageError } from './usage-error.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { ClusterFile } from '../node/cluster-file.js'
 
-/** Reads the private key that `--key` names. @throws {UsageError} naming the problem */
-export async function keyOf (file: string, cwd: string): Promise<Ed25519PrivateKey> {
-  const path = await existing('--key', file, cwd)
+/** Reads the private key that a flag names. @throws {UsageError} naming the problem */
+export async function keyOf (file: string, cwd: string, flag = '--key'): Promise<Ed25519PrivateKey> {
+  const path = await existing(flag, file, cwd)
   try {
     return await loadKey(path)
   } catch (err) {
     const reason = err instanceof WrongDirectoryError
       ? "is not an Ed25519 private key, such as the file 'key' in a data directory"
       : `could not be read: ${(err as Error).message}`
-    throw new UsageError(`--key: ${file} ${reason}`, { cause: err })
+    throw new UsageError(`${flag}: ${file} ${reason}`, { cause: err })
   }
 }
 

@@ -23,7 +23,7 @@ import { ClusterAccess } from './admin/access.js'
 import { CatalogClient } from './admin/catalog-client.js'
 import { Cluster } from './admin/cluster.js'
 import { NodeReports } from './admin/node-reports.js'
-import { recoverStream } from './admin/recover.js'
+import { Recoverer } from './admin/recover.js'
 import { Calls } from './calls.js'
 import { closeLimit } from './closing.js'
 import { ConfirmedNames } from './routing/confirmed-names.js'
@@ -41,7 +41,7 @@ import type { SegmentId, Settings, StreamId } from '../chain/index.js'
 import type { ListPage, RemovedStream, StreamSummary } from '../protocols/admin/service.js'
 import type { LookupAnswer, LookupKey, NamedStream, PeerAddresses } from '../protocols/directory/service.js'
 import type { NodeReport, ScrubReport } from './admin/node-reports.js'
-import type { Recovery } from './admin/recover.js'
+import type { RecoveredStream } from './admin/recover.js'
 import type { StreamBlock } from './read/block.js'
 import type { FetchBlockOptions } from './read/read-options.js'
 import type { Trust } from './validators.js'
@@ -83,6 +83,8 @@ export class Client {
   readonly cluster: Cluster
   /** the cluster's permissions */
   readonly access: ClusterAccess
+  /** @internal the steps of a recovery, for restores */
+  readonly recoverer: Recoverer
   #closing: Promise<void> | undefined
 
   /** Takes over the connector and closes it in `close`. */
@@ -102,6 +104,7 @@ export class Client {
     this.#catalog = new CatalogClient(context)
     this.#names = new ConfirmedNames(context, this.#catalog)
     this.cluster = new Cluster(context, this.#reports, this.#catalog)
+    this.recoverer = new Recoverer(context, this.#catalog)
     this.access = new ClusterAccess(context, this.#catalog)
   }
 
@@ -136,7 +139,7 @@ export class Client {
     }
 
     try {
-      return await this.#create(resolved, undefined, signal)
+      return await this.#create(resolved, signal)
     } catch (err) {
       if (ifExists !== 'open' || !(err instanceof StreamExistsError)) {
         throw err
@@ -154,33 +157,32 @@ export class Client {
   }
 
   /**
-   * Replaces a stream that can't be written to because a majority of its last segment's shards is permanently lost. The
-   * new stream takes over the name and all remaining blocks, which get new timestamps. The old stream can be read by
-   * its id until it is removed; its groups stay with it. Repeat the call to finish an interrupted recovery.
+   * Recovers a stream that can't be written to, because a majority of its last segment's shards is permanently lost. A
+   * recovery key seals that segment after its last remaining block, and the stream continues after a gap in its
+   * heights. It keeps its id, tokens, times and everything that refers to them. Only operators may do this. Repeat the
+   * call to finish an interrupted recovery.
    *
-   * @throws {InvalidArgumentError} if the stream can be written to, or an unreachable node may return with the missing
-   * data
-   * @throws {StreamNotFoundError} {@link NotAllowedError}
+   * @throws {InvalidArgumentError} if the stream has a majority, a member doesn't answer, `acceptLoss` isn't set, the
+   * key isn't a recovery key of the segment, or this machine's clock is wrong
+   * @throws {StreamNotFoundError} {@link NotAllowedError} {@link NoRoomError}
    */
-  async recoverStream (nameOrId: string, options: RecoverOptions = {}): Promise<Recovery> {
-    const { acceptLoss, signal } = RECOVER_OPTIONS.of(options)
+  async recoverStream (nameOrId: string, options: RecoverOptions = {}): Promise<RecoveredStream> {
+    const { acceptLoss, recoveryKey: signer, skip, signal } = RECOVER_OPTIONS.of(options)
+    if (typeof nameOrId !== 'string' || !isStreamName(nameOrId)) {
+      throw new InvalidArgumentError(`recoverStream: expected the name or id of a stream, got ${shown(nameOrId)}`)
+    }
 
-    return recoverStream(nameOrId, acceptLoss, {
-      peerId: this.peerId,
-      clock: this.#context.options.clock,
-      // the catalog may have lost its majority too
-      open: async nameOrId => this.#openStream(nameOrId, 'node', signal),
-      create: async (settings, ancestor) => {
-        await this.#catalog.command({ streamAbandoned: { streamId: idToHash(ancestor) } }, signal)
-        return this.#create(settings, ancestor, signal)
-      },
-      status: async () => this.status({ signal }),
-      isAtNone: async (nodes, stream, segment) => this.#reports.isAtNone(nodes, stream, segment, signal),
-      signal
+    return this.#context.calls.run(signal, async signal => {
+      const { recovery, isNew } = await this.recoverer.recover(nameOrId, { acceptLoss, signer, skip }, signal)
+      const stream = await this.openStream(recovery.stream, { signal })
+      // it waits for the new segment's master
+      await stream.tail({ fresh: true, signal })
+
+      return { stream, recovery, isNew, missing: await this.recoverer.missing(stream, signal) }
     })
   }
 
-  async #create (settings: Settings, ancestor: StreamId | undefined, signal: AbortSignal | undefined): Promise<Stream> {
+  async #create (settings: Settings, signal: AbortSignal | undefined): Promise<Stream> {
     const { name } = settings
     const nonce = this.#context.options.clock.randomHex(16)
 
@@ -190,7 +192,7 @@ export class Client {
         this.#context.router.call(
           { anyNodeTo: `make stream ${name}` },
           async (peer, signal) => {
-            const created = await this.#context.connector.createStream(peer, { settings, nonce, ancestor }, signal)
+            const created = await this.#context.connector.createStream(peer, { settings, nonce }, signal)
             await this.#checkNamed({ name, stream: created.stream }, signal)
             return created
           },
@@ -199,7 +201,7 @@ export class Client {
     )
     const genesis = decodeGenesis(genesisBytes)
     if (
-      streamIdOf(genesisBytes) !== stream || genesis.nonce !== nonce || genesis.ancestor !== ancestor ||
+      streamIdOf(genesisBytes) !== stream || genesis.nonce !== nonce ||
       !bytesEqual(genesis.descriptorBytes, encodeDescriptor({ ...genesis.descriptor, settings }))
     ) {
       throw new ProtocolError(

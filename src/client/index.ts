@@ -73,7 +73,7 @@ export type { PipelinePlace } from './pipelines/checkpoint.js'
 export type { DeadLetter, GroupLag, GroupMember, GroupReport } from '../protocols/group/service.js'
 export type { NackOptions } from './groups/delivery.js'
 export type { NodeConnector } from './ports.js'
-export type { MissingBlocks, Recovery } from './admin/recover.js'
+export type { RecoveredStream } from './admin/recover.js'
 export type {
   FetchBatchOptions,
   FetchBlockOptions,

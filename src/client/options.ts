@@ -34,7 +34,7 @@ import type { From, Trust } from './validators.js'
 import type { BackoffOptions } from '../base/backoff.js'
 import type { Clock } from '../base/clock.js'
 import type { OptionTable } from '../base/options.js'
-import type { Checkpoint, Content, Recovery, Settings, StreamId } from '../chain/index.js'
+import type { Checkpoint, Content, Recovery, Settings, Signer, StreamId } from '../chain/index.js'
 import type { ScrubProgress, SettingsChange } from '../protocols/admin/service.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 
@@ -400,11 +400,20 @@ export const REMOVE_OPTIONS = new Options(
 export interface RecoverOptions extends CallOptions {
   /** accept that blocks stored only on the lost shards are permanently lost @default false */
   readonly acceptLoss?: boolean | undefined
+  /** signs the recovery, with one of the recovery keys of the stream's last segment @default the client's own key */
+  readonly recoveryKey?: Signer | undefined
+  /** heights to add to the gap, if the stream has had over a million blocks per second on average @default 0 */
+  readonly skip?: number | undefined
 }
 
 export const RECOVER_OPTIONS = new Options(
   'recoverStream',
-  { acceptLoss: flag.or(false), signal: abortSignal } satisfies OptionTable<RecoverOptions>
+  {
+    acceptLoss: flag.or(false),
+    recoveryKey: objectWith<Signer>('a signer', 'sign'),
+    skip: whole(0),
+    signal: abortSignal
+  } satisfies OptionTable<RecoverOptions>
 )
 
 export interface ScrubOptions {

@@ -8,6 +8,7 @@ import type { SubscriptionEvent, SubscriberMessage, CreditRequest } from '../pro
 import type { ObserveDialer } from '../protocols/observe/calls.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { ReadEvent, ReadRequest } from '../protocols/read/service.js'
+import type { RecoverDialer } from '../protocols/recover/calls.js'
 
 /**
  * Connects a client to nodes: the calls of `directory/1` and `admin/1`, appends and reads. A node that is its own
@@ -16,7 +17,7 @@ import type { ReadEvent, ReadRequest } from '../protocols/read/service.js'
  * Every call ends when its signal aborts, with the signal's reason. Errors that a node reports arrive as the classes of
  * `errors.ts`; transport failures (refused, reset, unreachable) may be any `Error`.
  */
-export interface NodeConnector extends DirectoryDialer, AdminDialer, GroupDialer, ObserveDialer {
+export interface NodeConnector extends DirectoryDialer, AdminDialer, GroupDialer, ObserveDialer, RecoverDialer {
   /** the client's identity */
   readonly peerId: string
   /** signs the client's commands with the key of `peerId` */

@@ -4,6 +4,7 @@ import { DIRECTORY } from '../protocols/directory/calls.js'
 import { SUBSCRIBE, GROUP } from '../protocols/group/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
 import { HASHES, READ } from '../protocols/read/calls.js'
+import { RECOVER } from '../protocols/recover/calls.js'
 import { dialCalls } from '../protocols/wire/calls.js'
 import { callStreaming } from '../protocols/wire/streaming-rpc.js'
 import { IdleStreamPool } from '../protocols/wire/idle-stream-pool.js'
@@ -38,6 +39,7 @@ export function wireConnector (
     ...dialCalls(network, ADMIN),
     ...dialCalls(network, GROUP),
     ...dialCalls(network, OBSERVE),
+    ...dialCalls(network, RECOVER),
     subscribe: (peer, request, signal, onOpen) => callStreaming(network, SUBSCRIBE, peer, request, signal, onOpen),
     close: async signal => {
       IdleStreamPool.of(network).endAll()

@@ -1,7 +1,13 @@
 import { Backoff } from '../base/backoff.js'
 import { lruCache } from '../base/lru-cache.js'
-import { DeadlineError, InvalidDescriptorError, StorageError, StreamRemovedError } from '../base/errors.js'
-import { bytesEqual, streamIdOf } from '../chain/index.js'
+import {
+  DeadlineError,
+  InvalidCertificateError,
+  InvalidDescriptorError,
+  StorageError,
+  StreamRemovedError
+} from '../base/errors.js'
+import { bytesEqual, decodeCertificate, recoveryIdOf, streamIdOf } from '../chain/index.js'
 import { Actor } from '../actors/runtime/actor.js'
 import { commandOf, CatalogStore } from './catalog-store.js'
 import { access } from './state/access.js'
@@ -10,11 +16,20 @@ import { applyBlock, onceKey, partOf } from './state/catalog-state.js'
 import { countBold, dueSince, erasures, erasuresOf, isPending } from './state/erasures.js'
 import { members } from './state/members.js'
 import { quotaOwnerOf, streams } from './state/streams.js'
+import { recoveries } from './state/recoveries.js'
 import { hasHadKeys, recoveryKeys } from './state/recovery-keys.js'
 import type { Rules, StreamLists } from '../access/rules.js'
 import type { Clock } from '../base/clock.js'
 import type { CatenaryError } from '../base/errors.js'
-import type { CatalogCommand, Height, HeightRange, StreamId, Timestamp, VerifySignature } from '../chain/index.js'
+import type {
+  CatalogCommand,
+  Certificate,
+  Height,
+  HeightRange,
+  StreamId,
+  Timestamp,
+  VerifySignature
+} from '../chain/index.js'
 import type { Reply } from '../actors/runtime/actor.js'
 import type { Logger } from '../base/log.js'
 import type { Storage } from '../storage/segment-store.js'
@@ -22,6 +37,7 @@ import type { FollowedBlock } from './catalog-store.js'
 import type { MemberRecord } from './state/members.js'
 import type { CatalogState } from './state/catalog-state.js'
 import type { Erasure } from './state/erasures.js'
+import type { SealedRecovery } from './state/recoveries.js'
 import type { NamedStream, Streams } from './state/streams.js'
 import type { Events } from '../base/events.js'
 import type { ShardCatalog } from '../actors/ports.js'
@@ -63,6 +79,8 @@ export interface CatalogEvents {
   'catalog:changed': CatalogState
   /** once for each stream, in the catalog's order, including those from before this start */
   'stream:named': NamedStream
+  /** the catalog has a recovery of the stream, possibly from before this start */
+  'stream:recovered': StreamId
   /** the data of blocks is due to be destroyed, as of this height in the catalog */
   'erasure:due': Height
 }
@@ -182,6 +200,23 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
 
   isReplaced (stream: StreamId): boolean {
     return this.allStreams.replaced.has(stream)
+  }
+
+  lastRecoveryOf (stream: StreamId): SealedRecovery | undefined {
+    return partOf(this.state, recoveries).get(stream)?.last
+  }
+
+  checkSeal (certificate: Certificate, number: number | undefined): void {
+    const { stream, segment, recovered } = certificate
+    const all = partOf(this.state, recoveries).get(stream)?.all ?? []
+    if (recovered === true) {
+      const id = recoveryIdOf(certificate)
+      if (!all.some(listed => listed.id === id)) {
+        throw new InvalidCertificateError(`the catalog doesn't list the recovery ${id} of stream ${stream}`)
+      }
+    } else if (all.some(listed => listed.number === number)) {
+      throw new InvalidCertificateError(`a recovery has replaced this seal of segment ${segment}`)
+    }
   }
 
   get recoveryKeys (): readonly string[] {
@@ -329,6 +364,10 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
         events.emit('stream:named', this.byStream(streamIdOf(genesisBytes))!)
       } else if (isCommand && (command.change.erasureRequested?.delayMs === 0 || command.change.erasuresDue != null)) {
         events.emit('erasure:due', height)
+      } else if (isCommand) {
+        for (const { certificate } of command.change.streamsRecovered?.streams ?? []) {
+          events.emit('stream:recovered', decodeCertificate(certificate).stream)
+        }
       }
     }
   }
@@ -363,6 +402,9 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
     known.forEach(named => {
       this.#options.events.emit('stream:named', named)
     })
+    for (const stream of partOf(this.state, recoveries).keys()) {
+      this.#options.events.emit('stream:recovered', stream)
+    }
   }
 
   /** Installs other nodes' snapshot, before this node has read anything of the catalog. */

@@ -8,6 +8,8 @@ import type { ShardRecord } from '../storage/segment-store.js'
 export interface NodeEvents extends Omit<ShardManagerEvents, keyof CatalogEvents>, CatalogEvents {
   /** a segment failed verification and isn't served any longer */
   'shard:quarantined': ShardRecord
+  /** a client has begun to offer segments of the stream */
+  'segments:offered': StreamId
   /** a node has connected */
   'peer:up': string
   /** the set of nodes that accept new segments, or of lost ones, is different */

@@ -3,6 +3,7 @@ import { ADMIN } from '../protocols/admin/calls.js'
 import { DIRECTORY } from '../protocols/directory/calls.js'
 import { GROUP } from '../protocols/group/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
+import { RECOVER } from '../protocols/recover/calls.js'
 import { callsBy, localCalls } from '../protocols/wire/calls.js'
 import { Client } from '../client/index.js'
 import { wireConnector } from '../client/wire-connector.js'
@@ -19,6 +20,7 @@ import type { DirectoryService } from '../protocols/directory/calls.js'
 import type { NodeGroupService } from './services/group-service.js'
 import type { NodeObserveService } from './services/observe-service.js'
 import type { ReadService } from '../protocols/read/service.js'
+import type { RecoverService } from '../protocols/recover/calls.js'
 import type { Guard } from '../protocols/wire/calls.js'
 import type { Network } from '../protocols/wire/network.js'
 
@@ -29,6 +31,7 @@ export interface NodeServices {
   readonly admin: AdminService
   readonly group: NodeGroupService
   readonly observe: NodeObserveService
+  readonly recover: RecoverService
 }
 
 export interface OwnClientOptions {
@@ -68,7 +71,7 @@ export function clientOf (
  * Connects a node's own client: calls to this node skip the network, calls to other nodes use it.
  */
 function localConnector (
-  { append, read, directory, admin, group, observe }: NodeServices,
+  { append, read, directory, admin, group, observe, recover }: NodeServices,
   guard: Guard,
   members: Members,
   wire: NodeConnector,
@@ -90,6 +93,7 @@ function localConnector (
     ...callsBy(localCalls(ADMIN, admin, self, guard), wire, isLocal),
     ...callsBy(localCalls(GROUP, group, self, guard), wire, isLocal),
     ...callsBy(localCalls(OBSERVE, observe, self, guard), wire, isLocal),
+    ...callsBy(localCalls(RECOVER, recover, self, guard), wire, isLocal),
     subscribe: (peer, request, signal, onOpen) =>
       isLocal(peer.peerId)
         ? group.subscribe(request, self, signal, hear => {

@@ -8,6 +8,7 @@ import { SUBSCRIBE, GROUP } from '../protocols/group/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
 import { OPEN } from '../protocols/open/calls.js'
 import { HASHES, READ } from '../protocols/read/calls.js'
+import { RECOVER } from '../protocols/recover/calls.js'
 import { ReplicateHub } from '../protocols/replicate/hub.js'
 import { RESERVE } from '../protocols/reserve/calls.js'
 import { serveCalls } from '../protocols/wire/calls.js'
@@ -87,7 +88,7 @@ export function createHub (
 }
 
 export async function serveProtocols ({ gate, services, traffic, guard, hub }: ProtocolsOptions): Promise<void> {
-  const { append, read, directory, admin, group, observe } = services
+  const { append, read, directory, admin, group, observe, recover } = services
   await serveAppend(gate, append)
   for (const protocol of [READ, HASHES]) {
     await serveStreaming(gate, protocol, (request, peer, signal) => read.read(request, peer, signal))
@@ -101,6 +102,7 @@ export async function serveProtocols ({ gate, services, traffic, guard, hub }: P
     (request, peer, signal, onSaid) => group.subscribe(request, peer, signal, onSaid)
   )
   await serveCalls(gate, OBSERVE, observe, guard)
+  await serveCalls(gate, RECOVER, recover, guard)
   await serveCalls(gate, OPEN, traffic, guard)
   await serveCalls(gate, RESERVE, traffic, guard)
   await serveStreaming(gate, COPY, (request, peer, signal) => traffic.copy(request, peer, signal))

@@ -28,6 +28,7 @@ import { findMaster } from './services/find-master.js'
 import { NodeGroupService } from './services/group-service.js'
 import { NodeObserveService } from './services/observe-service.js'
 import { NodeReadService } from './services/read-service.js'
+import { NodeRecoverService } from './services/recover-service.js'
 import { StopCheck } from './services/stop-check.js'
 import { tracedAppends } from './services/traced-appends.js'
 import { ShardRuntime } from './shard-runtime.js'
@@ -136,6 +137,7 @@ export class NodeRuntime extends ShardRuntime {
       directory: new NodeDirectoryService(this),
       group: new NodeGroupService(this),
       admin: new NodeAdminService(this),
+      recover: new NodeRecoverService(this),
       observe: new NodeObserveService(this)
     }
     this.stopCheck = new StopCheck(this)

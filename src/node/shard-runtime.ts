@@ -6,6 +6,7 @@ import { Scrubber } from '../actors/archive/scrubber.js'
 import { SealedSegments } from '../actors/archive/sealed-segments.js'
 import { SealHistory } from '../actors/archive/seal-history.js'
 import { SegmentList } from '../actors/archive/segment-list.js'
+import { SegmentOffers } from '../actors/archive/segment-offers.js'
 import { OpenResender } from '../actors/lifecycle/open-resender.js'
 import { ShardManager } from '../actors/lifecycle/shard-manager.js'
 import { ShardTicker } from '../actors/lifecycle/shard-ticker.js'
@@ -13,12 +14,14 @@ import { ShardTraffic } from '../actors/lifecycle/shard-traffic.js'
 import { ClockCheck } from '../actors/maintenance/clock-check.js'
 import { Eraser } from '../actors/maintenance/eraser.js'
 import { MasterBalancer } from '../actors/maintenance/master-balancer.js'
+import { RecoveryFollower } from '../actors/maintenance/recovery-follower.js'
 import { Repairer } from '../actors/maintenance/repairer.js'
 import { ShardReplacer } from '../actors/maintenance/shard-replacer.js'
 import { SurplusCopyCollector } from '../actors/maintenance/surplus-copy-collector.js'
 import { Trimmer } from '../actors/maintenance/trimmer.js'
 import { Events } from '../base/events.js'
 import { NO_METER } from '../base/meter.js'
+import { checkingSeals } from '../chain/index.js'
 import { Placement } from '../placement/placement.js'
 import { withDefaults } from './options.js'
 import type { StorageQuota } from '../actors/lifecycle/shard-manager.js'
@@ -73,6 +76,7 @@ export abstract class ShardRuntime {
 
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
+  readonly offers: SegmentOffers
   readonly sealHistory: SealHistory
   readonly scrubber: Scrubber
   readonly placement: Placement
@@ -81,6 +85,7 @@ export abstract class ShardRuntime {
   readonly openResender: OpenResender
   readonly traffic: ShardTraffic
   readonly repairer: Repairer
+  readonly recoveryFollower: RecoveryFollower
   readonly shardReplacer: ShardReplacer
   readonly trimmer: Trimmer
   readonly eraser: Eraser
@@ -90,7 +95,9 @@ export abstract class ShardRuntime {
     this.self = signer.peerId
     this.storage = storage
     this.signer = signer
-    this.verify = verify
+    this.verify = checkingSeals(verify, (certificate, number) => {
+      this.catalog.checkSeal(certificate, number)
+    })
     this.log = log
     this.meter = meter
     this.maintenance = maintenance
@@ -101,6 +108,7 @@ export abstract class ShardRuntime {
 
     this.segments = new SegmentList(storage)
     this.sealedSegments = new SealedSegments(this)
+    this.offers = new SegmentOffers(this)
     this.sealHistory = new SealHistory(this)
     this.scrubber = new Scrubber(this)
     this.placement = new Placement(this)
@@ -109,11 +117,13 @@ export abstract class ShardRuntime {
     this.openResender = new OpenResender(this)
     this.traffic = new ShardTraffic(this)
     this.repairer = new Repairer(this)
+    this.recoveryFollower = new RecoveryFollower(this)
     this.shardReplacer = new ShardReplacer(this)
     this.trimmer = new Trimmer(this)
     this.eraser = new Eraser(this)
     this.#jobs = [
       this.repairer,
+      this.recoveryFollower,
       this.shardReplacer,
       this.scrubber,
       this.trimmer,

@@ -13,6 +13,7 @@ export const PROTOCOLS: readonly string[] = [
   '/catenary/observe/1',
   '/catenary/open/1',
   '/catenary/read/1',
+  '/catenary/recover/1',
   '/catenary/replicate/1',
   '/catenary/reserve/1'
 ]

@@ -11,6 +11,7 @@ import {
   recoveryOf,
   SealReason,
   signRecovery,
+  soleFrame,
   verifyFrame
 } from '../chain/index.js'
 import { BrokenChainError, InvalidArgumentError, InvalidCertificateError } from '../base/errors.js'
@@ -38,15 +39,18 @@ const GAP_MIN = 1e9
 /** a successor begins at most here, so that its heights remain safe integers */
 const BASE_HEIGHT_MAX = 2 ** 52
 
-export interface RecoveryRequest {
+export interface RemainingLog {
   /** the stream's last segment, proven from its genesis */
   readonly segment: Omit<DescribedSegment, 'descriptorBytes'>
-  /** the time in the stream's genesis */
-  readonly createdAt: Timestamp
   /** the producers that the previous segment has handed over */
   readonly producers: readonly ProducerEntry[]
   /** the segment's remaining frames, from its first one. A seal at their end has no certificate, and is dropped */
   readonly frames: Iterable<Frame> | AsyncIterable<Frame>
+}
+
+export interface RecoveryRequest extends RemainingLog {
+  /** the time in the stream's genesis */
+  readonly createdAt: Timestamp
   /** the shards' last receipt, whose signatures the caller has verified */
   readonly receipt?: Receipt | undefined
   /** the highest epoch that a remaining shard knows @default the receipt's, or the segment's first */
@@ -85,28 +89,9 @@ export interface RecoveredSegment {
 export async function sealByRecovery (request: RecoveryRequest): Promise<RecoveredSegment> {
   const { segment: { stream, segment, descriptor }, receipt, joinKey, now, signer } = request
   checkSigner(request)
-  const log = new LogTable(descriptor.baseHeight, idToHash(segment), descriptor.baseTimestamp)
-  const tree = new HashTree()
-  let producersFrames: Uint8Array[] = []
-  const push = (frame: Frame): Frame => {
-    log.push(frame)
-    tree.append(frame.leaves!)
-    if (frame.kind !== BlockKind.seal) {
-      producersFrames = frame.kind === BlockKind.producers ? [...producersFrames, Uint8Array.from(frame.bytes)] : []
-    }
-    return frame
-  }
-
-  for await (const frame of request.frames) {
-    const reason = follows(frame, log.end, log.hashTo(log.rows), log.lastTimestamp)
-    if (reason != null || !verifyFrame(frame)) {
-      throw new BrokenChainError(reason ?? 'the hashes do not end in lastHash', frame.height)
-    }
-    if (frame.kind !== BlockKind.seal) {
-      push(frame)
-    }
-  }
-  if (receipt != null && (receipt.segment !== segment || log.rows === 0 || !log.holds(receipt.end, receipt.hash))) {
+  const remains = await Remains.read(request)
+  const { log } = remains
+  if (receipt != null && !remains.holds(receipt)) {
     throw new InvalidCertificateError(
       `the receipt below height ${receipt.end} is not of the remaining blocks, which end at ${log.end}`
     )
@@ -114,18 +99,11 @@ export async function sealByRecovery (request: RecoveryRequest): Promise<Recover
 
   const cut = log.end
   const baseHeight = heightAfterGap(request, log)
-  const { producersPerBlock } = LIMITS
-  const limit = Math.min(LIMITS.producers, producersLimit(descriptor.capacity, producersPerBlock))
-  const producers = new ProducersTable(request.producers, limit)
-  producers.follow(log)
-  const frames = missingProducers(log, producers, producersPerBlock).map(data =>
-    push(controlFrame(log, BlockKind.producers, data, now))
-  )
-
+  const frames = remains.addProducers(now)
   const epoch = Math.max(request.epoch ?? 0, receipt?.epoch ?? 0, descriptor.firstEpoch)
   const successor = successorOf(request, { baseHeight, gap: baseHeight - (log.end + 1), epoch })
   const successorBytes = encodeDescriptor(successor)
-  const frame = push(controlFrame(
+  const frame = remains.push(controlFrame(
     log,
     BlockKind.seal,
     encodeSeal({
@@ -136,20 +114,115 @@ export async function sealByRecovery (request: RecoveryRequest): Promise<Recover
     }),
     now
   ))
-  const claim = { stream, segment, epoch, end: log.end, hash: log.copyHash(log.rows), root: tree.root() }
+  const claim = { stream, segment, epoch, end: log.end, hash: log.copyHash(log.rows), root: remains.tree.root() }
   const seal = { frameBytes: frame.bytes, certificate: await signRecovery(claim, signer) }
 
   return {
     recovery: recoveryOf(seal)!,
     frames: [...frames, frame],
-    producersFrames,
+    producersFrames: remains.producersFrames,
     seal,
     successor: { stream, segment: hashToId(frame.lastHash), descriptor: successor, descriptorBytes: successorBytes }
   }
 }
 
-function checkSigner (
-  { segment: { stream, descriptor: { recoveryKeys = [] } }, signer, isNewKey }: RecoveryRequest
+/**
+ * Returns the frames that follow the cut of a recovery that is signed already, the last one being its seal. Undefined
+ * if the log doesn't have exactly the blocks below the cut; what it has beyond the cut is ignored.
+ *
+ * @throws {BrokenChainError} if the frames aren't a chain from the segment's start
+ */
+export async function framesAfterCut (log: RemainingLog, seal: CertifiedSeal): Promise<Frame[] | undefined> {
+  const { cut, timestamp } = recoveryOf(seal)!
+  const remains = await Remains.read(log, cut)
+  if (remains.log.end !== cut) {
+    return undefined
+  }
+  const frames = remains.addProducers(timestamp)
+  const sealFrame = soleFrame(seal.frameBytes, BlockKind.seal)
+
+  return remains.whyNotNext(sealFrame) == null ? [...frames, sealFrame] : undefined
+}
+
+/** The verified frames of a segment that has no certified seal. */
+export class Remains {
+  readonly log: LogTable
+  readonly tree = new HashTree()
+  /** the producers' frames at the end of the log */
+  producersFrames: Uint8Array[] = []
+  readonly #of: RemainingLog
+
+  private constructor (of: RemainingLog) {
+    const { segment, descriptor } = of.segment
+    this.#of = of
+    this.log = new LogTable(descriptor.baseHeight, idToHash(segment), descriptor.baseTimestamp)
+  }
+
+  /**
+   * Reads the frames that begin below a height.
+   *
+   * @throws {BrokenChainError} if they aren't a chain from the segment's start
+   */
+  static async read (of: RemainingLog, below: Height = Infinity): Promise<Remains> {
+    const remains = new Remains(of)
+    for await (const frame of of.frames) {
+      if (frame.height >= below) {
+        break
+      }
+      const reason = remains.whyNotNext(frame)
+      if (reason != null || !verifyFrame(frame)) {
+        throw new BrokenChainError(reason ?? 'the hashes do not end in lastHash', frame.height)
+      }
+      if (frame.kind !== BlockKind.seal) {
+        remains.push(frame)
+      }
+    }
+
+    return remains
+  }
+
+  /** Returns true if the log has the blocks that a receipt covers. */
+  holds ({ segment, end, hash }: Receipt): boolean {
+    return segment === this.#of.segment.segment && this.log.rows > 0 && this.log.holds(end, hash)
+  }
+
+  whyNotNext (frame: Frame): string | undefined {
+    const { log } = this
+
+    return follows(frame, log.end, log.hashTo(log.rows), log.lastTimestamp)
+  }
+
+  push (frame: Frame): Frame {
+    this.log.push(frame)
+    this.tree.append(frame.leaves!)
+    if (frame.kind !== BlockKind.seal) {
+      this.producersFrames = frame.kind === BlockKind.producers
+        ? [...this.producersFrames, Uint8Array.from(frame.bytes)]
+        : []
+    }
+
+    return frame
+  }
+
+  /** Appends the producers' blocks that must precede a seal, as a master would, and returns them. */
+  addProducers (now: Timestamp): Frame[] {
+    const { producersPerBlock } = LIMITS
+    const limit = Math.min(LIMITS.producers, producersLimit(this.#of.segment.descriptor.capacity, producersPerBlock))
+    const producers = new ProducersTable(this.#of.producers, limit)
+    producers.follow(this.log)
+
+    return missingProducers(this.log, producers, producersPerBlock).map(data =>
+      this.push(controlFrame(this.log, BlockKind.producers, data, now))
+    )
+  }
+}
+
+/** @throws {InvalidArgumentError} if the segment doesn't name the key */
+export function checkSigner (
+  { segment: { stream, descriptor: { recoveryKeys = [] } }, signer, isNewKey }: Pick<
+    RecoveryRequest,
+    'segment' | 'signer' | 'isNewKey'
+  >
 ): void {
   if (isNewKey !== true && !recoveryKeys.includes(signer.peerId)) {
     throw new InvalidArgumentError(

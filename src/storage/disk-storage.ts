@@ -200,9 +200,9 @@ export class DiskStorage implements Storage, SegmentContext {
     await this.#state.removeSegmentEntries(stream, before)
   }
 
-  async forgetStream (stream: StreamId): Promise<void> {
+  async forgetStream (stream: StreamId, after?: number): Promise<void> {
     await this.disk.removeFolder(`${STREAMS_FOLDER}/${stream}`)
-    await this.#state.forgetStream(stream)
+    await this.#state.forgetStream(stream, after)
   }
 
   async keepSeals (stream: StreamId, number: number, seals: readonly CertifiedSeal[]): Promise<void> {

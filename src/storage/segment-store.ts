@@ -244,8 +244,10 @@ export interface Storage {
 
   /**
    * Forgets what is stored about a stream besides its segments: their list, and their seals. Durable when it resolves.
+   *
+   * @param after - forgets only the segments after the one with this number, and the seals that lead to them
    */
-  forgetStream(stream: StreamId): Promise<void>
+  forgetStream(stream: StreamId, after?: number): Promise<void>
 
   /**
    * Stores the seals of consecutive segments starting at `number`, wherever those segments are, even if they were

@@ -61,6 +61,7 @@ describe('the newest segment, found by the seals', () => {
       shards: { owner: () => undefined },
       catalog: { genesisOf: () => ours.genesisBytes },
       peers,
+      offers: { ...peers, namesOf: () => [] },
       verify: verifySignature,
       clock: systemClock
     })

@@ -28,6 +28,8 @@ export class TestRuntime extends ShardRuntime {
       genesisOf: () => undefined,
       isPurged: () => false,
       isReplaced: () => false,
+      lastRecoveryOf: () => undefined,
+      checkSeal: () => {},
       recoveryKeys: [],
       hasHadRecoveryKeys: () => false,
       end: 0,

@@ -13,6 +13,7 @@ import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { PROTOCOLS } from '../../src/protocols/ids.js'
 import { SUBSCRIBE, GROUP } from '../../src/protocols/group/calls.js'
 import { OBSERVE } from '../../src/protocols/observe/calls.js'
+import { RECOVER } from '../../src/protocols/recover/calls.js'
 import { OPEN } from '../../src/protocols/open/calls.js'
 import { READ } from '../../src/protocols/read/calls.js'
 import { REPLICATE_PROTOCOL } from '../../src/protocols/replicate/codec.js'
@@ -49,6 +50,7 @@ describe('what is quick to start', () => {
       OBSERVE.protocol,
       OPEN.protocol,
       READ.protocol,
+      RECOVER.protocol,
       REPLICATE_PROTOCOL,
       RESERVE.protocol
     ])

@@ -31,6 +31,7 @@ import { runOf } from '../chain/signed-stream.js'
 import { patientClock } from '../patient-clock.js'
 import { fakePeerId, fakeSigner } from './fake-keys.js'
 import { FakeLog, RECOVERY_KEY } from './fake-log.js'
+import { RECOVER } from '../../src/protocols/recover/calls.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
 import { LISTED_MAX } from '../../src/chain/pb/options.pb.js'
@@ -62,6 +63,7 @@ import type {
   TrimStreamRequest,
   AttestRequest
 } from '../../src/protocols/admin/service.js'
+import type { RecoverDialer } from '../../src/protocols/recover/calls.js'
 import type { AdminDialer } from '../../src/protocols/admin/calls.js'
 import type { ListPage, StreamCopies, StreamSummary } from '../../src/protocols/admin/service.js'
 import type { AppendAck, AppendRequest, AppendSession } from '../../src/protocols/append/service.js'
@@ -872,8 +874,8 @@ export function garbled (frame: Frame, change: (bytes: Buffer) => void): Buffer 
 }
 
 // Admin calls that the class doesn't implement fail, so that a new call needs no fake until a test uses it.
-export interface FakeConnector extends AdminDialer {}
-for (const name of Object.keys(ADMIN.calls) as Array<keyof AdminDialer>) {
+export interface FakeConnector extends AdminDialer, RecoverDialer {}
+for (const name of Object.keys({ ...ADMIN.calls, ...RECOVER.calls }) as Array<keyof (AdminDialer & RecoverDialer)>) {
   FakeConnector.prototype[name] ??= async (): Promise<never> => {
     throw new InternalError(`a fake node doesn't implement ${name}`)
   }

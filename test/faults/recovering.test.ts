@@ -1,87 +1,300 @@
-/** A stream whose last segment has permanently lost most of its shards continues as a new stream, with what is left. */
+/** Streams whose last segment has permanently lost most of its shards continue their chains, with what is left. */
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { InvalidArgumentError, StreamLockedError, StreamUnavailableError } from '../../src/base/errors.js'
+import { systemClock } from '../../src/base/clock.js'
+import {
+  InvalidArgumentError,
+  NotAllowedError,
+  RecoveryNotAcceptedError,
+  StreamNotFoundError,
+  StreamUnavailableError
+} from '../../src/base/errors.js'
+import { decodeCertificate, readCommand, verifyProof } from '../../src/chain/index.js'
+import { recoveredSource } from '../../src/client/admin/recover.js'
+import { Client, overLibp2p } from '../../src/client-over-libp2p.js'
+import { createClientHost } from '../../src/transport/client-host.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { verifySignature } from '../../src/transport/signatures.js'
+import { keyOf } from '../chain/signed-stream.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { Client } from '../../src/client/index.js'
+import { giveUpSignal } from '../patience.js'
+import type { Ed25519PrivateKey } from '@libp2p/interface'
+import type { RecoveryPlan } from '../../src/client/admin/recover.js'
+import type { NodeConnector, RecoveredStream, Stream } from '../../src/client/index.js'
 
 const SEGMENT_BYTES = 64 * 1024
+/** the catalog's majority is on the first three nodes */
+const REMAINING = [0, 1, 2]
+const LOST = [3, 4]
+const STEPS = ['inspectStream', 'readShard', 'seals', 'proposeShards', 'command', 'offerSegments'] as const
+
+interface Written {
+  readonly stream: Stream
+  readonly blocks: ReadonlyArray<{ readonly text: string, readonly token: string, readonly height: number }>
+}
 
 describe('a stream that has permanently lost its majority', () => {
   let cluster: LocalCluster
+  let privateKey: Ed25519PrivateKey
   let operator: Client
-  /** the same operator, with a shorter timeout */
-  let hasty: Client
+  let host: Awaited<ReturnType<typeof createClientHost>>
+  const written = new Map<string, Written>()
+  const refusals = new Map<string, Error>()
+
+  /** Creates a stream with a shard on each lost node, and writes blocks of a tenth of a segment. */
+  async function write (title: string, replication: number, count: number): Promise<void> {
+    const stream = await eventually('a stream on the nodes that will be lost', async () => {
+      const stream = await operator.createStream(`orders-${Math.random()}`, {
+        replication,
+        segmentBytes: SEGMENT_BYTES
+      })
+      const nodes = (await stream.info()).segments[0]!.shards.map(({ peerId }) => cluster.indexOf(peerId))
+      return LOST.every(index => nodes.includes(index)) && stream
+    })
+    const writer = stream.writer({ name: 'till', ack: 'all' })
+    const blocks = []
+    for (let number = 0; number < count; number++) {
+      const text = `block ${number} `.padEnd(6_000, '.')
+      const { token, height } = await writer.append(text)
+      blocks.push({ text, token, height })
+    }
+    await writer.close()
+    written.set(title, { stream, blocks })
+  }
+
+  /** Returns an operator's client whose calls pass through a function. */
+  function intercepted (around: (step: string, call: () => Promise<unknown>) => Promise<unknown>): Client {
+    const connector = overLibp2p(host.libp2p, privateKey)
+    const steps = STEPS.map(
+      step => [
+        step,
+        async (...asked: unknown[]) =>
+          await around(step, async () => await (connector[step] as (...asked: unknown[]) => Promise<unknown>)(...asked))
+      ]
+    )
+
+    return new Client(
+      { ...connector, ...Object.fromEntries(steps) as Partial<NodeConnector> },
+      { peers: REMAINING.flatMap(index => cluster.file.nodes[index]!.addresses) }
+    )
+  }
+
+  /** Returns the number of recoveries of a stream that were written to the catalog, void or not. */
+  async function recorded ({ id }: Stream): Promise<number> {
+    const catalog = await operator.openStream(cluster.file.cluster)
+    const commands = await Promise.all(
+      (await collect(catalog.stream({ fresh: true }))).map(async ({ data }) =>
+        await readCommand(data, catalog.id, verifySignature)
+      )
+    )
+
+    return commands.flatMap(({ change }) => change.streamsRecovered?.streams ?? [])
+      .filter(({ certificate }) => decodeCertificate(certificate).stream === id).length
+  }
+
+  async function textsOf (stream: Stream, from?: number): Promise<string[]> {
+    return (await collect(stream.stream({ from, fresh: true }))).map(({ data }) => Buffer.from(data).toString())
+  }
 
   before(async () => {
     cluster = await LocalCluster.start(5)
+    privateKey = await loadKey(join(cluster.dir, OPERATOR_KEY_FILE))
     operator = await cluster.operator()
-    hasty = await cluster.connect(undefined, {
-      privateKey: await loadKey(join(cluster.dir, OPERATOR_KEY_FILE)),
-      deadlineMs: 4_000
-    })
+    host = await createClientHost({ privateKey })
+    await host.start()
+    await write('long', 3, 25)
+    for (const title of ['refused', 'killed', 'concurrent', 'erased', 'forged']) {
+      await write(title, 3, 3)
+    }
+    await write('gone', 2, 3)
+
+    const { name } = written.get('refused')!.stream
+    refusals.set('healthy', await failureOf(operator.recoverStream(name, { acceptLoss: true })))
+    await Promise.all(LOST.map(async index => {
+      await cluster.stopNode(index)
+    }))
+    refusals.set('silent', await failureOf(operator.recoverStream(name, { acceptLoss: true })))
+    await operator.close()
+    operator = await cluster.connect(REMAINING, { privateKey })
+    for (const index of LOST) {
+      await operator.cluster.remove(cluster.file.nodes[index]!.peerId, { force: true, acceptLoss: true })
+    }
   })
   after(async () => {
+    await host.stop()
     await cluster.stop()
   })
 
-  it('continues under its name with the remaining blocks, once its owner accepts the loss', async () => {
-    // the catalog is on the first three nodes, and must do without one of them at most
-    const isElsewhere = (peerId: string): boolean => cluster.indexOf(peerId) > 2
-    const orders = await eventually('a stream with a shard on another one', async () => {
-      const stream = await operator.createStream(`orders-${Math.random()}`, {
-        replication: 3,
-        segmentBytes: SEGMENT_BYTES
+  it('is not recovered while it has a majority, or a member may come back', () => {
+    expect(refusals.get('healthy')).to.be.instanceOf(InvalidArgumentError).with.property('message')
+      .that.includes('still has a majority')
+    expect(refusals.get('silent')).to.be.instanceOf(InvalidArgumentError).with.property('message')
+      .that.includes('node remove --force')
+  })
+
+  it('is not recovered with bad input, and nothing is recorded', async () => {
+    const { stream } = written.get('refused')!
+    const { name } = stream
+    const late = await cluster.connect(REMAINING, {
+      privateKey,
+      clock: Object.assign(Object.create(systemClock) as typeof systemClock, {
+        nowMicros: () => systemClock.nowMicros() + 11 * 60_000_000
       })
-      return (await stream.info()).segments[0]!.shards.some(({ peerId }) => isElsewhere(peerId)) && stream
     })
-    const { name } = orders
-    const texts = Array.from({ length: 30 }, (_, number) => `block ${number} `.padEnd(6_000, '.'))
-    for (const text of texts) {
-      await orders.append(text, { ack: 'all' })
-    }
-    expect(await failureOf(hasty.recoverStream(name))).to.be.instanceOf(InvalidArgumentError).with.property('message')
-      .that.includes('can be written to')
+    const stranger = await cluster.connect(REMAINING)
+    const accepted = { acceptLoss: true }
 
-    const { segments } = await orders.info()
-    const gone = segments.at(-1)!.shards.map(({ peerId }) => peerId).sort((a, b) =>
-      Number(isElsewhere(b)) - Number(isElsewhere(a))
-    ).slice(0, 2)
-    for (const peerId of gone) {
-      await cluster.stopNode(cluster.indexOf(peerId))
+    for (
+      const [attempt, words] of [
+        [
+          async () => await operator.recoverStream(name),
+          'from height 3 on. To continue without those, pass acceptLoss'
+        ],
+        [
+          async () => await operator.recoverStream(name, { ...accepted, recoveryKey: keyOf(1) }),
+          `recovery keys: ${operator.peerId}`
+        ],
+        [async () => await operator.recoverStream(name, { ...accepted, skip: 2 ** 52 }), `the limit is ${2 ** 52}`],
+        [async () => await late.recoverStream(name, accepted), '11 minutes ahead'],
+        [async () => await operator.recoverStream(cluster.file.cluster, accepted), "The catalog can't be recovered"]
+      ] as const
+    ) {
+      expect(await failureOf(attempt())).to.be.instanceOf(InvalidArgumentError).with.property('message').that.includes(
+        words
+      )
     }
-    expect(await failureOf(hasty.recoverStream(name))).to.be.instanceOf(InvalidArgumentError).with.property('message')
-      .that.includes('may come back')
-    for (const peerId of gone) {
-      await operator.cluster.remove(peerId, { force: true, acceptLoss: true })
-    }
-    expect(await failureOf(hasty.recoverStream(name))).to.be.instanceOf(InvalidArgumentError).with.property('message')
-      .that.includes('acceptLoss')
+    expect(await failureOf(stranger.recoverStream(name, accepted))).to.be.instanceOf(NotAllowedError)
+    expect(await failureOf(operator.recoverStream('unknown', accepted))).to.be.instanceOf(StreamNotFoundError)
+    expect(await recorded(stream)).to.equal(0)
+  })
 
-    const recovery = await operator.recoverStream(name, { acceptLoss: true })
-    expect(recovery).to.deep.include({ ancestor: orders.id, blocks: texts.length, missing: [] })
-    expect(recovery.unconfirmed).to.deep.equal({ from: segments.at(-1)!.baseHeight, to: recovery.end })
-    expect(recovery.stream.ancestor).to.equal(orders.id)
-    const client = await cluster.connect(
-      cluster.file.nodes.flatMap(({ peerId }, index) => gone.includes(peerId) ? [] : [index])
+  it('keeps its id, tokens, heights and producers, and continues after a gap', async () => {
+    const { stream: { id, name }, blocks } = written.get('long')!
+    const { stream, recovery, isNew, missing } = await operator.recoverStream(name, { acceptLoss: true })
+
+    expect({ id: stream.id, isNew, missing }).to.deep.equal({ id, isNew: true, missing: [] })
+    expect(recovery).to.include({ stream: id, key: operator.peerId, cut: blocks.at(-1)!.height + 1 })
+    // the same producer repeats its blocks, and only the last one is new
+    const writer = stream.writer({ name: 'till' })
+    const results = await Promise.all(
+      [...blocks.map(({ text }) => text), 'one more'].map(async text => await writer.append(text))
     )
-    const again = await client.openStream(name)
-    expect(again.id).to.equal(recovery.stream.id)
-    await again.append('one more')
-    const read = (blocks: ReadonlyArray<{ readonly data: Uint8Array }>): string[] =>
-      blocks.map(({ data }) => Buffer.from(data).toString())
-    expect(read(await collect(again.stream({ fresh: true })))).to.deep.equal([...texts, 'one more'])
+    expect(results.at(-1)!.height).to.be.at.least(recovery.resumeAt)
 
-    const old = await client.openStream(orders.id)
-    expect(read(await collect(old.stream({ fresh: false, trust: 'node' })))).to.deep.equal(texts)
-    const refused = await failureOf(old.writer({ deadlineMs: 2_000 }).append('to nobody'))
-    expect(
-      refused instanceof StreamLockedError || refused instanceof StreamUnavailableError ||
-        refused.name === 'DeadlineError',
-      String(refused)
-    ).to.equal(true)
+    const reader = await (await cluster.connect(REMAINING)).openStream(name)
+    const read = await collect(reader.stream({ fresh: true }))
+    expect(read.map(({ data, token, height }) => ({ text: Buffer.from(data).toString(), token, height }))).to.deep
+      .equal([
+        ...blocks,
+        { text: 'one more', token: results.at(-1)!.token, height: results.at(-1)!.height }
+      ])
+    const prove = async (height: number, recoveries: string[]): Promise<unknown> =>
+      await verifyProof(await reader.prove({ height }), verifySignature, { stream: id, recoveries })
+    await prove(0, [])
+    await prove(results.at(-1)!.height, [recovery.id])
+    expect(await failureOf(prove(results.at(-1)!.height, []))).to.be.instanceOf(RecoveryNotAcceptedError)
+  })
+
+  for (const [title, what] of [['killed', 'one shard is left'], ['gone', 'no shard is left']] as const) {
+    it(`gets exactly one recovery if the command is killed after each of its calls, and ${what}`, async () => {
+      const { stream: { name }, blocks } = written.get(title)!
+      const killedAfter = new Set<string>()
+      let result: RecoveredStream | undefined
+      for (let budget = 1; result == null; budget++) {
+        const kill = new AbortController()
+        let calls = 0
+        const client = intercepted(async (step, call) => {
+          kill.signal.throwIfAborted()
+          const isLast = ++calls === budget
+          try {
+            return await call()
+          } finally {
+            if (isLast) {
+              killedAfter.add(step)
+              kill.abort()
+            }
+          }
+        })
+        result = await client.recoverStream(name, { acceptLoss: true, signal: kill.signal }).catch((err: unknown) => {
+          expect(err).to.equal(kill.signal.reason)
+          return undefined
+        })
+        await client.close({ timeoutMs: 0 })
+      }
+
+      const stream = await operator.openStream(name)
+      expect([...killedAfter]).to.include.members(['inspectStream', 'readShard', 'proposeShards', 'command'])
+      expect(result.isNew).to.equal(false)
+      expect(await recorded(stream)).to.equal(1)
+      expect((await stream.append('one more')).height).to.be.at.least(result.recovery.resumeAt)
+      expect(await textsOf(stream)).to.deep.equal([
+        ...title === 'gone' ? [] : blocks.map(({ text }) => text),
+        'one more'
+      ])
+    })
+  }
+
+  it('gets exactly one recovery if two commands have each signed one', async () => {
+    const { stream: { name }, blocks } = written.get('concurrent')!
+    const bothSigned = Promise.withResolvers<void>()
+    let signed = 0
+    const results = await Promise.all([0, 1].map(async () => {
+      const client = intercepted(async (step, call) => {
+        if (step === 'command') {
+          if (++signed === 2) {
+            bothSigned.resolve()
+          }
+          await bothSigned.promise
+        }
+        return await call()
+      })
+      try {
+        return await client.recoverStream(name, { acceptLoss: true })
+      } finally {
+        await client.close()
+      }
+    }))
+
+    expect(results.map(({ isNew }) => isNew)).to.have.members([true, false])
+    expect(results[0]!.recovery.id).to.equal(results[1]!.recovery.id)
+    const stream = await operator.openStream(name)
+    expect((await stream.append('one more')).height).to.be.at.least(results[0]!.recovery.resumeAt)
+    expect(await textsOf(stream)).to.deep.equal([...blocks.map(({ text }) => text), 'one more'])
+  })
+
+  it('erases blocks from before the recovery', async () => {
+    const { stream, blocks } = {
+      ...written.get('erased')!,
+      ...await operator.recoverStream(written.get('erased')!.stream.name, { acceptLoss: true })
+    }
+    await stream.erase([blocks[1]!.token], { delayMs: 0 })
+
+    await eventually('the block is erased', async () => !(await textsOf(stream)).includes(blocks[1]!.text))
+    expect(await textsOf(stream)).to.include.members([blocks[0]!.text, blocks[2]!.text])
+  })
+
+  it("stays as it is if the catalog doesn't list its recovery, and replaces a listed one that can't be used", async () => {
+    const { stream: { name }, blocks } = written.get('forged')!
+    const { recoverer } = await cluster.connect(REMAINING, { privateKey, deadlineMs: 3_000 })
+    const signal = giveUpSignal()
+    const planned = async (): Promise<RecoveryPlan> =>
+      await recoverer.plan(await recoverer.survey(name, signal), [], signal)
+    const plan = await planned()
+    const signed = await recoverer.sign(plan, {}, signal)
+    const offered = { from: 0, to: 1, sources: [recoveredSource(plan.cut, signed)] }
+
+    expect(await failureOf(recoverer.serve(plan, offered, signal))).to.be.instanceOf(StreamUnavailableError)
+    expect(await planned()).to.include({ needs: 'signing' }).and.nested.include({ 'cut.segment.descriptor.number': 0 })
+
+    // an operator lists a seal of a key that the segment doesn't name
+    await recoverer.record(
+      [{ plan, signed: await recoverer.sign(plan, { signer: keyOf(1), isNewKey: true }, signal) }],
+      signal
+    )
+    const { stream, recovery, isNew } = await operator.recoverStream(name, { acceptLoss: true })
+    expect({ key: recovery.key, isNew }).to.deep.equal({ key: operator.peerId, isNew: true })
+    expect(await textsOf(stream)).to.deep.equal(blocks.map(({ text }) => text))
   })
 })

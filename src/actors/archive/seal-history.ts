@@ -25,6 +25,7 @@ import type { OpenProof } from '../../protocols/open/service.js'
 import type { Storage } from '../../storage/segment-store.js'
 import type { ShardCatalog, ShardPeers } from '../ports.js'
 import type { SealedSegments } from './sealed-segments.js'
+import type { SegmentOffers } from './segment-offers.js'
 import type { SegmentList } from './segment-list.js'
 
 const ASK_TIMEOUT_MS = 5_000
@@ -42,7 +43,8 @@ export interface SealHistoryOptions {
     owner(segment: SegmentId): { readonly openProof: OpenProof } | undefined
   }
   readonly catalog: Pick<ShardCatalog, 'genesisOf'>
-  readonly peers: Pick<ShardPeers, 'members' | 'isUp' | 'seals'>
+  readonly peers: Pick<ShardPeers, 'members' | 'isUp'>
+  readonly offers: Pick<SegmentOffers, 'namesOf' | 'seals'>
   readonly verify: VerifySignature
   readonly clock: Clock
 }
@@ -61,16 +63,18 @@ export class SealHistory {
     this.#options = options
     const { self, clock, verify } = options
     this.#walk = new SealWalk({
-      peers: () =>
-        options.peers.members().map(({ peerId }) => peerId).filter(peerId =>
+      peers: stream => [
+        ...options.peers.members().map(({ peerId }) => peerId).filter(peerId =>
           peerId !== self && options.peers.isUp(peerId)
         ),
+        ...options.offers.namesOf(stream)
+      ],
       ask: async (peerId, request, signal) =>
         await withTimeout(
           clock,
           ASK_TIMEOUT_MS,
           signal,
-          async limited => await options.peers.seals(peerId, request, limited)
+          async limited => await options.offers.seals(peerId, request, limited)
         ),
       verify,
       clock
@@ -189,7 +193,7 @@ export class SealHistory {
     return await this.#walk.newestAfter(known, signal) ?? known
   }
 
-  /** Removes a purged stream. */
+  /** Forgets how many seals of a stream are here, after some of them were deleted. */
   forget (stream: StreamId): void {
     this.#found.delete(stream)
   }
@@ -266,7 +270,7 @@ export class SealHistory {
       this.#openedWith(listed.get(number + 1)) ??
         this.#openedWith(
           (held ??= new Map(
-            [...sealedSegments.records].filter(record => record.stream === stream).map((
+            [...sealedSegments.records].filter(record => record.stream === stream && record.isLastCopy !== true).map((
               { number, segment }
             ) => [number, segment])
           )).get(number + 1)

@@ -174,6 +174,28 @@ export class SegmentList {
   /** Deletes all database entries of a purged stream, except its shards. */
   async forget (stream: StreamId): Promise<void> {
     await this.#storage.forgetStream(stream)
+    this.#drop(stream)
+  }
+
+  /**
+   * Deletes the seal of a recovered segment, and the later segments and seals of the history that was cut off. Their
+   * numbers are used again.
+   *
+   * @param resumeAt - the first height after the recovery: segments from there on stay listed
+   */
+  async forgetLost (stream: StreamId, number: number, resumeAt: Height): Promise<void> {
+    const staying = (await this.#storage.segmentEntries(stream, 0, Number.MAX_SAFE_INTEGER)).filter(entry =>
+      entry.number <= number || decodeDescriptor(entry.descriptorBytes).baseHeight >= resumeAt
+    )
+    await this.#storage.forgetStream(stream, number)
+    await this.#storage.putSegmentEntries(staying.filter(entry => entry.number > number))
+    this.#drop(stream)
+    staying.forEach(entry => {
+      this.#add(entry)
+    })
+  }
+
+  #drop (stream: StreamId): void {
     this.#streams.delete(stream)
     this.#newest.delete(stream)
     this.#kept.delete(stream)

@@ -36,7 +36,7 @@ export interface CatchUpOptions {
   readonly certificate: Certificate
   /** returns the nodes to copy from, which are tried in this order repeatedly */
   readonly from: () => readonly string[]
-  readonly peers: ShardPeers
+  readonly peers: Pick<ShardPeers, 'copy'>
   readonly catalog: Pick<ShardCatalog, 'dueErasures'>
   readonly clock: Clock
   readonly log: Logger

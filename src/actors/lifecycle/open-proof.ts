@@ -1,10 +1,8 @@
 /** Verifies the authorization to open a segment: a genesis, or the certified seal of the previous segment. */
 import {
   BlockKind,
-  bytesEqual,
   checkCertifiedFrame,
   decodeGenesis,
-  decodeProducers,
   decodeSeal,
   hashToId,
   parseFrame,
@@ -18,15 +16,8 @@ import {
   InvalidDescriptorError,
   UnknownSegmentError
 } from '../../base/errors.js'
-import type {
-  Certificate,
-  DescribedSegment,
-  Descriptor,
-  Frame,
-  ProducerEntry,
-  SegmentId,
-  StreamId
-} from '../../chain/index.js'
+import { verifyProducers } from '../../protocols/open/producers.js'
+import type { Certificate, DescribedSegment, Descriptor, Frame, SegmentId, StreamId } from '../../chain/index.js'
 import type { OpenProof, OpenRequest } from '../../protocols/open/service.js'
 import type { SegmentHeader, SegmentStore } from '../../storage/segment-store.js'
 import type { CertificateVerifier } from '../ports.js'
@@ -91,8 +82,7 @@ async function verifySealed (
   if (next.segment !== segment) {
     throw new BrokenChainError(`the seal opens ${next.segment}, not ${segment}`, certificate.end)
   }
-  const frame = soleFrame(sealFrame, BlockKind.seal)
-  verifyProducers(request.openProof, frame, decodeSeal([...frame.data()][0]!).producersHash)
+  verifyProducers(request.openProof)
 
   return next
 }
@@ -122,30 +112,6 @@ async function provenBefore (
   }
 
   return proven.descriptor
-}
-
-/** Verifies that the producers' frames chain up to the seal, which contains the last one's hash. */
-function verifyProducers (openProof: OpenProof, seal: Frame, producersHash: Uint8Array | undefined): void {
-  const frames = openProof.producersFrames.map(bytes => soleFrame(bytes, BlockKind.producers))
-  const last = frames.at(-1)
-  if ((last == null) !== (producersHash == null) || (last != null && !bytesEqual(last.lastHash, producersHash!))) {
-    throw new BrokenChainError("the producers' blocks are not those that the seal names", seal.height)
-  }
-
-  let next = seal
-  for (const frame of frames.reverse()) {
-    if (frame.end !== next.height || !bytesEqual(frame.lastHash, next.prevHash)) {
-      throw new BrokenChainError("the producers' blocks do not lead to the seal", frame.height)
-    }
-    next = frame
-  }
-}
-
-/** Returns the producers in an open proof. */
-export function producersOf (openProof: OpenProof): ProducerEntry[] {
-  return openProof.producersFrames.flatMap(bytes =>
-    [...parseFrame(bytes).data()].flatMap(data => decodeProducers(data).producers)
-  )
 }
 
 /**

@@ -14,8 +14,11 @@ import {
   TrimmedError,
   invariant
 } from '../../base/errors.js'
+import { BlockKind, bytesEqual } from '../../chain/index.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
+import { producersOf } from '../../protocols/open/producers.js'
 import { isLastEpoch } from '../../replication/index.js'
+import { framesAfterCut } from '../../replication/recovery.js'
 import { readableOf, sealedReadable } from '../archive/readable.js'
 import { copyRecord } from '../archive/sealed-segments.js'
 import { BackgroundWork } from '../runtime/background-work.js'
@@ -25,7 +28,8 @@ import { SegmentOwner } from '../shard/segment-owner.js'
 import { broadcast } from '../shard/shard-sender.js'
 import { bringToSeal } from './catch-up.js'
 import { OpenShards } from './open-shards.js'
-import { producersOf, successorOf } from './open-proof.js'
+import { successorOf } from './open-proof.js'
+import { framesOfLog } from './read-log.js'
 import { RecoveryQueue } from './recovery-queue.js'
 import { Roll } from './roll.js'
 import { ShardOpener } from './shard-opener.js'
@@ -34,13 +38,23 @@ import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
 import type { Meter } from '../../base/meter.js'
-import type { Certificate, Genesis, SegmentId, Signer, StreamId } from '../../chain/index.js'
+import type {
+  Certificate,
+  Genesis,
+  Height,
+  Recovery,
+  SegmentId,
+  Signer,
+  StreamId,
+  VerifySignature
+} from '../../chain/index.js'
 import type { Placement } from '../../placement/placement.js'
 import type { OpenRequest } from '../../protocols/open/service.js'
 import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Readable } from '../archive/readable.js'
 import type { SealedSegments } from '../archive/sealed-segments.js'
 import type { SealHistory } from '../archive/seal-history.js'
+import type { SegmentOffers } from '../archive/segment-offers.js'
 import type { SegmentList } from '../archive/segment-list.js'
 import type { CertificateVerifier, ShardCatalog, ShardPeers } from '../ports.js'
 import type { SegmentOwnerOptions } from '../shard/segment-owner.js'
@@ -65,6 +79,7 @@ export interface ShardManagerOptions {
   readonly self: string
   readonly storage: Storage
   readonly signer: Signer
+  readonly verify: VerifySignature
   readonly certificateVerifier: CertificateVerifier
   readonly peers: ShardPeers
   readonly catalog: ShardCatalog
@@ -73,6 +88,7 @@ export interface ShardManagerOptions {
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly sealHistory: SealHistory
+  readonly offers: Pick<SegmentOffers, 'namesOf' | 'copy'>
   readonly placement: Placement
   readonly ticker: ShardTicker
   /** deletes trimmed segments */
@@ -183,7 +199,7 @@ export class ShardManager {
     )
     this.#background.add(this.#recoveryQueue.goOn())
     for (const record of records) {
-      if ((newest.get(record.stream)?.number ?? -1) < record.number) {
+      if (record.isLastCopy !== true && (newest.get(record.stream)?.number ?? -1) < record.number) {
         newest.set(record.stream, record)
       }
       if (record.state === 'sealed') {
@@ -567,8 +583,11 @@ export class ShardManager {
     })
     this.#adopt(owner)
     // a crash may have interrupted the steps after the certificate, and the core reports a certificate only once
+    const recovered = catalog.lastRecoveryOf(owner.stream)?.seal.certificate
     if (record.certificate != null) {
       this.#follow(owner, this.#roll.follow(owner, record.certificate))
+    } else if (recovered?.segment === owner.segment) {
+      owner.learnSealed(recovered)
     }
 
     return owner
@@ -617,19 +636,24 @@ export class ShardManager {
   }
 
   async #catchUp (owner: SegmentOwner, certificate: Certificate): Promise<void> {
-    const { peers, catalog, clock, log, signer } = this.#options
-    const markedCommitEnd = owner.commitEnd
+    const { peers, offers, catalog, clock, log, signer, verify } = this.#options
+    const markedCommitEnd = certificate.recovered === true
+      ? dataEndBelow(owner.store, owner.commitEnd)
+      : owner.commitEnd
     await owner.stop()
-    const whole = await this.#bringToSeal(owner, {
+    const whole = await this.#completeRecovery(owner, certificate) || await this.#bringToSeal(owner, {
       store: owner.store,
       markedCommitEnd,
       certificate,
-      // if its shards have left, other members have it
-      from: () =>
-        [...new Set([...owner.descriptor.shards, ...peers.members()].map(({ peerId }) => peerId))].filter(peer =>
-          peer !== signer.peerId
-        ),
-      peers,
+      from: () => {
+        // a recovery may replace a seal that no node can complete: the shard then starts again
+        verify.checkSeal?.(certificate, owner.descriptor.number)
+        // if its shards have left, other members have it
+        const nodes = new Set([...owner.descriptor.shards, ...peers.members()].map(({ peerId }) => peerId))
+
+        return [...[...nodes].filter(peer => peer !== signer.peerId), ...offers.namesOf(owner.stream)]
+      },
+      peers: offers,
       catalog,
       clock,
       log,
@@ -643,6 +667,36 @@ export class ShardManager {
       const next = this.#shards.tail(owner.stream)
       next?.post({ type: 'disconnected', from: next.descriptor.master })
     }
+  }
+
+  /**
+   * Appends a recovery's frames, if this shard has all blocks below the cut. It may be their only copy, so it must not
+   * discard them in order to copy the segment. Returns false if it lacks some, or has committed more.
+   */
+  async #completeRecovery (owner: SegmentOwner, certificate: Certificate): Promise<boolean> {
+    const { store } = owner
+    const last = this.#options.catalog.lastRecoveryOf(owner.stream)
+    if (
+      last == null || !bytesEqual(last.seal.certificate.hash, certificate.hash) ||
+      dataEndBelow(store, owner.commitEnd) > last.recovery.cut
+    ) {
+      return false
+    }
+    await owner.ended()
+    const frames = await framesAfterCut(
+      { segment: store.header, producers: producersOf(owner.openProof), frames: framesOfLog(store) },
+      last.seal
+    )
+    if (frames == null) {
+      return false
+    }
+    store.cut(last.recovery.cut)
+    frames.forEach(frame => {
+      store.append(frame)
+    })
+    await store.sync()
+
+    return true
   }
 
   /**
@@ -706,6 +760,34 @@ export class ShardManager {
     await this.#options.segments.forget(stream)
   }
 
+  /**
+   * Retires a shard whose history a recovery has cut off. It is deleted, unless it has data beyond the cut that it
+   * knows to be committed: then it is quarantined, and kept.
+   */
+  async retireLost (segment: SegmentId, { cut }: Recovery): Promise<void> {
+    const { sealedSegments } = this.#options
+    if (this.#recoveryQueue.has(segment)) {
+      await this.#recoveryQueue.reopen(segment)
+    }
+    const owner = this.#shards.get(segment)
+    const record = owner?.record ?? sealedSegments.record(segment)
+    if (record == null || record.isLastCopy === true) {
+      return
+    }
+    await owner?.stop()
+    await owner?.ended()
+    const store = owner?.store ?? (sealedSegments.serves(segment) ? await sealedSegments.store(segment) : undefined)
+    const from = Math.max(cut, store?.header.descriptor.baseHeight ?? 0)
+    const end = store == null ? from : dataEndBelow(store, owner?.commitEnd ?? store.end)
+    if (end > from) {
+      await this.#quarantine(record, new CommittedBlocksLostError(segment, from, end))
+    } else {
+      sealedSegments.hold(record)
+      this.#shards.end(record)
+      await sealedSegments.remove(segment)
+    }
+  }
+
   #onSealed (owner: SegmentOwner, record: ShardRecord): void {
     this.#options.sealedSegments.hold(record, owner.store)
     this.#options.events.emit('segment:held', { segment: record.segment, before: false })
@@ -731,6 +813,20 @@ export class ShardManager {
       })
     }
   }
+}
+
+/** Returns the height after the last data block below `end`, or the segment's first height. */
+function dataEndBelow (store: SegmentStore, end: Height): Height {
+  let height = end
+  for (
+    let last = store.frameAt(height - 1);
+    last != null && last.kind !== BlockKind.data;
+    last = store.frameAt(height - 1)
+  ) {
+    height = last.height
+  }
+
+  return height
 }
 
 /** Returns true for failures that make the shard's file unreliable: it is quarantined instead of retried. */

@@ -29,6 +29,7 @@ import type { Logger } from '../../base/log.js'
 import type { CertificateVerifier, ShardCatalog, ShardPeers } from '../ports.js'
 import type { SealedSegments } from '../archive/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../archive/segment-list.js'
+import type { SegmentOffers } from '../archive/segment-offers.js'
 import type { SealHistory } from '../archive/seal-history.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
 import type { Events } from '../../base/events.js'
@@ -69,6 +70,7 @@ export interface RepairerOptions {
   readonly sealedSegments: SealedSegments
   readonly segments: SegmentList
   readonly peers: ShardPeers
+  readonly offers: Pick<SegmentOffers, 'namesOf' | 'copy'>
   readonly certificateVerifier: CertificateVerifier
   readonly catalog: Pick<ShardCatalog, 'dueErasures'>
   readonly clock: Clock
@@ -149,6 +151,12 @@ export class Repairer extends Job {
       ])
     }
     super.wake()
+  }
+
+  /** Like `look`, after the stream has got a new source: segments that no node could provide are tried immediately. */
+  retry (stream: StreamId): void {
+    this.#options.segments.of(stream).forEach(({ segment }) => this.#troubles.delete(segment))
+    this.look(stream)
   }
 
   /** Starts the copies that are due. */
@@ -264,7 +272,7 @@ export class Repairer extends Job {
    * is complete here.
    */
   async #copy (listed: ListedSegment): Promise<unknown> {
-    const { self, peers, log, sealedSegments } = this.#options
+    const { self, peers, offers, log, sealedSegments } = this.#options
     const record = sealedSegments.record(listed.segment)
     if (record?.isLastCopy === true && await this.#isFileThere(listed.segment)) {
       return new CorruptSegmentError(listed.segment, record.reason ?? '', 0)
@@ -273,8 +281,9 @@ export class Repairer extends Job {
 
     // if a shard has left, other members hold the segment, too
     const holders = new Set([...listed.shards, ...peers.members()].map(({ peerId }) => peerId))
-    for (const peerId of holders) {
-      if (peerId === self || !peers.isUp(peerId) || this.signal.aborted) {
+    const offered = offers.namesOf(listed.stream)
+    for (const peerId of [...holders, ...offered]) {
+      if (peerId === self || !(peers.isUp(peerId) || offered.includes(peerId)) || this.signal.aborted) {
         continue
       }
       try {
@@ -346,7 +355,7 @@ export class Repairer extends Job {
 
   async #copyFrom (peer: string, listed: ListedSegment): Promise<void> {
     const { segment } = listed
-    const { sealedSegments, certificateVerifier, peers, clock, segments } = this.#options
+    const { sealedSegments, certificateVerifier, offers: peers, clock, segments } = this.#options
     const store = sealedSegments.record(segment)?.state === 'copying' ? await this.#unfinished(segment) : undefined
     const events = copyOf(peer, segment, store?.end ?? listed.baseHeight, { peers, clock, signal: this.signal })
 

@@ -12,12 +12,15 @@ import {
   STREAM_NAME_WORDS
 } from '../../chain/index.js'
 import { describeTime } from '../../base/times.js'
+import { signerOf } from '../../transport/keys.js'
 import { durationOption, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
 import { nodeInTable } from '../addresses.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
+import { keyOf } from '../files.js'
 import { logPlace } from '../place.js'
 import { Progress } from '../progress.js'
+import { describeRecovery, recoveryJson } from '../recoveries.js'
 import { listRemoved, listStreams } from '../stream-list.js'
 import { formatRetention, parseRetention } from '../retention.js'
 import { formatCount, formatSize, formatTime } from '../sizes.js'
@@ -26,7 +29,6 @@ import { UsageError } from '../usage-error.js'
 import { eraseCommand } from './erase.js'
 import { erasuresCommand } from './erasures.js'
 import { verifyPipelines } from './pipeline.js'
-import { describeRecovery, recoveryJson } from '../recoveries.js'
 import type { Client, From } from '../../client/index.js'
 import type { Settings } from '../../chain/index.js'
 import type { Output, Terminal } from '../terminal.js'
@@ -294,20 +296,39 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
               type: 'boolean',
               default: false,
               describe: 'accept that blocks stored only on the lost shards are permanently lost'
-            }),
-        run: ({ name, acceptLoss }) => async ({ client, terminal, output }) => {
-          const { stream, ...recovery } = await client.recoverStream(name, { acceptLoss, signal: terminal.interrupt })
-          await output.summary({ name: stream.name, stream: stream.id, ...recovery }, [
-            `recovered ${stream.name}, with ${
-              formatCount(recovery.blocks, 'block')
-            } of ${recovery.ancestor}, which can still be read by that id with --trust node`,
-            ...recovery.missing.map(({ from, to }) => `lost: heights ${from} to ${to - 1}`),
-            ...recovery.unconfirmed.from < recovery.unconfirmed.to
-              ? [
-                `copied on the word of one node: heights ${recovery.unconfirmed.from} to ${recovery.unconfirmed.to - 1}`
-              ]
-              : [],
-            `blocks from height ${recovery.end} onward may be lost`
+            })
+            .option(
+              'recovery-key',
+              textOption('file with the recovery key that signs, if that is not the one of --key')
+            )
+            .option(
+              'skip',
+              numberOption(
+                { min: 0, max: 2 ** 52, whole: true },
+                'heights to add to the gap, if the stream has had over a million blocks per second on average'
+              )
+            ),
+        run: ({ name, acceptLoss, recoveryKey: file, skip }) => async ({ client, terminal, output }) => {
+          const recoveryKey = file == null ? undefined : signerOf(await keyOf(file, terminal.cwd, '--recovery-key'))
+          const { stream, recovery, isNew, missing } = await client.recoverStream(name, {
+            acceptLoss,
+            recoveryKey,
+            skip,
+            signal: terminal.interrupt
+          })
+          await output.summary({
+            name: stream.name,
+            stream: stream.id,
+            recovery: recoveryJson(recovery),
+            isNew,
+            missing
+          }, [
+            `${isNew ? 'recovered' : 'completed the earlier recovery of'} ${stream.name}`,
+            `recovery ${describeRecovery(recovery)}`,
+            `any blocks that were written from height ${recovery.cut} on are lost`,
+            ...missing.map(({ from, to }) =>
+              `no node has the heights ${from} to ${to - 1}: restore them from a backup, or trim them`
+            )
           ])
         }
       }

@@ -1,14 +1,7 @@
-import {
-  ClusterUnavailableError,
-  CorruptSegmentError,
-  NotAllowedError,
-  StreamNotFoundError,
-  UnknownSegmentError
-} from '../../base/errors.js'
+import { ClusterUnavailableError, NotAllowedError } from '../../base/errors.js'
 import { lruCache } from '../../base/lru-cache.js'
 import { nodesCalled } from '../../chain/index.js'
 import { scrubNode } from './scrub.js'
-import type { SegmentId, StreamId } from '../../chain/index.js'
 import type { NodeStatus, ScrubProgress } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
@@ -94,30 +87,6 @@ export class NodeReports {
         }
       }))
     })
-  }
-
-  /** Returns true if each of these nodes answers that it doesn't have the segment. */
-  async isAtNone (
-    nodes: Iterable<string>,
-    stream: StreamId,
-    segment: SegmentId,
-    signal?: AbortSignal
-  ): Promise<boolean> {
-    const { connector, metadata, router } = this.#context
-    const request = { stream, segment, from: { type: 'start' }, limit: 1, waitMs: 0, fresh: false } as const
-    const answers = await Promise.allSettled([...nodes].map(async peerId => {
-      await router.ask(metadata.peer(peerId), async (peer, signal) => {
-        for await (const _ of connector.read(peer, request, signal)) {
-          return
-        }
-      }, signal)
-    }))
-
-    return answers.length > 0 &&
-      answers.every(answer =>
-        answer.status === 'rejected' &&
-        [UnknownSegmentError, StreamNotFoundError, CorruptSegmentError].some(lacks => answer.reason instanceof lacks)
-      )
   }
 
   async #all (signal: AbortSignal): Promise<NodeReport[]> {

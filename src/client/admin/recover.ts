@@ -1,225 +1,373 @@
 /**
- * Replaces a stream that can't be written to, because most shards of its last segment are permanently lost, with a new
- * one: under the same name, with all remaining blocks. Copied blocks are numbered, so repeating the call finishes an
- * interrupted recovery.
+ * Recovers a stream whose last segment has permanently lost most of its shards: chooses the cut, signs a seal after it,
+ * records that in the catalog, and serves the segment to its holders. Each step can be repeated, by any operator.
  */
-import { Backoff } from '../../base/backoff.js'
-import {
-  CatenaryError,
-  CorruptSegmentError,
-  InvalidArgumentError,
-  QuorumLostError,
-  StreamNotFoundError,
-  StreamRemovedError,
-  StreamUnavailableError,
-  UnknownSegmentError
-} from '../../base/errors.js'
-import type { Clock } from '../../base/clock.js'
-import type { Height, HeightRange, SegmentId, Settings, StreamId } from '../../chain/index.js'
-import type { NodeStatus, ShardStatus } from '../../protocols/admin/service.js'
+import { InvalidArgumentError, NotAllowedError, StreamNotFoundError } from '../../base/errors.js'
+import { decodeGenesis, encodeCertificate, majority, recoveryOf, streamIdOf, verifySeal } from '../../chain/index.js'
+import { checkSigner, framesAfterCut, sealByRecovery } from '../../replication/recovery.js'
+import { CREATE_TIMEOUT_MS } from '../routing/router.js'
+import { chooseCut, logOf } from './choose-cut.js'
+import { offerSegments } from './offer-segments.js'
+import { MemberSource } from './recovery-source.js'
+import type {
+  CertifiedSeal,
+  Frame,
+  HeightRange,
+  Recovery,
+  SegmentId,
+  Settings,
+  Signer,
+  StreamId
+} from '../../chain/index.js'
+import type { ClientContext } from '../client-context.js'
 import type { Stream } from '../stream.js'
+import type { CatalogClient } from './catalog-client.js'
+import type { Cut } from './choose-cut.js'
+import type { RecoverySource, SourceSegment } from './recovery-source.js'
 
-/** name of the writer that copies the blocks */
-const WRITER = 'recovery'
-const LOOK = { firstMs: 100, maxMs: 2_000 }
+/** maximum difference between the signer's clock and the nodes', in µs */
+const CLOCKS_APART_MICROS = 10 * 60_000_000
 
-/** A range of missing heights `[from, to)` in the recovered stream. */
-export interface MissingBlocks {
-  readonly from: Height
-  readonly to: Height
-}
-
-export interface Recovery {
-  /** the new stream, which has taken over the name */
+/** The result of `Client.recoverStream`. */
+export interface RecoveredStream {
   readonly stream: Stream
-  /** id of the replaced stream, by which it can still be read */
-  readonly ancestor: StreamId
-  /** number of copied data blocks */
-  readonly blocks: number
-  /** end of the replaced stream's remaining blocks; any blocks written after it are lost */
-  readonly end: Height
-  /** blocks that are lost before `end` */
-  readonly missing: readonly MissingBlocks[]
-  /** heights in the last segment, which were copied on the word of one node: no majority is left to confirm them */
-  readonly unconfirmed: HeightRange
+  readonly recovery: Recovery
+  /** false if an earlier or concurrent call has recorded the recovery, and this one has only completed it */
+  readonly isNew: boolean
+  /** the heights of older segments that no node has. Reads of them fail until a backup provides them */
+  readonly missing: readonly HeightRange[]
 }
 
-export interface RecoverContext {
-  /** peer id of the client that recovers */
-  readonly peerId: string
-  readonly clock: Clock
-  readonly open: (nameOrId: string) => Promise<Stream>
-  readonly create: (settings: Settings, ancestor: StreamId) => Promise<Stream>
-  readonly status: () => Promise<ReadonlyArray<{ readonly peerId: string, readonly status?: NodeStatus }>>
-  /** Returns true if each of these nodes answers that it doesn't have the segment. */
-  readonly isAtNone: (nodes: Iterable<string>, stream: StreamId, segment: SegmentId) => Promise<boolean>
-  readonly signal?: AbortSignal
+/** What the members have of a stream, all of them with the current catalog. */
+export interface Survey {
+  readonly stream: StreamId
+  readonly name: string
+  readonly genesisBytes: Uint8Array
+  readonly members: readonly MemberSource[]
+  /** the stream's last recovery in the catalog */
+  readonly listed: CertifiedSeal | undefined
 }
 
-/**
- * Recovers a stream; see `Client.recoverStream`. @throws {InvalidArgumentError} if the stream can be written to, or may
- * be again, or if data would be lost and `acceptLoss` isn't set
- */
-export async function recoverStream (name: string, acceptLoss: boolean, context: RecoverContext): Promise<Recovery> {
-  const { peerId, open, create, signal } = context
-  const found = await open(name)
-  // an unfinished recovery only lets its creator write
-  const isBegun = found.ancestor != null && found.settings.writers.join() === peerId
-  const old = isBegun ? await leftOf(found.ancestor, context) : found
-  if (old == null) {
-    // the replaced stream's writers aren't known any longer: its admins have to grant access again
-    await found.alter({ writers: [] }, { signal })
-    return { stream: found, ancestor: found.ancestor!, blocks: 0, end: 0, missing: [], unconfirmed: { from: 0, to: 0 } }
+/** A recovery's seal, and the frames between the cut and the end of that seal. */
+export interface SignedRecovery {
+  readonly recovery: Recovery
+  readonly seal: CertifiedSeal
+  readonly frames: readonly Frame[]
+}
+
+export type RecoveryPlan =
+  Survey &
+  { readonly cut: Cut } &
+  (
+    /** the stream has a majority, or is locked. `recovery` has opened its last segment, if any has */
+    | { readonly needs: 'nothing', readonly recovery: Recovery | undefined }
+    /** a recovery is recorded, and its segment may still have to be served */
+    | { readonly needs: 'serving', readonly signed: SignedRecovery }
+    | { readonly needs: 'signing' }
+  )
+
+export interface SigningOptions {
+  /** a recovery key @default the client's key */
+  readonly signer?: Signer | undefined
+  /** heights to add to the gap @default 0 */
+  readonly skip?: number | undefined
+  /** @default those of the recovered segment */
+  readonly settings?: Settings | undefined
+  /** allows a key that the segment doesn't name @default false */
+  readonly isNewKey?: boolean | undefined
+}
+
+export class Recoverer {
+  readonly #context: ClientContext
+  readonly #catalog: CatalogClient
+
+  constructor (context: ClientContext, catalog: CatalogClient) {
+    this.#context = context
+    this.#catalog = catalog
   }
-  if (!isBegun) {
-    await checkLost(old, acceptLoss, context)
-  }
-  const { settings } = await old.info({ signal })
-  const stream = isBegun ? found : await create({ ...settings, writers: [peerId] }, old.id)
-  const node = await untilReadable(old, context)
-  const copied = await copy(old, stream, node, context)
-  // never only the creator, who has access anyway: that would mark the recovery as unfinished
-  await stream.alter({ writers: settings.writers.join() === peerId ? [] : settings.writers }, { signal })
 
-  return { stream, ancestor: old.id, ...copied }
-}
-
-/**
- * Opens the replaced stream; undefined if all nodes answer and none has any of its data. @throws
- * {StreamUnavailableError} if an unreachable node may have some
- */
-async function leftOf (ancestor: StreamId, { open, status }: RecoverContext): Promise<Stream | undefined> {
-  try {
-    return await open(ancestor)
-  } catch (err) {
-    const reports = await status()
-    const { members, answering } = whoIsThere(reports)
-    const isGone = (err instanceof StreamUnavailableError || err instanceof StreamNotFoundError ||
-      (err instanceof StreamRemovedError && err.until === 0)) &&
-      !reports.some(({ status }) => status?.shards.some(({ stream }) => stream === ancestor))
-    if (!isGone || answering.size === 0 || [...members].some(peer => !answering.has(peer))) {
-      throw err
+  /** Runs all steps with the members as the only sources; see `Client.recoverStream`. */
+  async recover (
+    nameOrId: string,
+    options: SigningOptions & { readonly acceptLoss: boolean },
+    signal: AbortSignal
+  ): Promise<Pick<RecoveredStream, 'recovery' | 'isNew'>> {
+    const plan = await this.plan(await this.survey(nameOrId, signal), [], signal)
+    const { name, cut } = plan
+    if (plan.needs === 'nothing') {
+      if (plan.recovery == null) {
+        throw new InvalidArgumentError(
+          `${name} ${cut.isLocked ? 'is locked' : 'still has a majority of its shards'}: there is nothing to recover`
+        )
+      }
+      return { recovery: plan.recovery, isNew: false }
     }
-    return undefined
-  }
-}
 
-/** Returns the cluster's members and those that are reachable, as reported by the nodes that answer. */
-function whoIsThere (
-  reports: Awaited<ReturnType<RecoverContext['status']>>
-): { readonly members: ReadonlySet<string>, readonly answering: ReadonlySet<string> } {
-  return {
-    members: new Set(reports.flatMap(({ status }) => status?.nodes ?? []).map(({ peerId }) => peerId)),
-    answering: new Set(reports.flatMap(({ peerId, status }) => status == null ? [] : [peerId]))
-  }
-}
-
-async function checkLost (old: Stream, acceptLoss: boolean, { status, signal }: RecoverContext): Promise<void> {
-  const failure = await old.tail({ signal }).then(() => undefined, (err: unknown) => err as Error)
-  if (failure == null) {
-    throw new InvalidArgumentError(`${old.name} can be written to: there is nothing to recover`)
-  }
-  if (!(failure instanceof CatenaryError) || !failure.retryable) {
-    throw failure
-  }
-
-  const { segments } = await old.info({ signal })
-  const shards = new Set([
-    ...segments.at(-1)?.shards.map(({ peerId }) => peerId) ?? [],
-    ...failure instanceof QuorumLostError ? failure.missing : []
-  ])
-  const { members, answering } = whoIsThere(await status())
-  const away = [...shards].filter(peer => members.has(peer) && !answering.has(peer))
-  if (away.length > 0) {
-    throw new InvalidArgumentError(
-      `${
-        away.join(', ')
-      } may come back with the missing data of ${old.name}: start it, or remove it with force if it is permanently lost`
-    )
-  }
-  if (!acceptLoss) {
-    throw new InvalidArgumentError(
-      `${old.name} has lost most shards of its last segment, and the blocks that only they had. To continue with the remaining blocks, pass acceptLoss`
-    )
-  }
-}
-
-/**
- * Waits until all reachable shards of the last segment know that it has ended; resolves with the node that has most of
- * it.
- */
-async function untilReadable (old: Stream, { status, clock, signal }: RecoverContext): Promise<string | undefined> {
-  const backoff = new Backoff(LOOK)
-  while (true) {
-    const shards = (await status()).flatMap(({ peerId, status }) =>
-      (status?.shards ?? [])
-        .filter(({ stream, state }) => stream === old.id && state === 'opened').map(shard => ({ peerId, shard }))
-    )
-    if (shards.every(({ shard }) => isReadable(shard))) {
-      return shards.sort((a, b) =>
-        b.shard.number - a.shard.number || b.shard.epoch - a.shard.epoch || b.shard.end - a.shard.end
-      )[0]?.peerId
-    }
-    await clock.delay(backoff.next(), signal)
-  }
-}
-
-function isReadable ({ end, commitEnd, endKnown }: ShardStatus): boolean {
-  return endKnown && commitEnd === end
-}
-
-async function copy (
-  old: Stream,
-  stream: Stream,
-  node: string | undefined,
-  { status, isAtNone, signal }: RecoverContext
-): Promise<Pick<Recovery, 'blocks' | 'end' | 'missing' | 'unconfirmed'>> {
-  const { segments } = await old.info({ signal })
-  const { members } = whoIsThere(await status())
-  const writer = stream.writer({ name: WRITER })
-  const missing: MissingBlocks[] = []
-  let end = segments[0]?.baseHeight ?? 0
-  let blocks = 0
-
-  for (const [index, { segment }] of segments.entries()) {
-    const until = segments[index + 1]?.baseHeight
-    // reading a segment that no node has would wait for it, and there may be many. A segment that can't be read for
-    // another reason isn't lost
-    const isLost = await isAtNone(members, old.id, segment) ||
-      await read(until).then(() => false, async (err: unknown) => {
-        // another segment may have followed the last listed one, without any remaining copy
-        const lacked =
-          until == null && err instanceof StreamUnavailableError && err.cause instanceof UnknownSegmentError
-            ? err.cause.segment as SegmentId
-            : segment
-        if (
-          !(err instanceof StreamUnavailableError || err instanceof UnknownSegmentError ||
-            err instanceof CorruptSegmentError) || !await isAtNone(members, old.id, lacked)
-        ) {
+    let signed = plan.needs === 'serving' ? plan.signed : undefined
+    const isNew = signed == null
+    if (signed == null) {
+      this.checkKey(plan, options)
+      if (!options.acceptLoss) {
+        throw new InvalidArgumentError(
+          `${name} has lost most shards of its last segment, and any blocks that they had from height ${cut.height} on. To continue without those, pass acceptLoss`
+        )
+      }
+      try {
+        signed = await this.sign(plan, options, signal)
+        await this.record([{ plan, signed }], signal)
+      } catch (err) {
+        // a concurrent call may have been faster
+        const { listed } = await this.survey(plan.stream, signal).catch(() => plan)
+        if (idOf(listed) === idOf(plan.listed)) {
           throw err
         }
-        return lacked === segment
-      })
-    if (until != null) {
-      if (isLost) {
-        const before = missing.at(-1)?.to === end ? missing.pop() : undefined
-        missing.push({ from: before?.from ?? end, to: until })
+        return await this.recover(plan.stream, options, signal)
       }
-      end = until
+    }
+    const { recovery } = signed
+    const sources = [recoveredSource(cut, signed)]
+    await this.serve(plan, { from: recovery.number, to: recovery.number + 1, sources }, signal)
+
+    return { recovery, isNew }
+  }
+
+  /**
+   * Asks every member about a stream.
+   *
+   * @throws {InvalidArgumentError} if one doesn't answer; {@link StreamNotFoundError} {@link NotAllowedError}
+   */
+  async survey (nameOrId: string, signal: AbortSignal): Promise<Survey> {
+    const { connector, metadata, router } = this.#context
+    const { genesisBytes, members: peers } = await router.call(
+      { anyNodeTo: `inspect stream ${nameOrId}` },
+      async (peer, signal) => await connector.inspectStream(peer, nameOrId, signal),
+      { signal }
+    )
+    const stream = streamIdOf(genesisBytes)
+    const { name } = decodeGenesis(genesisBytes).descriptor.settings
+    if (nameOrId !== name && nameOrId !== stream) {
+      throw new StreamNotFoundError(nameOrId)
+    }
+    if (stream === await this.#catalog.clusterId(signal)) {
+      throw new InvalidArgumentError("The catalog can't be recovered in a running cluster: restore it from a backup")
+    }
+    metadata.learn(peers)
+
+    // a Map's iteration includes the entries that are added meanwhile
+    const members = new Map(peers.map(({ peerId }) => [peerId, this.#inspect(peerId, stream, name, signal)]))
+    await Promise.all(members.values())
+    const answered: MemberSource[] = []
+    for (const asking of members.values()) {
+      const member = await asking
+      answered.push(member)
+      const other = member.inspected.members.find(({ peerId }) => !members.has(peerId))
+      if (other != null) {
+        metadata.learn([other])
+        members.set(other.peerId, this.#inspect(other.peerId, stream, name, signal))
+      }
+    }
+    const [listed] = answered.flatMap(({ inspected }) => inspected.recovery ?? [])
+      .sort((a, b) => (recoveryOf(b)?.resumeAt ?? 0) - (recoveryOf(a)?.resumeAt ?? 0))
+
+    return { stream, name, genesisBytes, members: answered, listed }
+  }
+
+  async #inspect (peerId: string, stream: StreamId, name: string, signal: AbortSignal): Promise<MemberSource> {
+    const { connector, metadata, router } = this.#context
+    const peer = metadata.peer(peerId)
+    try {
+      const inspect = async (_: unknown, signal: AbortSignal) => await connector.inspectStream(peer, stream, signal)
+      return new MemberSource(this.#context, stream, peer, await router.ask(peer, inspect, signal, CREATE_TIMEOUT_MS))
+    } catch (err) {
+      if (signal.aborted || err instanceof NotAllowedError) {
+        throw err
+      }
+      throw new InvalidArgumentError(
+        `${name} can't be recovered while ${peerId} doesn't answer, because it may come back with more data. Start it, or remove it with "catenary node remove --force" if it is permanently lost`,
+        { cause: err }
+      )
     }
   }
-  await writer.close()
 
-  return { blocks, end, missing, unconfirmed: { from: Math.min(end, segments.at(-1)?.baseHeight ?? 0), to: end } }
+  /**
+   * Chooses the cut, and finds out what is left to do. It changes nothing.
+   *
+   * @param backups - further sources
+   * @throws as {@link chooseCut}
+   */
+  async plan (survey: Survey, backups: readonly RecoverySource[], signal: AbortSignal): Promise<RecoveryPlan> {
+    const { proven: { verify }, options: { clock } } = this.#context
+    const { genesisBytes, members, listed } = survey
+    const cut = await chooseCut({ genesisBytes, sources: [...members, ...backups], verify, clock }, signal)
+    const { segment, descriptor: { shards, baseHeight } } = cut.segment
+    const recovery = listed == null ? undefined : recoveryOf(listed)
+    // a shard that isn't open yet still has its vote
+    const voters = members.filter(member =>
+      shards.some(({ peerId, incarnation }) =>
+        peerId === member.name && incarnation === member.inspected.incarnation
+      ) &&
+      cut.copies.get(member)?.shard?.hasFailed !== true
+    )
 
-  async function read (until: Height | undefined): Promise<void> {
-    const trust = until == null ? 'node' : 'majority'
-    for await (const block of old.stream({ from: end, until, fresh: false, node, trust, signal })) {
-      if (!writer.write(old.settings.content === 'records' ? block.record() : block.data)) {
-        await writer.drained({ signal })
+    if (recovery?.segment === segment) {
+      const frames = await framesAfterCut(logOf(cut, signal), listed!)
+      // a seal that isn't signed with a recovery key is replaced, like one that no source can complete
+      if (frames != null && await verifySeal(cut.segment, listed!, verify).then(() => true, () => false)) {
+        return { ...survey, cut, needs: 'serving', signed: { recovery, seal: listed!, frames } }
       }
-      end = block.height + 1
-      blocks++
+    } else if (cut.isLocked || voters.length >= majority(shards.length)) {
+      return { ...survey, cut, needs: 'nothing', recovery: recovery?.resumeAt === baseHeight ? recovery : undefined }
+    }
+
+    return { ...survey, cut, needs: 'signing' }
+  }
+
+  /** @throws {InvalidArgumentError} if the key may not sign this recovery; it names those that may */
+  checkKey ({ cut: { segment } }: RecoveryPlan, { signer, isNewKey }: SigningOptions): void {
+    checkSigner({ segment, signer: signer ?? this.#context.connector.signer, isNewKey })
+  }
+
+  /**
+   * Lets a node choose the successor's shards, and signs the seal. Nothing changes until it is recorded.
+   *
+   * @throws {InvalidArgumentError} for a wrong key or clock; {@link NoRoomError}
+   */
+  async sign (plan: RecoveryPlan, options: SigningOptions, signal: AbortSignal): Promise<SignedRecovery> {
+    const { connector, router, options: { clock } } = this.#context
+    const { stream, name, genesisBytes, members, cut } = plan
+    const { signer = connector.signer, skip, settings = cut.segment.descriptor.settings, isNewKey } = options
+    this.checkKey(plan, options)
+    const { descriptorBytes } = cut.segment
+    const { shards, master, nowMicros, recoveryKeys } = await router.call(
+      { anyNodeTo: `choose new shards for ${name}` },
+      async (peer, signal) => ({
+        ...await connector.proposeShards(peer, { stream, descriptorBytes }, signal),
+        ...await connector.inspectStream(peer, stream, signal)
+      }),
+      { signal, answerMs: CREATE_TIMEOUT_MS }
+    )
+    const now = clock.nowMicros()
+    if (Math.abs(now - nowMicros) > CLOCKS_APART_MICROS) {
+      throw new InvalidArgumentError(
+        `${name} can't be recovered: this machine's clock is ${
+          Math.round(Math.abs(now - nowMicros) / 60_000_000)
+        } minutes ${now < nowMicros ? 'behind' : 'ahead of'} the nodes'. Correct it`
+      )
+    }
+    // one node alone must not be able to name its own key
+    if (members.some(({ inspected }) => inspected.recoveryKeys.join() !== recoveryKeys.join())) {
+      throw new InvalidArgumentError(
+        `${name} can't be recovered while the nodes report different recovery keys. Try again`
+      )
+    }
+
+    const { recovery, seal, frames } = await sealByRecovery({
+      ...logOf(cut, signal),
+      createdAt: decodeGenesis(genesisBytes).createdAt,
+      receipt: cut.receipt,
+      epoch: Math.max(0, ...[...cut.copies.values()].map(copy => copy?.shard?.epoch ?? 0)),
+      successor: { shards, master, capacity: settings.segmentBytes, settings, recoveryKeys },
+      skip,
+      now,
+      signer,
+      isNewKey
+    })
+
+    return { recovery, seal, frames }
+  }
+
+  /**
+   * Records recoveries in the catalog with one command, so they must fit into its 128 KiB.
+   *
+   * @throws {InvalidArgumentError} if one of the streams has had another recovery since its survey: none is recorded
+   */
+  async record (
+    recovered: ReadonlyArray<{ readonly plan: Pick<Survey, 'listed'>, readonly signed: SignedRecovery }>,
+    signal: AbortSignal
+  ): Promise<void> {
+    const streams = recovered.map(({ plan, signed: { seal } }) => ({
+      sealFrame: seal.frameBytes,
+      certificate: encodeCertificate(seal.certificate),
+      previous: idOf(plan.listed)
+    }))
+    await this.#catalog.command({ streamsRecovered: { streams } }, signal)
+  }
+
+  /**
+   * Offers sealed segments to all members, until each has those that belong on it.
+   *
+   * @throws {StreamUnavailableError} if a member makes no progress
+   */
+  async serve (
+    { stream, members }: Survey,
+    { from, to, sources }: { readonly from: number, readonly to: number, readonly sources: readonly ServedSource[] },
+    signal: AbortSignal
+  ): Promise<void> {
+    const ends = await Promise.allSettled(members.map(async ({ peer }) => {
+      await offerSegments(this.#context, peer, { stream, from, to, sources }, signal)
+    }))
+    const failed = ends.find(end => end.status === 'rejected')
+    if (failed != null) {
+      throw failed.reason
     }
   }
+
+  /** Returns the heights of a stream's sealed segments that no member has. */
+  async missing (stream: Stream, signal: AbortSignal): Promise<HeightRange[]> {
+    const { segments } = await stream.info({ signal })
+    const { members } = await this.survey(stream.id, signal)
+    const missing: HeightRange[] = []
+    for (const [index, { segment, baseHeight, shards }] of segments.slice(0, -1).entries()) {
+      const isHolder = (member: MemberSource): number => Number(shards.some(({ peerId }) => peerId === member.name))
+      if (!await isComplete(members.toSorted((a, b) => isHolder(b) - isHolder(a)), segment, signal)) {
+        const before = missing.at(-1)?.to === baseHeight ? missing.pop() : undefined
+        missing.push({ from: before?.from ?? baseHeight, to: segments[index + 1]!.baseHeight })
+      }
+    }
+
+    return missing
+  }
+}
+
+type ServedSource = Pick<RecoverySource, 'seals' | 'segment'>
+
+async function isComplete (
+  sources: readonly RecoverySource[],
+  segment: SegmentId,
+  signal: AbortSignal
+): Promise<boolean> {
+  for (const source of sources) {
+    if ((await source.segment(segment, signal))?.certificate != null) {
+      return true
+    }
+  }
+
+  return false
+}
+
+/** Returns the source of a recovered segment: the blocks below the cut, followed by the recovery's own. */
+export function recoveredSource (cut: Cut, { recovery, seal, frames }: SignedRecovery): ServedSource {
+  const recovered: SourceSegment = {
+    openProof: cut.openProof,
+    certificate: seal.certificate,
+    end: recovery.end,
+    async *frames (from, signal) {
+      for await (const frame of from < recovery.cut ? cut.copy!.frames(from, signal) : []) {
+        if (frame.height >= recovery.cut) {
+          break
+        }
+        yield frame
+      }
+      yield* frames.filter(({ height }) => height >= from)
+    }
+  }
+
+  return {
+    seals: async from => from === recovery.number ? [seal] : [],
+    segment: async segment => segment === recovery.segment ? recovered : undefined
+  }
+}
+
+function idOf (seal: CertifiedSeal | undefined): Recovery['id'] | undefined {
+  return seal == null ? undefined : recoveryOf(seal)?.id
 }

@@ -12,6 +12,7 @@ import { backups } from './backups.js'
 import { erasures } from './erasures.js'
 import { sorted } from './catalog-module.js'
 import { hasTicket, members } from './members.js'
+import { recoveries } from './recoveries.js'
 import { recoveryKeys } from './recovery-keys.js'
 import { nameCatalog, streams } from './streams.js'
 import type { CatalogCommand, Genesis, Height, CatalogChangeName, StreamId, Timestamp } from '../../chain/index.js'
@@ -19,7 +20,15 @@ import type { Change, CatalogModule, ApplyContext } from './catalog-module.js'
 
 /** Every module of commands; a later one may use what those before it keep. */
 // oxlint-disable-next-line typescript/no-explicit-any -- each has a part of its own
-const MODULES: ReadonlyArray<CatalogModule<any>> = [access, recoveryKeys, members, erasures, streams, backups]
+const MODULES: ReadonlyArray<CatalogModule<any>> = [
+  access,
+  recoveryKeys,
+  members,
+  erasures,
+  streams,
+  recoveries,
+  backups
+]
 
 /**
  * Maximum difference between a signer's clock and the catalog's, µs. Each command is applied once: its nonce is kept as

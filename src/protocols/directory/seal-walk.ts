@@ -41,7 +41,7 @@ export interface SealStep {
 
 export interface SealWalkOptions {
   /** peer ids of the nodes that can be asked */
-  readonly peers: () => readonly string[]
+  readonly peers: (stream: StreamId) => readonly string[]
   readonly ask: (peerId: string, request: SealsRequest, signal: AbortSignal) => Promise<readonly CertifiedSeal[]>
   readonly verify: VerifySignature
   /** called when a peer has sent a seal that fails verification */
@@ -79,7 +79,7 @@ export class SealWalk {
         return undefined
       })
     } catch (err) {
-      throw err instanceof StreamUnavailableError && without * 2 > this.#options.peers().length
+      throw err instanceof StreamUnavailableError && without * 2 > this.#options.peers(stream).length
         ? new HistoryMismatchError(stream, err.tried, err.reasons, number, undefined, { cause: err })
         : err
     }
@@ -224,19 +224,23 @@ export class SealWalk {
     const { peers, clock } = this.#options
     const failures = new Map<string, string>()
     let cause: unknown
-    const found = await firstAnswer(peers(), { clock, nextAfterMs: NEXT_AFTER_MS, signal }, async (peerId, asking) => {
-      try {
-        const found = await ask(peerId, asking)
-        if (found == null) {
-          failures.set(peerId, `${peerId} doesn't have it`)
+    const found = await firstAnswer(
+      peers(stream),
+      { clock, nextAfterMs: NEXT_AFTER_MS, signal },
+      async (peerId, asking) => {
+        try {
+          const found = await ask(peerId, asking)
+          if (found == null) {
+            failures.set(peerId, `${peerId} doesn't have it`)
+          }
+          return found
+        } catch (err) {
+          cause = err
+          failures.set(peerId, (err as Error).message)
+          return undefined
         }
-        return found
-      } catch (err) {
-        cause = err
-        failures.set(peerId, (err as Error).message)
-        return undefined
       }
-    })
+    )
     if (found == null) {
       throw new StreamUnavailableError(stream, [...failures.keys()], [...failures.values()], { cause })
     }

@@ -229,8 +229,8 @@ export class NodeState {
     }
   }
 
-  async forgetStream (stream: StreamId): Promise<void> {
-    const trimmed = await this.#archive.list(KEY.trimmedOf(stream))
+  async forgetStream (stream: StreamId, after = -1): Promise<void> {
+    const trimmed = await this.#archive.list(KEY.trimmedOf(stream), KEY.trimmed(stream, Math.max(0, after)))
     const seals = trimmed.flatMap(([key, bytes]) => {
       try {
         return [key, KEY.trimmedId(decodeTrimmed(bytes).certificate.segment)]
@@ -238,7 +238,7 @@ export class NodeState {
         return [key] // also remove unreadable entries
       }
     })
-    const entries = (await this.#values.list(KEY.entries(stream))).map(([key]) => key)
+    const entries = (await this.#values.list(KEY.entries(stream), KEY.entry(stream, after + 1))).map(([key]) => key)
     for (const [values, keys] of [[this.#archive, seals], [this.#values, entries]] as const) {
       if (keys.length > 0) {
         await values.write(keys.map((key): Change => [key, undefined]), true)

@@ -3,6 +3,7 @@ import { ADMIN } from '../../../protocols/admin/calls.js'
 import { DIRECTORY } from '../../../protocols/directory/calls.js'
 import { GROUP } from '../../../protocols/group/calls.js'
 import { OBSERVE } from '../../../protocols/observe/calls.js'
+import { RECOVER } from '../../../protocols/recover/calls.js'
 import type { Right } from '../../../access/rights.js'
 import type { NodeConnector } from '../../../client/index.js'
 
@@ -12,7 +13,7 @@ const VIEWING: readonly Right[] = ['describe', 'observe', 'find', 'read', 'audit
 export function viewOnly (connector: NodeConnector): NodeConnector {
   const rejection = (name: string): Error =>
     new InvalidArgumentError(`The console is read-only, so it rejects the call ${name}. Use the command line`)
-  const changing = [ADMIN, DIRECTORY, GROUP, OBSERVE]
+  const changing = [ADMIN, DIRECTORY, GROUP, OBSERVE, RECOVER]
     .flatMap(({ calls }) => Object.entries<{ readonly right: Right }>(calls))
     .flatMap(([name, { right }]) => VIEWING.includes(right) ? [] : [name])
 

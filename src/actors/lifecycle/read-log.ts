@@ -1,0 +1,29 @@
+import { framesOf } from '../../chain/index.js'
+import type { Frame, Height } from '../../chain/index.js'
+import type { SegmentStore } from '../../storage/segment-store.js'
+
+const PIECE_BYTES = 1024 * 1024
+
+/**
+ * Returns the next whole frames of a log, committed or not, in memory of their own; none at its end.
+ *
+ * @throws {CorruptSegmentError}
+ */
+export async function readLog (store: SegmentStore, from: Height): Promise<Uint8Array> {
+  if (from >= store.end || from < store.header.descriptor.baseHeight) {
+    return new Uint8Array(0)
+  }
+  await store.load(from, store.end, PIECE_BYTES)
+
+  return Buffer.concat(store.read(from, store.end, PIECE_BYTES))
+}
+
+/** Yields all frames of a log. @throws {CorruptSegmentError} */
+export async function* framesOfLog (store: SegmentStore): AsyncGenerator<Frame, void, undefined> {
+  for (let next = store.header.descriptor.baseHeight; next < store.end;) {
+    for (const frame of framesOf(await readLog(store, next))) {
+      next = frame.end
+      yield frame
+    }
+  }
+}

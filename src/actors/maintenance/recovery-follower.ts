@@ -1,0 +1,138 @@
+/**
+ * Acts on the recoveries in the catalog, and on offers of segments. It retires what this node has of a history that was
+ * cut off, tells a remaining shard of its seal, and lists the segments that the `Repairer` then copies.
+ */
+import { bytesEqual, verifySeal } from '../../chain/index.js'
+import { holdersOf } from '../../placement/holders.js'
+import { Job } from '../runtime/job.js'
+import type { Clock } from '../../base/clock.js'
+import type { Events } from '../../base/events.js'
+import type { Logger } from '../../base/log.js'
+import type { CertifiedSeal, Recovery, StreamId, VerifySignature } from '../../chain/index.js'
+import type { SealedSegments } from '../archive/sealed-segments.js'
+import type { SealHistory } from '../archive/seal-history.js'
+import type { SegmentList } from '../archive/segment-list.js'
+import type { Offer, SegmentOffers } from '../archive/segment-offers.js'
+import type { ShardManager } from '../lifecycle/shard-manager.js'
+import type { ShardCatalog, ShardPeers } from '../ports.js'
+import type { Repairer } from './repairer.js'
+
+const RETRY_MS = 1_000
+
+export interface RecoveryFollowerOptions {
+  /** peer id of this node */
+  readonly self: string
+  readonly catalog: Pick<ShardCatalog, 'lastRecoveryOf' | 'isPurged'>
+  readonly segments: SegmentList
+  readonly sealHistory: Pick<SealHistory, 'segment' | 'addToList' | 'list' | 'forget'>
+  readonly sealedSegments: Pick<SealedSegments, 'record' | 'serves'>
+  readonly shards: Pick<ShardManager, 'owner' | 'retireLost'>
+  readonly offers: Pick<SegmentOffers, 'of'>
+  readonly repairer: Pick<Repairer, 'retry'>
+  readonly peers: Pick<ShardPeers, 'members'>
+  readonly verify: VerifySignature
+  readonly events: Events<{ 'stream:recovered': StreamId, 'segments:offered': StreamId }>
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+export class RecoveryFollower extends Job {
+  readonly #options: RecoveryFollowerOptions
+  readonly #due = new Set<StreamId>()
+  readonly #active = new Set<StreamId>()
+
+  constructor (options: RecoveryFollowerOptions) {
+    super('recoveries', RETRY_MS, options)
+    this.#options = options
+    const look = (stream: StreamId): void => {
+      this.#due.add(stream)
+      this.wake()
+    }
+    options.events.on('stream:recovered', look)
+    options.events.on('segments:offered', look)
+  }
+
+  /** Returns how many segments this node still needs of an offer; undefined until it knows them. */
+  missing ({ offered: { stream, from, to }, isListed, declined }: Offer): number | undefined {
+    const { self, segments, sealedSegments, peers } = this.#options
+    const members = peers.members()
+
+    return !isListed
+      ? undefined
+      : segments.of(stream).filter(listed =>
+        listed.number >= from && listed.number < to && !declined.has(listed.segment) &&
+        !sealedSegments.serves(listed.segment) && sealedSegments.record(listed.segment)?.isLastCopy !== true &&
+        holdersOf(listed, members).some(({ peerId }) => peerId === self)
+      ).length
+  }
+
+  /** Handles the streams concurrently, so that one whose source is silent doesn't delay the others. */
+  protected run (): void {
+    for (const stream of [...this.#due].filter(stream => !this.#active.has(stream))) {
+      this.#due.delete(stream)
+      this.#active.add(stream)
+      this.beside(
+        this.#follow(stream).then(() => {
+          this.#active.delete(stream)
+          this.wake()
+        }, (err: unknown) => {
+          this.#active.delete(stream)
+          this.#due.add(stream)
+          this.#options.log('could not follow the recovery of stream %s yet: %e', stream, err)
+        })
+      )
+    }
+  }
+
+  async #follow (stream: StreamId): Promise<void> {
+    const { catalog, segments, offers, repairer } = this.#options
+    const offered = offers.of(stream).filter(({ isListed }) => !isListed)
+    if (catalog.isPurged(stream) || (!segments.has(stream) && offered.length === 0)) {
+      return
+    }
+
+    const last = catalog.lastRecoveryOf(stream)
+    if (last != null) {
+      await this.#adopt(last.recovery, last.seal)
+    }
+    for (const offer of offered) {
+      await this.#list(stream, offer.offered.to)
+      offer.isListed = true
+      repairer.retry(stream)
+    }
+  }
+
+  async #adopt (recovery: Recovery, seal: CertifiedSeal): Promise<void> {
+    const { segments, sealHistory, sealedSegments, shards, verify } = this.#options
+    const { stream, segment, number, resumeAt } = recovery
+    const lost = segments.of(stream).filter(listed => listed.number > number && listed.baseHeight < resumeAt)
+    const [kept] = await sealHistory.list(stream, number, 1)
+    const certificate = shards.owner(segment)?.certificate ?? sealedSegments.record(segment)?.certificate
+    const isOther = (own = seal.certificate): boolean => !bytesEqual(own.hash, seal.certificate.hash)
+
+    if (lost.length > 0 || isOther(kept?.certificate) || isOther(certificate)) {
+      // nothing is given up for a seal that an operator has merely listed
+      await verifySeal(await sealHistory.segment(stream, number, this.signal), seal, verify)
+      for (const id of [...lost.map(listed => listed.segment), ...isOther(certificate) ? [segment] : []]) {
+        await shards.retireLost(id, recovery)
+      }
+      await segments.forgetLost(stream, number, resumeAt)
+      sealHistory.forget(stream)
+    }
+
+    // a shard that starts later looks for the recovery itself
+    const owner = shards.owner(segment)
+    if (owner != null && owner.certificate == null) {
+      owner.learnSealed(seal.certificate)
+    }
+  }
+
+  /** Lists the segments before a number that aren't trimmed, from their seals. */
+  async #list (stream: StreamId, to: number): Promise<void> {
+    const { sealHistory } = this.#options
+    if (to > 0) {
+      const { descriptor: { firstKept } } = await sealHistory.segment(stream, to - 1, this.signal)
+      await sealHistory.addToList(stream, Math.max(0, (firstKept?.number ?? 0) - 1), to)
+    }
+  }
+}

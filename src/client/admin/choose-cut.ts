@@ -1,0 +1,139 @@
+/** Finds the last segment of a stream that any source can open, and the blocks that remain of it. */
+import { InvalidCertificateError, StreamUnavailableError } from '../../base/errors.js'
+import { firstSegment, namedBySeal, verifyCertificate, verifySeal } from '../../chain/index.js'
+import { SealWalk } from '../../protocols/directory/seal-walk.js'
+import { producersOf, verifyProducers } from '../../protocols/open/producers.js'
+import { Remains } from '../../replication/recovery.js'
+import type { Clock } from '../../base/clock.js'
+import type { DescribedSegment, Height, Receipt, VerifySignature } from '../../chain/index.js'
+import type { OpenProof } from '../../protocols/open/service.js'
+import type { RemainingLog } from '../../replication/recovery.js'
+import type { RecoverySource, SourceSegment } from './recovery-source.js'
+
+/** The end of a stream's chain, and the blocks that remain of its last segment. */
+export interface Cut {
+  /** proven from the genesis */
+  readonly segment: DescribedSegment
+  readonly openProof: OpenProof
+  /** true if the segment is sealed, because the stream is locked */
+  readonly isLocked: boolean
+  /** the height after the last remaining block */
+  readonly height: Height
+  /** the copy that has these blocks; undefined if there are none */
+  readonly copy: SourceSegment | undefined
+  readonly receipt: Receipt | undefined
+  /** what each source has of the segment */
+  readonly copies: ReadonlyMap<RecoverySource, SourceSegment | undefined>
+}
+
+export interface CutRequest {
+  readonly genesisBytes: Uint8Array
+  readonly sources: readonly RecoverySource[]
+  readonly verify: VerifySignature
+  readonly clock: Clock
+}
+
+/**
+ * The certified seals that reach the greatest height win. After them, the shard with the best log wins if it has the
+ * blocks of the last receipt, and otherwise the backup with that receipt. Everything is verified.
+ *
+ * @throws {StreamUnavailableError} if no source has the seals before the last segment
+ * @throws {BrokenChainError} {@link InvalidCertificateError} if the winner is damaged or forged
+ */
+export async function chooseCut (request: CutRequest, signal: AbortSignal): Promise<Cut> {
+  const { sources, verify } = request
+  const { segment, openProof } = await lastSegment(request, signal)
+  const copies = new Map(
+    await Promise.all(sources.map(async source => [source, await source.segment(segment.segment, signal)] as const))
+  )
+  const usable = [...copies.values()].flatMap(copy => copy == null || copy.shard?.hasFailed === true ? [] : [copy])
+  const known = { segment, openProof, copies }
+
+  const sealed = usable.find(({ certificate }) => certificate != null)
+  if (sealed != null) {
+    await verifyOwn(sealed.certificate!, segment, verify)
+    return { ...known, isLocked: true, height: sealed.end, copy: sealed, receipt: undefined }
+  }
+
+  const [shard] = usable.filter(({ shard }) => shard != null).sort((a, b) =>
+    b.shard!.logEpoch - a.shard!.logEpoch || b.end - a.end
+  )
+  const [backup] = usable.filter(({ shard }) => shard == null).sort((a, b) =>
+    (b.receipt?.end ?? 0) - (a.receipt?.end ?? 0) || b.end - a.end
+  )
+  const receipt = backup?.receipt
+  if (receipt != null) {
+    await verifyOwn(receipt, segment, verify)
+  }
+  // without a receipt, nothing shows that a shorter log isn't just behind
+  for (const copy of receipt == null && (shard?.end ?? 0) < (backup?.end ?? 0) ? [backup] : [shard, backup]) {
+    const remains = await Remains.read(logOf({ ...known, copy }, signal))
+    if (receipt == null || remains.holds(receipt)) {
+      return { ...known, isLocked: false, height: remains.log.end, copy, receipt }
+    }
+  }
+
+  throw new InvalidCertificateError(`no copy of segment ${segment.segment} has the blocks that its last receipt covers`)
+}
+
+/** Returns the remaining blocks of the last segment, for one reading. */
+export function logOf (
+  { segment, openProof, copy }: Pick<Cut, 'segment' | 'openProof' | 'copy'>,
+  signal: AbortSignal
+): RemainingLog {
+  return {
+    segment,
+    producers: producersOf(openProof),
+    frames: copy?.frames(segment.descriptor.baseHeight, signal) ?? []
+  }
+}
+
+async function verifyOwn (
+  receipt: Receipt,
+  { segment, descriptor }: DescribedSegment,
+  verify: VerifySignature
+): Promise<void> {
+  if (receipt.segment !== segment) {
+    throw new InvalidCertificateError(`it is of segment ${receipt.segment}, not of ${segment}`)
+  }
+  await verifyCertificate(receipt, descriptor, verify)
+}
+
+async function lastSegment (
+  { genesisBytes, sources, verify, clock }: CutRequest,
+  signal: AbortSignal
+): Promise<Pick<Cut, 'segment' | 'openProof'>> {
+  const first = firstSegment(genesisBytes)
+  const { stream } = first
+  const [best] = sources.flatMap(source => {
+    const named = source.newest?.sealFrame == null ? undefined : namedBySeal(stream, source.newest.sealFrame)
+    return named == null ? [] : [{ source, openProof: source.newest!, descriptor: named.descriptor }]
+  }).sort((a, b) => b.descriptor.baseHeight - a.descriptor.baseHeight)
+  if (best == null) {
+    return { segment: first, openProof: { genesisBytes, producersFrames: [] } }
+  }
+
+  const { source, openProof, descriptor: { number } } = best
+  // the winner comes first, because others may have seals of a history that was cut off
+  const byName = new Map([source, ...sources].map(each => [each.name, each]))
+  const walk = new SealWalk({
+    peers: () => [...byName.keys()],
+    ask: async (name, { from, limit }, signal) => await byName.get(name)!.seals(from, limit, signal),
+    verify,
+    clock
+  })
+  let before = first
+  for await (const { next } of walk.toward(first, number - 1, signal)) {
+    before = next
+  }
+  const { sealFrame, certificate } = openProof
+  const segment = certificate == null
+    ? undefined
+    : await verifySeal(before, { frameBytes: sealFrame!, certificate }, verify)
+  if (segment == null) {
+    throw new StreamUnavailableError(stream, [source.name], [`${source.name} can't prove segment ${number}`])
+  }
+  verifyProducers(openProof)
+
+  return { segment, openProof }
+}

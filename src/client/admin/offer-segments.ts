@@ -1,0 +1,188 @@
+/** Serves a stream's seals and sealed segments to a node, which asks for those that it can't get from other nodes. */
+import { Backoff } from '../../base/backoff.js'
+import { CatenaryError, StreamUnavailableError } from '../../base/errors.js'
+import { concat, decodeGenesis, FRAME_BYTES_MAX, namedBySeal, NONCE_BYTES } from '../../chain/index.js'
+import { lruCache } from '../../base/lru-cache.js'
+import type { CertifiedSeal, Frame, SegmentId, StreamId } from '../../chain/index.js'
+import type { CopyRequest } from '../../protocols/copy/service.js'
+import type { PeerAddresses, SealsRequest } from '../../protocols/directory/service.js'
+import type { OfferedPart, WantedPart } from '../../protocols/recover/service.js'
+import type { ClientContext } from '../client-context.js'
+import type { RecoverySource, SourceSegment } from './recovery-source.js'
+
+/** a part ends with the frame or seal that exceeds this */
+const PART_BYTES = FRAME_BYTES_MAX / 2
+/** copies that are continued without opening their source again: more than a node makes concurrently */
+const COPIES_MAX = 4
+const RETRY = { firstMs: 100, maxMs: 2_000 }
+const NOTHING: Omit<OfferedPart, 'id'> = { seals: [], frames: new Uint8Array(0) }
+
+export interface OfferedSegments {
+  readonly stream: StreamId
+  /** the numbers of the segments that the node has to complete: `[from, to)`. All of them are sealed */
+  readonly from: number
+  readonly to: number
+  /** asked in this order */
+  readonly sources: ReadonlyArray<Pick<RecoverySource, 'seals' | 'segment'>>
+}
+
+/**
+ * Resolves once the node has those of the segments that belong on it, as far as the sources have them.
+ *
+ * @throws {StreamUnavailableError} if the node makes no progress within the client's deadline; the errors of sources
+ */
+export async function offerSegments (
+  { connector, router, options: { clock, deadlineMs } }: Pick<ClientContext, 'connector' | 'router' | 'options'>,
+  peer: PeerAddresses,
+  offered: OfferedSegments,
+  signal: AbortSignal
+): Promise<void> {
+  const { stream, from, to } = offered
+  const nonce = clock.randomHex(NONCE_BYTES)
+  const server = new PartServer(offered, signal)
+  const backoff = new Backoff(RETRY)
+  let progressMs = clock.nowMs()
+  let fewest = Infinity
+  let part: OfferedPart | undefined
+  let trouble = `${peer.peerId} doesn't have the seals`
+
+  try {
+    while (clock.nowMs() - progressMs < deadlineMs) {
+      const request = { stream, nonce, from, to, part }
+      const progress = await router.ask(
+        peer,
+        async (peer, signal) => await connector.offerSegments(peer, request, signal),
+        signal
+      )
+        .catch(async (err: unknown) => {
+          if (signal.aborted || (err instanceof CatenaryError && !err.retryable)) {
+            throw err
+          }
+          trouble = (err as Error).message
+          await clock.delay(backoff.next(), signal)
+        })
+      if (progress?.missing === 0) {
+        return
+      }
+      if (progress?.missing != null) {
+        trouble = `${peer.peerId} could not store ${progress.missing} of its segments, as its log explains`
+      }
+      const served = server.progress
+      part = progress?.wanted == null ? undefined : await server.serve(progress.wanted)
+      if ((progress?.missing ?? Infinity) < fewest || server.progress > served) {
+        fewest = Math.min(fewest, progress?.missing ?? Infinity)
+        progressMs = clock.nowMs()
+      }
+    }
+  } finally {
+    await server.close()
+  }
+
+  throw new StreamUnavailableError(stream, [peer.peerId], [trouble])
+}
+
+class PartServer {
+  /** grows with each part that wasn't served before: a node that asks for the same again and again is stuck */
+  progress = 0
+  readonly #offered: OfferedSegments
+  readonly #signal: AbortSignal
+  /** the furthest height that was served of each segment, and number of a seal */
+  readonly #furthest = new Map<SegmentId | 'seals', number>()
+  /** unfinished copies, by segment and next height */
+  readonly #copies = lruCache<string, AsyncIterator<Frame>>(COPIES_MAX, copy => this.#abandoned.push(copy))
+  readonly #abandoned: Array<AsyncIterator<Frame>> = []
+
+  constructor (offered: OfferedSegments, signal: AbortSignal) {
+    this.#offered = offered
+    this.#signal = signal
+  }
+
+  async serve ({ id, seals, segment, frames }: WantedPart): Promise<OfferedPart> {
+    await this.#endAbandoned()
+
+    return {
+      id,
+      ...NOTHING,
+      ...seals == null ? {} : { seals: await this.#seals(seals) },
+      ...segment == null ? {} : { segment: await this.#head(segment) },
+      ...frames == null ? {} : { frames: await this.#frames(frames) }
+    }
+  }
+
+  async close (): Promise<void> {
+    this.#abandoned.push(...this.#copies.values())
+    await this.#endAbandoned()
+  }
+
+  async #seals ({ from, limit }: SealsRequest): Promise<CertifiedSeal[]> {
+    for (const source of from < this.#offered.to ? this.#offered.sources : []) {
+      const seals = await source.seals(from, Math.min(limit, this.#offered.to - from), this.#signal)
+      if (seals.length > 0) {
+        let bytes = 0
+        this.#reach('seals', from)
+        return seals.filter(({ frameBytes }) => (bytes += frameBytes.length) - frameBytes.length < PART_BYTES)
+      }
+    }
+
+    return []
+  }
+
+  async #head (segment: SegmentId): Promise<OfferedPart['segment']> {
+    const { openProof, certificate } = await this.#sealed(segment) ?? {}
+    if (openProof == null || certificate == null) {
+      return undefined
+    }
+    const { genesisBytes, sealFrame } = openProof
+    const { descriptorBytes } = genesisBytes == null
+      ? namedBySeal(this.#offered.stream, sealFrame!)!
+      : decodeGenesis(genesisBytes)
+
+    return { descriptorBytes, certificate, openProof }
+  }
+
+  async #frames ({ segment, from }: CopyRequest): Promise<Uint8Array> {
+    const copy = this.#copies.get(`${segment} ${from}`) ??
+      (await this.#sealed(segment))?.frames(from, this.#signal)[Symbol.asyncIterator]()
+    this.#copies.delete(`${segment} ${from}`)
+    const frames: Frame[] = []
+    for (let bytes = 0; bytes < PART_BYTES;) {
+      const next = await copy?.next()
+      if (next == null || next.done === true) {
+        break
+      }
+      frames.push(next.value)
+      bytes += next.value.length
+    }
+    const end = frames.at(-1)?.end
+    if (copy != null && end != null) {
+      this.#copies.set(`${segment} ${end}`, copy)
+      this.#reach(segment, end)
+    }
+
+    return concat(frames.map(({ bytes }) => bytes))
+  }
+
+  async #sealed (segment: SegmentId): Promise<SourceSegment | undefined> {
+    for (const source of this.#offered.sources) {
+      const found = await source.segment(segment, this.#signal)
+      if (found?.certificate != null) {
+        return found
+      }
+    }
+
+    return undefined
+  }
+
+  #reach (what: SegmentId | 'seals', place: number): void {
+    if (place > (this.#furthest.get(what) ?? -1)) {
+      this.#furthest.set(what, place)
+      this.progress++
+    }
+  }
+
+  async #endAbandoned (): Promise<void> {
+    for (const copy of this.#abandoned.splice(0)) {
+      await copy.return?.()
+    }
+  }
+}

@@ -42,7 +42,7 @@ export interface StreamLists {
   readonly writers: readonly string[]
   readonly readers: readonly string[]
   readonly admins: readonly string[]
-  /** the stream was removed, or a successor replaced it: it no longer has its name */
+  /** the stream was removed, so it no longer has its name */
   readonly isGone?: true
 }
 

@@ -38,8 +38,6 @@ export interface ShardCatalog {
   genesisOf(stream: StreamId): Uint8Array | undefined
   /** returns true for a purged stream, whose shards must not be opened again */
   isPurged(stream: StreamId): boolean
-  /** returns true for a stream that another one has replaced: its shards are retired */
-  isReplaced(stream: StreamId): boolean
   /** returns the stream's last recovery; the signature of its seal isn't verified */
   lastRecoveryOf(stream: StreamId): { readonly recovery: Recovery, readonly seal: CertifiedSeal } | undefined
   /**

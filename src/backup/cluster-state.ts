@@ -81,7 +81,7 @@ export async function wasRemoved (
   let isRemoved = false
   await applyNew(await client.openStream(state.cluster, { signal }), state, signal, () => {
     const named = partOf(state, streams).byId.get(stream)
-    isRemoved ||= named == null || named.purgeAt != null || named.successor != null
+    isRemoved ||= named == null || named.purgeAt != null
   })
 
   return isRemoved

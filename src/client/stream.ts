@@ -171,11 +171,6 @@ export class Stream {
     return this.#context.genesisBytes
   }
 
-  /** id of the stream that this one replaces after a recovery; undefined if it replaces none */
-  get ancestor (): StreamId | undefined {
-    return this.genesis == null ? undefined : decodeGenesis(this.genesis).ancestor
-  }
-
   /** the settings as this client last read them: when it opened the stream, or in a later `info` or `alter` */
   get settings (): Settings {
     return this.#settings

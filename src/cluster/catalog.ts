@@ -198,10 +198,6 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
     return this.allStreams.purged.has(stream)
   }
 
-  isReplaced (stream: StreamId): boolean {
-    return this.allStreams.replaced.has(stream)
-  }
-
   lastRecoveryOf (stream: StreamId): SealedRecovery | undefined {
     return partOf(this.state, recoveries).get(stream)?.last
   }

@@ -27,7 +27,6 @@ export class TestRuntime extends ShardRuntime {
       authorise: async () => {},
       genesisOf: () => undefined,
       isPurged: () => false,
-      isReplaced: () => false,
       lastRecoveryOf: () => undefined,
       checkSeal: () => {},
       recoveryKeys: [],

@@ -12,7 +12,7 @@ import {
   StreamExistsError,
   StreamNotFoundError
 } from '../../src/base/errors.js'
-import { decodeGenesis, encodeGenesis, groupStreamName, pipelineStreamName, idToHash } from '../../src/chain/index.js'
+import { groupStreamName, pipelineStreamName } from '../../src/chain/index.js'
 import { boundsOf } from '../../src/access/quotas.js'
 import { findGrant } from '../../src/access/rules.js'
 import { access, GROUPS_MAX, RULES_MAX } from '../../src/cluster/state/access.js'
@@ -50,11 +50,11 @@ import {
   streamNamed
 } from './commands.js'
 import type { GrantedRight } from '../../src/access/rules.js'
-import type { CatalogCommand, Quota, StreamId } from '../../src/chain/index.js'
+import type { CatalogCommand, Quota } from '../../src/chain/index.js'
 import type { CatalogState } from '../../src/cluster/state/catalog-state.js'
 
 const MEBI = 1024 * 1024
-const GOES_ON = '22'.repeat(16)
+const OTHER_NONCE = '22'.repeat(16)
 const fixtures = join(import.meta.dirname, '../../../test/fixtures')
 
 function may (
@@ -67,18 +67,6 @@ function may (
   const stream = partOf(state, streams).byName.get(name)?.stream
 
   return findGrant(partOf(state, access), peer, right, { pattern: name, stream }, { at: START, ...options }) != null
-}
-
-/** A stream that replaces another one. */
-function goesOn (creator: string, name: string, ancestor: StreamId): CatalogCommand {
-  const { descriptorBytes: _, ...genesis } = decodeGenesis(streamGenesis(creator, name, {}, GOES_ON))
-
-  return { change: { streamNamed: { genesis: encodeGenesis({ ...genesis, ancestor }) } } }
-}
-
-/** The two commands of a recovery. */
-function recovers (admin: string, name: string, ancestor: StreamId): CatalogCommand[] {
-  return [signed(admin, { streamAbandoned: { streamId: idToHash(ancestor) } }), goesOn(admin, name, ancestor)]
 }
 
 const names = (state: CatalogState): string[] => [...partOf(state, streams).byName.keys()].sort()
@@ -147,12 +135,6 @@ describe("the catalog's state", () => {
         weight: 2,
         arbitrary: fc.tuple(fc.constantFrom(OPERATOR, OPERATOR, ALICE, BOB, NODE), streamNames).map(([creator, name]) =>
           streamNamed(creator, name)
-        )
-      },
-      {
-        weight: 1,
-        arbitrary: fc.tuple(fc.constantFrom(OPERATOR, ALICE), streamNames).map(([creator, name]) =>
-          goesOn(creator, name, hashOf(streamGenesis(creator, name)).id)
         )
       }
     )
@@ -515,29 +497,6 @@ describe('quotas in the catalog', () => {
     expect(wrong[GROUPS_OF_STREAM_MAX]).to.be.instanceOf(CatalogFullError)
   })
 
-  it("a stream that replaces another one counts once, against the quota of the old stream's creator", () => {
-    apply(
-      state,
-      bounded(ALICE, 'team.*', { streams: 1 }),
-      bounded(BOB, 'team.*', { streams: 1 }),
-      grant(OPERATOR, BOB, 'admin', 'team.*'),
-      streamNamed(ALICE, 'team.a')
-    )
-    expect(apply(state, ...recovers(BOB, 'team.a', hashOf(streamGenesis(ALICE, 'team.a')).id))).to.deep.equal([
-      undefined,
-      undefined
-    ])
-    expect(partOf(state, streams).byName.get('team.a')).to.deep.include({ payer: ALICE })
-    state = decodeState(encodeState(state))
-    expect(apply(state, streamNamed(BOB, 'team.b'), streamNamed(ALICE, 'team.c')).map(err => err?.name)).to.deep.equal([
-      undefined,
-      'QuotaError'
-    ])
-    // and no quota is in an operator's way
-    const { stream } = partOf(state, streams).byName.get('team.a')!
-    expect(apply(state, ...recovers(OPERATOR, 'team.a', stream))).to.deep.equal([undefined, undefined])
-  })
-
   it('space is charged for first segments, then for the growth of streams, and never beyond the quota', () => {
     const { streamId, id } = hashOf(streamGenesis(ALICE, 'a'))
     const grown = (author: string, roomBytes: number): CatalogCommand =>
@@ -880,7 +839,7 @@ describe('grants in the catalog', () => {
     apply(
       state,
       signed(ALICE, { streamRemoved: { streamId: hashOf(streamGenesis(ALICE, 'pay')).streamId, graceMs: 0 } }),
-      streamNamed(OPERATOR, 'pay', {}, GOES_ON)
+      streamNamed(OPERATOR, 'pay', {}, OTHER_NONCE)
     )
     expect(may(state, OPERATOR, 'admin', 'pay')).to.equal(true)
     expect(may(state, BOB, 'admin', 'pay')).to.equal(false)
@@ -890,12 +849,12 @@ describe('grants in the catalog', () => {
     const group = groupStreamName('a', 'billing')
     const { streamId } = hashOf(streamGenesis(ALICE, 'a'))
     apply(state, grant(OPERATOR, ALICE, 'create', 'a'), streamNamed(ALICE, 'a'), streamNamed(NODE, group))
-    const other = hashOf(streamGenesis(NODE, group, {}, GOES_ON)).id
+    const other = hashOf(streamGenesis(NODE, group, {}, OTHER_NONCE)).id
     expect(
       apply(
         state,
         signed(ALICE, { streamRemoved: { streamId, graceMs: 5 } }),
-        streamNamed(NODE, group, {}, GOES_ON),
+        streamNamed(NODE, group, {}, OTHER_NONCE),
         signed(ALICE, { streamRestored: { streamId } })
       )
     ).to.deep.equal([undefined, undefined, undefined])
@@ -904,9 +863,9 @@ describe('grants in the catalog', () => {
     }
   })
 
-  it('groups and replaced streams have no access lists of their own', () => {
+  it('groups and removed streams have no access lists of their own', () => {
     const group = groupStreamName('a', 'billing')
-    const { id } = hashOf(streamGenesis(ALICE, 'a'))
+    const { streamId } = hashOf(streamGenesis(ALICE, 'a'))
     const listed = (author: string, creator: string, name: string): CatalogCommand =>
       signed(author, {
         streamListed: { streamId: hashOf(streamGenesis(creator, name)).streamId, readers: { peers: [STRANGER] } }
@@ -915,13 +874,15 @@ describe('grants in the catalog', () => {
       state,
       grant(OPERATOR, ALICE, 'create', 'a'),
       streamNamed(ALICE, 'a'),
-      streamNamed(NODE, group),
-      ...recovers(ALICE, 'a', id)
+      streamNamed(NODE, group)
     )
-    expect(apply(state, listed(OPERATOR, NODE, group), listed(ALICE, ALICE, 'a')).map(err => err?.name)).to.deep.equal([
-      'StreamNotFoundError',
-      'StreamNotFoundError'
-    ])
+    const removed = signed(ALICE, { streamRemoved: { streamId, graceMs: 1000 } })
+    expect(apply(state, listed(OPERATOR, NODE, group), removed, listed(ALICE, ALICE, 'a')).map(err => err?.name)).to
+      .deep.equal([
+        'StreamNotFoundError',
+        undefined,
+        'StreamNotFoundError'
+      ])
   })
 
   it('a revocation applies to all streams that match its pattern, including their own access lists', () => {
@@ -1014,41 +975,3 @@ function parts (state: CatalogState): string[] {
     Buffer.from(bytes).toString('hex')
   )
 }
-
-describe('a stream that replaces another one', () => {
-  it('takes over the name if an admin of the old stream requests it; the old stream stays available by its id', () => {
-    let state = closedCatalog()
-    const old = hashOf(streamGenesis(ALICE, 'a'))
-    apply(
-      state,
-      grant(OPERATOR, ALICE, 'create', '*'),
-      grant(OPERATOR, BOB, 'create', '*'),
-      streamNamed(ALICE, 'a'),
-      streamNamed(ALICE, 'b')
-    )
-
-    expect(
-      apply(state, goesOn(BOB, 'a', old.id), goesOn(ALICE, 'b', old.id), goesOn(OPERATOR, 'catalog', state.cluster))
-        .map(err => err?.name)
-    )
-      .to.deep.equal(['NotAllowedError', 'StreamNotFoundError', 'InvalidArgumentError'])
-    // any node can write a genesis that names an admin as its creator
-    const abandoned = (author: string): CatalogCommand =>
-      signed(author, { streamAbandoned: { streamId: old.streamId } })
-    expect(
-      apply(state, goesOn(ALICE, 'a', old.id), abandoned(NODE), abandoned(ALICE), goesOn(OPERATOR, 'a', old.id))
-        .map(err => err?.name)
-    ).to.deep.equal(['InvalidArgumentError', 'NotAllowedError', undefined, 'InvalidArgumentError'])
-    state = decodeState(encodeState(state))
-    expect(apply(state, goesOn(ALICE, 'a', old.id))).to.deep.equal([undefined])
-    const now = partOf(state, streams).byName.get('a')!
-    expect(now.stream).not.to.equal(old.id)
-    expect(partOf(state, streams).byId.get(old.id)).to.deep.include({ name: 'a', successor: now.stream })
-    expect(encodeState(decodeState(encodeState(state)))).to.deep.equal(encodeState(state))
-
-    apply(state, signed(ALICE, { streamRemoved: { streamId: old.streamId, graceMs: 5 } }))
-    expect(partOf(state, streams).byName.get('a')).to.equal(now)
-    expect(apply(state, signed(ALICE, { streamRestored: { streamId: old.streamId } }))).to.deep.equal([undefined])
-    expect(partOf(state, streams).byName.get('a')).to.equal(now)
-  })
-})

@@ -10,7 +10,6 @@ import { eventually } from '../cluster/eventually.js'
 import { patientClock } from '../patient-clock.js'
 import { someId } from '../protocols/world.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from './support.js'
-import type { PipedStream } from '../../src/client/pipelines/streams.js'
 import type { FakeNode } from './fake-node.js'
 import type { Client, Stream } from '../../src/client/index.js'
 
@@ -281,7 +280,6 @@ describe('a pipeline that is stopped, or can not write', () => {
         run: '11'.repeat(16),
         source: someId(1),
         target: someId(2),
-        ancestor: undefined,
         resumedAt: async () => 0,
         start: async () => ({ begun: 0, targetEnd: 0 })
       },
@@ -337,40 +335,4 @@ describe('a pipeline that is stopped, or can not write', () => {
       })
     }
   }
-
-  it('does not start again in a recovered stream, which has its blocks without their sequences', async () => {
-    const place = { upTo: 5, last: 5, targetEnd: 5, begun: 0, runs: 1 }
-    const note = await signPipelineCheckpoint(
-      {
-        ...place,
-        run: '00'.repeat(16),
-        peer: me.signer.peerId,
-        source: someId(1),
-        target: someId(2),
-        released: true,
-        doubted: false,
-        erasedTo: 0,
-        openErasures: 0
-      },
-      someId(4),
-      me.signer
-    )
-    const log = {
-      name: 'made/pipelines/p',
-      tail: async () => ({ end: 1, token: 'last' }),
-      fetch: async () => ({ data: note })
-    } as unknown as PipedStream
-    const instance = {
-      ...me,
-      run: '11'.repeat(16),
-      source: someId(1),
-      target: someId(3),
-      ancestor: someId(2),
-      resumedAt: async () => 0,
-      start: async () => ({ begun: 0, targetEnd: 0 })
-    }
-    expect(await rejection(PipelineLock.take(log, instance, true, new AbortController().signal))).to.be.instanceOf(
-      PipelineStoppedError
-    ).with.property('message').that.contains('its target was recovered')
-  })
 })

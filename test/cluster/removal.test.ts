@@ -17,7 +17,6 @@ describe('removed streams', () => {
     const streams: Streams = {
       byId: new Map([[STREAM, named]]),
       byName: new Map(),
-      replaced: new Set(),
       purged: new Set()
     }
     const purged: string[] = []

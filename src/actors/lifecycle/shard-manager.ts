@@ -554,7 +554,6 @@ export class ShardManager {
       meter,
       seed: Math.floor(clock.random() * 2 ** 32),
       keptAfter: (owner, reason, settings) => trimmer.keptAfter(owner, reason, settings),
-      isOver: () => catalog.isReplaced(store.header.stream),
       hasNext: () => (segments.newest(store.header.stream)?.number ?? 0) > record.number,
       heartbeatOf: peer => ticker.heartbeats.get(peer),
       onAwake: owner => {

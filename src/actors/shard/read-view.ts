@@ -11,11 +11,6 @@ import type { ActorOptions } from '../runtime/actor.js'
 export interface ReadViewOptions extends ActorOptions {
   readonly store: SegmentStore
   readonly core: ShardState
-  /**
-   * Returns true once another stream has replaced this one: the shard is retired, and everything that it has can be
-   * read. @default never
-   */
-  readonly isOver?: () => boolean
 }
 
 /**
@@ -27,7 +22,6 @@ export abstract class ReadView<Message> extends Actor<Message> {
   readonly descriptor: Descriptor
   readonly store: SegmentStore
   protected readonly core: ShardState
-  readonly #isOver: () => boolean
   /** change listeners; removed when the caller stops waiting */
   readonly #waiting = new Set<() => void>()
   /** number of changes that readers can see */
@@ -35,17 +29,16 @@ export abstract class ReadView<Message> extends Actor<Message> {
 
   constructor (options: ReadViewOptions) {
     super(options)
-    const { store, core, isOver = () => false } = options
+    const { store, core } = options
     this.stream = store.header.stream
     this.segment = store.header.segment
     this.descriptor = store.header.descriptor
     this.store = store
     this.core = core
-    this.#isOver = isOver
   }
 
   get role (): Role {
-    return this.isOver ? 'follower' : this.core.role
+    return this.core.role
   }
 
   get epoch (): number {
@@ -53,7 +46,7 @@ export abstract class ReadView<Message> extends Actor<Message> {
   }
 
   get commitEnd (): Height {
-    return this.isOver ? this.store.end : this.core.commitEnd
+    return this.core.commitEnd
   }
 
   /**
@@ -61,17 +54,17 @@ export abstract class ReadView<Message> extends Actor<Message> {
    * master
    */
   get endKnown (): boolean {
-    return this.isOver || isEndKnown(this.core)
+    return isEndKnown(this.core)
   }
 
   /** true if all blocks that are known to be committed can be read here, and a master would report more */
   get isCurrent (): boolean {
-    return this.isOver || isCurrent(this.core)
+    return isCurrent(this.core)
   }
 
   /** true if the segment has a master with a majority, as far as this shard knows */
   get isServed (): boolean {
-    return this.isOver || isServed(this.core)
+    return isServed(this.core)
   }
 
   /** timestamp of the last block, in this segment or before */
@@ -136,10 +129,6 @@ export abstract class ReadView<Message> extends Actor<Message> {
     return () => {
       this.#waiting.delete(entry)
     }
-  }
-
-  protected get isOver (): boolean {
-    return this.#isOver()
   }
 
   /** Notifies all callers that wait for a change. */

@@ -7,7 +7,7 @@
  * - Nothing is awaited between a step and the execution of its Ready, so no other code sees a half-executed step.
  */
 import { areSameKeys, BlockKind, decodeSeal, encodeDescriptor, majority, SealReason } from '../../chain/index.js'
-import { AckTimeoutError, BusyError, ClosedError, StreamLockedError } from '../../base/errors.js'
+import { AckTimeoutError, BusyError, ClosedError } from '../../base/errors.js'
 import { isPlausible, LEAP_MAX } from '../../base/peer-claims.js'
 import { hasCommitNotice, needsSeal, step } from '../../replication/index.js'
 import { AppendCounts } from './append-counts.js'
@@ -82,11 +82,6 @@ export interface SegmentOwnerOptions {
   readonly seed: number
   /** returns where the stream starts after retention if this master seals the segment now; undefined if unchanged */
   readonly keptAfter: (owner: SegmentOwner, reason: SealReason, settings: Settings) => SealChange['firstKept']
-  /**
-   * Returns true once another stream has replaced this one: the shard is retired, and all its blocks can be read.
-   * @default never
-   */
-  readonly isOver?: () => boolean
   /** Returns true once the stream has a later segment. @default never */
   readonly hasNext?: () => boolean
   /** returns the last heartbeat of a node */
@@ -158,8 +153,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       clock,
       log,
       store,
-      core: restoredCore(options, self, time.now()),
-      isOver: options.isOver
+      core: restoredCore(options, self, time.now())
     })
     this.#options = options
     this.self = self
@@ -493,13 +487,6 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   }
 
   protected receive (messages: OwnerMessage[]): void {
-    if (this.isOver) {
-      this.#noteRole(false)
-      messages.forEach(message => {
-        ;(message.type === 'event' ? undefined : message.reply)?.reject(new StreamLockedError(this.stream))
-      })
-      return
-    }
     if (this.#quiescence.isOn) {
       this.#quiescence.end().forEach(event => {
         this.#step(event)

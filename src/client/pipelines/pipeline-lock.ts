@@ -4,7 +4,7 @@
  * each block once, whichever instances write.
  */
 import { unlessAborted } from '../../base/abort.js'
-import { InvalidArgumentError, PipelineStoppedError, StreamRemovedError, TailMismatchError } from '../../base/errors.js'
+import { InvalidArgumentError, StreamRemovedError, TailMismatchError } from '../../base/errors.js'
 import { decodePipelineCheckpoint, isCheckpointOf, signPipelineCheckpoint } from './checkpoint.js'
 import type { Height, Signer, StreamId, VerifySignature } from '../../chain/index.js'
 import type { PipelineCheckpoint, PipelinePlace } from './checkpoint.js'
@@ -23,8 +23,6 @@ export interface Instance {
   readonly verify: VerifySignature
   readonly source: StreamId
   readonly target: StreamId
-  /** the stream that the target replaces after a recovery */
-  readonly ancestor: StreamId | undefined
   /** returns the height at which the target continues after its last recovery; 0 if it has none */
   readonly resumedAt: () => Promise<Height>
   /** returns the positions in source and target where a new pipeline begins */
@@ -55,11 +53,10 @@ export class PipelineLock {
    *
    * @param isStart - false for an instance that has lost the lock to another: that one is working
    * @throws {InvalidArgumentError} if the pipeline reads another stream
-   * @throws {PipelineStoppedError} if its position is unknown
    */
   static async take (
     log: PipedStream,
-    { run, signer, verify, source, target, ancestor, resumedAt, start }: Instance,
+    { run, signer, verify, source, target, resumedAt, start }: Instance,
     isStart: boolean,
     signal: AbortSignal
   ): Promise<PipelineLock> {
@@ -69,14 +66,6 @@ export class PipelineLock {
       const last = token == null ? undefined : decodePipelineCheckpoint((await log.fetch(token, { signal })).data)
       if (last != null && last.source !== source) {
         throw new InvalidArgumentError(`${log.name} is of a pipeline that reads ${last.source}, not ${source}`)
-      }
-      if (last != null && last.target === ancestor) {
-        // its blocks were copied there under another producer
-        throw new PipelineStoppedError(
-          log.name,
-          '',
-          'its target was recovered, and its blocks have lost their sequence numbers: find the last block in the target, delete the pipeline, and start it again after that block'
-        )
       }
       if (last == null || last.released || isSilent || last.run === run || (isStart && last.peer === peer)) {
         // the name may belong to another target now

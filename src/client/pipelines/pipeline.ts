@@ -158,7 +158,6 @@ export class Pipeline {
       verify,
       source: source.id,
       target: target.id,
-      ancestor: target.ancestor,
       resumedAt: async () => await this.#resumedAt(signal),
       start
     }

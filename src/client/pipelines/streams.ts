@@ -15,7 +15,6 @@ export interface PipedStream {
   readonly id: StreamId
   readonly name: string
   readonly settings: Settings
-  readonly ancestor: StreamId | undefined
   readonly erasures: {
     list(options?: CallOptions): Promise<Erasure[]>,
     confirmedDue(signal: AbortSignal): Promise<Erasure[]>

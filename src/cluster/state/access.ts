@@ -366,17 +366,6 @@ export function markGone ({ lists }: Rules, stream: StreamId, isGone: boolean): 
   lists.set(stream, isGone ? { ...own, isGone } : own)
 }
 
-/** Transfers the grants of a stream's admins to the stream that replaces it. */
-export function passOn ({ rules }: Rules, from: StreamId, to: StreamId): void {
-  for (const [key, rule] of [...rules]) {
-    if (rule.byList === from) {
-      const passed = { ...rule, byList: to }
-      rules.delete(key)
-      rules.set(ruleKey(passed), passed)
-    }
-  }
-}
-
 function checkPattern (pattern: string): CatenaryError | undefined {
   return isPattern(pattern)
     ? undefined

@@ -27,7 +27,7 @@ import {
 import { StreamsPart as PbStreamsPart } from '../../chain/pb/catalog.pb.js'
 import { boundsOf, MEASURED, overQuota } from '../../access/quotas.js'
 import { ALL, covers, isMeant, isOperator, rulesFor, findGrant } from '../../access/rules.js'
-import { access, checkUntil, markGone, passOn, setLists } from './access.js'
+import { access, checkUntil, markGone, setLists } from './access.js'
 import { sorted } from './catalog-module.js'
 import { erasures, forgetErasures } from './erasures.js'
 import { recoveryKeys } from './recovery-keys.js'
@@ -64,23 +64,15 @@ export interface NamedStream {
    * ended
    */
   readonly quotaBytes?: number
-  /** peer id of the peer whose quota it uses, if it replaces another peer's stream */
+  /** peer id of the peer whose quota it uses, if that isn't its creator */
   readonly payer?: string
-  /** peer id of the admin who has begun to recover it: only a stream of this creator can replace it */
-  readonly abandonedBy?: string
-  /**
-   * the stream that has replaced this one after a recovery, and has its name: the remaining blocks can be read by id
-   */
-  readonly successor?: StreamId
 }
 
 export interface Streams {
-  /** includes removed and replaced streams */
+  /** includes removed streams */
   readonly byId: Map<StreamId, NamedStream>
-  /** streams that are neither removed nor replaced */
+  /** streams that aren't removed */
   readonly byName: Map<string, NamedStream>
-  /** the replaced streams that aren't removed: nearly always none, and checked with each message of a shard */
-  readonly replaced: Set<StreamId>
   /** ids that can never be used again */
   readonly purged: Set<StreamId>
 }
@@ -89,51 +81,37 @@ export const streams: CatalogModule<Streams> = {
   name: 'streams',
 
   // the catalog itself exists from the start; the function that founds the cluster adds it
-  start: () => ({ byId: new Map(), byName: new Map(), replaced: new Set(), purged: new Set() }),
+  start: () => ({ byId: new Map(), byName: new Map(), purged: new Set() }),
 
   commands: {
-    /** Names a stream. The first one with a name wins, unless an admin of the existing stream replaces it. */
+    /** Names a stream. The first one with a name wins. */
     streamNamed: (part, { genesis: genesisBytes }, standing) => {
       const made = namedBy(genesisBytes, standing.height)
       if (made instanceof CatenaryError) {
         return made
       }
 
-      const { stream, name, genesis: { creator, ancestor, descriptor: { settings } } } = made
+      const { stream, name, genesis: { creator, descriptor: { settings } } } = made
       const rules = standing.part(access)
       const holder = part.byName.get(name)
-      const before = holder?.stream === ancestor ? holder : undefined
-      if (ancestor != null && (before == null || ancestor === standing.cluster)) {
-        return before == null
-          ? new StreamNotFoundError(`${ancestor}, which ${name} would replace,`)
-          : new InvalidArgumentError('Nothing goes on in the place of the catalog')
-      }
-      if (holder != null && before == null) {
+      if (holder != null) {
         return new StreamExistsError(name, holder.stream)
       }
       if (part.byId.has(stream) || part.purged.has(stream)) {
         return new InvalidArgumentError(`Stream ${stream} was removed: create a new one`)
       }
-      const wrong = before == null ? undefined : checkAdmin(before, 'recover', { ...standing, author: creator })
-      if (wrong != null) {
-        return wrong
-      }
-      if (before != null && before.abandonedBy !== creator) {
-        return new InvalidArgumentError(`${creator} has not asked to replace ${name}: use catenary stream recover`)
-      }
       // a node creates the stream of a consumer group on behalf of an admin of the source, whose payer pays for it
       const source = isGroupStreamName(name) ? part.byName.get(sourceOfGroupStream(name)) : undefined
-      const paid = before ?? source
-      const payer = paid == null ? creator : quotaOwnerOf(paid)
+      const payer = source == null ? creator : quotaOwnerOf(source)
       const named = {
         ...made,
         ...(payer === creator ? {} : { payer }),
-        ...(paid?.quotaBytes == null ? {} : { quotaBytes: paid.quotaBytes })
+        ...(source?.quotaBytes == null ? {} : { quotaBytes: source.quotaBytes })
       }
       const target = isGroupStreamName(name) ? undefined : targetOfPipelineStream(name)
       const into = target == null ? undefined : part.byName.get(target)
       if (
-        before == null && target != null &&
+        target != null &&
         (into == null ||
           findGrant(rules, creator, 'append', { pattern: target, stream: into.stream }, { at: standing.timestamp }) ==
             null)
@@ -143,9 +121,9 @@ export const streams: CatalogModule<Streams> = {
           : new NotAllowedError(creator, 'pipe anything to', target, 'append')
       }
       if (
-        before == null && (isGroupStreamName(name)
+        isGroupStreamName(name)
           ? !standing.isNode(creator) && !isOperator(rules, creator, standing.timestamp)
-          : findGrant(rules, creator, 'create', { pattern: name }, { at: standing.timestamp }) == null)
+          : findGrant(rules, creator, 'create', { pattern: name }, { at: standing.timestamp }) == null
       ) {
         return new NotAllowedError(creator, 'make', name, 'create')
       }
@@ -159,9 +137,7 @@ export const streams: CatalogModule<Streams> = {
       if (source != null && groupsOf(part, source).length >= GROUPS_OF_STREAM_MAX) {
         return new CatalogFullError(`consumer groups of ${source.name}`, GROUPS_OF_STREAM_MAX)
       }
-      // no quota prevents an operator from recovering a stream
-      const isSaved = before != null && isOperator(rules, creator, standing.timestamp)
-      for (const [measure, amount] of isSaved ? [] : [['streams', 1], ['roomBytes', roomOf(named)]] as const) {
+      for (const [measure, amount] of [['streams', 1], ['roomBytes', roomOf(named)]] as const) {
         const quota = quotaOf(part, rules, named, measure, standing)
         if (quota != null && amount > quota.left) {
           return quota.over
@@ -170,29 +146,9 @@ export const streams: CatalogModule<Streams> = {
       const bounded = withQuota(named, quotaOf(part, rules, named, 'roomBytes', standing))
 
       return () => {
-        // the positions in groups refer to the replaced stream
-        for (const gone of before == null ? [] : [before, ...groupsOf(part, before)]) {
-          takeName(part, { ...gone, successor: stream })
-          markGone(rules, gone.stream, true)
-        }
         add(part, bounded)
-        if (before != null) {
-          passOn(rules, before.stream, stream)
-        }
         setLists(rules, stream, { name, writers: settings.writers, readers: settings.readers, admins: settings.admins })
       }
-    },
-
-    /** Allows a replacement. A genesis isn't signed, so it doesn't show that the creator in it has asked for one. */
-    streamAbandoned: (part, { streamId }, standing) => {
-      const named = byHash(part, streamId)
-      if (named == null || named.purgeAt != null || named.stream === standing.cluster) {
-        return new StreamNotFoundError('to recover')
-      }
-
-      return checkAdmin(named, 'recover', standing) ?? (() => {
-        replace(part, { ...named, abandonedBy: standing.author })
-      })
     },
 
     streamRemoved: (part, { streamId, graceMs }, standing) => {
@@ -235,19 +191,18 @@ export const streams: CatalogModule<Streams> = {
         return name != null && !mayFind(named, standing) ? new StreamNotFoundError(`${name}, removed,`) : wrong
       }
       const holder = part.byName.get(named.name)
-      if (holder != null && named.successor == null) {
+      if (holder != null) {
         return new StreamExistsError(named.name, holder.stream)
       }
 
       return () => {
         // their names may be in use by now
         const own = belongingTo(part, named).filter((one, index, all) =>
-          named.successor != null ||
-          (!part.byName.has(one.name) && all.findLastIndex(({ name }) => name === one.name) === index)
+          !part.byName.has(one.name) && all.findLastIndex(({ name }) => name === one.name) === index
         )
         for (const { purgeAt: _, ...restored } of [named, ...own]) {
           replace(part, restored)
-          markGone(standing.part(access), restored.stream, restored.successor != null)
+          markGone(standing.part(access), restored.stream, false)
         }
       }
     },
@@ -255,9 +210,9 @@ export const streams: CatalogModule<Streams> = {
     /** Changes the stream's own lists; omitted ones stay unchanged. */
     streamListed: (part, { streamId, writers, readers, admins }, standing) => {
       const named = byHash(part, streamId)
-      // a group has the permissions of its source, and a replaced stream has lost its name
+      // a group has the permissions of its source
       if (
-        named == null || named.purgeAt != null || named.successor != null || named.stream === standing.cluster ||
+        named == null || named.purgeAt != null || named.stream === standing.cluster ||
         isGroupStreamName(named.name)
       ) {
         return new StreamNotFoundError('to change the lists of')
@@ -328,7 +283,6 @@ export const streams: CatalogModule<Streams> = {
 
       return () => {
         part.byId.delete(named.stream)
-        part.replaced.delete(named.stream)
         part.purged.add(named.stream)
         setLists(partOf(access), named.stream, undefined)
         forgetErasures(partOf(erasures), named.stream)
@@ -338,16 +292,14 @@ export const streams: CatalogModule<Streams> = {
 
   encode: ({ byId, purged }) => PbStreamsPart.encode({
     streams: sorted(byId).map((
-      { genesisBytes, height, purgeAt, roomBytes, quotaBytes, successor, payer = '', abandonedBy = '' }
+      { genesisBytes, height, purgeAt, roomBytes, quotaBytes, payer = '' }
     ) => ({
       payer,
-      abandonedBy,
       genesis: genesisBytes,
       height,
       purgeAt,
       roomBytes,
-      quotaBytes,
-      successor: successor == null ? new Uint8Array(0) : idToHash(successor)
+      quotaBytes
     })),
     purged: [...purged].sort().map(id => idToHash(id))
   }),
@@ -357,10 +309,9 @@ export const streams: CatalogModule<Streams> = {
     const part: Streams = {
       byId: new Map(),
       byName: new Map(),
-      replaced: new Set(),
       purged: new Set(purged.map(hash => hashToId(hash)))
     }
-    for (const { genesis, height, purgeAt, roomBytes, quotaBytes, successor, payer, abandonedBy } of streams) {
+    for (const { genesis, height, purgeAt, roomBytes, quotaBytes, payer } of streams) {
       const named = namedBy(genesis, height)
       if (named instanceof CatenaryError) {
         throw named
@@ -370,9 +321,7 @@ export const streams: CatalogModule<Streams> = {
         ...(purgeAt == null ? {} : { purgeAt }),
         ...(roomBytes == null ? {} : { roomBytes }),
         ...(quotaBytes == null ? {} : { quotaBytes }),
-        ...(successor.length === 0 ? {} : { successor: hashToId(successor) }),
-        ...(payer === '' ? {} : { payer }),
-        ...(abandonedBy === '' ? {} : { abandonedBy })
+        ...(payer === '' ? {} : { payer })
       })
     }
 
@@ -398,15 +347,12 @@ function takeName (part: Streams, gone: NamedStream): void {
   replace(part, gone)
 }
 
-/** Updates a stream. It has its name as long as it is neither removed nor replaced. */
+/** Updates a stream. It has its name as long as it isn't removed. */
 function replace (part: Streams, named: NamedStream): void {
-  if (named.purgeAt == null && named.successor == null) {
+  if (named.purgeAt == null) {
     add(part, named)
-    return
-  }
-  part.byId.set(named.stream, named)
-  if (named.successor != null) {
-    part.replaced.add(named.stream)
+  } else {
+    part.byId.set(named.stream, named)
   }
 }
 
@@ -414,10 +360,10 @@ function replace (part: Streams, named: NamedStream): void {
  * Returns the streams that belong to this one, and are removed and restored with it: those of its groups, and of the
  * pipelines that write to it.
  */
-function belongingTo ({ byId }: Streams, { name, purgeAt, successor }: NamedStream): NamedStream[] {
+function belongingTo ({ byId }: Streams, { name, purgeAt }: NamedStream): NamedStream[] {
   // in order, so that every node chooses the same one of several with a name
   return [...byId.values()].sort((a, b) => a.height - b.height).filter(other =>
-    other.purgeAt === purgeAt && other.successor === successor && belongsTo(other.name, name)
+    other.purgeAt === purgeAt && belongsTo(other.name, name)
   )
 }
 
@@ -475,8 +421,7 @@ function quotaOf (
   const name = grantedName(named)
   if (measure === 'roomBytes' && isOnLastQuota(rules, named, timestamp)) {
     const others = [...part.byId.values()].filter(other =>
-      other.stream !== stream && other.quotaBytes != null && quotaOwnerOf(other) === quotaOwnerOf(named) &&
-      other.stream !== named.genesis.ancestor
+      other.stream !== stream && other.quotaBytes != null && quotaOwnerOf(other) === quotaOwnerOf(named)
     )
     return {
       left: quotaBytes! - others.reduce((sum, other) => sum + roomOf(other), 0),
@@ -486,8 +431,7 @@ function quotaOf (
   const quotas = boundsOf(rules, quotaOwnerOf(named), 'create', name, measure, timestamp).map(rule => {
     const others = [...part.byId.values()].filter(other =>
       other.stream !== stream && other.stream !== cluster &&
-      covers(rule.pattern, grantedName(other)) && isMeant(rules, rule.subject, quotaOwnerOf(other)) &&
-      other.stream !== named.genesis.ancestor
+      covers(rule.pattern, grantedName(other)) && isMeant(rules, rule.subject, quotaOwnerOf(other))
     )
     const used = others.reduce((sum, other) => sum + (measure === 'streams' ? 1 : roomOf(other)), 0)
 

@@ -288,10 +288,7 @@ export class Groups {
           const errorCode = named == null ? KAFKA.none : KAFKA.topicAuthorizationFailed
           return { partitionIndex, committedOffset: -1, errorCode }
         }
-        const { ancestor } = named.genesis
-        // a recovered stream has other heights: its consumers read everything again rather than missing something
-        const isRecovered = ancestor != null && offsets.has(ancestor)
-        const { offset = isRecovered ? 0 : -1, metadata = '' } = offsets.get(named.stream) ?? {}
+        const { offset = -1, metadata = '' } = offsets.get(named.stream) ?? {}
         return { partitionIndex, committedOffset: offset, metadata }
       })
     }))

@@ -137,7 +137,7 @@ export class NodeAdminService implements AdminService {
   }
 
   async createStream (
-    { settings, nonce, ancestor }: CreateStreamRequest,
+    { settings, nonce }: CreateStreamRequest,
     peer: string
   ): Promise<{ stream: StreamId, genesisBytes: Uint8Array }> {
     const { access, catalog, clock, members, shards: manager, placement } = this.#options
@@ -153,8 +153,8 @@ export class NodeAdminService implements AdminService {
     }
 
     const before = catalog.byName(settings.name)
-    if (before != null && before.stream !== ancestor) {
-      return this.#existing(before, { peer, nonce, ancestor })
+    if (before != null) {
+      return this.#existing(before, { peer, nonce })
     }
 
     const describe = (
@@ -172,7 +172,7 @@ export class NodeAdminService implements AdminService {
         recoveryKeys: catalog.recoveryKeys
       }
       checkFits(descriptor)
-      const genesisBytes = encodeGenesis({ descriptor, creator: peer, nonce, createdAt: clock.nowMicros(), ancestor })
+      const genesisBytes = encodeGenesis({ descriptor, creator: peer, nonce, createdAt: clock.nowMicros() })
 
       return { genesisBytes, key: { stream: streamIdOf(genesisBytes), number: 0, nonce } }
     }
@@ -188,7 +188,7 @@ export class NodeAdminService implements AdminService {
       throw refusal
     }
     const source = isGroupStreamName(settings.name) ? catalog.byName(sourceOfGroupStream(settings.name)) : undefined
-    this.#countChange(source == null ? peer : quotaOwnerOf(source), source ?? before, settings.name)
+    this.#countChange(source == null ? peer : quotaOwnerOf(source), source, settings.name)
 
     const { key, genesisBytes, shards, promised } = await placement.reserveNew({
       name: `${settings.name} ${nonce}`,
@@ -206,7 +206,7 @@ export class NodeAdminService implements AdminService {
       if (winner == null) {
         throw await this.#whyNotNamed(genesisBytes) ?? new StreamUnavailableError(settings.name)
       }
-      return this.#existing(winner, { peer, nonce, ancestor })
+      return this.#existing(winner, { peer, nonce })
     }
 
     await this.#openMajority(stream, genesisBytes, shards)
@@ -536,16 +536,13 @@ export class NodeAdminService implements AdminService {
 
   #existing (
     named: NamedStream,
-    { peer, nonce, ancestor }: { readonly peer: string, readonly nonce: string, readonly ancestor?: StreamId }
+    { peer, nonce }: { readonly peer: string, readonly nonce: string }
   ): { stream: StreamId, genesisBytes: Uint8Array } {
     if (named.genesis.creator === peer && named.genesis.nonce === nonce) {
       return { stream: named.stream, genesisBytes: named.genesisBytes }
     }
 
-    // a client that recovers a stream doesn't need the right to create one, but must not learn about other streams
-    throw ancestor != null && !this.#status.mayFind(peer, named)
-      ? new StreamNotFoundError(`${ancestor}, which ${named.name} would replace,`)
-      : new StreamExistsError(named.name, named.stream)
+    throw new StreamExistsError(named.name, named.stream)
   }
 
   /** Waits until a majority of the shards is open. Each of them opens the segment itself when it reads the catalog. */

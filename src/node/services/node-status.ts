@@ -52,15 +52,9 @@ export class NodeStatusReader {
 
   /** Returns the whole status, without streams that the caller may not find. */
   async read (caller: string): Promise<NodeStatus> {
-    const { catalog: { allStreams: { replaced } }, clock } = this.#options
-    const shards = await judged(clock, [...this.shards()], shard => this.mayFind(caller, shard))
+    const shards = await judged(this.#options.clock, [...this.shards()], shard => this.mayFind(caller, shard))
 
-    return {
-      ...this.readWithoutShards(caller),
-      // if there are too many for one answer, the shards of replaced streams come first, because a recovery waits for
-      // them
-      shards: shards.sort((a, b) => Number(replaced.has(b.stream)) - Number(replaced.has(a.stream)))
-    }
+    return { ...this.readWithoutShards(caller), shards }
   }
 
   readWithoutShards (caller: string): NodeStatus {

@@ -13,11 +13,7 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   request: AdminCall,
   answer: AdminResult
 }, {
-  createStream: {
-    right: 'create',
-    need: ({ settings: { name }, ancestor }) =>
-      ancestor == null ? { right: 'create', name } : { right: 'lock', stream: ancestor }
-  },
+  createStream: { right: 'create', need: ({ settings: { name } }) => ({ right: 'create', name }) },
   listStreams: { right: 'describe' },
   listRemoved: { right: 'describe' },
   lockStream: { right: 'lock', need: stream => ({ right: 'lock', stream }) },

@@ -15,7 +15,8 @@ import {
 } from '../chain/index.js'
 import { BrokenChainError, InvalidBackupError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
 import { hashAt } from '../client/read/hash-at.js'
-import { findEnd, startOf } from './backup-folder.js'
+import { WITHOUT_GAP_BLOCKS } from '../client/stream.js'
+import { findEnd } from './backup-folder.js'
 import { lostBlocks } from './lost-blocks.js'
 import type { StreamLists } from '../access/rules.js'
 import type { CertifiedSeal, Descriptor, Height, Receipt, Settings } from '../chain/index.js'
@@ -68,7 +69,7 @@ export async function cutStream (
   if (genesis == null) {
     throw new StreamUnavailableError(stream.name)
   }
-  const end = Math.max(await stream.witnessedEnd(signal), (await stream.tail({ signal })).end)
+  const end = await endOfBlocks(stream, signal)
   if (before != null && end < before.end) {
     throw lostBlocks(stream.name, `it ends at height ${end}, and the backup at ${before.end}`)
   }
@@ -104,6 +105,14 @@ export async function cutStream (
     }
     throw err
   }
+}
+
+/** Returns the height after the last block, which is before the gap if nothing was written since a recovery. */
+async function endOfBlocks (stream: Stream, signal: AbortSignal): Promise<Height> {
+  const end = Math.max(await stream.witnessedEnd(signal), (await stream.tail({ signal })).end)
+  const last = end < WITHOUT_GAP_BLOCKS ? undefined : (await stream.recoveries({ signal })).at(-1)
+
+  return last?.resumeAt === end ? last.end : end
 }
 
 /** Returns all seals before a receipt's segment: a proof skips some, but each ends a file of the backup. */
@@ -215,7 +224,7 @@ async function copyMissing (
   for (const file of files) {
     if (file.number > expected) {
       // a damaged file was deleted
-      await copyRange(cut, { from: at, until: await startOf(file) }, undefined, context)
+      await copyRange(cut, { from: at, until: cut.seals![file.number - 1]!.certificate.end }, undefined, context)
     }
     at = file.end
     expected = file.number + 1

@@ -110,7 +110,7 @@ type StreamContext = ClientContext & ReaderContext & AppendContext & {
 }
 
 /** A range of fewer heights can't cross a gap, which has at least a thousand times as many. */
-const WITHOUT_GAP_BLOCKS = 1_000_000
+export const WITHOUT_GAP_BLOCKS = 1_000_000
 
 /** A process's clock falls behind by the time that the machine slept since the process started. */
 const CLOCK_SLACK_MS = 24 * 60 * 60_000

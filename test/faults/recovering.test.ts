@@ -1,6 +1,7 @@
 /** Streams whose last segment has permanently lost most of its shards continue their chains, with what is left. */
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { backup, restore, verifyBackup } from '../../src/backup/index.js'
 import { systemClock } from '../../src/base/clock.js'
 import {
   InvalidArgumentError,
@@ -105,7 +106,7 @@ describe('a stream that has permanently lost its majority', () => {
     host = await createClientHost({ privateKey })
     await host.start()
     await write('long', 3, 25)
-    for (const title of ['refused', 'killed', 'concurrent', 'erased', 'forged']) {
+    for (const title of ['refused', 'killed', 'concurrent', 'erased', 'forged', 'backed up']) {
       await write(title, 3, 3)
     }
     await write('gone', 2, 3)
@@ -296,5 +297,25 @@ describe('a stream that has permanently lost its majority', () => {
     const { stream, recovery, isNew } = await operator.recoverStream(name, { acceptLoss: true })
     expect({ key: recovery.key, isNew }).to.deep.equal({ key: operator.peerId, isNew: true })
     expect(await textsOf(stream)).to.deep.equal(blocks.map(({ text }) => text))
+  })
+
+  it('is backed up and restored across the gap, also before anything is written after it', async () => {
+    const { stream: { name }, blocks } = written.get('backed up')!
+    const { stream } = await operator.recoverStream(name, { acceptLoss: true })
+    for (const other of await operator.listStreams()) {
+      if (![stream.id, cluster.file.cluster].includes(other.stream)) {
+        await (await operator.openStream(other.stream)).remove()
+      }
+    }
+    const folder = join(cluster.dir, 'backup')
+    const texts = blocks.map(({ text }) => text)
+    for (const [index, more] of [[], [], ['one more'], ['and another']].entries()) {
+      await Promise.all(more.map(async text => await stream.append(text)))
+      texts.push(...more)
+      await backup(operator, folder)
+      expect((await verifyBackup(folder)).errors).to.deep.equal([])
+      await restore(operator, folder, { streams: [name], prefix: `${index}/` })
+      expect(await textsOf(await operator.openStream(`${index}/${name}`))).to.deep.equal(texts)
+    }
   })
 })

@@ -17,7 +17,7 @@ export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'unstated-drop': 0,
   'trusted-clock': 5,
   'new-name': 0,
-  'trusted-folder': 97,
+  'trusted-folder': 1,
   'wanted-drainer': 0,
   'counted-leaver': 2,
   'forgotten-catalog': 3,

@@ -143,6 +143,10 @@ export class Invariants {
 
     must(epoch >= seen.epoch, () => `${name} went back from epoch ${seen.epoch} to ${epoch}`)
     must(commitEnd >= seen.commitEnd, () => `commitEnd of ${name} fell from ${seen.commitEnd} to ${commitEnd}`)
+    must(
+      !isStale || role !== 'follower' || seen.role !== 'follower' || end <= seen.end,
+      () => `${name} got blocks from a master, although its folder was restored from a snapshot`
+    )
     if (commitEnd > seen.commitEnd) {
       this.#checkCommit(facts, owner, name, seen.commitEnd)
     }

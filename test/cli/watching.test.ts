@@ -107,4 +107,35 @@ describe('watching on the command line', () => {
     expect((await shell.run('completion fish')).stdout).to.contain("-a create -d 'create a stream'")
     expect(await shell.run('completion tcsh')).to.include({ code: 2 })
   })
+
+  it('completes command lines in zsh', async function () {
+    needs(this, 'zsh')
+    const { stdout: script } = await shell.run('completion zsh')
+    // without a terminal, compgen calls the function as the completion system does, and leaves the filtering to it
+    const lines = [
+      'compdef() { : }',
+      script,
+      'COMP_WORDS=(catenary --json key ""); COMP_CWORD=3',
+      'compgen -F _catenary'
+    ]
+    const { stdout, stderr } = await promisify(execFile)('zsh', ['-f', '-c', lines.join('\n')])
+
+    expect(stderr).to.equal('')
+    expect(stdout.split('\n').filter(word => /^\w/.test(word))).to.deep.equal(['new', 'group'])
+  })
+
+  it('completes command lines in fish', async function () {
+    needs(this, 'fish')
+    const { stdout: script } = await shell.run('completion fish')
+    const completed = async (line: string): Promise<string[]> => {
+      const input = `function catenary; end\n${script}\ncomplete -C 'catenary ${line}'`
+      const running = promisify(execFile)('fish', ['--no-config'])
+      running.child.stdin!.end(input)
+      return (await running).stdout.trim().split('\n').map(each => each.split('\t')[0]!)
+    }
+
+    expect(await completed('stream cre')).to.deep.equal(['create'])
+    expect(await completed('--context production stream erase orders --der')).to.deep.equal(['--derived'])
+    expect(await completed('node --data node --repair-r')).to.deep.equal(['--repair-rate'])
+  })
 })

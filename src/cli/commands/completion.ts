@@ -11,11 +11,7 @@ export const command = defineCommand(
     options: cli => cli.positional('shell', { choices: SHELLS, demandOption: true, describe: 'the shell' }),
     runLocally: ({ shell }) => async ({ commandTree, output }) => {
       const levels = levelsOf(await commandTree())
-      const script = shell === 'fish'
-        ? fish(levels)
-        : shell === 'zsh'
-        ? `autoload -U +X bashcompinit && bashcompinit\n${bash(levels)}`
-        : bash(levels)
+      const script = { bash, zsh, fish }[shell](levels)
       await output.result({ shell, script }, script)
     }
   }
@@ -49,24 +45,36 @@ function levelsOf (command: SyntaxCommand): Level[] {
   return [level, ...command.subcommands.flatMap(levelsOf)]
 }
 
-function bash (levels: readonly Level[]): string {
-  const paths = levels.flatMap(({ path }) => path === '' ? [] : [`'${path}'`])
+/** Returns the paths of all commands, in quotes. */
+function pathsOf (levels: readonly Level[]): string[] {
+  return levels.flatMap(({ path }) => path === '' ? [] : [`'${path}'`])
+}
 
+/** zsh runs this script, too. It reserves the names `path` and `words`, and needs `$((…))` in the length of a slice. */
+function bash (levels: readonly Level[]): string {
   return [
     '_catenary() {',
-    '  local word path= words=',
-    '  for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do',
+    '  local word named= choices=',
+    '  for word in "${COMP_WORDS[@]:1:$((COMP_CWORD-1))}"; do',
     // an argument may have the name of a command
-    `    case "\${path:+$path }$word" in ${paths.join('|')}) path="\${path:+$path }$word" ;; esac`,
+    `    case "\${named:+$named }$word" in ${pathsOf(levels).join('|')}) named="\${named:+$named }$word" ;; esac`,
     '  done',
-    '  case "$path" in',
+    '  case "$named" in',
     ...levels.map(({ path, commands, options }) =>
-      `    '${path}') words='${[...commands, ...options].map(({ name }) => name).join(' ')}' ;;`
+      `    '${path}') choices='${[...commands, ...options].map(({ name }) => name).join(' ')}' ;;`
     ),
     '  esac',
-    '  COMPREPLY=($(compgen -W "$words" -- "${COMP_WORDS[COMP_CWORD]}"))',
+    '  COMPREPLY=($(compgen -W "$choices" -- "${COMP_WORDS[COMP_CWORD]}"))',
     '}',
     'complete -o default -F _catenary catenary'
+  ].join('\n')
+}
+
+function zsh (levels: readonly Level[]): string {
+  return [
+    '(( $+functions[compdef] )) || { autoload -U compinit && compinit }',
+    'autoload -U +X bashcompinit && bashcompinit',
+    bash(levels)
   ].join('\n')
 }
 
@@ -74,25 +82,21 @@ function fish (levels: readonly Level[]): string {
   const quoted = (text: string): string => `'${text.replaceAll('\\', '\\\\').replaceAll("'", "\\'")}'`
 
   return [
-    // checks whether the previous words, without options, are these or begin with these
+    // checks whether the previous words name this command, whatever options and arguments are among them
     'function __catenary_is',
-    "  set -l words (string match -v -- '-*' (commandline -opc)[2..])",
-    '  test "$words" = "$argv"',
-    'end',
-    'function __catenary_in',
-    "  set -l words (string match -v -- '-*' (commandline -opc)[2..])",
-    '  string match -qr -- "^$argv( |\\$)" "$words"',
+    '  set -l named',
+    '  for word in (commandline -opc)[2..]',
+    '    set -l longer $named $word',
+    `    contains -- "$longer" ${pathsOf(levels).join(' ')}; and set named $longer`,
+    '  end',
+    '  test "$named" = "$argv"',
     'end',
     ...levels.flatMap(({ path, commands, options }) => {
+      const rule = `complete -c catenary -n ${quoted(`__catenary_is ${path}`.trim())}`
+
       return [
-        ...commands.map(({ name, about }) =>
-          `complete -c catenary -n ${quoted(`__catenary_is ${path}`.trim())} -f -a ${name} -d ${quoted(about)}`
-        ),
-        ...options.map(({ name, about }) =>
-          `complete -c catenary -n ${quoted(path === '' ? '__catenary_is' : `__catenary_in ${path}`)} -l ${
-            name.slice(2)
-          } -d ${quoted(about)}`
-        )
+        ...commands.map(({ name, about }) => `${rule} -f -a ${name} -d ${quoted(about)}`),
+        ...options.map(({ name, about }) => `${rule} -l ${name.slice(2)} -d ${quoted(about)}`)
       ]
     })
   ].join('\n')

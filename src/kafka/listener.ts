@@ -9,6 +9,11 @@ export interface Listener {
   readonly advertised: string
 }
 
+interface Address {
+  readonly host?: string
+  readonly port: number
+}
+
 const PORT_MAX = 65_535
 
 /**
@@ -19,14 +24,8 @@ const PORT_MAX = 65_535
  * @throws {InvalidArgumentError} if the text is something else, or clients elsewhere would be sent to their own machine
  */
 export function parseListener (text: string, hostOfNode?: string): Listener {
-  const [at = '', advertised, ...more] = text.split('=')
-  const { host = '127.0.0.1', port } = parseAddress(at, text)
-  const announced = advertised == null
-    ? { host: isLoopback(host) ? host : isUnspecified(host) ? hostOfNode : host, port }
-    : parseAddress(advertised, text)
-  if (more.length > 0 || (advertised != null && announced.host == null)) {
-    throw invalid(text)
-  }
+  const { at, host, port, advertised } = splitListener(text)
+  const announced = advertised ?? { host: isUnspecified(host) ? hostOfNode : host, port }
   if (announced.host == null || isUnspecified(announced.host) || (isLoopback(announced.host) && !isLoopback(host))) {
     throw new InvalidArgumentError(
       `Kafka clients on other machines can't reach ${
@@ -40,6 +39,24 @@ export function parseListener (text: string, hostOfNode?: string): Listener {
     port,
     advertised: `${announced.host.includes(':') ? `[${announced.host}]` : announced.host}:${announced.port}`
   }
+}
+
+/**
+ * Returns the parts of `[HOST:]PORT[=HOST:PORT]`, of which `at` is the text before the equals sign.
+ *
+ * @throws {InvalidArgumentError} if the text is something else
+ */
+export function splitListener (
+  text: string
+): Required<Address> & { readonly at: string, readonly advertised?: Address } {
+  const [at = '', second, ...more] = text.split('=')
+  const { host = '127.0.0.1', port } = parseAddress(at, text)
+  const advertised = second == null ? undefined : parseAddress(second, text)
+  if (more.length > 0 || (advertised != null && advertised.host == null)) {
+    throw invalid(text)
+  }
+
+  return { at, host, port, advertised }
 }
 
 /** Splits `HOST:PORT`, where an IPv6 address is in brackets. */
@@ -58,7 +75,7 @@ function isUnspecified (host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }
 
-function parseAddress (address: string, text: string): { readonly host?: string, readonly port: number } {
+function parseAddress (address: string, text: string): Address {
   const [, bracketed, plain, digits] = /^(?:(?:\[([\da-f:.]+)\]|([\w.-]+)):)?(\d{1,5})$/i.exec(address) ?? []
   const port = Number(digits)
   if (digits == null || port === 0 || port > PORT_MAX) {

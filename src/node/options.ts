@@ -12,8 +12,8 @@ import { ADDRESSES_MAX } from '../cluster/state/members.js'
 import { HTTP_ADDRESS_LENGTH_MAX } from '../observe/http-address.js'
 import { LOG_LEVELS } from '../observe/levels.js'
 import { choice, duration, repeated, section, single, size, toggle } from './option-kinds.js'
-import { address, announced, httpAddress, nodeName, path, webAddress } from './validators.js'
-import { LISTENERS_MAX, LISTENER_LENGTH_MAX } from '../chain/pb/options.pb.js'
+import { address, announced, httpAddress, kafkaListener, nodeName, path, webAddress } from './validators.js'
+import { LISTENERS_MAX } from '../chain/pb/options.pb.js'
 import type { Checked } from '../base/options.js'
 import type { EtcdTlsOptions } from '../bootstrap/etcd.js'
 import type { CertificateFiles } from '../kafka/certificate-files.js'
@@ -245,7 +245,7 @@ export const NODE_OPTIONS = {
     value: 'address',
     help: 'port, or host:port, that serves /livez, /readyz, /can-stop and /metrics; without a host on loopback'
   }),
-  kafka: repeated(text(LISTENER_LENGTH_MAX), {
+  kafka: repeated(kafkaListener, {
     flag: 'kafka',
     value: 'address',
     max: LISTENERS_MAX,

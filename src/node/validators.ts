@@ -3,6 +3,8 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { custom } from '../base/options.js'
 import { dialable, isAddress } from '../bootstrap/addresses.js'
 import { isNodeName, NODE_NAME_WORDS } from '../chain/index.js'
+import { LISTENER_LENGTH_MAX } from '../chain/pb/options.pb.js'
+import { splitListener } from '../kafka/listener.js'
 import {
   checkWebAddress,
   HTTP_ADDRESS_LENGTH_MAX,
@@ -34,6 +36,12 @@ export const announced = custom<string>(
 export const httpAddress = custom<string>(
   'a port, or a host and a port such as 127.0.0.1:9464',
   value => typeof value === 'string' && value.length <= HTTP_ADDRESS_LENGTH_MAX && parseHttpAddress(value) != null
+)
+
+/** where a node serves Kafka clients: see `parseListener` */
+export const kafkaListener = custom<string>(
+  '[HOST:]PORT, or [HOST:]PORT=HOST:PORT',
+  value => typeof value === 'string' && value.length <= LISTENER_LENGTH_MAX && splitListener(value) != null
 )
 
 export const webAddress = custom<string>(

@@ -17,7 +17,7 @@ export interface HttpAddress {
  * {InvalidArgumentError}
  */
 export function parseHttpAddress (text: string): HttpAddress {
-  const [, host = '127.0.0.1', digits] = /^(?:(.+):)?(\d{1,5})$/.exec(text) ?? []
+  const [, host = '127.0.0.1', digits] = /^(?:([^\s/]+):)?(\d{1,5})$/.exec(text) ?? []
   const port = Number(digits)
   if (!(port <= 65_535)) {
     throw new InvalidArgumentError(

@@ -110,6 +110,12 @@ describe('the options of catenary node', () => {
         ['CATENARY_REPAIR_RATE', '1KiB', 'invalid size 1KiB: expected at least 1.0 MiB'],
         ['CATENARY_DHT', 'maybe', 'invalid value maybe: expected true or false'],
         ['CATENARY_LOG_LEVEL', 'loud', 'invalid value loud: expected error, info, debug'],
+        ['CATENARY_KAFKA', '99999', 'invalid value 99999: expected [HOST:]PORT, or [HOST:]PORT=HOST:PORT'],
+        [
+          'CATENARY_HTTP',
+          'http://a:80',
+          'invalid value http://a:80: expected a port, or a host and a port such as 127.0.0.1:9464'
+        ],
         ['CATENARY_LISTEN', '4001', 'invalid value 4001: expected a multiaddr']
       ] as const
     ) {

@@ -176,7 +176,7 @@ export class Client {
       const { recovery, isNew } = await this.recoverer.recover(nameOrId, { acceptLoss, signer, skip }, signal)
       const stream = await this.openStream(recovery.stream, { signal })
       // it waits for the new segment's master
-      await stream.tail({ fresh: true, signal })
+      await stream.heightOf('end', { signal })
 
       return { stream, recovery, isNew, missing: await this.recoverer.missing(stream, signal) }
     })

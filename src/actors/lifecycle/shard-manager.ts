@@ -636,11 +636,12 @@ export class ShardManager {
 
   async #catchUp (owner: SegmentOwner, certificate: Certificate): Promise<void> {
     const { peers, offers, catalog, clock, log, signer, verify } = this.#options
+    // a recovery may cut off control blocks that were committed
     const markedCommitEnd = certificate.recovered === true
       ? dataEndBelow(owner.store, owner.commitEnd)
       : owner.commitEnd
     await owner.stop()
-    const whole = await this.#completeRecovery(owner, certificate) || await this.#bringToSeal(owner, {
+    const whole = await this.#bringToSeal(owner, {
       store: owner.store,
       markedCommitEnd,
       certificate,
@@ -670,16 +671,18 @@ export class ShardManager {
 
   /**
    * Appends a recovery's frames, if this shard has all blocks below the cut. It may be their only copy, so it must not
-   * discard them in order to copy the segment. Returns false if it lacks some, or has committed more.
+   * discard them in order to copy the segment. Returns false if it lacks some, and for any other seal.
+   *
+   * @throws {CommittedBlocksLostError} if it has committed data beyond the cut
    */
-  async #completeRecovery (owner: SegmentOwner, certificate: Certificate): Promise<boolean> {
+  async #completeRecovery (owner: SegmentOwner, { certificate, markedCommitEnd }: CatchUpOptions): Promise<boolean> {
     const { store } = owner
     const last = this.#options.catalog.lastRecoveryOf(owner.stream)
-    if (
-      last == null || !bytesEqual(last.seal.certificate.hash, certificate.hash) ||
-      dataEndBelow(store, owner.commitEnd) > last.recovery.cut
-    ) {
+    if (last == null || !bytesEqual(last.seal.certificate.hash, certificate.hash)) {
       return false
+    }
+    if (markedCommitEnd > last.recovery.cut) {
+      throw new CommittedBlocksLostError(owner.segment, last.recovery.cut, markedCommitEnd)
     }
     await owner.ended()
     const frames = await framesAfterCut(
@@ -704,7 +707,7 @@ export class ShardManager {
    */
   async #bringToSeal (owner: SegmentOwner, options: CatchUpOptions): Promise<boolean> {
     try {
-      return await bringToSeal(options)
+      return await this.#completeRecovery(owner, options) || await bringToSeal(options)
     } catch (err) {
       if (!(err instanceof TrimmedError || err instanceof CommittedBlocksLostError)) {
         throw err

@@ -8,7 +8,7 @@ import { checkSigner, framesAfterCut, sealByRecovery } from '../../replication/r
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
 import { chooseCut, logOf } from './choose-cut.js'
 import { offerSegments } from './offer-segments.js'
-import { MemberSource } from './recovery-source.js'
+import { askMember, MemberSource } from './recovery-source.js'
 import type {
   CertifiedSeal,
   Frame,
@@ -27,6 +27,8 @@ import type { RecoverySource, SourceSegment } from './recovery-source.js'
 
 /** maximum difference between the signer's clock and the nodes', in µs */
 const CLOCKS_APART_MICROS = 10 * 60_000_000
+/** time after a recovery in which a call counts as its repetition, although the stream has a majority again, in µs */
+const REPEATED_MICROS = 60 * 60_000_000
 
 /** The result of `Client.recoverStream`. */
 export interface RecoveredStream {
@@ -59,7 +61,7 @@ export type RecoveryPlan =
   Survey &
   { readonly cut: Cut } &
   (
-    /** the stream has a majority, or is locked. `recovery` has opened its last segment, if any has */
+    /** the stream has a majority, or is locked. `recovery` is its last one */
     | { readonly needs: 'nothing', readonly recovery: Recovery | undefined }
     /** a recovery is recorded, and its segment may still have to be served */
     | { readonly needs: 'serving', readonly signed: SignedRecovery }
@@ -95,7 +97,9 @@ export class Recoverer {
     const plan = await this.plan(await this.survey(nameOrId, signal), [], signal)
     const { name, cut } = plan
     if (plan.needs === 'nothing') {
-      if (plan.recovery == null) {
+      if (
+        plan.recovery == null || this.#context.options.clock.nowMicros() - plan.recovery.timestamp > REPEATED_MICROS
+      ) {
         throw new InvalidArgumentError(
           `${name} ${cut.isLocked ? 'is locked' : 'still has a majority of its shards'}: there is nothing to recover`
         )
@@ -173,11 +177,11 @@ export class Recoverer {
   }
 
   async #inspect (peerId: string, stream: StreamId, name: string, signal: AbortSignal): Promise<MemberSource> {
-    const { connector, metadata, router } = this.#context
+    const { connector, metadata } = this.#context
     const peer = metadata.peer(peerId)
     try {
       const inspect = async (_: unknown, signal: AbortSignal) => await connector.inspectStream(peer, stream, signal)
-      return new MemberSource(this.#context, stream, peer, await router.ask(peer, inspect, signal, CREATE_TIMEOUT_MS))
+      return new MemberSource(this.#context, stream, peer, await askMember(this.#context, peer, inspect, signal))
     } catch (err) {
       if (signal.aborted || err instanceof NotAllowedError) {
         throw err
@@ -216,7 +220,12 @@ export class Recoverer {
         return { ...survey, cut, needs: 'serving', signed: { recovery, seal: listed!, frames } }
       }
     } else if (cut.isLocked || voters.length >= majority(shards.length)) {
-      return { ...survey, cut, needs: 'nothing', recovery: recovery?.resumeAt === baseHeight ? recovery : undefined }
+      return {
+        ...survey,
+        cut,
+        needs: 'nothing',
+        recovery: (recovery?.resumeAt ?? 0) <= baseHeight ? recovery : undefined
+      }
     }
 
     return { ...survey, cut, needs: 'signing' }

@@ -1,6 +1,8 @@
 /** Where a recovery finds the remains of a stream: the cluster's members, and backups. No source is trusted. */
-import { UnknownSegmentError } from '../../base/errors.js'
+import { Backoff } from '../../base/backoff.js'
+import { CatenaryError, UnknownSegmentError } from '../../base/errors.js'
 import { framesOf } from '../../chain/index.js'
+import { CREATE_TIMEOUT_MS } from '../routing/router.js'
 import type {
   Certificate,
   CertifiedSeal,
@@ -15,6 +17,12 @@ import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { InspectedStream } from '../../protocols/recover/service.js'
 import type { ClientContext } from '../client-context.js'
+
+const RETRY = { firstMs: 50, maxMs: 500 }
+/** how long a member's failures are retried, in ms: it may be opening or sealing the segment */
+const RETRY_FOR_MS = 3_000
+
+type Context = Pick<ClientContext, 'connector' | 'router' | 'options'>
 
 /** What one source has of one stream. */
 export interface RecoverySource {
@@ -43,14 +51,36 @@ export interface SourceSegment {
   frames(from: Height, signal: AbortSignal): AsyncIterable<Frame>
 }
 
+/** Sends a request to a member that no other one can stand in for. */
+export async function askMember<T> (
+  { router, options: { clock } }: Context,
+  peer: PeerAddresses,
+  request: (peer: PeerAddresses, signal: AbortSignal) => Promise<T>,
+  signal: AbortSignal
+): Promise<T> {
+  const backoff = new Backoff(RETRY)
+  const untilMs = clock.nowMs() + RETRY_FOR_MS
+  while (true) {
+    try {
+      return await router.ask(peer, request, signal, CREATE_TIMEOUT_MS)
+    } catch (err) {
+      const isFinal = err instanceof UnknownSegmentError || (err instanceof CatenaryError && !err.retryable)
+      if (isFinal || signal.aborted || clock.nowMs() >= untilMs) {
+        throw err
+      }
+    }
+    await clock.delay(backoff.next(), signal)
+  }
+}
+
 export class MemberSource implements RecoverySource {
   readonly name: string
   readonly newest: OpenProof | undefined
-  readonly #context: Pick<ClientContext, 'connector' | 'router'>
+  readonly #context: Context
   readonly #stream: StreamId
 
   constructor (
-    context: Pick<ClientContext, 'connector' | 'router'>,
+    context: Context,
     stream: StreamId,
     readonly peer: PeerAddresses,
     readonly inspected: InspectedStream
@@ -62,16 +92,22 @@ export class MemberSource implements RecoverySource {
   }
 
   async seals (from: number, limit: number, signal: AbortSignal): Promise<readonly CertifiedSeal[]> {
-    const { connector, router } = this.#context
+    const { connector } = this.#context
     const request = { stream: this.#stream, from, limit }
 
-    return await router.ask(this.peer, async (peer, signal) => await connector.seals(peer, request, signal), signal)
+    return await askMember(
+      this.#context,
+      this.peer,
+      async (peer, signal) => await connector.seals(peer, request, signal),
+      signal
+    )
   }
 
   async segment (segment: SegmentId, signal: AbortSignal): Promise<SourceSegment | undefined> {
-    const { connector, router } = this.#context
+    const { connector } = this.#context
     const read = async (from: Height | undefined, signal: AbortSignal) =>
-      await router.ask(
+      await askMember(
+        this.#context,
         this.peer,
         async (peer, signal) => await connector.readShard(peer, { segment, from }, signal),
         signal

@@ -1,4 +1,4 @@
-import { StreamNotFoundError, UnknownSegmentError } from '../../base/errors.js'
+import { BusyError, StreamNotFoundError, UnknownSegmentError } from '../../base/errors.js'
 import { decodeDescriptor, isHashId, NONCE_BYTES } from '../../chain/index.js'
 import { successorOpenProof } from '../../actors/lifecycle/open-proof.js'
 import { readLog } from '../../actors/lifecycle/read-log.js'
@@ -36,7 +36,7 @@ export interface NodeRecoverServiceOptions {
   readonly storage: Pick<Storage, 'incarnation' | 'shard'>
   readonly segments: SegmentList
   readonly sealedSegments: Pick<SealedSegments, 'record' | 'serves'>
-  readonly shards: Pick<ShardManager, 'owner' | 'isOpen' | 'readable'>
+  readonly shards: Pick<ShardManager, 'owner' | 'unopened' | 'readable'>
   readonly placement: Pick<Placement, 'reserve'>
   readonly offers: SegmentOffers
   readonly recoveryFollower: Pick<RecoveryFollower, 'missing'>
@@ -70,7 +70,9 @@ export class NodeRecoverService implements RecoverService {
     const { storage, sealedSegments, shards } = this.#options
     const record = await storage.shard(segment)
     if (record == null) {
-      throw new UnknownSegmentError(segment)
+      throw sealedSegments.record(segment) == null
+        ? new UnknownSegmentError(segment)
+        : new BusyError(`The copy of segment ${segment} is just beginning`)
     }
     const { epoch, logEpoch } = record.hardState
     const known = { openProof: decodeOpenProof(record.openProof), epoch, logEpoch }
@@ -78,14 +80,14 @@ export class NodeRecoverService implements RecoverService {
       return { ...known, state: 'failed', end: 0, frames: NO_FRAMES }
     }
 
-    const { store, certificate } = await shards.readable(segment)
+    const { store, certificate, read } = await shards.readable(segment)
     const isSealed = certificate?.end === store.end
 
     return {
       ...known,
       ...isSealed ? { state: 'sealed', certificate } : { state: 'opened' },
       end: store.end,
-      frames: from == null ? NO_FRAMES : await readLog(store, from)
+      frames: from == null ? NO_FRAMES : await readLog(store, from, read)
     }
   }
 
@@ -132,7 +134,9 @@ export class NodeRecoverService implements RecoverService {
 
   async #newest (stream: StreamId): Promise<OpenProof | undefined> {
     const { segments, sealedSegments, shards } = this.#options
-    const isHere = (segment: SegmentId): boolean => shards.isOpen(segment) || sealedSegments.record(segment) != null
+    // a shard that is being created has no record yet
+    const isHere = (segment: SegmentId): boolean =>
+      shards.owner(segment) != null || shards.unopened.has(segment) || sealedSegments.record(segment) != null
     const segment = segments.of(stream).findLast(({ segment }) => isHere(segment))?.segment
     if (segment == null) {
       return undefined

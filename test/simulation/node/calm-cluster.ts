@@ -20,6 +20,12 @@ import type { BrokenNode, Life, World } from './world.js'
 
 const APPEND_EVERY_MS = 15
 
+export interface CalmOptions {
+  readonly trace?: ((line: string) => void) | undefined
+  /** @default 3 */
+  readonly catalogReplication?: number
+}
+
 export class CalmCluster implements World {
   readonly broken: ReadonlySet<BrokenNode> = new Set()
   readonly random: Random
@@ -32,7 +38,7 @@ export class CalmCluster implements World {
   readonly purging = new Set<StreamId>()
   readonly madeUp = new Map<SegmentId, DescribedSegment>()
   readonly losses = { values: new Set<string>(), lastMs: -Infinity }
-  readonly trace = undefined
+  readonly trace: ((line: string) => void) | undefined
   readonly operator: Client
   readonly cluster: ClusterFile
   readonly #processes: SimProcess[] = []
@@ -42,7 +48,10 @@ export class CalmCluster implements World {
   #sentMs = Infinity
   #longestMs = 0
 
-  constructor (seed: number, nodes: number) {
+  constructor (seed: number, nodes: number, { trace, catalogReplication }: CalmOptions = {}) {
+    this.trace = trace && (line => {
+      trace(`${this.timeline.nowMs.toFixed(1).padStart(8)} ${line}`)
+    })
     this.random = { seed: Math.imul(seed + 1, 0x9e3779b1) >>> 0 }
     this.profile = {
       ...profileOf(0, this.random),
@@ -61,7 +70,8 @@ export class CalmCluster implements World {
       this.machines.map(({ peerId, incarnation }) => ({ peerId, incarnation, zone: '', addresses: [] })),
       1_700_000_000_000_000,
       { operators: [OPERATOR], open: true },
-      '0'.repeat(32)
+      '0'.repeat(32),
+      catalogReplication
     )
     this.machines.forEach(machine => {
       machine.start(this.cluster)
@@ -93,15 +103,22 @@ export class CalmCluster implements World {
   }
 
   client (peerId: string): Client {
+    return this.start(peerId).client
+  }
+
+  /** Starts a process with a client. */
+  start (peerId: string): { readonly client: Client, readonly process: SimProcess } {
     const process = new SimProcess(`client ${peerId.slice(-4)}`, this.timeline, this.random, { offsetMicros: 0 })
     const host = new SimHost(this.network, peerId, process)
     this.network.attach(host)
     this.#processes.push(process)
 
-    return new Client(wireConnector(signerOf(peerId), host, verify, async () => {}), {
+    const client = new Client(wireConnector(signerOf(peerId), host, verify, async () => {}), {
       peers: this.machines.map(machine => ({ peerId: machine.peerId, addresses: [] })),
       clock: process
     })
+
+    return { client, process }
   }
 
   /** Appends one block after the other until the end. */

@@ -29,7 +29,11 @@ export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'stated-early': 0,
   'copied-back': 0,
   'served-after-return': 2,
-  'trusted-node': 2
+  'trusted-node': 2,
+  'no-gap': 0,
+  'trusted-checkpoint': 0,
+  'old-fences': 3,
+  'unlisted-recovery': 0
 }
 
 export const BROKEN_NODES = Object.keys(SOONEST) as BrokenNode[]

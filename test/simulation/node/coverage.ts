@@ -69,7 +69,10 @@ export const EVENTS = [
   'runners stalled',
   'blocks piped',
   'blocks consumed',
-  'blocks erased'
+  'blocks erased',
+  'streams recovered',
+  'recoveries interrupted',
+  'blocks lost in recoveries'
 ] as const
 
 export type Counted = typeof FAULTS[number] | typeof EVENTS[number]

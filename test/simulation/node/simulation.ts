@@ -31,6 +31,8 @@ import { SimClient, valuesOf } from './sim-client.js'
 import { SimErasures } from './sim-erasures.js'
 import { SimFlows } from './sim-flows.js'
 import { misjudge } from './misjudge.js'
+import { RECOVERY_MISTAKES } from './misrecover.js'
+import { RecoverySimulation } from './recovery-simulation.js'
 import { SimOperator } from './operator.js'
 import { SimNetwork } from './sim-network.js'
 import { TraceHash } from './trace-hash.js'
@@ -71,6 +73,9 @@ export interface NodeOutcome {
 /** how often a mistake is made that is one only if a master is alone then, and how long it is */
 const TRIMS_TOO_SOON = 3
 const ALONE_MS = 1_000
+
+/** In one of so many seeds, streams lose their majority and are recovered. */
+const RECOVERIES_EVERY = 20
 
 const BRIEF_MOVES = { ...MOVES, machines: 4, faultMs: 4_000 }
 
@@ -747,5 +752,9 @@ export async function simulateNodes (
   trace?: (line: string) => void,
   broken?: readonly BrokenNode[]
 ): Promise<NodeOutcome> {
-  return await new NodeSimulation(seed, trace, broken).run()
+  const isOfRecoveries = broken == null || broken.length === 0
+    ? seed % RECOVERIES_EVERY === RECOVERIES_EVERY - 2
+    : broken.some(mistake => RECOVERY_MISTAKES.includes(mistake))
+
+  return await new (isOfRecoveries ? RecoverySimulation : NodeSimulation)(seed, trace, broken).run()
 }

@@ -67,7 +67,7 @@ export interface SimMachine {
  * should hold it, without asking whether they do; one that trims by its clock, whatever the others' say; a pipeline
  * that each process runs under another name; nodes that believe a folder which was restored from a snapshot; nodes that
  * want one that drains, or count on one that was removed, or begin with the members of their first day; clients that
- * take one node's word; and what `misjudge.ts` has.
+ * take one node's word; and what `misjudge.ts` and `misrecover.ts` have.
  */
 export type BrokenNode =
   'same-boot' |
@@ -92,7 +92,11 @@ export type BrokenNode =
   'stated-early' |
   'copied-back' |
   'served-after-return' |
-  'trusted-node'
+  'trusted-node' |
+  'no-gap' |
+  'trusted-checkpoint' |
+  'old-fences' |
+  'unlisted-recovery'
 
 /** Blocks that no node still has, although they were decided. */
 export interface Lost {

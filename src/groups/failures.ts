@@ -11,7 +11,7 @@ import { DEAD_LETTERS_MAX, DEAD_LETTER_REASON_LENGTH_MAX } from '../chain/pb/opt
 import type { Height } from '../chain/index.js'
 import type { GroupState } from './group-state.js'
 import type { Span } from './span-list.js'
-import type { GroupCommand, KeyedDeadLetter, Suspension } from './types.js'
+import type { GroupCommand, KeyedDeadLetter } from './types.js'
 import type { Work } from './work.js'
 
 const FAILURE_DELAY_MS = 1_000
@@ -63,7 +63,7 @@ export function fail (
     // until the next single block is tried, so that it is one that has waited longer
     giveBack(work, spans, {
       failed: isSingle && state.suspension.setAside == null && mayHoldUpKey(state, spans[0]!),
-      delayMs: delayMs ?? (isSingle ? longer(state.suspension) : state.suspension.delayMs),
+      delayMs: delayMs ?? (isSingle ? nextDelayMs(state) : state.suspension.delayMs),
       most
     })
     if (isSingle) {
@@ -131,15 +131,18 @@ export function suspendLonger (work: Work, reason: string): void {
   const { suspension, deadLetters } = work.state
   const letter = deadLetters.get(suspension?.setAside ?? -1)
   restore(work, letter == null ? [] : [letter])
-  put(work, { type: 'suspended', reason: shortened(reason), delayMs: longer(suspension!) })
+  put(work, { type: 'suspended', reason: shortened(reason), delayMs: nextDelayMs(work.state) })
 }
 
 function shortened (reason: string): string {
   return reason.slice(0, DEAD_LETTER_REASON_LENGTH_MAX).toWellFormed()
 }
 
-function longer ({ delayMs }: Suspension): number {
-  return Math.min(PROBE_DELAY_MS_MAX, 2 * delayMs)
+/** In order `key`, each key that wasn't tried yet may have a bad block of its own, so the pause doesn't grow. */
+function nextDelayMs ({ suspension, settings, isProbeNew }: GroupState): number {
+  const { delayMs } = suspension!
+
+  return settings.order === 'key' && isProbeNew ? delayMs : Math.min(PROBE_DELAY_MS_MAX, 2 * delayMs)
 }
 
 /**

@@ -73,6 +73,8 @@ export class GroupState {
   failureReason = ''
   /** when the next single block may be delivered while the group is suspended */
   probeAtMs = 0
+  /** true if no member had held the last single block before */
+  isProbeNew = false
   /** why an admin, or a full list of dead letters, has paused the group; empty if it isn't paused */
   paused = ''
   lost = 0

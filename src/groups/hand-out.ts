@@ -120,7 +120,8 @@ function probe (work: Work, { lease: before }: Suspension): void {
       free = available(work, id, undefined, Infinity, true)
     }
     if (free.length > 0) {
-      const { from } = bestProbe(state, firstOfKeys(state, free))
+      const { from, notBeforeMs } = bestProbe(state, firstOfKeys(state, free))
+      state.isProbeNew = notBeforeMs === 0
       lease(work, id, state.within([{ from, to: from + 1 }]))
       state.sessions.delete(id)
       state.sessions.set(id, session)

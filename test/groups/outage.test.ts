@@ -120,7 +120,7 @@ describe('a group whose handlers fail for a while', () => {
     for (let seed = 1; seed <= SEEDS; seed++) {
       const { deadLetters, doneMs } = play(seed, 'key', 2 + seed % 3, poison, false)
       expect(deadLetters.sort((a, b) => a - b), `seed ${seed}`).to.deep.equal(poison)
-      expect(doneMs, `seed ${seed}`).to.be.below(4 * 60_000)
+      expect(doneMs, `seed ${seed}`).to.be.below(2 * 60_000)
     }
   })
 })

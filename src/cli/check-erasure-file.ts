@@ -31,6 +31,9 @@ export async function checkErasureFile (
   const verdict = missing.size > 0 ? 'incomplete' : isStreamConfirmed ? 'valid' : 'consistent'
   const unchecked = 'not checked: the id of the stream. Anyone can create a cluster with a stream of any name. ' +
     'To check it, pass the id that you know: --stream <id>'
+  const others = all.length === streams.length
+    ? []
+    : [`not checked: ${formatCount(all.length - streams.length, 'other stream')} of the file. Pass each id in turn`]
 
   await output.result(
     {
@@ -41,7 +44,9 @@ export async function checkErasureFile (
         statements: proven.statements.map(({ peerId, time }) => ({ peerId, time }))
       }))
     },
-    [`${file} is ${verdict}`, ...isStreamConfirmed ? [] : [unchecked], ...streams.flatMap(linesOf)].join('\n')
+    [`${file} is ${verdict}`, ...isStreamConfirmed ? [] : [unchecked], ...others, ...streams.flatMap(linesOf)].join(
+      '\n'
+    )
   )
   if (missing.size > 0) {
     throw new InvalidProofError(`it lacks the statement of ${formatCount(missing.size, 'node')} of the cluster`)

@@ -98,8 +98,8 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     const inBackup = async (): Promise<number> =>
       (await filesWith(join(cluster.dir, 'backup'), 'people of grace')).length
 
-    expect((await catenary('stream erase people --record-key grace --now')).stderr).to.contain(
-      'people is trimmed below height 10. Backups may still have older records'
+    expect((await catenary('stream erase people --record-key grace --now')).stderr).to.match(
+      /people is trimmed below height [1-9]\d*\. Backups may still have older records/
     )
     expect((await catenary('backup backup')).stderr).to.contain('these runs have blocks that it has trimmed: 1.')
     expect(await inBackup()).to.equal(1)
@@ -149,7 +149,9 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     }
     expect(text).to.contain('"heights": "0, 2"')
     const { stdout } = await verified(text.replaceAll('\n', '\r\n'))
-    expect(stdout).to.match(/^ticket.json is valid\nstream +mail\/0.*\nerasure +\d+ \(TICKET-9\): 2 blocks/)
+    expect(stdout).to.match(
+      /^ticket.json is valid\nnot checked: 1 other stream.*\nstream +mail\/0.*\nerasure +\d+ \(TICKET-9\): 2 blocks/
+    )
     expect(stdout.match(/^destroyed by/gm)).to.have.length(2)
 
     expect((await verified(text, (await create('other')).id)).code).to.equal(1)

@@ -255,7 +255,7 @@ describe('the commands of groups and pipelines', () => {
       '2 blocks of copies'
     )
     const [, number] = /catenary stream erase people\/1 --cancel (\d+)/.exec(stderr)!
-    expect((await catenary(['stream', 'erase', 'people/1', '--cancel', number!])).stderr).to.contain('canceled')
+    expect((await catenary(['stream', 'erase', 'people', '--cancel', number!])).stderr).to.contain('canceled')
     expect((await catenary(['stream', 'erasures', 'people/1'])).stdout).to.match(/canceled +1 /)
 
     await catenary([...asked, '--now', '--reference', 'TICKET-9'])

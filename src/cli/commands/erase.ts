@@ -261,7 +261,12 @@ async function cancelErasure (
   { interrupt: signal }: Terminal,
   output: Output
 ): Promise<void> {
-  const stream = await client.openStream(name, { signal })
-  await stream.erasures.cancel(erasure, { signal })
-  await output.summary({ name: stream.name, canceled: erasure }, [`canceled erasure ${erasure} of ${stream.name}`])
+  for (const stream of await openPartitions(client, name, signal)) {
+    if ((await stream.erasures.list({ signal })).some(({ height }) => height === erasure)) {
+      await stream.erasures.cancel(erasure, { signal })
+      await output.summary({ name: stream.name, canceled: erasure }, [`canceled erasure ${erasure} of ${stream.name}`])
+      return
+    }
+  }
+  throw new Error(`${name} has no erasure ${erasure}. To list its erasures: catenary stream erasures ${name}`)
 }

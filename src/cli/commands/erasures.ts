@@ -49,6 +49,9 @@ export const erasuresCommand = defineCommand(
       if (statement != null) {
         await writeStatement(resolve(cwd, statement), all, signal)
         output.note(`wrote ${statement}. To check it: catenary verify-proof ${statement}`)
+        if (all.some(({ erasures, report }) => erasures.some(one => stateOf(one, report) === 'in progress'))) {
+          throw new Error(`${statement} is incomplete, because not all nodes have destroyed the data. Add --wait`)
+        }
       }
     }
   }

@@ -132,7 +132,7 @@ describe('a stream that has permanently lost its majority', () => {
     expect(refusals.get('healthy')).to.be.instanceOf(InvalidArgumentError).with.property('message')
       .that.includes('still has a majority')
     expect(refusals.get('silent')).to.be.instanceOf(InvalidArgumentError).with.property('message')
-      .that.includes('node remove --force')
+      .that.matches(/node remove \w+ --force/)
   })
 
   it('is not recovered with bad input, and nothing is recorded', async () => {

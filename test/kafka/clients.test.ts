@@ -130,7 +130,11 @@ describe('Kafka clients', function () {
   })
 
   it('are served by each node, as its status reports', async () => {
-    const reports = await (await cluster.operator()).status()
+    const operator = await cluster.operator()
+    const reports = await eventually('all nodes answer', async () => {
+      const reports = await operator.status()
+      return reports.every(({ status }) => status != null) && reports
+    })
     expect(reports.map(({ status }) => status?.servesKafka)).to.deep.equal([true, true, true])
   })
 

@@ -187,7 +187,7 @@ export class Recoverer {
         throw err
       }
       throw new InvalidArgumentError(
-        `${name} can't be recovered while ${peerId} doesn't answer, because it may come back with more data. Start it, or remove it with "catenary node remove --force" if it is permanently lost`,
+        `${name} can't be recovered while ${peerId} doesn't answer, because it may come back with more data. Start it or, if it is permanently lost, remove it: catenary node remove ${peerId} --force`,
         { cause: err }
       )
     }

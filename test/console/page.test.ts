@@ -227,7 +227,7 @@ describe("the console's page", () => {
         [node('a', { health: healthy })],
         [],
         [],
-        [pipeline, { ...pipeline, end: 9, isRunning: true }, { ...pipeline, end: 9, isDeadLetters: true }]
+        [pipeline, { ...pipeline, end: 9, lag: 4, isRunning: true }, { ...pipeline, end: 9, isDeadLetters: true }]
       )
     )
       .to.deep.equal([])
@@ -240,7 +240,7 @@ describe("the console's page", () => {
         ],
         [],
         [],
-        [{ ...pipeline, end: 9 }]
+        [{ ...pipeline, end: 9, lag: 4 }]
       ),
       ...problemsIn(
         [node('a', { freeBytes: 0 }), node('b')],

@@ -3,8 +3,8 @@ import { expect } from 'chai'
 import { InvalidArgumentError, PipelineStoppedError, TooLargeError, TrimmedError } from '../../src/base/errors.js'
 import { systemClock } from '../../src/base/clock.js'
 import { BLOCK_BYTES_MAX, PRODUCERS_MAX } from '../../src/chain/index.js'
-import { eventually } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { eventually } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client, PipeOptions, Stream, StreamBlock } from '../../src/client/index.js'
 
 const text = ({ data }: StreamBlock): string => Buffer.from(data).toString()

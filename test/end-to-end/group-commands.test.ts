@@ -1,9 +1,9 @@
 import { Writable } from 'node:stream'
 import { expect } from 'chai'
 import { ClosedError } from '../../src/base/errors.js'
-import { eventually } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
-import { runCommand } from './run-command.js'
+import { eventually } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { runCommand } from '../cluster/run-command.js'
 import type { Terminal } from '../../src/cli/terminal.js'
 
 describe('the commands of groups and pipelines', () => {

@@ -1,8 +1,8 @@
 /** Quotas with real nodes: a client over a quota gets an error that names it, and other clients are unaffected. */
 import { expect } from 'chai'
 import { QuotaError } from '../../src/base/errors.js'
-import { eventually, failureOf } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client } from '../../src/client/index.js'
 
 const KIB = 1024

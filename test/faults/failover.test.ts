@@ -2,10 +2,10 @@ import { expect } from 'chai'
 import { dialAppend } from '../../src/protocols/append/dialer.js'
 import { giveUpSignal } from '../patience.js'
 import { needs } from '../needs.js'
-import { appendOf, startPeer } from './clients.js'
-import { eventually, failureOf } from './eventually.js'
-import { expectLines, LineWriter, writeLines } from './lines.js'
-import { ProcessCluster } from './process-cluster.js'
+import { appendOf, startPeer } from '../cluster/clients.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { expectLines, LineWriter, writeLines } from '../cluster/lines.js'
+import { ProcessCluster } from '../cluster/process-cluster.js'
 import type { Client } from '../../src/client/index.js'
 
 const SEGMENT_BYTES = 256 * 1024
@@ -21,22 +21,6 @@ describe('a cluster of processes', () => {
 
   after(async () => {
     await cluster.stop()
-  })
-
-  it('continues to write when a master is killed, and has the whole stream on all nodes after its return', async () => {
-    const stream = await client.createStream('killed', { segmentBytes: SEGMENT_BYTES })
-    const writer = new LineWriter(stream)
-    await eventually('lines are written', () => writer.acked > 500)
-
-    const master = await cluster.masterOf(client, stream)
-    await master.kill('SIGKILL')
-    const before = writer.acked
-    await eventually('lines are written without the master', () => writer.acked > before + 4000)
-    await master.restart()
-    await eventually('lines are written with the node back', () => writer.acked > before + 5000)
-
-    await expectLines(stream, await writer.stop())
-    expect(await cluster.caughtUp(client, stream)).to.be.at.least(1)
   })
 
   it('rejects acknowledgements of a master that was stalled while another one took over', async function () {

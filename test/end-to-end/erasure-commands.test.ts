@@ -4,13 +4,13 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { expect } from 'chai'
 import { NotAllowedError } from '../../src/base/errors.js'
-import { filesWith } from './data-files.js'
-import { eventually, failureOf } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
-import { runCommand, Sink } from './run-command.js'
+import { filesWith } from '../cluster/data-files.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { runCommand, Sink } from '../cluster/run-command.js'
 import type { GrantedRight } from '../../src/access/rules.js'
 import type { Client, Stream } from '../../src/client/index.js'
-import type { CommandOptions } from './run-command.js'
+import type { CommandOptions } from '../cluster/run-command.js'
 
 describe('the commands for erasures and backups, in a cluster with permissions', () => {
   let cluster: LocalCluster

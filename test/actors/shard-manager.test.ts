@@ -122,7 +122,7 @@ describe('a shard manager', () => {
 
   it('never creates a shard again whose file can not be opened, though it is asked to', async () => {
     await runtime.stopShards()
-    const promised = { epoch: 9, votedFor: undefined, logEpoch: 1, doubt: 7 }
+    const promised = { epoch: 9, logEpoch: 1, doubt: 7 }
     await storage.putHardState(stream, promised)
     storage = await storage.reopen()
     const open = storage.open.bind(storage)

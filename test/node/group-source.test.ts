@@ -16,6 +16,7 @@ describe('the source of a group', () => {
     fillFrame(frame, { height: 5, timestamp: 1, prevHash })
     const stream = {
       id: STREAM,
+      recoveries: async () => [],
       // as a stream reads on where only a seal is gone
       async *frames ({ from }: { readonly from: number }) {
         if (from < frame.end) {

@@ -349,6 +349,7 @@ describe('the group service', () => {
     }
     const group = {
       name: 'orders/groups/billing',
+      recoveries: async () => [],
       tail: async () => block,
       fetch: async () => block,
       async *stream () {

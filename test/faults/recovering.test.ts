@@ -1,5 +1,8 @@
 /** Streams whose last segment has permanently lost most of its shards continue their chains, with what is left. */
+import { execFile } from 'node:child_process'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { backup, restore, verifyBackup } from '../../src/backup/index.js'
 import { systemClock } from '../../src/base/clock.js'
@@ -11,6 +14,7 @@ import {
   StreamUnavailableError
 } from '../../src/base/errors.js'
 import { decodeCertificate, readCommand, verifyProof } from '../../src/chain/index.js'
+import { describeRecovery } from '../../src/cli/recoveries.js'
 import { recoveredSource } from '../../src/client/admin/recover.js'
 import { Client, overLibp2p } from '../../src/client-over-libp2p.js'
 import { createClientHost } from '../../src/transport/client-host.js'
@@ -25,6 +29,7 @@ import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { RecoveryPlan } from '../../src/client/admin/recover.js'
 import type { NodeConnector, RecoveredStream, Stream } from '../../src/client/index.js'
 
+const CATENARY = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
 const SEGMENT_BYTES = 64 * 1024
 /** the catalog's majority is on the first three nodes */
 const REMAINING = [0, 1, 2]
@@ -263,6 +268,30 @@ describe('a stream that has permanently lost its majority', () => {
     const stream = await operator.openStream(name)
     expect((await stream.append('one more')).height).to.be.at.least(results[0]!.recovery.resumeAt)
     expect(await textsOf(stream)).to.deep.equal([...blocks.map(({ text }) => text), 'one more'])
+  })
+
+  it('is recovered on the command line, which can be repeated', async () => {
+    const { stream: { name } } = written.get('typed')!
+    const key = join(cluster.dir, OPERATOR_KEY_FILE)
+    const env = { CATENARY_PEERS: cluster.file.nodes[0]!.addresses.join(), CATENARY_KEY: key }
+    const run = async (...flags: string[]): Promise<string> =>
+      (await promisify(execFile)(process.execPath, [CATENARY, 'stream', 'recover', name, ...flags], { env })).stdout
+
+    expect(await failureOf(run())).to.include({ code: 1 }).and.have.property('stderr').that.includes('--accept-loss')
+    const lines = await run('--accept-loss', '--recovery-key', key, '--skip', '1000000000000')
+    const [recovery] = await (await operator.openStream(name)).recoveries()
+    expect(lines.split('\n')).to.deep.equal([
+      `recovered ${name}`,
+      `recovery ${describeRecovery(recovery!)}`,
+      'any blocks that were written from height 3 on are lost',
+      ''
+    ])
+    expect(recovery!.resumeAt).to.be.above(1e12)
+    expect(JSON.parse(await run('--json'))).to.deep.nested.include({
+      'recovery.id': recovery!.id,
+      isNew: false,
+      missing: []
+    })
   })
 
   it('erases blocks from before the recovery', async () => {

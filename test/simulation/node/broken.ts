@@ -1,7 +1,6 @@
 /** Mistakes made on purpose: each must be noticed by what it leads to, within a bounded number of seeds. */
 import { simulateNodes } from './simulation.js'
-import type { NodeOutcome } from './simulation.js'
-import type { BrokenNode } from './world.js'
+import type { BrokenNode, NodeOutcome } from './world.js'
 
 /**
  * A seed that notices each mistake within a second, as things are: a search from there proves as much as one from 0.

@@ -19,8 +19,7 @@ import type { Height, StreamId } from '../../../src/chain/index.js'
 import type { Client, Stream } from '../../../src/client/index.js'
 import type { Machine } from './machine.js'
 import type { SimProcess } from './sim-process.js'
-import type { NodeOutcome } from './simulation.js'
-import type { BrokenNode } from './world.js'
+import type { BrokenNode, NodeOutcome } from './world.js'
 
 const MACHINES = 5
 const SEGMENT_BYTES = 64 * 1024

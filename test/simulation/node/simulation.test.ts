@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { BROKEN_NODES, findBrokenNode, SEEDS_UNTIL_NOTICED, SOONEST } from './broken.js'
 import { LIES_EVERY } from './profile.js'
 import { NodeSimulation, simulateNodes } from './simulation.js'
-import type { NodeOutcome } from './simulation.js'
+import type { NodeOutcome } from './world.js'
 
 /** a short run: for a long one there is `npm run simulate` */
 const SEEDS = 25

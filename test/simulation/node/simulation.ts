@@ -43,11 +43,10 @@ import type { Stream } from '../../../src/client/index.js'
 import type { DescribedSegment, SegmentId, StreamId } from '../../../src/chain/index.js'
 import type { SegmentInfo } from '../../../src/protocols/directory/service.js'
 import type { ShardRecord } from '../../../src/storage/index.js'
-import type { Counted } from './coverage.js'
 import type { LogEntry, Operation } from './history.js'
 import type { Losses } from './losses.js'
 import type { Profile } from './profile.js'
-import type { BrokenNode, Life, SimMachine, World } from './world.js'
+import type { BrokenNode, Life, NodeOutcome, SimMachine, World } from './world.js'
 
 /** how long the cluster may take to start, before anything goes wrong */
 const START_MS = 300
@@ -60,15 +59,6 @@ const REPLICATION = 3
 const LAG_MS = 500
 /** most events at one point in time: more have no end, and a node's process would never rest */
 const AT_ONCE_MAX = 50_000
-
-export interface NodeOutcome {
-  readonly seed: number
-  readonly counts: Readonly<Record<Counted, number>>
-  /** a hash over all that happened */
-  readonly trace: string
-  /** what didn't hold, and when; undefined if all did */
-  readonly violation?: string
-}
 
 /** how often a mistake is made that is one only if a master is alone then, and how long it is */
 const TRIMS_TOO_SOON = 3

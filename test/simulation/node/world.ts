@@ -6,7 +6,7 @@ import type { ClusterFile } from '../../../src/node/cluster-file.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { DiskStorage } from '../../../src/storage/disk-storage.js'
 import type { Timeline } from '../timeline.js'
-import type { Coverage } from './coverage.js'
+import type { Counted, Coverage } from './coverage.js'
 import type { Flip } from './disk-content.js'
 import type { Profile } from './profile.js'
 import type { SimContent, SimNews } from './directory-ports.js'
@@ -136,4 +136,13 @@ export interface World {
   readonly trace: ((line: string) => void) | undefined
   /** Something threw that must not. */
   fail(err: unknown): void
+}
+
+export interface NodeOutcome {
+  readonly seed: number
+  readonly counts: Readonly<Record<Counted, number>>
+  /** a hash over all that happened */
+  readonly trace: string
+  /** what didn't hold, and when; undefined if all did */
+  readonly violation?: string
 }

@@ -111,7 +111,7 @@ describe('a stream that has permanently lost its majority', () => {
     host = await createClientHost({ privateKey })
     await host.start()
     await write('long', 3, 25)
-    for (const title of ['refused', 'killed', 'concurrent', 'erased', 'forged', 'backed up']) {
+    for (const title of ['refused', 'killed', 'concurrent', 'erased', 'typed', 'forged', 'backed up']) {
       await write(title, 3, 3)
     }
     await write('gone', 2, 3)
@@ -274,11 +274,11 @@ describe('a stream that has permanently lost its majority', () => {
     const { stream: { name } } = written.get('typed')!
     const key = join(cluster.dir, OPERATOR_KEY_FILE)
     const env = { CATENARY_PEERS: cluster.file.nodes[0]!.addresses.join(), CATENARY_KEY: key }
-    const run = async (...flags: string[]): Promise<string> =>
-      (await promisify(execFile)(process.execPath, [CATENARY, 'stream', 'recover', name, ...flags], { env })).stdout
+    const run = async (...flags: string[]): Promise<{ readonly stdout: string, readonly stderr: string }> =>
+      await promisify(execFile)(process.execPath, [CATENARY, 'stream', 'recover', name, ...flags], { env })
 
     expect(await failureOf(run())).to.include({ code: 1 }).and.have.property('stderr').that.includes('--accept-loss')
-    const lines = await run('--accept-loss', '--recovery-key', key, '--skip', '1000000000000')
+    const { stderr: lines } = await run('--accept-loss', '--recovery-key', key, '--skip', '1000000000000')
     const [recovery] = await (await operator.openStream(name)).recoveries()
     expect(lines.split('\n')).to.deep.equal([
       `recovered ${name}`,
@@ -287,7 +287,7 @@ describe('a stream that has permanently lost its majority', () => {
       ''
     ])
     expect(recovery!.resumeAt).to.be.above(1e12)
-    expect(JSON.parse(await run('--json'))).to.deep.nested.include({
+    expect(JSON.parse((await run('--json')).stdout)).to.deep.nested.include({
       'recovery.id': recovery!.id,
       isNew: false,
       missing: []

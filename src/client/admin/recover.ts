@@ -113,7 +113,7 @@ export class Recoverer {
       this.checkKey(plan, options)
       if (!options.acceptLoss) {
         throw new InvalidArgumentError(
-          `${name} has lost most shards of its last segment, and any blocks that they had from height ${cut.height} on. To continue without those, pass acceptLoss`
+          `${name} has lost most shards of its last segment, and any blocks that they had from height ${cut.height} on. To continue without those, pass acceptLoss (--accept-loss on the command line)`
         )
       }
       try {

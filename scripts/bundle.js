@@ -37,7 +37,11 @@ const LIBRARY = {
   backup: 'dist/src/backup/index.js'
 }
 /** modules that the console never runs */
-const LEFT_OUT_OF_CONSOLE = ['dist/src/protocols/append/dialer.js', 'dist/src/client/groups/member.js']
+const LEFT_OUT_OF_CONSOLE = [
+  'dist/src/client/admin/recover.js',
+  'dist/src/protocols/append/dialer.js',
+  'dist/src/client/groups/member.js'
+]
 /** packages that load files from their own folders */
 const WITH_ADDONS = ['classic-level', 'mmap-io']
 /** a process that was started from parts before may still load some of them */
@@ -202,7 +206,7 @@ async function writeConsole () {
       name: 'compiled',
       setup (build) {
         build.onResolve(
-          { filter: /\/(dialer|member)\.js$/ },
+          { filter: /\/(dialer|member|recover)\.js$/ },
           ({ path, resolveDir }) =>
             LEFT_OUT_OF_CONSOLE.includes(withSlashes(relative(root, join(resolveDir, path))))
               ? { path: join(consolePage, 'worker/left-out.ts') }

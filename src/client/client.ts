@@ -83,8 +83,6 @@ export class Client {
   readonly cluster: Cluster
   /** the cluster's permissions */
   readonly access: ClusterAccess
-  /** @internal the steps of a recovery, for restores */
-  readonly recoverer: Recoverer
   #closing: Promise<void> | undefined
 
   /** Takes over the connector and closes it in `close`. */
@@ -104,7 +102,6 @@ export class Client {
     this.#catalog = new CatalogClient(context)
     this.#names = new ConfirmedNames(context, this.#catalog)
     this.cluster = new Cluster(context, this.#reports, this.#catalog)
-    this.recoverer = new Recoverer(context, this.#catalog)
     this.access = new ClusterAccess(context, this.#catalog)
   }
 
@@ -154,6 +151,11 @@ export class Client {
     }
 
     return existing
+  }
+
+  /** the steps of a recovery; created on demand, because the console's build leaves them out @internal */
+  get recoverer (): Recoverer {
+    return new Recoverer(this.#context, this.#catalog)
   }
 
   /**

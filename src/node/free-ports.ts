@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto'
+import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { tryGetNetConfig } from '@libp2p/utils'
@@ -12,10 +13,12 @@ import { InternalError, InvalidArgumentError } from '../base/errors.js'
 const FIRST = 20_000
 const LAST = 32_767
 const TRIES_MAX = 1_000
+/** time in which a port that was returned isn't returned again, in ms: its node has to start first */
+const RESERVED_MS = 60_000
 
 /**
- * Returns different ports of 127.0.0.1 that are currently free, in random order, so that two processes that search at
- * the same time get different ones.
+ * Returns different ports of 127.0.0.1 that are currently free, in random order. For a minute, or until this process
+ * ends, no other search on this machine returns them.
  *
  * @throws {InternalError} if none is free
  */
@@ -26,7 +29,7 @@ export async function freePorts (count: number): Promise<number[]> {
       throw new InternalError(`no port from ${FIRST} to ${LAST} of 127.0.0.1 was free in ${TRIES_MAX} tries`)
     }
     const port = randomInt(FIRST, LAST + 1)
-    if (!ports.has(port) && await isFree(port)) {
+    if (await isFree(port) && await reserve(port)) {
       ports.add(port)
     }
   }
@@ -58,6 +61,21 @@ export async function checkFree (addresses: readonly string[]): Promise<void> {
       throw new InvalidArgumentError(`can't listen on ${address}: its port is taken`)
     }
   }
+}
+
+/** Holds the UDP port with the same number as a lock, which leaves the TCP port free. Returns false if it is held. */
+async function reserve (port: number): Promise<boolean> {
+  const socket = createSocket('udp4').unref()
+  try {
+    await once(socket.bind({ port, address: '127.0.0.1', exclusive: true }), 'listening')
+  } catch (err) {
+    socket.close()
+    // where UDP is forbidden, the ports are only random
+    return (err as NodeJS.ErrnoException).code !== 'EADDRINUSE'
+  }
+  setTimeout(() => socket.close(), RESERVED_MS).unref()
+
+  return true
 }
 
 async function isFree (port: number, host = '127.0.0.1'): Promise<boolean> {

@@ -23,7 +23,7 @@ import {
 import { copyStream, cutStream } from './copy-stream.js'
 import { eraseInFiles } from './erase-files.js'
 import { lockFolder } from './folder-lock.js'
-import { inParallel } from './in-parallel.js'
+import { inParallel } from '../base/in-parallel.js'
 import { BACKUP_VERSION } from './manifest.js'
 import { Pace } from './pace.js'
 import { runsWithBlocksBelow } from './trimmed-records.js'

@@ -15,7 +15,7 @@ import { blocksWithin, framesOfSegment, segmentsOf } from './backed-up-frames.js
 import { BackupFolder } from './backup-folder.js'
 import { isGone, permissionKey, readPermissions } from './cluster-state.js'
 import { copiesIn, HeightMap } from './height-map.js'
-import { inParallel } from './in-parallel.js'
+import { inParallel } from '../base/in-parallel.js'
 import { Pace } from './pace.js'
 import { restoreGroup, restoreKafkaGroups } from './restore-groups.js'
 import type { OptionTable } from '../base/options.js'

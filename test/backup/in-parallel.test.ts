@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect } from 'chai'
-import { inParallel } from '../../src/backup/in-parallel.js'
+import { inParallel } from '../../src/base/in-parallel.js'
 
 describe('the concurrent work of a backup', () => {
   it('returns the results in the order of the items', async () => {

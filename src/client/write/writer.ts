@@ -66,6 +66,7 @@ export class Writer {
   readonly #options: ReturnType<typeof resolveWriterOptions>
   readonly #producer: Uint8Array
   readonly #frameBytesMax: number
+  readonly #blockBytesMax: number
   readonly #toBytes: ToBytes
   readonly #queue: AppendQueue
   #sequence: Sequence
@@ -101,6 +102,7 @@ export class Writer {
     this.#clock = queueOptions.clock
     this.#options = { ...resolved, frameBytes: Math.min(resolved.frameBytes, frameBytesMax) }
     this.#frameBytesMax = frameBytesMax
+    this.#blockBytesMax = blockBytesMax(frameBytesMax)
     this.#toBytes = toBytes
     this.#sequence = resolved.lastSequence ?? 0
     this.#producer = producerIdOf(context.connector.peerId, this.name)
@@ -396,7 +398,7 @@ export class Writer {
   #check (data: Uint8Array): void {
     this.#checkOpen()
 
-    const limit = blockBytesMax(this.#frameBytesMax)
+    const limit = this.#blockBytesMax
     if (data.length > limit) {
       throw new TooLargeError('A block', data.length, limit)
     }

@@ -13,14 +13,14 @@ import {
 } from '../chain/index.js'
 import { CatenaryError, InvalidBackupError } from '../base/errors.js'
 import { isIn } from '../chain/heights.js'
-import { verifySignature } from '../transport/signatures.js'
 import { damaged, framesIn } from './frame-file.js'
+import { timelineOf } from './manifest.js'
 import type { BlockCursor, DescribedSegment, Frame, Height, HeightRange } from '../chain/index.js'
 import type { BackupFolder, SegmentFile } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
 
 /** A segment of a backed-up stream, with the part that the run contains. */
-interface BackedUpSegment extends DescribedSegment {
+export interface BackedUpSegment extends DescribedSegment {
   /** the next segment's first height, or the stream's end in this run */
   readonly end: Height
   /** hash of the last block below `end` */
@@ -44,18 +44,18 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
       throw new InvalidBackupError('its genesis or its receipt belongs to another stream')
     }
     const segments: BackedUpSegment[] = []
-    for (const seal of await folder.seals(id)) {
+    for (const seal of await folder.seals(id, timelineOf(stream))) {
       if (at == null || at.segment === receipt.segment) {
         break // later seals belong to later runs
       }
       const { end, hash } = seal.certificate
       segments.push({ ...at, end, endHash: hash })
-      at = await verifySeal(at, seal, verifySignature)
+      at = await verifySeal(at, seal, folder.verify)
     }
     if (at?.segment !== receipt.segment) {
       throw new InvalidBackupError(`its seals don't lead to segment ${receipt.segment}`)
     }
-    await verifyCertificate(receipt, at.descriptor, verifySignature)
+    await verifyCertificate(receipt, at.descriptor, folder.verify)
     segments.push({ ...at, end, endHash: receipt.hash })
 
     return segments.slice(stream.firstSegment)
@@ -75,12 +75,14 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
 export async function* framesOfSegment (
   files: readonly SegmentFile[],
   { segment, descriptor, end, endHash }: BackedUpSegment,
-  { id }: BackedUpStream
+  stream: BackedUpStream
 ): AsyncGenerator<Frame, void, undefined> {
-  const file = files.find(({ number }) => number === descriptor.number)
+  const file = files.find(({ number, timeline }) =>
+    number === descriptor.number && timeline === timelineOf(stream, number)
+  )
   if (file == null) {
     throw new InvalidBackupError(
-      `the file of segment ${descriptor.number} is missing in streams/${id}. If the cluster still exists, run catenary backup, which copies it again`
+      `the file of segment ${descriptor.number} is missing in streams/${stream.id}. If the cluster still exists, run catenary backup, which copies it again`
     )
   }
   let last: Frame | undefined

@@ -6,14 +6,15 @@ import { mkdir, open, readdir, readFile, rm, stat, truncate } from 'node:fs/prom
 import { dirname, join } from 'node:path'
 import { systemClock } from '../base/clock.js'
 import { InvalidArgumentError, InvalidBackupError } from '../base/errors.js'
-import { concat, decodeSeals, encodeSeals, fromText, idToHash, toText } from '../chain/index.js'
+import { concat, decodeSeals, encodeSeals, fromText, idToHash, isHashId, toText, trusting } from '../chain/index.js'
 import { writeInstead } from '../storage/disk/fresh-file.js'
 import { renameFile, syncPath } from '../storage/disk/portable-files.js'
+import { verifySignature } from '../transport/signatures.js'
 import { failedFile } from './failed-file.js'
 import { framesIn } from './frame-file.js'
-import { BACKUP_VERSION, checkVersion, decodeManifest, encodeManifest } from './manifest.js'
-import type { CertifiedSeal, Frame, Height, StreamId } from '../chain/index.js'
-import type { Manifest } from './manifest.js'
+import { BACKUP_VERSION, checkVersion, decodeManifest, encodeManifest, timelineOf } from './manifest.js'
+import type { CertifiedSeal, Frame, Height, StreamId, VerifySignature } from '../chain/index.js'
+import type { BackedUpStream, Manifest } from './manifest.js'
 
 const FORMAT_FILE = 'catenary-backup.json'
 const CATALOG_FILE = 'catalog.state'
@@ -33,19 +34,24 @@ export interface SegmentFile {
   /** height after the last block in the file */
   readonly end: Height
   readonly path: string
+  /** id of the recovery whose folder it is in: see `timelineOf` */
+  readonly timeline: string | undefined
 }
 
 export class BackupFolder {
   readonly path: string
   readonly cluster: StreamId
+  /** also accepts the recoveries of the keys that the caller trusts */
+  readonly verify: VerifySignature
 
-  private constructor (path: string, cluster: StreamId) {
+  private constructor (path: string, cluster: StreamId, trustKeys: readonly string[] | undefined) {
+    this.verify = trusting(verifySignature, trustKeys)
     this.path = path
     this.cluster = cluster
   }
 
   /** Opens an existing backup. @throws {InvalidBackupError} */
-  static async open (path: string): Promise<BackupFolder> {
+  static async open (path: string, trustKeys?: readonly string[]): Promise<BackupFolder> {
     const bytes = await readIfThere(join(path, FORMAT_FILE))
     if (bytes == null) {
       throw new InvalidBackupError(`${path} is not a backup: it has no ${FORMAT_FILE}. Check the path`)
@@ -56,11 +62,11 @@ export class BackupFolder {
     }
     checkVersion(version, path)
 
-    return new BackupFolder(path, cluster)
+    return new BackupFolder(path, cluster, trustKeys)
   }
 
   /** Opens the backup of this cluster, or creates one in an empty directory. @throws {InvalidBackupError} */
-  static async claim (path: string, cluster: StreamId): Promise<BackupFolder> {
+  static async claim (path: string, cluster: StreamId, trustKeys?: readonly string[]): Promise<BackupFolder> {
     await makeFolder(path)
     if (await readIfThere(join(path, FORMAT_FILE)) == null) {
       const others = (await list(path)).filter(name => name !== 'lost+found' && !name.startsWith(FORMAT_FILE))
@@ -76,7 +82,7 @@ export class BackupFolder {
         fromText(`${JSON.stringify({ format: 'catenary-backup', version: BACKUP_VERSION, cluster }, undefined, 2)}\n`)
       )
     }
-    const folder = await BackupFolder.open(path)
+    const folder = await BackupFolder.open(path, trustKeys)
     if (folder.cluster !== cluster) {
       throw new InvalidArgumentError(
         `${path} contains the backup of cluster ${folder.cluster}, and this is ${cluster}. Choose another directory`
@@ -134,57 +140,71 @@ export class BackupFolder {
     for (const run of runs.slice(0, -keep)) {
       await rm(this.#runPath(run), { force: true })
     }
-    const firstSegments = new Map<string, number>()
-    for (const { id, firstSegment } of manifests.flatMap(manifest => manifest!.streams)) {
-      firstSegments.set(id, Math.min(firstSegment, firstSegments.get(id) ?? firstSegment))
+    const needed = new Map<string, BackedUpStream[]>()
+    for (const stream of manifests.flatMap(manifest => [manifest!.catalog, ...manifest!.streams])) {
+      needed.set(stream.id, [...needed.get(stream.id) ?? [], stream])
     }
     for (const id of await list(join(this.path, STREAMS))) {
-      const first = firstSegments.get(id)
-      if (first == null) {
-        await rm(this.#streamPath(id), { recursive: true, force: true })
-      } else {
-        for (const { number, path } of await this.segments(id)) {
-          if (number < first) {
-            await rm(path, { force: true })
-          }
-        }
+      await this.#pruneStream(id, needed.get(id) ?? [])
+    }
+  }
+
+  /** @param kept - the stream in each run that is kept */
+  async #pruneStream (id: StreamId, kept: readonly BackedUpStream[]): Promise<void> {
+    if (kept.length === 0) {
+      await rm(this.#streamPath(id), { recursive: true, force: true })
+      return
+    }
+    for (const timeline of await this.#timelines(id)) {
+      if (timeline != null && !kept.some(({ recoveries }) => recoveries?.some(({ id }) => id === timeline))) {
+        await rm(this.#streamPath(id, timeline), { recursive: true, force: true })
+      }
+    }
+    for (const { number, timeline, path } of await this.segments(id)) {
+      if (!kept.some(stream => number >= stream.firstSegment && timeline === timelineOf(stream, number))) {
+        await rm(path, { force: true })
       }
     }
   }
 
-  /** Lists the files of a stream's segments, ascending. */
+  /** Lists the files of a stream's segments, one timeline after the other, each in ascending order. */
   async segments (stream: StreamId): Promise<SegmentFile[]> {
-    const folder = this.#streamPath(stream)
-    const files = (await list(folder)).flatMap(name => {
-      const [, number, end] = SEGMENT_FILE.exec(name) ?? []
-      return number == null ? [] : [{ number: Number(number), end: Number(end), path: join(folder, name) }]
-    }).sort((a, b) => a.number - b.number || a.end - b.end)
+    const timelines = await Promise.all((await this.#timelines(stream)).map(async timeline => {
+      const folder = this.#streamPath(stream, timeline)
+      return (await list(folder)).flatMap(name => {
+        const [, number, end] = SEGMENT_FILE.exec(name) ?? []
+        return number == null ? [] : [{ number: Number(number), end: Number(end), path: join(folder, name), timeline }]
+      }).sort((a, b) => a.number - b.number || a.end - b.end)
+    }))
 
-    return files
+    return timelines.flat()
   }
 
   /** Deletes the files of a stream that an interrupted run has begun. */
   async removeUnfinished (stream: StreamId): Promise<void> {
-    const folder = this.#streamPath(stream)
-    for (const name of (await list(folder)).filter(name => name.endsWith(UNFINISHED))) {
-      await rm(join(folder, name), { force: true })
+    for (const timeline of await this.#timelines(stream)) {
+      const folder = this.#streamPath(stream, timeline)
+      for (const name of (await list(folder)).filter(name => name.endsWith(UNFINISHED))) {
+        await rm(join(folder, name), { force: true })
+      }
     }
   }
 
   /** Returns a writer for the file of a segment, which continues `existing`. */
   async writeSegment (
     stream: StreamId,
-    number: number,
+    { number, timeline }: Pick<SegmentFile, 'number' | 'timeline'>,
     existing?: { readonly file: SegmentFile, readonly bytes: number }
   ): Promise<SegmentFileWriter> {
-    const folder = this.#streamPath(stream)
+    const folder = this.#streamPath(stream, timeline)
     await makeFolder(folder)
 
     return await SegmentFileWriter.open(folder, number, existing)
   }
 
-  async seals (stream: StreamId): Promise<CertifiedSeal[]> {
-    const path = this.#sealsPath(stream)
+  /** Returns a timeline's seals, from the stream's first one on. */
+  async seals (stream: StreamId, timeline: string | undefined): Promise<CertifiedSeal[]> {
+    const path = this.#sealsPath(stream, timeline)
     const bytes = await readIfThere(path)
     try {
       return bytes == null ? [] : decodeSeals(bytes)
@@ -197,9 +217,9 @@ export class BackupFolder {
     }
   }
 
-  async writeSeals (stream: StreamId, seals: readonly CertifiedSeal[]): Promise<void> {
-    await makeFolder(this.#streamPath(stream))
-    await write(this.#sealsPath(stream), encodeSeals(stream, seals))
+  async writeSeals (stream: StreamId, timeline: string | undefined, seals: readonly CertifiedSeal[]): Promise<void> {
+    await makeFolder(this.#streamPath(stream, timeline))
+    await write(this.#sealsPath(stream, timeline), encodeSeals(stream, seals))
   }
 
   /** Returns the catalog's state at the last run, so that the next one reads only what follows. */
@@ -215,13 +235,19 @@ export class BackupFolder {
     return join(this.path, RUNS, `${String(run).padStart(6, '0')}.json`)
   }
 
-  #streamPath (stream: StreamId): string {
-    idToHash(stream) // never a path that a manifest made up
-    return join(this.path, STREAMS, stream)
+  async #timelines (stream: StreamId): Promise<Array<string | undefined>> {
+    return [undefined, ...(await list(this.#streamPath(stream))).filter(name => isHashId(name))]
   }
 
-  #sealsPath (stream: StreamId): string {
-    return join(this.#streamPath(stream), 'seals.json')
+  #streamPath (stream: StreamId, timeline?: string): string {
+    const ids = timeline == null ? [stream] : [stream, timeline]
+    ids.forEach(id => idToHash(id)) // never a path that a manifest made up
+
+    return join(this.path, STREAMS, ...ids)
+  }
+
+  #sealsPath (stream: StreamId, timeline: string | undefined): string {
+    return join(this.#streamPath(stream, timeline), 'seals.json')
   }
 }
 

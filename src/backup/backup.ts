@@ -1,41 +1,31 @@
 import { isInternalStreamName } from '../chain/index.js'
 import { AnySignal } from '../base/abort.js'
 import { systemClock } from '../base/clock.js'
-import { DeadlineError, NotKnownYetError, StreamUnavailableError } from '../base/errors.js'
+import { DeadlineError, InvalidBackupError, NotKnownYetError, StreamUnavailableError } from '../base/errors.js'
 import { abortSignal, callback, Options, whole } from '../base/options.js'
 import { clusterWithRights } from './check-rights.js'
 import { access } from '../cluster/state/access.js'
 import { BACKUP_RIGHTS } from '../cluster/state/backups.js'
 import { partOf } from '../cluster/state/catalog-state.js'
-import { erasures } from '../cluster/state/erasures.js'
 import { without } from '../chain/heights.js'
 import { BackupFolder } from './backup-folder.js'
-import {
-  isGone,
-  namedStreams,
-  permissionsIn,
-  readCatalog,
-  readGroups,
-  readKafkaGroups,
-  readPipelines,
-  wasRemoved
-} from './cluster-state.js'
-import { copyStream, cutStream } from './copy-stream.js'
-import { eraseInFiles } from './erase-files.js'
+import { applyNew, copyOf, isGone, namedStreams, wasRemoved } from './catalog-replay.js'
+import { permissionsIn, readGroups, readKafkaGroups, readPipelines } from './cluster-state.js'
+import { copyStream, cutStream, hasLastBlock } from './copy-stream.js'
+import { inCutOrder } from './cut-order.js'
+import { dueErasures, eraseDue, savedState } from './due-erasures.js'
 import { lockFolder } from './folder-lock.js'
 import { inParallel } from '../base/in-parallel.js'
-import { BACKUP_VERSION } from './manifest.js'
+import { BACKUP_VERSION, countsOf } from './manifest.js'
 import { Pace } from './pace.js'
 import { runsWithBlocksBelow } from './trimmed-records.js'
 import type { OptionTable } from '../base/options.js'
 import type { HeightRange, StreamId } from '../chain/index.js'
-import type { Client } from '../client/index.js'
+import type { Client, Stream } from '../client/index.js'
 import type { NamedStream } from '../cluster/state/streams.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
-import type { StreamCut } from './copy-stream.js'
+import type { CopyContext, StreamCut } from './copy-stream.js'
 
-/** small requests, which mostly wait for signatures */
-const CUTS_AT_ONCE = 32
 const COPIES_AT_ONCE = 4
 const RATE_DEFAULT = 16 * 1024 * 1024
 const KEPT_DEFAULT = 30
@@ -74,6 +64,7 @@ export interface BackupReport {
   readonly run: number
   /** everything that was acknowledged before this time is included */
   readonly moment: Date
+  /** number of streams, without those in which groups and pipelines keep their state */
   readonly streams: number
   readonly groups: number
   /** bytes read from the cluster: only what changed since the last run */
@@ -88,7 +79,7 @@ export interface BackupReport {
 }
 
 /**
- * Backs up all streams, groups and permissions of a running cluster to a directory. The first run copies everything,
+ * Backs up the catalog and all streams of a running cluster to a directory. The first run copies everything,
  * later runs only what has changed. An interrupted backup continues where it stopped.
  *
  * @throws {NotAllowedError} unless the client's key has the rights `observe` and `read` on all streams
@@ -108,8 +99,11 @@ export async function backup (client: Client, directory: string, options: Backup
     const known = await newestStreams(folder)
     const moment = new Date(systemClock.nowMicros() / 1000)
 
-    // groups before streams, so that the streams contain all blocks that groups have processed
-    const state = await readCatalog(client, folder, signal)
+    const catalog = await client.openStream(cluster, { signal })
+    await checkHistory(catalog, known.get(cluster), directory, signal)
+    const saved = await savedState(folder, catalog.genesis!, known.get(cluster)?.end ?? 0)
+    const state = copyOf(saved)
+    await applyNew(catalog, state, signal)
     const named = namedStreams(state)
     const unavailable = new Map<string, Error>()
     const unlessUnavailable = async <T>(name: string, work: () => Promise<T[]>): Promise<T[]> =>
@@ -121,6 +115,7 @@ export async function backup (client: Client, directory: string, options: Backup
         unavailable.set(name, err)
         return []
       })
+    // the state of groups and pipelines, which `restore` translates
     const readEach = async <T>(read: StateReader<T>): Promise<T[]> =>
       (await inParallel(
         named.filter(({ name }) => isInternalStreamName(name)),
@@ -137,65 +132,53 @@ export async function backup (client: Client, directory: string, options: Backup
       try {
         return await unlessUnavailable(name, async () => [await work()])
       } catch (err) {
-        if (!isGone(err) || !await wasRemoved(client, state, id, signal)) {
+        if (!isGone(err) || !await wasRemoved(catalog, state, id, signal)) {
           throw err
         }
         removed.push(name)
         return []
       }
     }
-    const cuts = (await inParallel(
-      named.filter(({ name }) => !isInternalStreamName(name)),
-      CUTS_AT_ONCE,
-      async ({ name, stream }) =>
-        await unlessMissing(
-          name,
-          stream,
-          async () => await cutStream(await client.openStream(stream, { signal }), known.get(stream), signal)
-        )
-    )).flat()
-
     let [copied, bytes] = [0, 0]
     const report = (): void => {
-      onProgress?.({ streams: copied, of: cuts.length, bytes })
+      onProgress?.({ streams: copied, of: named.length, bytes })
     }
-    const context = {
+    const context: CopyContext = {
       folder,
       pace: new Pace(bytesPerSecond),
       signal,
+      openProofAfter: async (seal, signal) => await client.recoverer.openProofAfter(seal, signal),
       onRead: (read: number) => {
         bytes += read
         report()
       }
     }
-    // the nodes hide such data, but files of earlier runs may contain it
-    const eraseDue = async (id: StreamId): Promise<BackedUpStream['erased']> => {
-      const due = partOf(state, erasures).due.get(id) ?? []
-      await eraseInFiles(folder, id, without(due, erasedIn(known.get(id))), 'report')
-      return due.map(({ from, to }) => [from, to])
-    }
     const copy = async (cut: StreamCut): Promise<BackedUpStream> => {
       const stream = await copyStream(cut, known.get(cut.stream.id), context)
-      const erased = await eraseDue(stream.id)
-      copied++
-      report()
       const { name, writers, readers, admins } = partOf(state, access).lists.get(stream.id)!
-      return {
-        name,
-        ...stream,
-        settings: { ...stream.settings, writers, readers, admins },
-        erased
-      }
+      return { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased: [] }
     }
-    const streams = (await inParallel(
-      cuts,
-      COPIES_AT_ONCE,
-      async cut => await unlessMissing(cut.stream.name, cut.stream.id, async () => await copy(cut))
-    )).flat()
-
-    for (const { stream } of named.filter(({ name }) => unavailable.has(name))) {
-      await eraseDue(stream)
-    }
+    const { streams: unerased, catalog: copiedCatalog } = await inCutOrder(named, {
+      cut: async ({ name, stream }) =>
+        await unlessMissing(
+          name,
+          stream,
+          async () => await cutStream(await client.openStream(stream, { signal }), known.get(stream), signal)
+        ),
+      copy: async cut =>
+        await unlessMissing(cut.stream.name, cut.stream.id, async () => {
+          const stream = await copy(cut)
+          copied++
+          report()
+          return stream
+        }),
+      catalog: async () => await copy(await cutStream(catalog, known.get(cluster), signal))
+    })
+    const erasures = await dueErasures(folder, copiedCatalog, saved, signal)
+    const streams = unerased.map(stream => ({
+      ...stream,
+      erased: (erasures.due.get(stream.id) ?? []).map(({ from, to }) => [from, to] as const)
+    }))
 
     const missing = [...unavailable.keys()].sort()
     const ids = new Set<StreamId>(streams.map(({ id }) => id))
@@ -206,6 +189,7 @@ export async function backup (client: Client, directory: string, options: Backup
       moment: moment.toISOString(),
       finished: new Date(systemClock.nowMicros() / 1000).toISOString(),
       streams,
+      catalog: copiedCatalog,
       ...missing.length === 0 ? {} : { missing },
       groups: groups.filter(({ stream }) => ids.has(stream)),
       kafkaGroups,
@@ -214,6 +198,8 @@ export async function backup (client: Client, directory: string, options: Backup
     }
     await lock.renew()
     await folder.writeManifest(manifest)
+    // the nodes hide such data, but files of earlier runs may contain it
+    await eraseDue(folder, erasures, saved)
     if (missing.length > 0) { // nothing is pruned, because only earlier runs have these streams
       const cause = unavailable.get(missing[0]!)!
       throw new StreamUnavailableError(
@@ -232,8 +218,7 @@ export async function backup (client: Client, directory: string, options: Backup
     return {
       run: manifest.run,
       moment,
-      streams: streams.length,
-      groups: manifest.groups.length + kafkaGroups.length,
+      ...countsOf(manifest),
       bytes,
       removed,
       trimmed: await trimmedBeforeErasure(folder, streams, known)
@@ -278,7 +263,29 @@ async function newestStreams (folder: BackupFolder): Promise<Map<StreamId, Backe
     }
   }
 
-  return new Map(manifests.flatMap(({ streams }) => streams.map(stream => [stream.id, stream])))
+  return new Map(manifests.flatMap(({ catalog, streams }) => [catalog, ...streams]).map(stream => [stream.id, stream]))
+}
+
+/**
+ * Makes sure that one history owns the directory: after a restore, the old nodes or a second restore may continue the
+ * same catalog differently.
+ *
+ * @throws {InvalidBackupError} unless the catalog contains the newest block that the backup has of it
+ */
+async function checkHistory (
+  catalog: Stream,
+  before: BackedUpStream | undefined,
+  directory: string,
+  signal: AbortSignal
+): Promise<void> {
+  const end = Math.max(await catalog.witnessedEnd(signal), (await catalog.tail({ signal })).end)
+  if (before != null && (end < before.end || !await hasLastBlock(catalog, before, signal))) {
+    throw new InvalidBackupError(
+      `${directory} belongs to another history of this cluster: its catalog has a block at height ${
+        before.end - 1
+      } that these nodes don't have. They have lost blocks, or other nodes were restored from this backup and have continued it. Keep it, and back up to another directory`
+    )
+  }
 }
 
 function isOutage (err: unknown): err is Error {

@@ -16,17 +16,22 @@ import {
 import { BrokenChainError, InvalidBackupError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
 import { hashAt } from '../client/read/hash-at.js'
 import { WITHOUT_GAP_BLOCKS } from '../client/stream.js'
+import { encodeOpenProof } from '../protocols/open/codec.js'
 import { findEnd } from './backup-folder.js'
 import { lostBlocks } from './lost-blocks.js'
+import { timelineOf } from './manifest.js'
 import type { StreamLists } from '../access/rules.js'
-import type { CertifiedSeal, Descriptor, Height, Receipt, Settings } from '../chain/index.js'
+import type { CertifiedSeal, Descriptor, Height, Receipt, Recovery, Settings } from '../chain/index.js'
 import type { Stream, VerifiedBatch } from '../client/index.js'
+import type { OpenProof } from '../protocols/open/service.js'
 import type { BackupFolder, SegmentFile, SegmentFileWriter } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
 import type { Pace } from './pace.js'
 
 /** no producer has this id, so a proof contains no data */
 const NOBODY = new Uint8Array(PRODUCER_BYTES).fill(0xff)
+/** how often a stream is cut again because it was trimmed during its copy. Afterwards only its start moves */
+const CUTS_MAX = 4
 
 /** The settings that descriptors decide. The catalog decides the others. */
 type SegmentSettings = Omit<Settings, keyof StreamLists>
@@ -44,6 +49,8 @@ export interface StreamCut extends StreamStart {
   readonly genesis: Uint8Array
   readonly isLocked: boolean
   readonly end: Height
+  /** those below the end, the oldest first */
+  readonly recoveries: readonly Recovery[]
   /** certifies the end; absent if there are no blocks */
   readonly receipt?: Receipt | undefined
   /** all seals up to the receipt's segment; absent if the backup has them already */
@@ -58,7 +65,7 @@ export type CopiedStream = Omit<BackedUpStream, 'name' | 'settings' | 'erased'> 
  * shards has signed it. A single node can't shorten the stream, or invent a trim, a lock or other settings.
  *
  * @param before - the stream in the previous run
- * @throws {InvalidBackupError} if the cluster has lost blocks of that run
+ * @throws {InvalidBackupError} if the cluster has lost blocks of that run, and no recovery has cut them off
  */
 export async function cutStream (
   stream: Stream,
@@ -69,10 +76,7 @@ export async function cutStream (
   if (genesis == null) {
     throw new StreamUnavailableError(stream.name)
   }
-  const end = await endOfBlocks(stream, signal)
-  if (before != null && end < before.end) {
-    throw lostBlocks(stream.name, `it ends at height ${end}, and the backup at ${before.end}`)
-  }
+  // the start before the end, so that the run contains the seal that has trimmed the stream
   const { segments: [first], settings, locked } = await stream.info({ signal })
   const reported = { firstSegment: first!.number, from: first!.baseHeight, settings: segmentSettingsOf(settings) }
   const known = before == null
@@ -80,17 +84,21 @@ export async function cutStream (
     : { firstSegment: before.firstSegment, from: before.from, settings: segmentSettingsOf(before.settings) }
   // only a change has to be proven, which takes all seals
   const start = JSON.stringify(reported) === JSON.stringify(known) ? known : await provenStart(stream, signal)
-  const cut = { ...start, stream, genesis }
+  const { end, recoveries } = await endOfBlocks(stream, signal)
+  if (before != null && isRecoveredSince(before, { recoveries })) {
+    return await cutStream(stream, undefined, signal)
+  }
+  if (before != null && Math.max(end, start.from) < before.end) {
+    throw lostBlocks(stream.name, `it ends at height ${end}, and the backup at ${before.end}`)
+  }
+  const cut = { ...start, stream, genesis, recoveries }
   if (end <= start.from) {
     return { ...cut, isLocked: false, end: start.from }
   }
 
   try {
-    if (before?.receipt != null && before.end > start.from) {
-      const hash = await hashAt(stream, before.end - 1, signal)
-      if (hash == null || !bytesEqual(hash, decodeCertificate(fromBase64(before.receipt)).hash)) {
-        throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`)
-      }
+    if (before != null && before.end > start.from && !await hasLastBlock(stream, before, signal)) {
+      throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`)
     }
     const isUnchanged = before?.receipt != null && before.end === end
     const receipt = isUnchanged
@@ -107,12 +115,35 @@ export async function cutStream (
   }
 }
 
-/** Returns the height after the last block, which is before the gap if nothing was written since a recovery. */
-async function endOfBlocks (stream: Stream, signal: AbortSignal): Promise<Height> {
-  const end = Math.max(await stream.witnessedEnd(signal), (await stream.tail({ signal })).end)
-  const last = end < WITHOUT_GAP_BLOCKS ? undefined : (await stream.recoveries({ signal })).at(-1)
+/** Returns true if the stream has had a recovery since a run, which may have cut off blocks of that run. */
+function isRecoveredSince (before: BackedUpStream, { recoveries }: Pick<StreamCut, 'recoveries'>): boolean {
+  const last = recoveries.at(-1)
 
-  return last?.resumeAt === end ? last.end : end
+  return last != null && last.id !== timelineOf(before) && last.resumeAt > before.end
+}
+
+/** Returns true if a stream has the last block that a run has of it, or if the run has none. */
+export async function hasLastBlock (
+  stream: Stream,
+  { receipt }: BackedUpStream,
+  signal: AbortSignal
+): Promise<boolean> {
+  if (receipt == null) {
+    return true
+  }
+  const { end, hash } = decodeCertificate(fromBase64(receipt))
+
+  return bytesEqual(await hashAt(stream, end - 1, signal) ?? new Uint8Array(0), hash)
+}
+
+/** Returns the height after the last block, which is before the gap if nothing was written since a recovery. */
+async function endOfBlocks (stream: Stream, signal: AbortSignal): Promise<Pick<StreamCut, 'end' | 'recoveries'>> {
+  const end = Math.max(await stream.witnessedEnd(signal), (await stream.tail({ signal })).end)
+  const all = end < WITHOUT_GAP_BLOCKS ? [] : await stream.recoveries({ signal })
+  const recoveries = all.filter(({ resumeAt }) => resumeAt <= end)
+  const last = recoveries.at(-1)
+
+  return { end: last?.resumeAt === end ? last.end : end, recoveries }
 }
 
 /** Returns all seals before a receipt's segment: a proof skips some, but each ends a file of the backup. */
@@ -155,51 +186,87 @@ async function endsWithLock (stream: Stream, { end, hash }: Receipt, signal: Abo
 export interface CopyContext {
   readonly folder: BackupFolder
   readonly pace: Pace
+  /** returns the open proof of the segment that a seal names */
+  readonly openProofAfter: (seal: CertifiedSeal, signal: AbortSignal) => Promise<OpenProof>
   readonly onRead: (bytes: number) => void
   readonly signal: AbortSignal
 }
 
-/** Copies the blocks that the backup lacks, and returns the stream's part of the manifest. */
+/**
+ * Copies the blocks that the backup lacks, and returns the stream's part of the manifest. A stream that is trimmed
+ * meanwhile is cut again: the blocks that remain below the old cut may be useless, such as a group's without a
+ * snapshot.
+ */
 export async function copyStream (
   cut: StreamCut,
   before: BackedUpStream | undefined,
   context: CopyContext
 ): Promise<CopiedStream> {
-  const { folder, signal } = context
-  const { stream, genesis, settings, isLocked, firstSegment, from, end, receipt } = cut
-  const { id } = stream
-  const described = { id, settings, isLocked, firstSegment, from, end, lastBytes: 0, genesis: toBase64(genesis) }
-  if (receipt == null) {
-    return described
-  }
-  const stored = cut.seals == null ? await storedSeals(folder, receipt) : undefined
-  const seals = cut.seals ?? stored ?? await sealsBefore(stream, receipt, signal)
-  if (stored == null && seals.length > 0) {
-    await folder.writeSeals(id, seals)
-  }
-
-  try {
-    const lastBytes = await copyMissing({ ...cut, seals }, before, context)
-    return { ...described, lastBytes, receipt: toBase64(encodeCertificate(receipt)) }
-  } catch (err) {
-    const start = err instanceof TrimmedError ? await provenStart(stream, signal) : undefined
-    if (start == null || start.from <= from) {
-      throw err
+  const { stream } = cut
+  const { signal } = context
+  for (let [at, cuts] = [cut, 1];; cuts++) {
+    try {
+      return await copyCut(at, before != null && isRecoveredSince(before, at) ? undefined : before, context)
+    } catch (err) {
+      const mayBeTrimmed = err instanceof TrimmedError || err instanceof StreamUnavailableError
+      const start = mayBeTrimmed ? await provenStart(stream, signal) : undefined
+      if (start == null || start.from <= at.from) {
+        throw err
+      }
+      at = cuts < CUTS_MAX
+        ? await cutStream(stream, before, signal)
+        : { ...at, ...start, ...start.from < at.end ? {} : { end: start.from, receipt: undefined, seals: undefined } }
     }
-    // the stream was trimmed meanwhile
-    const left = { ...cut, ...start }
-
-    return await copyStream(start.from < end ? left : { ...left, end: start.from, receipt: undefined }, before, context)
   }
 }
 
-/** Returns the seals in the backup if they lead to the receipt: their file may be damaged, or have been deleted. */
-async function storedSeals (folder: BackupFolder, { stream, segment }: Receipt): Promise<CertifiedSeal[] | undefined> {
-  const seals = await folder.seals(stream).catch(() => [])
+async function copyCut (
+  cut: StreamCut,
+  before: BackedUpStream | undefined,
+  context: CopyContext
+): Promise<CopiedStream> {
+  const { stream: { id }, genesis, settings, isLocked, firstSegment, from, end, receipt, recoveries } = cut
+  const seals = await copySeals(cut, context)
+  const openProof = firstSegment === (before?.firstSegment ?? 0)
+    ? before?.openProof
+    : toBase64(encodeOpenProof(await context.openProofAfter(seals[firstSegment - 1]!, context.signal)))
 
-  return segment === stream || seals.some(({ certificate }) => hashToId(certificate.hash) === segment)
-    ? seals
-    : undefined
+  return {
+    id,
+    settings,
+    isLocked,
+    firstSegment,
+    from,
+    end,
+    lastBytes: receipt == null ? 0 : await copyMissing({ ...cut, seals }, before, context),
+    genesis: toBase64(genesis),
+    ...receipt == null ? {} : { receipt: toBase64(encodeCertificate(receipt)) },
+    ...openProof == null ? {} : { openProof },
+    ...recoveries.length === 0 ? {} : { recoveries: recoveries.map(({ id, number }) => ({ id, number })) }
+  }
+}
+
+/** Returns the seals before the last segment, which it stores unless the backup has them. */
+async function copySeals (cut: StreamCut, { folder, signal }: CopyContext): Promise<readonly CertifiedSeal[]> {
+  const { stream, firstSegment, receipt } = cut
+  if (cut.seals == null) {
+    // their file may be damaged, or have been deleted
+    const stored = await folder.seals(stream.id, timelineOf(cut)).catch(() => [])
+    const isComplete = receipt == null
+      ? stored.length >= firstSegment
+      : receipt.segment === stream.id ||
+        stored.some(({ certificate }) => hashToId(certificate.hash) === receipt.segment)
+    if (isComplete) {
+      return stored
+    }
+  }
+  const seals = cut.seals ??
+    (receipt == null ? await stream.seals(0, firstSegment, signal) : await sealsBefore(stream, receipt, signal))
+  if (seals.length > 0) {
+    await folder.writeSeals(stream.id, timelineOf(cut), seals)
+  }
+
+  return seals
 }
 
 /** The end of what a file contains: a longer file is cut there before it is continued. */
@@ -217,7 +284,9 @@ async function copyMissing (
 ): Promise<number> {
   const { stream, firstSegment, from, end } = cut
   const { folder } = context
-  const files = (await folder.segments(stream.id)).filter(({ number }) => number >= firstSegment)
+  const files = (await folder.segments(stream.id)).filter(({ number, timeline }) =>
+    number >= firstSegment && timeline === timelineOf(cut, number)
+  ).sort((a, b) => a.number - b.number)
   const last = files.at(-1)
   let at = from
   let expected = firstSegment
@@ -261,7 +330,7 @@ async function endOf (file: SegmentFile, before: BackedUpStream | undefined, str
  * @throws {BrokenChainError} if a file doesn't end with the block that the shards have signed
  */
 async function copyRange (
-  { stream, receipt, seals }: StreamCut,
+  { stream, receipt, seals, recoveries }: StreamCut,
   { from, until }: { readonly from: Height, readonly until: Height },
   known: FileEnd | undefined,
   { folder, pace, onRead, signal }: CopyContext
@@ -292,7 +361,7 @@ async function copyRange (
         await writer?.finish(at)
         writer = await folder.writeSegment(
           stream.id,
-          batch.number,
+          { number: batch.number, timeline: timelineOf({ recoveries }, batch.number) },
           known?.file.number === batch.number ? known : undefined
         )
       }

@@ -29,7 +29,10 @@ export async function eraseInFiles (
   await folder.removeUnfinished(stream)
   const files = await folder.segments(stream)
   for (const [index, file] of files.entries()) {
-    if (await mayContain(runs, files[index - 1]?.end ?? 0, files[index + 1])) {
+    const [before, next] = [files[index - 1], files[index + 1]].map(other =>
+      other?.timeline === file.timeline ? other : undefined
+    )
+    if (await mayContain(runs, before?.end ?? 0, next)) {
       await rewrite(folder, stream, file, runs).catch(async (err: unknown) => {
         if (damaged === 'report' || !(err instanceof InvalidBackupError)) {
           throw err
@@ -54,7 +57,7 @@ async function rewrite (
   file: SegmentFile,
   ranges: readonly Run[]
 ): Promise<void> {
-  const writer = await folder.writeSegment(stream, file.number)
+  const writer = await folder.writeSegment(stream, file)
   let frames: Frame[] = []
   let bytes = 0
   try {

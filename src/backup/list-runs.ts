@@ -1,5 +1,6 @@
 import { InvalidBackupError } from '../base/errors.js'
 import { BackupFolder } from './backup-folder.js'
+import { countsOf } from './manifest.js'
 
 /** A completed run of a backup. If its manifest is damaged, it has only a number and an `error`. */
 export type BackupRun =
@@ -24,14 +25,8 @@ export async function listBackupRuns (directory: string): Promise<BackupRun[]> {
   const runs: BackupRun[] = []
   for (const run of await folder.runs()) {
     try {
-      const { moment, streams, groups, kafkaGroups, missing = [] } = await folder.manifest(run)
-      runs.push({
-        run,
-        moment: new Date(moment),
-        streams: streams.length,
-        groups: groups.length + kafkaGroups.length,
-        missing
-      })
+      const manifest = await folder.manifest(run)
+      runs.push({ run, moment: new Date(manifest.moment), ...countsOf(manifest), missing: manifest.missing ?? [] })
     } catch (err) {
       if (!(err instanceof InvalidBackupError)) {
         throw err

@@ -1,13 +1,13 @@
 /** The manifest of a run of `backup`: everything that a reader needs besides the frames (`docs/formats.md`). */
-import { fromText, sha256, toHex, toText } from '../chain/index.js'
+import { fromText, isGroupStreamName, isInternalStreamName, sha256, toHex, toText } from '../chain/index.js'
 import { InvalidBackupError } from '../base/errors.js'
 import type { GrantedRight } from '../access/rules.js'
-import type { Height, Settings, StreamId } from '../chain/index.js'
+import type { Height, Recovery, Settings, StreamId } from '../chain/index.js'
 import type { GroupOrder } from '../groups/types.js'
 import type { QuotaOptions } from '../client/index.js'
 
 /** version of the directory's layout and of manifests */
-export const BACKUP_VERSION = 1
+export const BACKUP_VERSION = 2
 
 export interface BackedUpStream {
   readonly name: string
@@ -25,6 +25,10 @@ export interface BackedUpStream {
   readonly genesis: string
   /** the encoded receipt for `end`, in base64; absent if there are no blocks */
   readonly receipt?: string
+  /** the encoded open proof of the first segment, in base64; absent if the genesis opens it */
+  readonly openProof?: string
+  /** the recoveries in its chain, the oldest first; absent if there are none */
+  readonly recoveries?: ReadonlyArray<Pick<Recovery, 'id' | 'number'>>
   /** heights `[from, to)` whose data was erased */
   readonly erased: ReadonlyArray<readonly [from: Height, to: Height]>
 }
@@ -72,7 +76,10 @@ export interface Manifest {
   /** everything that was acknowledged before this time is included, ISO 8601 */
   readonly moment: string
   readonly finished: string
+  /** includes those of groups and pipelines */
   readonly streams: readonly BackedUpStream[]
+  /** it was cut after all other streams were copied */
+  readonly catalog: BackedUpStream
   /** names of the streams that were unavailable; absent if there were none */
   readonly missing?: readonly string[]
   readonly groups: readonly BackedUpGroup[]
@@ -80,6 +87,22 @@ export interface Manifest {
   readonly pipelines: readonly BackedUpPipeline[]
   readonly permissions: readonly BackedUpPermission[]
   readonly keyGroups: Readonly<Record<string, readonly string[]>>
+}
+
+/**
+ * Returns the id of the recovery whose folder has a segment's file, by default the newest one's; undefined for the
+ * stream's own folder. A recovery gives its segment another end, and the numbers after it are used again.
+ */
+export function timelineOf ({ recoveries }: Pick<BackedUpStream, 'recoveries'>, number = Infinity): string | undefined {
+  return recoveries?.findLast(recovery => recovery.number <= number)?.id
+}
+
+/** Counts a run's streams without the internal ones, and its groups. */
+export function countsOf ({ streams }: Manifest): { readonly streams: number, readonly groups: number } {
+  return {
+    streams: streams.filter(({ name }) => !isInternalStreamName(name)).length,
+    groups: streams.filter(({ name }) => isGroupStreamName(name)).length
+  }
 }
 
 const CHECKSUM = '\n  "sha256": "'

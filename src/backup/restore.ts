@@ -8,12 +8,14 @@ import {
   isPeerId,
   pipelineProducerId,
   pipelineProducerName,
-  STREAM_NAME_BYTES_MAX
+  STREAM_NAME_BYTES_MAX,
+  isInternalStreamName
 } from '../chain/index.js'
 import { clusterWithRights } from './check-rights.js'
 import { blocksWithin, framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
-import { isGone, permissionKey, readPermissions } from './cluster-state.js'
+import { isGone } from './catalog-replay.js'
+import { permissionKey, readPermissions } from './cluster-state.js'
 import { copiesIn, HeightMap } from './height-map.js'
 import { inParallel } from '../base/in-parallel.js'
 import { Pace } from './pace.js'
@@ -212,7 +214,7 @@ function choose ({ streams, run }: Manifest, names: readonly string[] | undefine
     throw new InvalidArgumentError(`run ${run} of the backup has no stream ${missing}`)
   }
 
-  return names == null ? streams : streams.filter(({ name }) => names.includes(name))
+  return streams.filter(({ name }) => names?.includes(name) ?? !isInternalStreamName(name))
 }
 
 /**

@@ -2,6 +2,7 @@ import { InvalidBackupError } from '../base/errors.js'
 import { abortSignal, callback, Options, whole } from '../base/options.js'
 import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
+import { countsOf } from './manifest.js'
 import type { OptionTable } from '../base/options.js'
 import type { BackedUpStream } from './manifest.js'
 
@@ -44,11 +45,12 @@ export interface VerifiedBackup {
 export async function verifyBackup (directory: string, options: VerifyBackupOptions = {}): Promise<VerifiedBackup> {
   const { run: chosen, onProgress, signal } = VERIFY_OPTIONS.of(options)
   const folder = await BackupFolder.open(directory)
-  const { run, moment, cluster, streams, groups, kafkaGroups } = await folder.manifest(chosen)
+  const manifest = await folder.manifest(chosen)
+  const { run, moment, cluster, streams, catalog } = manifest
   const errors: InvalidBackupError[] = []
   let bytes = 0
 
-  for (const stream of streams) {
+  for (const stream of [catalog, ...streams]) {
     await verify(stream).catch((err: unknown) => {
       if (!(err instanceof InvalidBackupError)) {
         throw err
@@ -57,15 +59,7 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
     })
   }
 
-  return {
-    run,
-    moment: new Date(moment),
-    cluster,
-    streams: streams.length,
-    groups: groups.length + kafkaGroups.length,
-    bytes,
-    errors
-  }
+  return { run, moment: new Date(moment), cluster, ...countsOf(manifest), bytes, errors }
 
   async function verify (stream: BackedUpStream): Promise<void> {
     const files = await folder.segments(stream.id)

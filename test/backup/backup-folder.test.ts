@@ -14,12 +14,13 @@ const OTHER = `b${'a'.repeat(50)}ca`
 
 function manifest (run: number): Manifest {
   return {
-    version: 1,
+    version: 2,
     run,
     cluster: CLUSTER,
     moment: new Date(0).toISOString(),
     finished: new Date(1).toISOString(),
     streams: [],
+    catalog: { id: CLUSTER, firstSegment: 0 } as Manifest['catalog'],
     groups: [],
     kafkaGroups: [],
     pipelines: [],
@@ -102,7 +103,7 @@ describe("a backup's directory", () => {
     expect(await failureOf(BackupFolder.open(path))).to.be.instanceOf(InvalidBackupError)
     await BackupFolder.claim(path, CLUSTER)
     const file = join(path, 'catenary-backup.json')
-    await writeFile(file, (await readFile(file, 'utf8')).replace('"version": 1', '"version": 2'))
-    expect((await failureOf(BackupFolder.open(path))).message).to.include('format 2')
+    await writeFile(file, (await readFile(file, 'utf8')).replace('"version": 2', '"version": 3'))
+    expect((await failureOf(BackupFolder.open(path))).message).to.include('format 3')
   })
 })

@@ -29,7 +29,7 @@ describe('erasing data in the files of a backup', () => {
   beforeEach(async () => {
     folder = await BackupFolder.claim(await mkdtemp(join(tmpdir(), 'catenary-erase-')), STREAM)
     for (const [number, height] of [0, 5].entries()) {
-      const writer = await folder.writeSegment(STREAM, number)
+      const writer = await folder.writeSegment(STREAM, { number, timeline: undefined })
       await writer.write([frameAt(height)])
       await writer.finish(height + 1)
     }

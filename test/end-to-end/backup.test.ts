@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { BackupFolder } from '../../src/backup/backup-folder.js'
+import { backedUpCatalog, backupSource } from '../../src/backup/backup-source.js'
+import { namedStreams } from '../../src/backup/catalog-replay.js'
 import { copyStream, cutStream } from '../../src/backup/copy-stream.js'
 import { backup, restore, verifyBackup } from '../../src/backup/index.js'
 import { Pace } from '../../src/backup/pace.js'
@@ -19,6 +21,10 @@ import {
   StreamNotFoundError,
   StreamUnavailableError
 } from '../../src/base/errors.js'
+import { systemClock } from '../../src/base/clock.js'
+import { fromBase64 } from '../../src/chain/index.js'
+import { chooseCut } from '../../src/client/admin/choose-cut.js'
+import { encodeOpenProof } from '../../src/protocols/open/codec.js'
 import { connect } from '../../src/connect.js'
 import { addOffsets, readOffsets } from '../../src/kafka/groups/offsets.js'
 import { openStreamOfGroup } from '../../src/kafka/groups/group-streams.js'
@@ -124,9 +130,11 @@ describe('a backup of a cluster', () => {
     await write(10)
     const second = await backup(client, folder)
     expect(second.bytes).to.be.within(10 * BLOCK_BYTES, 15 * BLOCK_BYTES)
-    expect((await backup(client, folder)).bytes).to.equal(0)
+    // the catalog has recorded the previous run
+    const third = await backup(client, folder)
+    expect(third.bytes).to.be.within(1, BLOCK_BYTES)
     const verified = await verifyBackup(folder)
-    expect(verified).to.include({ run: 3, streams: 1, groups: 2, bytes: bytes + second.bytes })
+    expect(verified).to.include({ run: 3, streams: 1, groups: 2, bytes: bytes + second.bytes + third.bytes })
     expect(verified.errors).to.have.length(0)
     expect((await verifyBackup(folder, { run: 1 })).bytes).to.equal(bytes)
   })
@@ -143,7 +151,7 @@ describe('a backup of a cluster', () => {
     expect(errors[0]).to.be.instanceOf(InvalidBackupError).with.property('message').that.includes(name)
     await rm(join(files, name))
     expect((await verifyBackup(folder)).errors).to.have.length(1)
-    expect((await backup(client, folder)).bytes).to.equal(bytes.length)
+    expect((await backup(client, folder)).bytes).to.be.within(bytes.length, bytes.length + BLOCK_BYTES)
     expect((await verifyBackup(folder)).errors).to.have.length(0)
   })
 
@@ -177,6 +185,46 @@ describe('a backup of a cluster', () => {
     expect(await filesWithMarker()).to.have.length(0)
   })
 
+  it('offers every segment with the open proof that the nodes have, also after a trim', async () => {
+    const [partly, wholly] = await Promise.all(['partly', 'wholly'].map(async name => {
+      const stream = await client.createStream(name, { segmentBytes: SEGMENT_BYTES })
+      for (const erasable of [false, true, false]) {
+        await stream.append('a record')
+        await stream.alter({ erasable })
+      }
+      return stream
+    })) as [Stream, Stream]
+    await partly.trim({ before: (await partly.info()).segments[1]!.baseHeight })
+    await wholly.trim({ before: 'end' })
+    const reader = await cluster.connect()
+    await client.access.grant({ subject: reader.peerId, rights: ['observe', 'read'], streams: '*' })
+    await backup(reader, folder)
+
+    const opened = await BackupFolder.open(folder)
+    const { streams, catalog } = await opened.manifest()
+    const named = namedStreams(await backedUpCatalog(opened, SIGNAL))
+    expect(streams.map(({ id }) => id)).to.have.members(named.map(({ stream }) => stream))
+    expect(streams.map(({ name }) => name)).to.include('orders/groups/billing')
+    expect(streams.filter(({ openProof }) => openProof != null).map(({ name }) => name))
+      .to.have.members(['partly', 'wholly'])
+    for (const stream of streams) {
+      const source = await backupSource(opened, stream)
+      const request = { genesisBytes: fromBase64(stream.genesis), verify: opened.verify, clock: systemClock }
+      const { segments } = await (await client.openStream(stream.id)).info()
+      const cut = await chooseCut({ ...request, sources: [source] }, SIGNAL)
+      expect([cut.segment.segment, cut.height], stream.name).to.deep.equal([segments.at(-1)!.segment, stream.end])
+
+      const { members } = await client.recoverer.survey(stream.id, SIGNAL)
+      for (const { segment } of segments) {
+        const { openProof } = segment === cut.segment.segment ? cut : (await source.segment(segment, SIGNAL))!
+        const own = (await members[0]!.segment(segment, SIGNAL))!.openProof
+        expect(encodeOpenProof({ ...openProof, certificate: own.certificate })).to.deep.equal(encodeOpenProof(own))
+      }
+    }
+    expect((await (await backupSource(opened, catalog)).segment(catalog.id, SIGNAL))!.end).to.equal(catalog.end)
+    await Promise.all([partly.remove(), wholly.remove()])
+  })
+
   it('believes no trim, lock, setting, end or block that only one node reports', async () => {
     const stream = await client.openStream('orders')
     const { end } = await stream.tail()
@@ -200,7 +248,13 @@ describe('a backup of a cluster', () => {
     const path = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
     try {
       const other = await BackupFolder.claim(path, stream.id)
-      const context = { folder: other, pace: new Pace(undefined), onRead: () => {}, signal: SIGNAL }
+      const context = {
+        folder: other,
+        pace: new Pace(undefined),
+        onRead: () => {},
+        openProofAfter: async () => ({ producersFrames: [] }),
+        signal: SIGNAL
+      }
       const differing = { ...cut, receipt: { ...cut.receipt!, hash: new Uint8Array(32) } }
       expect(await failureOf(copyStream(differing, undefined, context))).to.be.instanceOf(BrokenChainError)
     } finally {

@@ -3,7 +3,16 @@
  * records that in the catalog, and serves the segment to its holders. Each step can be repeated, by any operator.
  */
 import { InvalidArgumentError, NotAllowedError, StreamNotFoundError } from '../../base/errors.js'
-import { decodeGenesis, encodeCertificate, majority, recoveryOf, streamIdOf, verifySeal } from '../../chain/index.js'
+import {
+  decodeGenesis,
+  encodeCertificate,
+  majority,
+  namedBySeal,
+  recoveryOf,
+  streamIdOf,
+  verifySeal
+} from '../../chain/index.js'
+import { verifyProducers } from '../../protocols/open/producers.js'
 import { checkSigner, framesAfterCut, sealByRecovery } from '../../replication/recovery.js'
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
 import { chooseCut, logOf } from './choose-cut.js'
@@ -19,6 +28,7 @@ import type {
   Signer,
   StreamId
 } from '../../chain/index.js'
+import type { OpenProof } from '../../protocols/open/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { Stream } from '../stream.js'
 import type { CatalogClient } from './catalog-client.js'
@@ -319,6 +329,34 @@ export class Recoverer {
     if (failed != null) {
       throw failed.reason
     }
+  }
+
+  /**
+   * Returns the open proof of the segment that a verified seal names, from one of that segment's holders.
+   *
+   * @throws {StreamUnavailableError} if none of them has a valid one
+   */
+  async openProofAfter ({ frameBytes, certificate }: CertifiedSeal, signal: AbortSignal): Promise<OpenProof> {
+    const { connector, metadata, router } = this.#context
+    const { stream } = certificate
+    const { segment, descriptor: { shards } } = namedBySeal(stream, frameBytes)!
+
+    return await router.repeat(signal, async signal => {
+      const failures = new Map<string, unknown>()
+      for (const peer of await metadata.holders(stream, segment, shards, signal)) {
+        try {
+          const ask = async (_: unknown, signal: AbortSignal) => await connector.openProof(peer, { segment }, signal)
+          const { producersFrames, lastData, lastDataSegment } = await router.ask(peer, ask, signal)
+          const openProof = { sealFrame: frameBytes, certificate, producersFrames, lastData, lastDataSegment }
+          verifyProducers(openProof)
+          return openProof
+        } catch (err) {
+          signal.throwIfAborted()
+          failures.set(peer.peerId, err)
+        }
+      }
+      throw metadata.unavailable(stream, failures)
+    })
   }
 
   /** Returns the heights of a stream's sealed segments that no member has. */

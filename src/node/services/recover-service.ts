@@ -18,6 +18,7 @@ import type { RecoverService } from '../../protocols/recover/calls.js'
 import type {
   InspectedStream,
   OfferProgress,
+  OpenProofRequest,
   ProposedShards,
   ProposeShardsRequest,
   ReadShardRequest,
@@ -89,6 +90,15 @@ export class NodeRecoverService implements RecoverService {
       end: store.end,
       frames: from == null ? NO_FRAMES : await readLog(store, from, read)
     }
+  }
+
+  async openProof ({ segment }: OpenProofRequest): Promise<OpenProof> {
+    const record = await this.#options.storage.shard(segment)
+    if (record == null) {
+      throw new UnknownSegmentError(segment)
+    }
+
+    return decodeOpenProof(record.openProof)
   }
 
   async proposeShards ({ stream, descriptorBytes }: ProposeShardsRequest): Promise<ProposedShards> {

@@ -17,7 +17,8 @@ export const RECOVER = defineCalls('/catenary/recover/1', {
   inspectStream: { right: 'maintain' },
   readShard: { right: 'maintain' },
   proposeShards: { right: 'maintain' },
-  offerSegments: { right: 'maintain' }
+  offerSegments: { right: 'maintain' },
+  openProof: { right: 'read', need: ({ segment }) => ({ right: 'read', segment }) }
 })
 
 export type RecoverService = ServiceOf<typeof RECOVER>

@@ -9,7 +9,7 @@ import { lruCache } from '../base/lru-cache.js'
 import { BusyError, InvalidArgumentError, NotAllowedError } from '../base/errors.js'
 import { NEEDED } from './rights.js'
 import { Rates } from './quotas.js'
-import { ALL, covers, INCLUDED_IN, isPattern, rulesFor, findGrant, isOperator } from './rules.js'
+import { ALL, covers, INCLUDED_IN, isPattern, rulesFor, findGrant, isOperator, listsFor, wholeOf } from './rules.js'
 import type { CatenaryError, StreamRemovedError } from '../base/errors.js'
 import type { Clock } from '../base/clock.js'
 import type { Credential, Height, PassedOn, StreamId, Timestamp } from '../chain/index.js'
@@ -248,7 +248,7 @@ export class Access {
 
     const { members, catalog, clock } = this.#options
     const now = catalog.rules
-    const pattern = now.lists.get(stream)?.name ?? ALL
+    const pattern = listsFor(now, stream)?.name ?? ALL
     const options = { at: clock.nowMicros() }
     const user = shown == null || findGrant(now, peer, right, { pattern, stream }, options) != null
       ? peer
@@ -409,8 +409,9 @@ export class Access {
     const of = isGroups
       ? [...now.lists].find(([, { name, isGone }]) => name === pattern && isGone == null)?.[0]
       : stream
+    const whole = wholeOf(now, { pattern, stream: of })
 
-    return granted.some(one => may(one, pattern, of))
+    return granted.some(one => may(one, whole.pattern, whole.stream))
   }
 }
 

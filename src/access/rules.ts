@@ -44,6 +44,8 @@ export interface StreamLists {
   readonly admins: readonly string[]
   /** the stream was removed, so it no longer has its name */
   readonly isGone?: true
+  /** set for a partition after the first: it has the lists and grants of this one, partition 0 */
+  readonly partitionOf?: StreamId
 }
 
 export interface Rules {
@@ -115,14 +117,28 @@ export function covers (wider: string, pattern: string): boolean {
   return wider.endsWith(ALL) ? pattern.startsWith(wider.slice(0, -1)) : wider === pattern
 }
 
+/** Returns the object whose permissions apply: for a partition, the whole stream. */
+export function wholeOf ({ lists }: Pick<Rules, 'lists'>, object: RightsObject): RightsObject {
+  const stream = object.stream == null ? undefined : lists.get(object.stream)?.partitionOf
+  const whole = stream == null ? undefined : lists.get(stream)
+
+  return whole == null ? object : { pattern: whole.name, stream }
+}
+
+/** Returns the lists that apply to a stream, with the name that grants have to cover. */
+export function listsFor ({ lists }: Pick<Rules, 'lists'>, stream: StreamId): StreamLists | undefined {
+  return lists.get(lists.get(stream)?.partitionOf ?? stream)
+}
+
 /** Returns the first rule or list that gives `peer` the right; undefined if there is none. */
 export function findGrant (
   rules: Rules,
   peer: string,
   right: GrantedRight,
-  { pattern, stream }: RightsObject,
+  object: RightsObject,
   { at, byName = false }: WhyOptions
 ): Why | undefined {
+  const { pattern, stream } = wholeOf(rules, object)
   const lists = stream == null ? undefined : rules.lists.get(stream)
   for (const list of lists == null ? [] : LISTS[right]) {
     const subject = lists![list].find(subject => isMeant(rules, subject, peer, byName))

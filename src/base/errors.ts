@@ -328,6 +328,21 @@ export class TailMismatchError extends CatenaryError {
 }
 
 /**
+ * The stream has got more partitions since the records were routed, so their keys may belong to other ones now. Nothing
+ * was written. `partitions` is the new count.
+ */
+export class PartitionsChangedError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'PartitionsChangedError',
+    wireCode: 95,
+    fields: { stream: 'text', partitions: 'number' }
+  }
+  constructor (readonly stream: string, readonly partitions: number) {
+    super(`Stream ${stream} now has ${partitions} partitions. Open it again with openPartitioned`)
+  }
+}
+
+/**
  * The receiver's mailbox, window or budget for this peer is full: send less, or later. `retryAfterMs` says when, or is
  * 0 if that is unknown.
  */

@@ -19,7 +19,7 @@ const DOMAIN = fromText('catenary/command/1')
 /** What can be requested of a cluster, as fields of `Command` in `pb/catalog.proto`: exactly one of them. */
 export type CatalogChange = Omit<PbCommand, 'cluster' | 'nonce' | 'issuedAt'>
 /** Everything that a block of the catalog can contain. */
-export type AnyCatalogChange = CatalogChange & Pick<PbCatalogCommand, 'streamNamed'>
+export type AnyCatalogChange = CatalogChange & Pick<PbCatalogCommand, 'streamsNamed'>
 export type CatalogChangeName = keyof AnyCatalogChange
 
 /** A command as read from the catalog, with its signature verified. */
@@ -45,9 +45,9 @@ export interface SigningOptions {
   readonly issuedAt: Timestamp
 }
 
-/** Returns the data of the block that names a new stream. `genesisBytes` is an encoded Genesis. */
-export function encodeStreamNamed (genesisBytes: Uint8Array): Uint8Array {
-  return PbCatalogCommand.encode({ streamNamed: { genesis: genesisBytes } })
+/** Returns the data of the block that names new streams, given their encoded geneses. */
+export function encodeStreamsNamed (geneses: readonly Uint8Array[]): Uint8Array {
+  return PbCatalogCommand.encode({ streamsNamed: { geneses } })
 }
 
 /** Returns the data of the block for a command, signed by `signer`. */
@@ -66,7 +66,7 @@ export async function signCommand (
  * Adds the time at which a node received a command. Unlike a block's own time, which never decreases, it is right again
  * as soon as the clocks are.
  *
- * @param data - from `encodeStreamNamed` or `signCommand`
+ * @param data - from `encodeStreamsNamed` or `signCommand`
  * @throws {InvalidDescriptorError} if that isn't a command, or is too long
  */
 export function stampCommand (data: Uint8Array, takenAt: Timestamp): Uint8Array {
@@ -87,9 +87,9 @@ export async function readCommand (
   verify: VerifySignature
 ): Promise<CatalogCommand> {
   checkLength(data)
-  const { streamNamed, signed, ...taken } = decoded(() => PbCatalogCommand.decode(data))
+  const { streamsNamed, signed, ...taken } = decoded(() => PbCatalogCommand.decode(data))
   if (signed == null) {
-    return { change: { streamNamed }, ...taken }
+    return { change: { streamsNamed }, ...taken }
   }
 
   const { cluster: meant, nonce, issuedAt, ...change } = decoded(() => PbCommand.decode(signed.command))

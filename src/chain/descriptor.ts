@@ -49,6 +49,11 @@ export function descriptorBytesMax (capacity: number): number {
   return Math.min(DESCRIPTOR_BYTES_MAX, Math.floor(capacity / 16))
 }
 
+/** Returns the capacity of a stream's first segment in bytes. */
+export function firstCapacity ({ segmentBytes }: Descriptor['settings']): number {
+  return segmentBytes
+}
+
 /** Returns how many of the shards form a majority. */
 export function majority (shards: number): number {
   return Math.floor(shards / 2) + 1

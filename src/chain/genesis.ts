@@ -44,7 +44,13 @@ export function decodeGenesis (bytes: Uint8Array): Genesis {
   return genesis
 }
 
-function checkGenesis ({ descriptor, creator, nonce, createdAt, founding }: Omit<Genesis, 'descriptorBytes'>): void {
+function checkGenesis (genesis: Omit<Genesis, 'descriptorBytes'>): void {
+  const { descriptor, creator, nonce, createdAt, founding, partitionOf } = genesis
+  if ((partitionOf != null) !== (descriptor.settings.partition ?? 0) > 0) {
+    throw new InvalidDescriptorError(
+      'the id of partition 0 belongs to the genesis of every later partition, and no other'
+    )
+  }
   if (descriptor.number !== 0) {
     throw new InvalidDescriptorError(`a genesis describes segment 0, not ${descriptor.number}`)
   }

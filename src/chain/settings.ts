@@ -2,10 +2,10 @@
 import { InvalidDescriptorError } from '../base/errors.js'
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES } from './frame.js'
 import { isPeerId } from './ids.js'
-import { PEERS_MAX, SHARDS_MAX } from './pb/options.pb.js'
+import { PARTITIONS_MAX, PEERS_MAX, SHARDS_MAX } from './pb/options.pb.js'
 import type { Settings } from './pb/descriptor.pb.js'
 
-export { PEERS_MAX, SHARDS_MAX }
+export { PARTITIONS_MAX, PEERS_MAX, SHARDS_MAX }
 export type { Retention, Settings } from './pb/descriptor.pb.js'
 export type { Content, Durability } from './pb/field-types.js'
 
@@ -70,6 +70,52 @@ export function sourceOfGroupStream (name: string): string {
   return name.split(GROUPS, 1)[0]!
 }
 
+/** Returns the name of a stream's partition. Partition 0 is the stream itself. */
+export function partitionName (stream: string, partition: number): string {
+  return partition === 0 ? stream : `${stream}/${partition}`
+}
+
+/**
+ * Splits a name that has the form of a partition's, including the alias `orders/0`; returns undefined for other names.
+ * Only a stream's settings tell whether it is a partition.
+ */
+export function splitPartitionName (name: string): { readonly whole: string, readonly partition: number } | undefined {
+  const [, whole, digits] = /^(.+)\/(0|[1-9]\d{0,3})$/.exec(name) ?? []
+
+  return whole == null || Number(digits) >= PARTITIONS_MAX || isInternalStreamName(name)
+    ? undefined
+    : { whole, partition: Number(digits) }
+}
+
+/** Returns the number of partitions that these settings state. */
+export function partitionCountOf ({ partitions = 1 }: Pick<Settings, 'partitions'>): number {
+  return Math.max(1, partitions)
+}
+
+/** Returns the name of the stream that a partition belongs to, which is its own name for any other stream. */
+export function wholeNameOf ({ name, partition = 0 }: Pick<Settings, 'name' | 'partition'>): string {
+  return partition === 0 ? name : name.slice(0, name.lastIndexOf('/'))
+}
+
+/** Returns why a stream with this name can't have so many partitions; undefined if it can. */
+export function whyNotPartitions (name: string, count: number): string | undefined {
+  if (!Number.isSafeInteger(count) || count < 1 || count > PARTITIONS_MAX) {
+    return `a stream has 1 to ${PARTITIONS_MAX} partitions, not ${count}`
+  }
+  if (count === 1) {
+    return undefined
+  }
+  const last = partitionName(name, PARTITIONS_MAX - 1)
+  if (name === CATALOG_NAME || isInternalStreamName(last)) {
+    return `${name} can't have partitions, because their names are reserved for the catalog, groups and pipelines`
+  }
+  const excess = groupStreamName(last, 'g').length - STREAM_NAME_BYTES_MAX
+
+  return excess > 0
+    ? `the name of a stream with partitions has at most ${name.length - excess} characters, not ${name.length}`
+    : undefined
+}
+
 /** @throws {InvalidDescriptorError} naming the setting that is out of range */
 export function checkSettings (settings: Settings): void {
   if (!isStreamName(settings.name)) {
@@ -102,6 +148,20 @@ export function checkSettings (settings: Settings): void {
   }
   for (const [name, value] of Object.entries(settings.retention ?? {})) {
     checkRange(`retention ${name}`, value, 0, Number.MAX_SAFE_INTEGER)
+  }
+  checkPartition(settings)
+}
+
+function checkPartition (settings: Settings): void {
+  const { name, partition = 0 } = settings
+  const count = partitionCountOf(settings)
+  const reason = whyNotPartitions(wholeNameOf(settings), count)
+  if (reason != null) {
+    throw new InvalidDescriptorError(reason)
+  }
+  checkRange('partition', partition, 0, count - 1)
+  if (partition > 0 && splitPartitionName(name)?.partition !== partition) {
+    throw new InvalidDescriptorError(`${name} is not a name of partition ${partition}`)
   }
 }
 

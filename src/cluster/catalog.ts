@@ -8,6 +8,7 @@ import {
   StreamRemovedError
 } from '../base/errors.js'
 import { bytesEqual, decodeCertificate, recoveryIdOf, streamIdOf } from '../chain/index.js'
+import { listsFor } from '../access/rules.js'
 import { Actor } from '../actors/runtime/actor.js'
 import { commandOf, CatalogStore } from './catalog-store.js'
 import { access } from './state/access.js'
@@ -15,6 +16,7 @@ import { backups } from './state/backups.js'
 import { applyBlock, onceKey, partOf } from './state/catalog-state.js'
 import { countBold, dueSince, erasures, erasuresOf, isPending } from './state/erasures.js'
 import { members } from './state/members.js'
+import { byNameOrAlias, namedPartitionsOf, partitionCount } from './state/partitions.js'
 import { quotaOwnerOf, streams } from './state/streams.js'
 import { recoveries } from './state/recoveries.js'
 import { hasHadKeys, recoveryKeys } from './state/recovery-keys.js'
@@ -177,6 +179,29 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
     return this.allStreams.byName.get(name)
   }
 
+  /** Like `byName`, but also accepts the alias `orders/0` for `orders`. */
+  byNameOrAlias (name: string): NamedStream | undefined {
+    return byNameOrAlias(this.allStreams, name)
+  }
+
+  /**
+   * Returns the number of partitions of a stream, or of the one that a partition belongs to; 0 if it is unknown, or not
+   * completely created yet.
+   */
+  partitionCount (stream: StreamId): number {
+    const named = this.byStream(stream)
+
+    return named == null ? 0 : partitionCount(this.allStreams, named)
+  }
+
+  /** Returns the partitions that `partitionCount` counts, in order. */
+  partitionsOf (stream: StreamId): NamedStream[] {
+    const named = this.byStream(stream)
+    const ids = named == null ? [] : namedPartitionsOf(this.allStreams, named)
+
+    return ids.slice(0, this.partitionCount(stream)).map(id => this.byStream(id)!)
+  }
+
   byStream (stream: StreamId): NamedStream | undefined {
     return this.allStreams.byId.get(stream)
   }
@@ -251,9 +276,11 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
     return erasuresOf(partOf(this.state, erasures), stream)
   }
 
-  /** Returns the stream's own lists of permitted peers. */
+  /** Returns the stream's own lists of permitted peers; for a partition, those of the whole stream. */
   listsOf (stream: StreamId): StreamLists | undefined {
-    return this.rules.lists.get(stream)
+    const lists = listsFor(this.rules, stream)
+
+    return lists == null ? undefined : { ...lists, name: this.nameOf(stream) ?? lists.name }
   }
 
   /** true if nothing of the catalog has ever been read */
@@ -350,14 +377,16 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
       const isCommand = command != null && !(command instanceof InvalidDescriptorError)
       const wrong = applyBlock(this.state, { height, timestamp, command: isCommand ? command : undefined }) ??
         (isCommand ? undefined : command)
-      const genesisBytes = isCommand ? command.change.streamNamed?.genesis : undefined
+      const geneses = isCommand ? command.change.streamsNamed?.geneses : undefined
       if (isCommand && command.signed != null) {
         this.#remember(onceKey(command.signed), { height, wrong })
       }
       if (wrong != null) {
         this.log('rejected the command at height %d of the catalog: %e', height, wrong)
-      } else if (genesisBytes != null) {
-        events.emit('stream:named', this.byStream(streamIdOf(genesisBytes))!)
+      } else if (geneses != null) {
+        for (const genesisBytes of geneses) {
+          events.emit('stream:named', this.byStream(streamIdOf(genesisBytes))!)
+        }
       } else if (isCommand && (command.change.erasureRequested?.delayMs === 0 || command.change.erasuresDue != null)) {
         events.emit('erasure:due', height)
       } else if (isCommand) {

@@ -91,12 +91,16 @@ export class Removal extends Job {
     const { catalog, clockCheck, catalogStream, clock, log } = this.#options
     const due = [...catalog.allStreams.byId.values()].filter(({ purgeAt }) =>
       purgeAt != null && purgeAt <= clock.nowMicros()
-    )
+    ).sort((a, b) => a.name.length - b.name.length)
     if (due.length === 0 || !await clockCheck.confirm()) {
       return
     }
     for (const { stream, name } of due) {
       this.signal.throwIfAborted()
+      // partitions and groups are purged with their stream, whose name is shorter
+      if (!catalog.allStreams.byId.has(stream)) {
+        continue
+      }
       try {
         await unlessAborted(catalogStream.submit({ streamPurged: { streamId: idToHash(stream) } }), this.signal)
       } catch (err) {

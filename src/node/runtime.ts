@@ -29,6 +29,8 @@ import { NodeGroupService } from './services/group-service.js'
 import { NodeObserveService } from './services/observe-service.js'
 import { NodeReadService } from './services/read-service.js'
 import { NodeRecoverService } from './services/recover-service.js'
+import { ChangeQuota } from './services/change-quota.js'
+import { StreamCreator } from './services/stream-creator.js'
 import { StopCheck } from './services/stop-check.js'
 import { tracedAppends } from './services/traced-appends.js'
 import { ShardRuntime } from './shard-runtime.js'
@@ -86,6 +88,8 @@ export class NodeRuntime extends ShardRuntime {
   readonly directoryActor: DirectoryActor
   readonly existence: StreamExistenceCache
 
+  readonly changeQuota: ChangeQuota
+  readonly creator: StreamCreator
   readonly guard: Guard
   readonly services: NodeServices
   readonly invalidData: InvalidDataLog
@@ -130,6 +134,8 @@ export class NodeRuntime extends ShardRuntime {
     })
     this.existence = new StreamExistenceCache(this)
 
+    this.changeQuota = new ChangeQuota(this)
+    this.creator = new StreamCreator(this)
     this.guard = guardOf(this)
     this.services = {
       append: tracedAppends(this.tracer, new NodeAppendService(this)),

@@ -6,7 +6,7 @@
 import { majority, SHARDS_MAX } from '../chain/index.js'
 import { CatenaryError, InternalError, NoRoomError, StorageError, StreamUnavailableError } from '../base/errors.js'
 import { shardsOutOf, shardsWanted, activeMembers } from './holders.js'
-import { rank, tieOf, zonesApart } from './rank.js'
+import { assignInTurn, rank, tieOf, zonesApart } from './rank.js'
 import type { Clock } from '../base/clock.js'
 import type { ReservationKey, Settings, Shard } from '../chain/index.js'
 import type { Storage } from '../storage/segment-store.js'
@@ -179,7 +179,7 @@ export class Placement {
    *   them; {@link NoRoomError} if none could reserve space
    */
   async reserveNew<T extends { readonly key: ReservationKey }> (request: NewRequest<T>): Promise<PlacedShards & T> {
-    const { self, storage, peers, log } = this.#options
+    const { peers, log } = this.#options
     const { capacity, name, describe } = request
     const members = activeMembers(peers.members())
     const wanted = Math.min(request.replication, members.length, SHARDS_MAX)
@@ -196,30 +196,9 @@ export class Placement {
         throw failure
       }
 
-      const rest = members.filter(({ peerId }) => !willing.some(node => node.peerId === peerId))
-        .map(node => ({
-          node,
-          isAway: !up.some(({ peerId }) => peerId === node.peerId),
-          tie: tieOf(name, node.peerId)
-        }))
-        .sort((a, b) => Number(b.isAway) - Number(a.isAway) || (a.tie < b.tie ? 1 : -1))
-        .map(({ node }) => node)
       const fewest = Math.min(...willing.map(({ masterships }) => masterships))
       const master = willing.findIndex(({ masterships }) => masterships === fewest)
-      const shards = [...willing.splice(master, 1), ...willing, ...rest].slice(0, wanted).map((
-        { peerId, zone, incarnation }
-      ): Shard => ({
-        // a node that lost its data directory has a new incarnation
-        peerId,
-        zone,
-        incarnation: peerId === self ? storage.incarnation : peers.incarnationOf(peerId) ?? incarnation
-      }))
-      const unknown = shards.filter(({ incarnation }) => incarnation === '')
-      if (unknown.length > 0) {
-        // a node that has just joined doesn't know the incarnations of nodes that it hasn't met: another node does, or
-        // this one will soon
-        throw new StreamUnavailableError(name, unknown.map(({ peerId }) => peerId))
-      }
+      const shards = this.#completed(name, [...willing.splice(master, 1), ...willing], { members, up, wanted })
       const described = describe(shards)
       const { key } = described
       const promised: string[] = []
@@ -247,6 +226,74 @@ export class Placement {
     }
 
     throw failure
+  }
+
+  /**
+   * Selects the shards of many new streams, each with its master first. It asks every node for its free space once, and
+   * reserves nothing: the nodes open their shards when they read the catalog.
+   *
+   * @param names - identify the streams
+   * @throws {StreamUnavailableError} as `reserveNew`; {@link NoRoomError} unless the nodes that are up have space for
+   * all
+   */
+  async assignNew (
+    names: readonly string[],
+    { capacity, replication }: Pick<NewRequest<never>, 'capacity' | 'replication'>
+  ): Promise<Shard[][]> {
+    const members = activeMembers(this.#options.peers.members())
+    const wanted = Math.min(replication, members.length, SHARDS_MAX)
+    const up = await this.#candidates(members)
+    if (up.length < majority(wanted)) {
+      throw new StreamUnavailableError(names[0]!, up.map(({ peerId }) => peerId))
+    }
+    const shards = Math.min(wanted, up.length)
+    const assigned = assignInTurn(up, names, { capacity, shards })
+    const placed = assigned.filter(nodes => nodes.length === shards).length
+    if (placed < names.length) {
+      throw new NoRoomError(
+        names.length * shards * capacity,
+        placed * shards * capacity,
+        `Only ${placed} of ${names.length} partitions fit, with ${shards} copies of ${capacity} bytes each. Free disk space, add nodes, or use fewer partitions`
+      )
+    }
+
+    return assigned.map((nodes, index) => this.#completed(names[index]!, nodes, { members, up, wanted }))
+  }
+
+  /**
+   * Returns the shards of a new stream: on the chosen nodes, and if these are too few, on unreachable and then on full
+   * ones.
+   *
+   * @throws {StreamUnavailableError} if the data directory of one of them isn't known
+   */
+  #completed (
+    name: string,
+    chosen: readonly Shard[],
+    { members, up, wanted }: {
+      readonly members: readonly Shard[],
+      readonly up: readonly Shard[],
+      readonly wanted: number
+    }
+  ): Shard[] {
+    const { self, storage, peers } = this.#options
+    const rest = members.filter(({ peerId }) => !chosen.some(node => node.peerId === peerId))
+      .map(node => ({ node, isAway: !up.some(({ peerId }) => peerId === node.peerId), tie: tieOf(name, node.peerId) }))
+      .sort((a, b) => Number(b.isAway) - Number(a.isAway) || (a.tie < b.tie ? 1 : -1))
+      .map(({ node }) => node)
+    const shards = [...chosen, ...rest].slice(0, wanted).map(({ peerId, zone, incarnation }): Shard => ({
+      peerId,
+      zone,
+      // a node that lost its data directory has a new incarnation
+      incarnation: peerId === self ? storage.incarnation : peers.incarnationOf(peerId) ?? incarnation
+    }))
+    const unknown = shards.filter(({ incarnation }) => incarnation === '')
+    if (unknown.length > 0) {
+      // a node that has just joined doesn't know the incarnations of nodes that it hasn't met: another node does, or
+      // this one will soon
+      throw new StreamUnavailableError(name, unknown.map(({ peerId }) => peerId))
+    }
+
+    return shards
   }
 
   /** Resolves once all have answered, or after a short time if enough have by then. */

@@ -56,6 +56,38 @@ export function zonesApart<N extends { readonly zone: string }> (
   return apart
 }
 
+/**
+ * Selects the shards of many new segments, as if each were placed after the previous one. Returns for each its nodes,
+ * the master first; they are fewer than `shards` once too few nodes have space left. The node with the fewest
+ * masterships becomes master, so that these differ by at most one as far as space allows.
+ *
+ * @param keys - one for each segment, as in {@link Need}
+ */
+export function assignInTurn<C extends Candidate> (
+  candidates: readonly C[],
+  keys: readonly string[],
+  { capacity, shards }: { readonly capacity: number, readonly shards: number }
+): C[][] {
+  const nodes = candidates.map(node => ({ ...node as Candidate, node, assigned: 0 }))
+
+  return keys.map(key => {
+    const ranked = rank(nodes, { capacity, key })
+    const [master] = ranked.toSorted((a, b) => a.masterships - b.masterships)
+    if (master == null) {
+      return []
+    }
+    const others = ranked.filter(node => node !== master).sort((a, b) => a.assigned - b.assigned)
+    const chosen = [master, ...zonesApart(others, [master.zone])].slice(0, shards)
+    master.masterships++
+    for (const node of chosen) {
+      node.roomBytes -= capacity
+      node.assigned++
+    }
+
+    return chosen.map(({ node }) => node)
+  })
+}
+
 /** Returns the tie-breaker of a node, by rendezvous hashing. */
 export function tieOf (key: string, peerId: string): string {
   return createHash('sha256').update(`${key} ${peerId}`).digest('hex')

@@ -395,8 +395,9 @@ export class ShardWorld {
       sealHistory,
       access: { check: async () => {} },
       catalog: {
-        byName: () => undefined,
+        byNameOrAlias: () => undefined,
         byStream: () => undefined,
+        partitionsOf: () => [],
         listsOf: () => undefined,
         removedAt: () => undefined
       },

@@ -360,7 +360,7 @@ describe('streams in the catalog', () => {
     expect(apply(state, streamNamed(ALICE, hashOf(streamGenesis(ALICE, 'a')).id))[0]).to.be.instanceOf(
       InvalidArgumentError
     )
-    expect(apply(state, { change: { streamNamed: { genesis: Buffer.from('none') } } })[0]).to.be.instanceOf(
+    expect(apply(state, { change: { streamsNamed: { geneses: [Buffer.from('none')] } } })[0]).to.be.instanceOf(
       InvalidDescriptorError
     )
   })

@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { unlessAborted } from '../../src/base/abort.js'
 import { systemClock } from '../../src/base/clock.js'
 import { StorageError } from '../../src/base/errors.js'
-import { encodeStreamNamed, sha256 } from '../../src/chain/index.js'
+import { encodeStreamsNamed, sha256 } from '../../src/chain/index.js'
 import { CatalogActor } from '../../src/cluster/catalog.js'
 import { inheritedState } from '../../src/cluster/catalog-snapshot.js'
 import { memoryLog } from '../actors/fixtures.js'
@@ -37,7 +37,7 @@ describe("a node's stored catalog state", () => {
     for (let height = 0; height < 1200; height += 2) {
       const data = height === 10
         ? Buffer.from('no command')
-        : encodeStreamNamed(streamGenesis(STRANGER, `stream-${height}`, { admins: Array<string>(3).fill(STRANGER) }))
+        : encodeStreamsNamed([streamGenesis(STRANGER, `stream-${height}`, { admins: Array<string>(3).fill(STRANGER) })])
       const block = { height, timestamp: START + height, data }
       await followed.keep([block])
       applyBlock(followed.state, {
@@ -46,8 +46,8 @@ describe("a node's stored catalog state", () => {
           ? undefined
           : {
             change: {
-              streamNamed: {
-                genesis: streamGenesis(STRANGER, `stream-${height}`, { admins: Array<string>(3).fill(STRANGER) })
+              streamsNamed: {
+                geneses: [streamGenesis(STRANGER, `stream-${height}`, { admins: Array<string>(3).fill(STRANGER) })]
               }
             }
           }
@@ -135,7 +135,7 @@ describe('the catalog state that a joining node takes over', () => {
         applyBlock(followed.state, {
           height,
           timestamp: START + height,
-          command: { change: { streamNamed: { genesis: streamGenesis(STRANGER, `stream-${height}`) } } }
+          command: { change: { streamsNamed: { geneses: [streamGenesis(STRANGER, `stream-${height}`)] } } }
         })
       }
     }
@@ -166,13 +166,13 @@ describe('a node that stops just when the catalog has rolled to another segment'
     const block = (height: number): FollowedBlock => ({
       height,
       timestamp: START + height,
-      data: encodeStreamNamed(streamGenesis(STRANGER, `stream-${height}`))
+      data: encodeStreamsNamed([streamGenesis(STRANGER, `stream-${height}`)])
     })
     await followed.keep([block(0)])
     applyBlock(followed.state, {
       height: 0,
       timestamp: START,
-      command: { change: { streamNamed: { genesis: streamGenesis(STRANGER, 'stream-0') } } }
+      command: { change: { streamsNamed: { geneses: [streamGenesis(STRANGER, 'stream-0')] } } }
     })
     const ended = encodeState(followed.state)
 
@@ -204,7 +204,7 @@ describe('a node that follows the catalog on a disk that is full for a while', (
           yield* [0, 2].filter(height => height >= from).map(height => ({
             height,
             timestamp: START + height,
-            data: encodeStreamNamed(streamGenesis(STRANGER, `stream-${height}`))
+            data: encodeStreamsNamed([streamGenesis(STRANGER, `stream-${height}`)])
           }))
           await unlessAborted(new Promise(() => {}), signal)
         },

@@ -57,7 +57,7 @@ export function streamGenesis (
 export { OPEN_TO_ALL }
 
 export function streamNamed (creator: string, name: string, lists?: Partial<Settings>, nonce?: string): CatalogCommand {
-  return { change: { streamNamed: { genesis: streamGenesis(creator, name, lists, nonce) } } }
+  return { change: { streamsNamed: { geneses: [streamGenesis(creator, name, lists, nonce)] } } }
 }
 
 let nonces = 0

@@ -21,7 +21,7 @@ import {
   encodeProducers,
   encodeSeal,
   encodeSnapshot,
-  encodeStreamNamed,
+  encodeStreamsNamed,
   encodeToken,
   formatToken,
   hashToId,
@@ -185,16 +185,16 @@ describe('golden bytes', () => {
     const read = async (bytes: Uint8Array): Promise<CatalogCommand> =>
       await readCommand(bytes, cluster, verifySignature)
 
-    expect(Buffer.from(encodeStreamNamed(golden('genesis'))).toString('hex')).to.equal(
+    expect(Buffer.from(encodeStreamsNamed([golden('genesis')])).toString('hex')).to.equal(
       golden('catalog-stream-named').toString('hex')
     )
     expect(
       bytesEqual(
-        (await read(golden('catalog-stream-named'))).change.streamNamed?.genesis ?? place.prevHash,
+        (await read(golden('catalog-stream-named'))).change.streamsNamed?.geneses[0] ?? place.prevHash,
         golden('genesis')
       )
     ).to.equal(true)
-    expect(await read(new Uint8Array(0))).to.deep.equal({ change: { streamNamed: undefined } })
+    expect(await read(new Uint8Array(0))).to.deep.equal({ change: { streamsNamed: undefined } })
     expect(await read(Buffer.from('ffff', 'hex')).catch((err: unknown) => err)).to.be.instanceOf(InvalidDescriptorError)
   })
 

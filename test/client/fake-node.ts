@@ -613,13 +613,17 @@ export class FakeConnector implements NodeConnector {
     return (await this.#reach(peer, signal)).lookup(request)
   }
 
-  async confirmName (peer: PeerAddresses, { name }: NamedStream, signal: AbortSignal): Promise<StreamId> {
+  async confirmName (peer: PeerAddresses, { name }: NamedStream, signal: AbortSignal): Promise<StreamId[]> {
     await this.#reach(peer, signal)
     const log = [...this.cluster.logs.values()].find(({ settings }) => settings.name === name)
     if (log == null) {
       throw new StreamNotFoundError(name)
     }
-    return log.stream
+    return [log.stream]
+  }
+
+  async addPartitions (): Promise<never> {
+    throw new Error('the fake nodes have no partitions')
   }
 
   async createStream (

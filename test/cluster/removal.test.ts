@@ -17,7 +17,8 @@ describe('removed streams', () => {
     const streams: Streams = {
       byId: new Map([[STREAM, named]]),
       byName: new Map(),
-      purged: new Set()
+      purged: new Set(),
+      laterPartitions: new Map()
     }
     const purged: string[] = []
     let isClockGood = false

@@ -357,7 +357,7 @@ describe('a node that lies', () => {
             ? { ...await wire.lookup(peer, { key: { stream: stream.id }, limit: 1 }, signal), stream: id, genesisBytes }
             : await wire.lookup(peer, request, signal),
         confirmName: async (peer, request, signal) =>
-          peer.peerId === liar ? id : wire.confirmName(peer, request, signal),
+          peer.peerId === liar ? [id] : wire.confirmName(peer, request, signal),
         createStream: async (peer, request, signal) =>
           peer.peerId === liar
             ? await Promise.resolve(encodeGenesis({ ...genesis, nonce: request.nonce }))

@@ -10,7 +10,7 @@ import type { LookupKey } from '../../src/protocols/directory/service.js'
 import type { NodeDirectoryServiceOptions } from '../../src/node/services/directory-service.js'
 import type { SegmentList } from '../../src/actors/archive/segment-list.js'
 
-const ORDERS = { stream: 'the id of orders', name: 'orders' } as unknown as NamedStream
+const ORDERS = { genesis: {}, stream: 'the id of orders', name: 'orders' } as unknown as NamedStream
 
 describe('a node that gets a lookup for a stream without a shard on it', () => {
   let named: NamedStream[]
@@ -22,8 +22,9 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
     named = []
     committed = []
     catchUps = 0
-    const catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'listsOf' | 'removedAt'> = {
-      byName: name => named.find(stream => stream.name === name),
+    const catalog: Pick<CatalogActor, 'byNameOrAlias' | 'byStream' | 'partitionsOf' | 'listsOf' | 'removedAt'> = {
+      partitionsOf: id => named.filter(({ stream }) => stream === id),
+      byNameOrAlias: name => named.find(stream => stream.name === name),
       byStream: id => named.find(({ stream }) => stream === id),
       listsOf: () => undefined,
       removedAt: () => undefined

@@ -25,6 +25,7 @@ import { settings, unplacedFrame, withErased } from '../chain/examples.js'
 import { frameAfter, segmentHeader, tipBefore } from '../storage/frames.js'
 import { systemClock } from '../../src/base/clock.js'
 import { accessTo, openAccess, rulesOf } from '../access/open-access.js'
+import type { NamedStream } from '../../src/cluster/catalog.js'
 import type { NodeAdminServiceOptions } from '../../src/node/services/admin-service.js'
 import type { Client } from '../../src/client/index.js'
 import type { SubscriberMessage } from '../../src/protocols/group/service.js'
@@ -314,7 +315,16 @@ describe('the group service', () => {
     },
     events: new Events(),
     findMaster: async () => undefined,
-    catalog: { whyGone: () => undefined, dueErasures: () => undefined },
+    catalog: {
+      whyGone: () => undefined,
+      dueErasures: () => undefined,
+      byName: () => ({ stream }) as NamedStream,
+      byStream: () => undefined,
+      partitionsOf: () => []
+    },
+    catalogStream: { catchUp: async () => {} },
+    creator: { createGroupStreams: async () => {} },
+    self: 'this node',
     clock: systemClock,
     logger: memoryLog
   })

@@ -390,6 +390,7 @@ describe('unary calls', () => {
       command: async bytes => bytes.length,
       introduce: async nodes => nodes.length,
       recoveryKeys: async () => [],
+      addPartitions: async () => [],
       listErasures: async () => [],
       stateErased: async ({ nonce }) => Buffer.from(nonce),
       findCopies: async () => ({ pipelines: [], unread: 0 }),

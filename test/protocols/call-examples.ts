@@ -229,7 +229,7 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
         request: { stream: someId(1), segment: someId(2), height: 4 },
         answer: { receipt: receipt(5), path: [Buffer.alloc(32, 6), Buffer.alloc(32, 7)] }
       },
-      confirmName: { request: { name: 'orders', stream: someId(1) }, answer: someId(2) }
+      confirmName: { request: { name: 'orders', stream: someId(1) }, answer: [someId(2)] }
     },
     open: {
       open: {

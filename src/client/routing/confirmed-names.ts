@@ -13,6 +13,8 @@ import type { VoteResult } from './majority-votes.js'
 
 /** a shard's answer if no stream has the name */
 const NO_STREAM = ''
+/** joins the ids of partitions, so that answers can be compared */
+const SEPARATOR = ' '
 
 export class ConfirmedNames {
   readonly #context: ClientContext
@@ -30,9 +32,14 @@ export class ConfirmedNames {
    * @throws {StreamNotFoundError} {@link UnconfirmedError} {@link StreamUnavailableError}
    */
   async confirm (reported: NamedStream, signal: AbortSignal): Promise<StreamId> {
+    return (await this.confirmAll(reported, signal))[0]!
+  }
+
+  /** Like `confirm`, but returns the ids of all partitions if the name is that of a stream with several. */
+  async confirmAll (reported: NamedStream, signal: AbortSignal): Promise<StreamId[]> {
     const { connector, metadata, proven } = this.#context
     if (connector.isLocal(connector.peerId)) {
-      return await this.#ask(connector.peerId, reported, signal)
+      return (await this.#ask(connector.peerId, reported, signal)).split(SEPARATOR)
     }
 
     const of = { stream: await this.#catalog.clusterId(signal), genesisBytes: undefined }
@@ -45,13 +52,19 @@ export class ConfirmedNames {
     }
     const { shards } = segment.descriptor
     if (result.answer == null) {
-      throw new UnconfirmedError(reported.name, ...dissentersOf(shards, result, reported.stream), shards.length, 0)
+      const expected = [...result.answers.values()].find(answer => answer.startsWith(reported.stream))
+      throw new UnconfirmedError(
+        reported.name,
+        ...dissentersOf(shards, result, expected ?? reported.stream),
+        shards.length,
+        0
+      )
     }
     if (result.answer === NO_STREAM) {
       throw new StreamNotFoundError(reported.name)
     }
 
-    return result.answer
+    return result.answer.split(SEPARATOR)
   }
 
   /** Returns a segment of the catalog: the newest that one node knows. A majority of any has an honest shard. */
@@ -91,12 +104,12 @@ export class ConfirmedNames {
     }
   }
 
-  async #ask (peerId: string, reported: NamedStream, signal: AbortSignal): Promise<StreamId> {
+  async #ask (peerId: string, reported: NamedStream, signal: AbortSignal): Promise<string> {
     const { connector, metadata, router } = this.#context
 
     return await router.ask(
       metadata.peer(peerId),
-      async (peer, signal) => await connector.confirmName(peer, reported, signal),
+      async (peer, signal) => (await connector.confirmName(peer, reported, signal)).join(SEPARATOR),
       signal
     )
   }

@@ -13,7 +13,8 @@ import {
   isPattern,
   ruleKey,
   rulesFor,
-  findGrant
+  findGrant,
+  wholeOf
 } from '../../access/rules.js'
 import { sorted } from './catalog-module.js'
 import type { CatenaryError } from '../../base/errors.js'
@@ -208,7 +209,7 @@ export const access: CatalogModule<Rules> = {
       byList: rule.byList == null ? new Uint8Array(0) : idToHash(rule.byList)
     })),
     groups: sorted([...groups].map(([name, peers]) => [name, { name, peers: [...peers] }])),
-    lists: sorted([...lists].map(([stream, { name, writers, readers, admins, isGone = false }]) => [
+    lists: sorted([...lists].map(([stream, { name, writers, readers, admins, isGone = false, partitionOf }]) => [
       stream,
       {
         streamId: idToHash(stream),
@@ -216,7 +217,8 @@ export const access: CatalogModule<Rules> = {
         writers: [...writers],
         readers: [...readers],
         admins: [...admins],
-        gone: isGone
+        gone: isGone,
+        partitionOf
       }
     ]))
   }),
@@ -281,6 +283,7 @@ function checkGranted (
   const stream = holderOf(pattern, standing)
   // only peers that may grant permissions may learn which groups exist
   const refused = checkMayGrant(part, { pattern, stream }, standing) ?? missing ??
+    checkWhole(part, pattern, standing) ??
     checkUntil(part, until, 'admin', { pattern, stream }, standing)
 
   return refused ?? (rights.includes('create') && !isByRule(part, pattern, standing, until ?? Infinity)
@@ -293,6 +296,17 @@ function checkGranted (
  */
 function holderOf (pattern: string, { holderOf }: ApplyContext): StreamId | undefined {
   return pattern.endsWith(ALL) ? undefined : holderOf(pattern)
+}
+
+/** Checks that a grant doesn't name a single partition, for which it would have no effect. */
+function checkWhole (part: Rules, pattern: string, standing: ApplyContext): CatenaryError | undefined {
+  const whole = wholeOf(part, { pattern, stream: holderOf(pattern, standing) }).pattern
+
+  return whole === pattern
+    ? undefined
+    : new InvalidArgumentError(
+      `${pattern} is a partition, and has the permissions of ${whole}: grant them for ${whole}`
+    )
 }
 
 /** Checks that the author is an admin by name of everything that the grant covers, or could create such streams. */

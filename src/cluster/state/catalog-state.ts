@@ -149,7 +149,7 @@ function judge (state: CatalogState, { change, signed }: CatalogCommand): Catena
       more.length > 0 ? 'a command must contain exactly one operation' : 'the command is unknown to this node'
     )
   }
-  if (signed == null && name !== 'streamNamed') {
+  if (signed == null && name !== 'streamsNamed') {
     return new InvalidDescriptorError(`${name} is not signed`)
   }
 

@@ -22,7 +22,8 @@ import {
   PEERS_MAX,
   sourceOfGroupStream,
   streamIdOf,
-  targetOfPipelineStream
+  targetOfPipelineStream,
+  wholeNameOf
 } from '../../chain/index.js'
 import { StreamsPart as PbStreamsPart } from '../../chain/pb/catalog.pb.js'
 import { boundsOf, MEASURED, overQuota } from '../../access/quotas.js'
@@ -30,6 +31,16 @@ import { ALL, covers, isMeant, isOperator, rulesFor, findGrant } from '../../acc
 import { access, checkUntil, markGone, setLists } from './access.js'
 import { sorted } from './catalog-module.js'
 import { erasures, forgetErasures } from './erasures.js'
+import {
+  checkNamesFree,
+  checkNextPartitions,
+  checkNotReserved,
+  firstPartitionOf,
+  intendedCount,
+  namedPartitionsOf,
+  partitionCount,
+  partitionIndex
+} from './partitions.js'
 import { recoveryKeys } from './recovery-keys.js'
 import type { Genesis, Height, StreamId, Timestamp } from '../../chain/index.js'
 import type { Rules } from '../../access/rules.js'
@@ -75,79 +86,71 @@ export interface Streams {
   readonly byName: Map<string, NamedStream>
   /** ids that can never be used again */
   readonly purged: Set<StreamId>
+  /** the ids of partition 1 and later ones, by the id of partition 0; derived from their geneses */
+  readonly laterPartitions: Map<StreamId, StreamId[]>
 }
 
 export const streams: CatalogModule<Streams> = {
   name: 'streams',
 
   // the catalog itself exists from the start; the function that founds the cluster adds it
-  start: () => ({ byId: new Map(), byName: new Map(), purged: new Set() }),
+  start: () => ({ byId: new Map(), byName: new Map(), purged: new Set(), laterPartitions: new Map() }),
 
   commands: {
-    /** Names a stream. The first one with a name wins. */
-    streamNamed: (part, { genesis: genesisBytes }, standing) => {
-      const made = namedBy(genesisBytes, standing.height)
-      if (made instanceof CatenaryError) {
-        return made
+    /** Names new streams, all or none. The first one with a name wins. */
+    streamsNamed: (part, { geneses }, standing) => {
+      const decoded = geneses.map(genesisBytes => namedBy(genesisBytes, standing.height))
+      const invalid = decoded.find(named => named instanceof CatenaryError)
+      const added = decoded as NamedStream[]
+      const [first] = added
+      if (invalid != null || first == null) {
+        return invalid ?? new InvalidArgumentError('The command names no stream')
       }
-
-      const { stream, name, genesis: { creator, descriptor: { settings } } } = made
-      const rules = standing.part(access)
-      const holder = part.byName.get(name)
-      if (holder != null) {
-        return new StreamExistsError(name, holder.stream)
-      }
-      if (part.byId.has(stream) || part.purged.has(stream)) {
-        return new InvalidArgumentError(`Stream ${stream} was removed: create a new one`)
-      }
-      // a node creates the stream of a consumer group on behalf of an admin of the source, whose payer pays for it
-      const source = isGroupStreamName(name) ? part.byName.get(sourceOfGroupStream(name)) : undefined
-      const payer = source == null ? creator : quotaOwnerOf(source)
-      const named = {
-        ...made,
-        ...(payer === creator ? {} : { payer }),
-        ...(source?.quotaBytes == null ? {} : { quotaBytes: source.quotaBytes })
-      }
-      const target = isGroupStreamName(name) ? undefined : targetOfPipelineStream(name)
-      const into = target == null ? undefined : part.byName.get(target)
-      if (
-        target != null &&
-        (into == null ||
-          findGrant(rules, creator, 'append', { pattern: target, stream: into.stream }, { at: standing.timestamp }) ==
-            null)
-      ) {
-        return into == null
-          ? new InvalidArgumentError(`${name} is the name of a pipeline to ${target}, which does not exist`)
-          : new NotAllowedError(creator, 'pipe anything to', target, 'append')
-      }
-      if (
-        isGroupStreamName(name)
-          ? !standing.isNode(creator) && !isOperator(rules, creator, standing.timestamp)
-          : findGrant(rules, creator, 'create', { pattern: name }, { at: standing.timestamp }) == null
-      ) {
-        return new NotAllowedError(creator, 'make', name, 'create')
+      const wrong = checkUnused(part, added) ?? (isGroupStreamName(first.name)
+        ? checkGroups(part, added, standing)
+        : checkMayCreate(part, first, standing) ?? checkNotReserved(part, first) ?? checkNextPartitions(part, added))
+      if (wrong != null) {
+        return wrong
       }
       // otherwise a malicious node could name its own key, and forge a recovery later
-      if (!areSameKeys(made.genesis.descriptor.recoveryKeys, standing.part(recoveryKeys).current)) {
-        return new BusyError(`The genesis of ${name} doesn't have the cluster's current recovery keys`)
+      const { current } = standing.part(recoveryKeys)
+      if (added.some(({ genesis }) => !areSameKeys(genesis.descriptor.recoveryKeys, current))) {
+        return new BusyError(`The genesis of ${first.name} doesn't have the cluster's current recovery keys`)
       }
-      if (part.byId.size >= STREAMS_MAX) {
+
+      // the first of several entries checks the limits for all, so that nothing is created in vain
+      const coming = Math.max(0, intendedCount(first) - partitionIndex(first) - added.length)
+      if (part.byId.size + added.length + coming > STREAMS_MAX) {
         return new CatalogFullError('streams', STREAMS_MAX)
       }
-      if (source != null && groupsOf(part, source).length >= GROUPS_OF_STREAM_MAX) {
-        return new CatalogFullError(`consumer groups of ${source.name}`, GROUPS_OF_STREAM_MAX)
+      const rules = standing.part(access)
+      const paid = withPayer(part, first)
+      const needed = {
+        streams: added.length + coming,
+        roomBytes: added.reduce((sum, named) => sum + roomOf(named), coming * roomOf(first))
       }
-      for (const [measure, amount] of [['streams', 1], ['roomBytes', roomOf(named)]] as const) {
-        const quota = quotaOf(part, rules, named, measure, standing)
-        if (quota != null && amount > quota.left) {
-          return quota.over
+      for (const measure of ['streams', 'roomBytes'] as const) {
+        const quota = quotaOf(part, rules, paid, measure, standing)
+        if (quota != null && needed[measure] > quota.left) {
+          return needed.streams === 1 ? quota.over : withAmounts(quota, needed.streams, needed[measure])
         }
       }
-      const bounded = withQuota(named, quotaOf(part, rules, named, 'roomBytes', standing))
+      const roomQuota = quotaOf(part, rules, paid, 'roomBytes', standing)
 
       return () => {
-        add(part, bounded)
-        setLists(rules, stream, { name, writers: settings.writers, readers: settings.readers, admins: settings.admins })
+        for (const named of added) {
+          const { stream, name, genesis: { partitionOf, descriptor: { settings } } } = named
+          const { writers, readers, admins } = settings
+          add(part, withQuota(withPayer(part, named), roomQuota))
+          addPartition(part, named)
+          setLists(
+            rules,
+            stream,
+            partitionOf == null
+              ? { name, writers, readers, admins }
+              : { name, writers: [], readers: [], admins: [], partitionOf }
+          )
+        }
       }
     },
 
@@ -162,7 +165,7 @@ export const streams: CatalogModule<Streams> = {
       if (graceMs > GRACE_MS_MAX) {
         return new InvalidArgumentError(`A grace of ${graceMs} ms is over the limit of ${GRACE_MS_MAX}`)
       }
-      const wrong = checkAdmin(named, 'remove', standing)
+      const wrong = checkAdmin(named, 'remove', standing) ?? checkWhole(part, named, 'remove')
       if (wrong != null) {
         return wrong
       }
@@ -194,12 +197,16 @@ export const streams: CatalogModule<Streams> = {
       if (holder != null) {
         return new StreamExistsError(named.name, holder.stream)
       }
+      const inTheWay = checkWhole(part, named, 'restore') ?? checkNotReserved(part, named) ??
+        checkNamesFree(part, named.name, 0, namedPartitionsOf(part, named).length)
+      if (inTheWay != null) {
+        return inTheWay
+      }
 
       return () => {
         // their names may be in use by now
-        const own = belongingTo(part, named).filter((one, index, all) =>
-          !part.byName.has(one.name) && all.findLastIndex(({ name }) => name === one.name) === index
-        )
+        const newest = new Map(belongingTo(part, named).map(one => [one.name, one]))
+        const own = [...newest.values()].filter(({ name }) => !part.byName.has(name))
         for (const { purgeAt: _, ...restored } of [named, ...own]) {
           replace(part, restored)
           markGone(standing.part(access), restored.stream, false)
@@ -222,9 +229,10 @@ export const streams: CatalogModule<Streams> = {
       const isMore = ([[writers, own.writers], [readers, own.readers], [admins, own.admins]] as const).some((
         [list, now]
       ) => list?.peers.some(peer => !now.includes(peer)) === true)
-      const wrong = checkAdmin(named, 'change the lists of', standing) ?? (isMore
-        ? checkUntil(rules, undefined, 'admin', { pattern: named.name, stream: named.stream }, standing)
-        : undefined) ??
+      const wrong = checkAdmin(named, 'change the lists of', standing) ??
+        checkWhole(part, named, 'change the lists of') ?? (isMore
+          ? checkUntil(rules, undefined, 'admin', { pattern: named.name, stream: named.stream }, standing)
+          : undefined) ??
         checkPeers(writers, readers, admins)
 
       return wrong ?? (() => {
@@ -264,7 +272,9 @@ export const streams: CatalogModule<Streams> = {
       }
     },
 
-    /** Purges a stream after its grace period, as reported by a node; an earlier restore wins. */
+    /**
+     * Purges a stream and what was removed with it after the grace period, as a node reports; an earlier restore wins.
+     */
     streamPurged: (part, { streamId }, { author, cluster, isNode, timestamp, part: partOf }) => {
       const named = byHash(part, streamId)
       if (!isNode(author)) {
@@ -277,15 +287,25 @@ export const streams: CatalogModule<Streams> = {
           }`
         )
       }
-      if (part.purged.size >= PURGED_MAX) {
+      if (named.genesis.partitionOf != null) {
+        return new InvalidArgumentError(`${named.name} is purged together with its first partition`)
+      }
+      const purged = new Set([
+        ...namedPartitionsOf(part, named),
+        ...belongingTo(part, named).map(({ stream }) => stream)
+      ])
+      if (part.purged.size + purged.size > PURGED_MAX) {
         return new CatalogFullError('ids of purged streams', PURGED_MAX)
       }
 
       return () => {
-        part.byId.delete(named.stream)
-        part.purged.add(named.stream)
-        setLists(partOf(access), named.stream, undefined)
-        forgetErasures(partOf(erasures), named.stream)
+        for (const stream of purged) {
+          part.byId.delete(stream)
+          part.laterPartitions.delete(stream)
+          part.purged.add(stream)
+          setLists(partOf(access), stream, undefined)
+          forgetErasures(partOf(erasures), stream)
+        }
       }
     }
   },
@@ -309,13 +329,15 @@ export const streams: CatalogModule<Streams> = {
     const part: Streams = {
       byId: new Map(),
       byName: new Map(),
-      purged: new Set(purged.map(hash => hashToId(hash)))
+      purged: new Set(purged.map(hash => hashToId(hash))),
+      laterPartitions: new Map()
     }
     for (const { genesis, height, purgeAt, roomBytes, quotaBytes, payer } of streams) {
       const named = namedBy(genesis, height)
       if (named instanceof CatenaryError) {
         throw named
       }
+      addPartition(part, named)
       replace(part, {
         ...named,
         ...(purgeAt == null ? {} : { purgeAt }),
@@ -339,6 +361,124 @@ function add ({ byId, byName }: Streams, named: NamedStream): void {
   byName.set(named.name, named)
 }
 
+function addPartition ({ laterPartitions }: Streams, named: NamedStream): void {
+  const { partitionOf } = named.genesis
+  if (partitionOf != null) {
+    const later = laterPartitions.get(partitionOf) ?? []
+    later[partitionIndex(named) - 1] = named.stream
+    laterPartitions.set(partitionOf, later)
+  }
+}
+
+/** Checks that the names and ids of new streams are free. */
+function checkUnused (part: Streams, added: readonly NamedStream[]): CatenaryError | undefined {
+  for (const { stream, name, genesis } of added) {
+    const holder = part.byName.get(name)
+    // `checkNextPartitions` explains the conflicts of partitions
+    if (holder != null && genesis.partitionOf == null) {
+      return new StreamExistsError(name, holder.stream)
+    }
+    if (holder == null && (part.byId.has(stream) || part.purged.has(stream))) {
+      return new InvalidArgumentError(`Stream ${stream} was removed: create a new one`)
+    }
+  }
+
+  return undefined
+}
+
+/** Checks the creator's permission for a new stream, a pipeline's stream, or further partitions. */
+function checkMayCreate (
+  part: Streams,
+  named: NamedStream,
+  { part: partOf, timestamp: at }: ApplyContext
+): CatenaryError | undefined {
+  const { name, genesis: { creator } } = named
+  const rules = partOf(access)
+  const whole = firstPartitionOf(part, named)
+  if (whole !== named) {
+    const isCreating = whole.genesis.creator === creator && partitionCount(part, whole) === 0
+
+    return isCreating ||
+        findGrant(rules, creator, 'admin', { pattern: whole.name, stream: whole.stream }, { at }) != null
+      ? undefined
+      : new NotAllowedError(creator, 'add partitions to', whole.name, 'admin')
+  }
+  const target = targetOfPipelineStream(name)
+  const into = target == null ? undefined : part.byName.get(target)
+  if (target != null && into == null) {
+    return new InvalidArgumentError(`${name} is the name of a pipeline to ${target}, which does not exist`)
+  }
+  if (
+    into != null && findGrant(rules, creator, 'append', { pattern: into.name, stream: into.stream }, { at }) == null
+  ) {
+    return new NotAllowedError(creator, 'pipe anything to', into.name, 'append')
+  }
+
+  return findGrant(rules, creator, 'create', { pattern: name }, { at }) == null
+    ? new NotAllowedError(creator, 'make', name, 'create')
+    : undefined
+}
+
+/** Checks the streams of a new group: a node or an operator creates one for each of a stream's partitions. */
+function checkGroups (part: Streams, added: readonly NamedStream[], standing: ApplyContext): CatenaryError | undefined {
+  const first = added[0]!
+  const { creator } = first.genesis
+  if (!standing.isNode(creator) && !isOperator(standing.part(access), creator, standing.timestamp)) {
+    return new NotAllowedError(creator, 'make', first.name, 'create')
+  }
+  const isOneGroup = new Set(added.map(({ name }) => name)).size === added.length &&
+    added.every(({ name, genesis }) =>
+      genesis.creator === creator && firstGroupName(part, name) === firstGroupName(part, first.name)
+    )
+  if (!isOneGroup) {
+    return new InvalidArgumentError(`The streams that are named with ${first.name} don't belong to the same group`)
+  }
+  const source = part.byName.get(sourceOfGroupStream(first.name))
+
+  return source != null && groupCountOf(part, source) >= GROUPS_OF_STREAM_MAX
+    ? new CatalogFullError(`consumer groups of ${source.name}`, GROUPS_OF_STREAM_MAX)
+    : undefined
+}
+
+/** Returns the name of the same group's stream on partition 0, given that on any partition; other names unchanged. */
+function firstGroupName (part: Streams, name: string): string {
+  const source = isGroupStreamName(name) ? part.byName.get(sourceOfGroupStream(name)) : undefined
+
+  return source == null ? name : firstPartitionOf(part, source).name + name.slice(source.name.length)
+}
+
+/** Checks that a command that concerns all partitions, or a group on all of them, names the first one. */
+function checkWhole (part: Streams, named: NamedStream, words: string): CatenaryError | undefined {
+  const whole = isGroupStreamName(named.name)
+    ? part.byName.get(firstGroupName(part, named.name)) ?? named
+    : firstPartitionOf(part, named)
+
+  return whole.name === named.name ? undefined : new InvalidArgumentError(
+    `${named.name} belongs to one of several partitions, and it isn't possible to ${words} only one. Name ${whole.name} instead`
+  )
+}
+
+/** Charges a partition or a group's stream to the payer of the stream that it belongs to. */
+function withPayer (part: Streams, named: NamedStream): NamedStream {
+  const owner = isGroupStreamName(named.name)
+    ? part.byName.get(sourceOfGroupStream(named.name)) ?? named
+    : firstPartitionOf(part, named)
+  const payer = quotaOwnerOf(owner)
+
+  return {
+    ...named,
+    ...(payer === named.genesis.creator ? {} : { payer }),
+    ...(owner.quotaBytes == null ? {} : { quotaBytes: owner.quotaBytes })
+  }
+}
+
+/** Adds to the error how much of the quota several partitions need, and how much is left. */
+function withAmounts ({ over, left }: QuotaLeft, partitions: number, needed: number): QuotaError {
+  over.message += `. ${partitions} partitions need ${needed}, and ${Math.max(0, left)} are left`
+
+  return over
+}
+
 /** Releases a stream's name, which may belong to another one by now. */
 function takeName (part: Streams, gone: NamedStream): void {
   if (part.byName.get(gone.name)?.stream === gone.stream) {
@@ -357,25 +497,38 @@ function replace (part: Streams, named: NamedStream): void {
 }
 
 /**
- * Returns the streams that belong to this one, and are removed and restored with it: those of its groups, and of the
- * pipelines that write to it.
+ * Returns the streams that belong to this one, and are removed and restored with it: its further partitions, and the
+ * streams of their groups and of the pipelines that write to them. For a group, these are its other partitions'
+ * streams.
  */
-function belongingTo ({ byId }: Streams, { name, purgeAt }: NamedStream): NamedStream[] {
+function belongingTo (part: Streams, named: NamedStream): NamedStream[] {
+  const { stream, name, purgeAt } = named
+  const count = namedPartitionsOf(part, named).length
+  const isOwn = (other: NamedStream): boolean => {
+    if (other.genesis.partitionOf != null) {
+      return other.genesis.partitionOf === stream
+    }
+    const partition = other.name.startsWith(name)
+      ? /^\/([1-9]\d*)\//.exec(other.name.slice(name.length))?.[1]
+      : undefined
+
+    return belongsTo(other.name, name) ||
+      (Number(partition) < count && belongsTo(other.name, `${name}/${partition}`)) ||
+      (other.name !== name && isGroupStreamName(name) && firstGroupName(part, other.name) === name)
+  }
+
   // in order, so that every node chooses the same one of several with a name
-  return [...byId.values()].sort((a, b) => a.height - b.height).filter(other =>
-    other.purgeAt === purgeAt && belongsTo(other.name, name)
-  )
+  return [...part.byId.values()].filter(other => other.purgeAt === purgeAt && isOwn(other))
+    .sort((a, b) => a.height - b.height)
 }
 
-function groupsOf (part: Streams, named: NamedStream): NamedStream[] {
-  return belongingTo(part, named).filter(({ name }) =>
-    isGroupStreamName(name) && sourceOfGroupStream(name) === named.name
-  )
+function groupCountOf ({ byName }: Streams, source: NamedStream): number {
+  return [...byName.keys()].filter(name => isGroupStreamName(name) && sourceOfGroupStream(name) === source.name).length
 }
 
 /** Returns the storage charged for a stream, for all copies together. */
-function roomOf ({ roomBytes, genesis: { descriptor: { settings } } }: NamedStream): number {
-  return roomBytes ?? settings.segmentBytes * settings.replication
+function roomOf ({ roomBytes, genesis: { descriptor: { capacity, settings } } }: NamedStream): number {
+  return roomBytes ?? capacity * settings.replication
 }
 
 /** Returns the peer whose quota a stream uses. */
@@ -392,18 +545,20 @@ function withQuota ({ quotaBytes: _, ...named }: NamedStream, quota: QuotaLeft |
   return quota == null ? named : { ...named, quotaBytes: quota.over.limit }
 }
 
-/** Returns the name that grants have to cover: for a group, its source's. */
-function grantedName ({ name }: NamedStream): string {
-  return isGroupStreamName(name) ? sourceOfGroupStream(name) : name
+/** Returns the name that grants have to cover: for a partition or a group, that of the whole stream. */
+function grantedName ({ byName }: Streams, { name, genesis }: NamedStream): string {
+  const source = sourceOfGroupStream(name)
+
+  return wholeNameOf((source === name ? genesis : byName.get(source)?.genesis)?.descriptor.settings ?? { name: source })
 }
 
 /**
  * Returns true if the payer may no longer create such streams: the last quota then continues to apply to the existing
  * ones.
  */
-function isOnLastQuota (rules: Rules, named: NamedStream, at: Timestamp): boolean {
+function isOnLastQuota (rules: Rules, named: NamedStream, name: string, at: Timestamp): boolean {
   return named.quotaBytes != null &&
-    [...rulesFor(rules, quotaOwnerOf(named), 'create', grantedName(named), { at })].length === 0
+    [...rulesFor(rules, quotaOwnerOf(named), 'create', name, { at })].length === 0
 }
 
 /**
@@ -418,8 +573,8 @@ function quotaOf (
   { timestamp, cluster }: Pick<ApplyContext, 'timestamp' | 'cluster'>
 ): QuotaLeft | undefined {
   const { stream, quotaBytes } = named
-  const name = grantedName(named)
-  if (measure === 'roomBytes' && isOnLastQuota(rules, named, timestamp)) {
+  const name = grantedName(part, named)
+  if (measure === 'roomBytes' && isOnLastQuota(rules, named, name, timestamp)) {
     const others = [...part.byId.values()].filter(other =>
       other.stream !== stream && other.quotaBytes != null && quotaOwnerOf(other) === quotaOwnerOf(named)
     )
@@ -431,7 +586,7 @@ function quotaOf (
   const quotas = boundsOf(rules, quotaOwnerOf(named), 'create', name, measure, timestamp).map(rule => {
     const others = [...part.byId.values()].filter(other =>
       other.stream !== stream && other.stream !== cluster &&
-      covers(rule.pattern, grantedName(other)) && isMeant(rules, rule.subject, quotaOwnerOf(other))
+      covers(rule.pattern, grantedName(part, other)) && isMeant(rules, rule.subject, quotaOwnerOf(other))
     )
     const used = others.reduce((sum, other) => sum + (measure === 'streams' ? 1 : roomOf(other)), 0)
 
@@ -455,9 +610,11 @@ export function hasRoomToReturn (rules: Rules, named: NamedStream, bytes: number
 
 /** Returns false for a group's stream, which is trimmed to a fixed size: an exhausted quota must not stop consumers. */
 function isRoomBounded (rules: Rules, named: NamedStream, at: Timestamp): boolean {
-  return !isGroupStreamName(named.name) &&
-    (boundsOf(rules, quotaOwnerOf(named), 'create', named.name, 'roomBytes', at).length > 0 ||
-      isOnLastQuota(rules, named, at))
+  const name = wholeNameOf(named.genesis.descriptor.settings)
+
+  return !isGroupStreamName(name) &&
+    (boundsOf(rules, quotaOwnerOf(named), 'create', name, 'roomBytes', at).length > 0 ||
+      isOnLastQuota(rules, named, name, at))
 }
 
 /** Decodes a stream from its genesis; returns the error if it is invalid. */

@@ -1,40 +1,19 @@
 import {
-  checkSettings,
-  encodeDescriptor,
-  encodeGenesis,
-  encodeStreamNamed,
-  frameBytesMax,
-  FRAME_HEADER_BYTES,
   hashToId,
   HASH_BYTES,
-  isGroupStreamName,
-  isHashId,
-  majority,
   readCommand,
   readCredential,
   SealReason,
   sha256,
   signErasureStatement,
-  signStatement,
-  sourceOfGroupStream,
-  streamIdOf
+  signStatement
 } from '../../chain/index.js'
-import {
-  InvalidArgumentError,
-  InvalidDescriptorError,
-  NotMasterError,
-  StreamExistsError,
-  StreamLockedError,
-  StreamNotFoundError,
-  StreamUnavailableError
-} from '../../base/errors.js'
+import { InvalidArgumentError, NotMasterError, StreamLockedError, StreamNotFoundError } from '../../base/errors.js'
 import { changeSettings, trimBefore } from './stream-changes.js'
 import { entriesOf } from '../../access/entries.js'
 import { SNAPSHOT_PART_BYTES } from '../../protocols/admin/service.js'
-import { ALL, isMeant, isOperator, rulesFor } from '../../access/rules.js'
-import { ChangeRates } from '../../access/quotas.js'
+import { ALL, isMeant } from '../../access/rules.js'
 import { decodeState, rejectionReason } from '../../cluster/state/catalog-state.js'
-import { quotaOwnerOf } from '../../cluster/state/streams.js'
 import { CopyFinder } from './copy-finder.js'
 import { checkErasureRequest, listedErasures, statedOf } from './erasures.js'
 import { heldBy } from './held-segments.js'
@@ -42,16 +21,7 @@ import { checkNameIsFree } from './name-check.js'
 import { JUDGED_AT_ONCE, judged, NodeStatusReader } from './node-status.js'
 import { nextTurn } from '../../base/clock.js'
 import type { CatenaryError } from '../../base/errors.js'
-import type {
-  Descriptor,
-  Height,
-  ReservationKey,
-  Shard,
-  Signer,
-  StreamId,
-  Timestamp,
-  VerifySignature
-} from '../../chain/index.js'
+import type { Height, Signer, StreamId, Timestamp, VerifySignature } from '../../chain/index.js'
 import type { NamedStream } from '../../cluster/catalog.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Logger } from '../../base/log.js'
@@ -60,6 +30,7 @@ import type { StopCheck } from './stop-check.js'
 import type { AdminService } from '../../protocols/admin/calls.js'
 import type {
   AccessEntry,
+  AddPartitionsRequest,
   AskAccess,
   AskHeld,
   AskObstacles,
@@ -79,6 +50,7 @@ import type {
   StateErasedRequest,
   StopObstacle,
   StreamCopies,
+  StreamCreated,
   StreamSummary,
   TrimStreamRequest,
   AttestRequest
@@ -90,24 +62,21 @@ import type { Scrubber } from '../../actors/archive/scrubber.js'
 import type { SegmentList } from '../../actors/archive/segment-list.js'
 import type { Eraser } from '../../actors/maintenance/eraser.js'
 import type { Trimmer } from '../../actors/maintenance/trimmer.js'
-import type { Placement } from '../../placement/placement.js'
+import type { ChangeQuota } from './change-quota.js'
+import type { StreamCreator } from './stream-creator.js'
 import type { Client } from '../../client/index.js'
 import type { CatalogStream } from '../catalog-stream.js'
 
-/** placeholder for an unknown incarnation */
-const NO_FOLDER = '0'.repeat(32)
 const CONNECT_TIMEOUT_MS = 5_000
 const CATALOG_TIMEOUT_MS = 15_000
-const OPEN_TIMEOUT_MS = 15_000
 const LOCK_TIMEOUT_MS = 30_000
-/** A segment's seal contains the next descriptor, which may take up this fraction of the segment. */
-const DESCRIPTOR_PART_OF_SEGMENT = 16
 
 export interface NodeAdminServiceOptions extends NodeStatusOptions {
   readonly verify: VerifySignature
   readonly signer: Signer
   readonly segments: SegmentList
-  readonly placement: Placement
+  readonly creator: StreamCreator
+  readonly changeQuota: ChangeQuota
   readonly scrubber: Scrubber
   readonly trimmer: Pick<Trimmer, 'place'>
   readonly eraser: Pick<Eraser, 'state'>
@@ -125,7 +94,6 @@ export class NodeAdminService implements AdminService {
   readonly #options: NodeAdminServiceOptions
   readonly #status: NodeStatusReader
   readonly #copies: CopyFinder
-  readonly #changes: ChangeRates
   /** streams ordered by id, as of a height of the catalog */
   #sorted: { readonly asOf: Height, readonly streams: readonly NamedStream[] } = { asOf: -1, streams: [] }
 
@@ -133,88 +101,14 @@ export class NodeAdminService implements AdminService {
     this.#options = options
     this.#status = new NodeStatusReader(options)
     this.#copies = new CopyFinder(options)
-    this.#changes = new ChangeRates(options.clock)
   }
 
-  async createStream (
-    { settings, nonce }: CreateStreamRequest,
-    peer: string
-  ): Promise<{ stream: StreamId, genesisBytes: Uint8Array }> {
-    const { access, catalog, clock, members, shards: manager, placement } = this.#options
-    checkSettings(settings)
-    if (isHashId(settings.name)) {
-      throw new InvalidDescriptorError(`invalid stream name ${settings.name}: it looks like the id of a stream`)
-    }
+  async createStream (request: CreateStreamRequest, peer: string): Promise<StreamCreated> {
+    return await this.#options.creator.create(request, peer)
+  }
 
-    if (isGroupStreamName(settings.name) && !access.may(peer, 'create', { name: settings.name })) {
-      throw new InvalidDescriptorError(
-        `the name ${settings.name} is reserved for the stream of a group, which is created with the group`
-      )
-    }
-
-    const before = catalog.byName(settings.name)
-    if (before != null) {
-      return this.#existing(before, { peer, nonce })
-    }
-
-    const describe = (
-      shards: readonly Shard[]
-    ): { readonly genesisBytes: Uint8Array, readonly key: ReservationKey } => {
-      const descriptor: Descriptor = {
-        number: 0,
-        baseHeight: 0,
-        baseTimestamp: clock.nowMicros(),
-        firstEpoch: 1,
-        capacity: settings.segmentBytes,
-        shards,
-        master: 0,
-        settings,
-        recoveryKeys: catalog.recoveryKeys
-      }
-      checkFits(descriptor)
-      const genesisBytes = encodeGenesis({ descriptor, creator: peer, nonce, createdAt: clock.nowMicros() })
-
-      return { genesisBytes, key: { stream: streamIdOf(genesisBytes), number: 0, nonce } }
-    }
-    // the catalog's own checks come first, so that an invalid request costs other nodes nothing. A node that has just
-    // joined may lack some data directories
-    const anywhere = members.all().slice(0, settings.replication).map(({ peerId, zone, incarnation }) => ({
-      peerId,
-      zone,
-      incarnation: incarnation === '' ? NO_FOLDER : incarnation
-    }))
-    const refusal = await this.#whyNotNamed(describe(anywhere).genesisBytes)
-    if (refusal != null) {
-      throw refusal
-    }
-    const source = isGroupStreamName(settings.name) ? catalog.byName(sourceOfGroupStream(settings.name)) : undefined
-    this.#countChange(source == null ? peer : quotaOwnerOf(source), source, settings.name)
-
-    const { key, genesisBytes, shards, promised } = await placement.reserveNew({
-      name: `${settings.name} ${nonce}`,
-      capacity: settings.segmentBytes,
-      replication: settings.replication,
-      describe
-    })
-    const { stream } = key
-    const height = await this.#options.catalogStream.append(encodeStreamNamed(genesisBytes))
-    await catalog.reached(height, CATALOG_TIMEOUT_MS)
-
-    const winner = catalog.byName(settings.name)
-    if (winner?.stream !== stream) {
-      await placement.release(key, promised)
-      if (winner == null) {
-        throw await this.#whyNotNamed(genesisBytes) ?? new StreamUnavailableError(settings.name)
-      }
-      return this.#existing(winner, { peer, nonce })
-    }
-
-    await this.#openMajority(stream, genesisBytes, shards)
-    if (manager.owner(stream) == null) {
-      await catalog.named(stream, CATALOG_TIMEOUT_MS)
-    }
-
-    return { stream, genesisBytes }
+  async addPartitions (request: AddPartitionsRequest, peer: string): Promise<StreamId[]> {
+    return await this.#options.creator.addPartitions(request, peer)
   }
 
   /** Lists the streams that the caller may find. Waits until this node has read the current catalog after a start. */
@@ -223,10 +117,14 @@ export class NodeAdminService implements AdminService {
     await this.#catalogRead()
 
     return await this.#page(after, named => {
-      const { stream, name, genesis: { descriptor: { settings: { replication, segmentBytes } } } } = named
-      return catalog.byName(name) === named && this.#status.mayFind(caller, named)
-        ? { name, stream, replication, segmentBytes }
-        : undefined
+      const { stream, name, genesis: { partitionOf, descriptor: { settings: { replication, segmentBytes } } } } = named
+      if (catalog.byName(name) !== named || !this.#status.mayFind(caller, named)) {
+        return undefined
+      }
+      const partitions = catalog.partitionCount(stream)
+      const place = partitionOf != null ? { partitionOf } : partitions > 1 ? { partitions } : {}
+
+      return { name, stream, replication, segmentBytes, ...place }
     })
   }
 
@@ -242,8 +140,8 @@ export class NodeAdminService implements AdminService {
 
     return await this.#page(
       after,
-      ({ stream, name, purgeAt, genesis: { descriptor: { settings: { replication, segmentBytes } } } }) =>
-        purgeAt == null || !access.may(caller, 'restore', { stream })
+      ({ stream, name, purgeAt, genesis: { partitionOf, descriptor: { settings: { replication, segmentBytes } } } }) =>
+        purgeAt == null || partitionOf != null || !access.may(caller, 'restore', { stream })
           ? undefined
           : { name, stream, replication, segmentBytes, purgeAt }
     )
@@ -292,7 +190,7 @@ export class NodeAdminService implements AdminService {
 
     const owner = await this.#mastered(stream, caller, 'changed')
     const named = this.#options.catalog.byStream(stream)
-    this.#countChange(caller, named, named?.name ?? ALL)
+    this.#options.changeQuota.count(caller, named, named?.name ?? ALL)
 
     return await changeSettings(owner, change)
   }
@@ -340,7 +238,7 @@ export class NodeAdminService implements AdminService {
       await checkNameIsFree(command.change.nodeAdmitted, signed.author, this.#options)
     }
     const named = streamId?.length === HASH_BYTES ? catalog.byStream(hashToId(streamId)) : catalog.byName(pattern)
-    this.#countChange(signed.author, named, pattern, bytes.length)
+    this.#options.changeQuota.count(signed.author, named, pattern, bytes.length)
 
     const height = await catalogStream.append(bytes)
     await catalog.reached(height, CATALOG_TIMEOUT_MS)
@@ -350,23 +248,6 @@ export class NodeAdminService implements AdminService {
     }
 
     return outcome?.height ?? height
-  }
-
-  /**
-   * Counts a change against the quota of the stream's payer, if the author has only the permissions that the stream's
-   * own admins granted.
-   *
-   * @throws {QuotaError}
-   */
-  #countChange (author: string, stream: NamedStream | undefined, name: string, bytes?: number): void {
-    const { catalog: { rules }, clock, members } = this.#options
-    const at = clock.nowMicros()
-    if (members.has(author) || isOperator(rules, author, at)) {
-      return
-    }
-    const isGranted = stream == null ||
-      [...rulesFor(rules, author, 'admin', stream.name, { at, byName: true })].some(({ byList }) => byList == null)
-    this.#changes.count(rules, isGranted ? author : quotaOwnerOf(stream), stream?.name ?? name, bytes)
   }
 
   /** Includes everything that was requested before the call, unless a reader only wants some heights confirmed. */
@@ -515,71 +396,5 @@ export class NodeAdminService implements AdminService {
     }
 
     return owner
-  }
-
-  /**
-   * Returns the reason why the catalog would currently reject a new stream. A name that is being taken at the same
-   * moment is only noticed afterwards.
-   */
-  async #whyNotNamed (genesisBytes: Uint8Array): Promise<CatenaryError | undefined> {
-    const { catalog, clock, catalogStream } = this.#options
-    const wrong = (): CatenaryError | undefined =>
-      rejectionReason(catalog.state, { change: { streamNamed: { genesis: genesisBytes } } }, clock.nowMicros())
-    if (wrong() == null) {
-      return undefined
-    }
-    await catalogStream.recheck()
-    const refusal = wrong()
-
-    return refusal instanceof StreamExistsError ? undefined : refusal
-  }
-
-  #existing (
-    named: NamedStream,
-    { peer, nonce }: { readonly peer: string, readonly nonce: string }
-  ): { stream: StreamId, genesisBytes: Uint8Array } {
-    if (named.genesis.creator === peer && named.genesis.nonce === nonce) {
-      return { stream: named.stream, genesisBytes: named.genesisBytes }
-    }
-
-    throw new StreamExistsError(named.name, named.stream)
-  }
-
-  /** Waits until a majority of the shards is open. Each of them opens the segment itself when it reads the catalog. */
-  async #openMajority (stream: StreamId, genesisBytes: Uint8Array, shards: readonly Shard[]): Promise<void> {
-    const { self, shards: manager, peers, clock } = this.#options
-    const request = { segment: stream, openProof: { genesisBytes, producersFrames: [] } }
-    const failures: Error[] = []
-    let opened = 0
-
-    await new Promise<void>((resolve, reject) => {
-      for (const { peerId } of shards) {
-        const openProof = peerId === self
-          ? manager.open(request)
-          : peers.open(peerId, request, clock.timeout(OPEN_TIMEOUT_MS))
-        openProof.then(() => {
-          if (++opened === majority(shards.length)) {
-            resolve()
-          }
-        }).catch((err: Error) => {
-          if (failures.push(err) > shards.length - majority(shards.length)) {
-            reject(new StreamUnavailableError(stream, shards.map(shard => shard.peerId), [], { cause: err }))
-          }
-        })
-      }
-    })
-  }
-}
-
-/** @throws {InvalidDescriptorError} if the segment would be too small for its own seal */
-function checkFits (descriptor: Descriptor): void {
-  const bytes = encodeDescriptor(descriptor).length
-  if (bytes > descriptor.capacity / DESCRIPTOR_PART_OF_SEGMENT) {
-    throw new InvalidDescriptorError(
-      `a descriptor of ${bytes} bytes needs a segment of at least ${bytes * DESCRIPTOR_PART_OF_SEGMENT} bytes`
-    )
-  }
-  if (frameBytesMax(descriptor) < FRAME_HEADER_BYTES + 8) {
-    throw new InvalidDescriptorError('the segment is too small for a frame')
   }
 }

@@ -47,7 +47,7 @@ export interface NodeDirectoryServiceOptions {
   readonly shards: Pick<ShardManager, 'isLocked' | 'owner' | 'readable'>
   readonly segments: SegmentList
   readonly sealHistory: Pick<SealHistory, 'list'>
-  readonly catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'listsOf' | 'removedAt'>
+  readonly catalog: Pick<CatalogActor, 'byNameOrAlias' | 'byStream' | 'partitionsOf' | 'listsOf' | 'removedAt'>
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
     catchUp(): Promise<void>
@@ -78,26 +78,51 @@ export class NodeDirectoryService implements DirectoryService {
     if (stream != null) {
       await this.#checkFound(stream, request, peer)
     }
+    if ('name' in request.key && this.#idsOf(request.key.name).length === 0) {
+      throw unfinished(request.key.name)
+    }
     const answer = await this.#lookup(stream, request, peer)
     if (stream == null) {
       await this.#checkFound(answer.stream, request, peer)
     }
+    const partitions = 'name' in request.key ? this.#idsOf(request.key.name) : []
 
-    return { ...answer, cluster: this.#options.cluster }
+    return { ...answer, cluster: this.#options.cluster, ...partitions.length > 1 ? { partitions } : {} }
   }
 
-  async confirmName ({ name, stream: expected }: NamedStream, peer: string): Promise<StreamId> {
+  async confirmName ({ name, stream: expected, partitions = 1 }: NamedStream, peer: string): Promise<StreamId[]> {
     const { catalog, catalogStream } = this.#options
-    if (catalog.byName(name)?.stream !== expected) {
+    const known = this.#idsOf(name)
+    if (known[0] !== expected || known.length !== partitions) {
       await catalogStream.catchUp()
     }
-    const stream = catalog.byName(name)?.stream
+    const stream = catalog.byNameOrAlias(name)?.stream
     if (stream == null) {
       throw new StreamNotFoundError(name)
     }
     await this.#checkFound(stream, { key: { name } }, peer)
+    const ids = this.#idsOf(name)
+    if (ids.length === 0) {
+      throw unfinished(name)
+    }
 
-    return stream
+    return ids
+  }
+
+  /**
+   * Returns the streams that a name means: all partitions, or the single one that it names. There are none if it is
+   * unknown, or the stream isn't completely created.
+   */
+  #idsOf (name: string): StreamId[] {
+    const { catalog } = this.#options
+    const named = catalog.byNameOrAlias(name)
+    if (named == null) {
+      return []
+    }
+
+    return named.name === name && named.genesis.partitionOf == null
+      ? catalog.partitionsOf(named.stream).map(({ stream }) => stream)
+      : [named.stream]
   }
 
   async #checkFound (stream: StreamId, { key }: Pick<LookupRequest, 'key'>, peer: string): Promise<void> {
@@ -200,10 +225,10 @@ export class NodeDirectoryService implements DirectoryService {
   async #streamOf (key: LookupKey): Promise<StreamId | undefined> {
     const { segments, catalog, catalogStream } = this.#options
     if ('name' in key) {
-      if (catalog.byName(key.name) == null) {
+      if (this.#idsOf(key.name).length === 0) {
         await catalogStream.catchUp()
       }
-      const named = catalog.byName(key.name)
+      const named = catalog.byNameOrAlias(key.name)
       if (named == null) {
         throw new StreamNotFoundError(key.name)
       }
@@ -275,6 +300,11 @@ export class NodeDirectoryService implements DirectoryService {
       return undefined // another node may have it
     }
   }
+}
+
+/** Returns the error for a stream whose creation needs further entries in the catalog. */
+function unfinished (name: string): StreamUnavailableError {
+  return new StreamUnavailableError(name, [], ['not all of its partitions exist yet. If this lasts, create it again'])
 }
 
 interface KnownMembers {

@@ -5,7 +5,7 @@
 import { GroupCoordinator } from '../../actors/groups/coordinator.js'
 import { logOf, readHistory, stateOf } from '../../actors/groups/group-log.js'
 import { lruCache } from '../../base/lru-cache.js'
-import { groupStreamName, isGroupStreamName, sha256, toHex } from '../../chain/index.js'
+import { groupStreamName, isGroupStreamName, sha256, toHex, wholeNameOf } from '../../chain/index.js'
 import { AnySignal, onAbort } from '../../base/abort.js'
 import {
   BusyError,
@@ -14,11 +14,12 @@ import {
   InvalidArgumentError,
   NotAllowedError,
   NotMasterError,
-  StreamExistsError,
   StreamNotFoundError,
   StreamRemovedError,
   TailMismatchError
 } from '../../base/errors.js'
+import { inParallel } from '../../base/in-parallel.js'
+import { resolveSettings } from '../../client/options.js'
 import { placeAt } from '../../client/groups/source-position.js'
 import { encodeGroupBlock } from '../../groups/codec.js'
 import { whyFull } from '../../groups/hand-out.js'
@@ -26,12 +27,14 @@ import { NEEDED } from '../../access/rights.js'
 import { lagOf } from './group-lag.js'
 import { groupSource } from './group-source.js'
 import type { GroupSourceOptions } from './group-source.js'
+import type { StreamCreator } from './stream-creator.js'
+import type { CatalogStream } from '../catalog-stream.js'
 import type { GroupHistory } from '../../actors/groups/group-log.js'
 import type { Access } from '../../access/access.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
-import type { StreamId } from '../../chain/index.js'
+import type { Settings, StreamId } from '../../chain/index.js'
 import type { Stream } from '../../client/index.js'
 import type { GroupState } from '../../groups/group-state.js'
 import type { Run } from '../../chain/heights.js'
@@ -59,6 +62,8 @@ const GROUP_KEPT_BYTES = 64 * 1024 * 1024
 const START_TIMEOUT_MS = 10_000
 /** members send four heartbeats in this time */
 const SESSION_TIMEOUT_MS_MIN = 1_000
+/** on how many partitions a new group is begun concurrently */
+const BEGIN_CONCURRENCY = 32
 const SESSION_BYTES = 16
 /** limits of the cache of group settings: all members request them when they join, but they may change */
 const KNOWN_MAX = 10_000
@@ -76,7 +81,11 @@ export interface NodeGroupServiceOptions extends GroupSourceOptions {
   readonly access: Access
   /** finds the master on behalf of the peer */
   readonly findMaster: (stream: StreamId, peer: string) => Promise<PeerAddresses | undefined>
-  readonly catalog: Pick<CatalogActor, 'whyGone' | 'dueErasures'>
+  readonly catalog: Pick<CatalogActor, 'whyGone' | 'dueErasures' | 'byName' | 'byStream' | 'partitionsOf'>
+  readonly catalogStream: Pick<CatalogStream, 'catchUp'>
+  readonly creator: Pick<StreamCreator, 'createGroupStreams'>
+  /** peer id of this node */
+  readonly self: string
   readonly clock: Clock
   readonly events: Events<{ 'catalog:changed': unknown, 'erasure:due': unknown }>
   readonly logger: (name: string) => Logger
@@ -101,59 +110,24 @@ export class NodeGroupService implements GroupService {
     })
   }
 
-  async createGroup (
-    { source: id, name, order, sessionTimeoutMs, maxDeliveries, start }: CreateGroupRequest,
-    peer: string
-  ): Promise<GroupReport> {
-    const { access, client } = this.#options
+  async createGroup (request: CreateGroupRequest, peer: string): Promise<GroupReport> {
+    const { access, catalog, catalogStream, client } = this.#options
+    const { source: id, name, order } = request
     const source = await client.openStream(id)
     // a stream that the caller may not find looks missing
     await access.check(peer, 'find', { stream: source.id }).catch((err: unknown) => {
       throw err instanceof NotAllowedError ? new StreamNotFoundError(id) : err
     })
     const group = groupStreamName(source.name, name)
-    const made = await client.openStream(group).catch(async (err: unknown) => {
-      if (!(err instanceof StreamNotFoundError)) {
-        throw err
-      }
-      const { settings } = await source.info()
-      await access.check(peer, 'alter', { stream: source.id, name: source.name }).catch((err: unknown) => {
-        throw err instanceof NotAllowedError
-          ? new NotAllowedError(peer, `create the missing group ${name} of`, source.name, 'admin')
-          : err
-      })
-      if (order === 'key' && settings.content !== 'records') {
-        throw new InvalidArgumentError(
-          `order key requires a stream of records, and ${source.name} is a stream of bytes`
-        )
-      }
-      if (settings.durability !== 'sync') {
-        throw new InvalidArgumentError(
-          `a group requires a stream with durability sync, and ${source.name} has ${settings.durability}`
-        )
-      }
-      // validate before anything is created
-      checkLease(sessionTimeoutMs)
-      if (start != null) {
-        await placeAt(source, start)
-      }
-      const { replication } = settings
-      return await client.createStream(group, {
-        replication,
-        segmentBytes: GROUP_SEGMENT_BYTES,
-        retention: { bytes: GROUP_KEPT_BYTES },
-        writers: [],
-        readers: [],
-        admins: []
-      }).catch(async (err: unknown) => {
-        if (err instanceof StreamExistsError) {
-          return await client.openStream(group)
-        }
-        throw err
-      })
-    })
+    if (catalog.byName(group) == null) {
+      await catalogStream.catchUp()
+    }
+    if (catalog.byName(group) == null) {
+      await this.#create(source, request, peer)
+    }
+    const made = await client.openStream(catalog.byName(group)?.stream ?? group)
 
-    const report = await this.#begun(made, source, { order: order ?? 'any', sessionTimeoutMs, maxDeliveries, start })
+    const report = await this.#begun(made, source, request)
       .catch(
         (err: unknown) => {
           // another group had the name until now, and not all nodes know that it was removed
@@ -172,12 +146,107 @@ export class NodeGroupService implements GroupService {
           'use another name, or delete the group and make it again from the height below which it has done all'
       )
     }
+    await this.#beginOthers(made, source, request)
 
     return report
   }
 
+  /** Creates the group's missing streams on all partitions. */
+  async #create (source: Stream, request: CreateGroupRequest, peer: string): Promise<void> {
+    const { catalog, creator, self } = this.#options
+    const { name } = request
+    const partitions = catalog.partitionsOf(source.id)
+    if (!partitions.some(({ stream }) => stream === source.id)) {
+      throw new BusyError(`${source.name} is still being created`)
+    }
+    const missing = partitions.filter(partition => catalog.byName(groupStreamName(partition.name, name)) == null)
+    const { settings } = await source.info()
+    if (missing[0] === partitions[0]) {
+      await this.#checkNew(source, settings, request, peer)
+    } else {
+      await this.#options.access.check(peer, 'consume', { stream: source.id }) // the stream has got more partitions
+    }
+
+    await creator.createGroupStreams(missing.map(partition =>
+      resolveSettings(groupStreamName(partition.name, name), {
+        replication: settings.replication,
+        segmentBytes: GROUP_SEGMENT_BYTES,
+        retention: { bytes: GROUP_KEPT_BYTES },
+        admins: []
+      }, self)
+    ))
+  }
+
+  /**
+   * Begins a group that no member has used yet on the other partitions, so that all start at about the same moment. An
+   * earlier request may have failed before it got to all of them.
+   */
+  async #beginOthers (made: Stream, source: Stream, request: CreateGroupRequest): Promise<void> {
+    const { catalog, client } = this.#options
+    const others = catalog.partitionsOf(source.id).filter(({ stream }) => stream !== source.id)
+    if (others.length === 0 || source.settings.partition != null || (await made.tail()).end > 1) {
+      return
+    }
+    await inParallel(others, BEGIN_CONCURRENCY, async partition => {
+      const group = catalog.byName(groupStreamName(partition.name, request.name))
+      if (group != null) {
+        await this.#begun(await client.openStream(group.stream), await client.openStream(partition.stream), request)
+      }
+    })
+  }
+
+  /** Validates a new group before anything is created. */
+  async #checkNew (source: Stream, settings: Settings, request: CreateGroupRequest, peer: string): Promise<void> {
+    const { access, catalog, client } = this.#options
+    const { name, order, sessionTimeoutMs, start = 0, starts } = request
+    const partitions = catalog.partitionsOf(source.id)
+    const whole = partitions[0]!.name
+    await access.check(peer, 'alter', { stream: source.id, name: source.name }).catch((err: unknown) => {
+      throw err instanceof NotAllowedError
+        ? new NotAllowedError(peer, `create the missing group ${name} of`, whole, 'admin')
+        : err
+    })
+    if (order === 'key' && settings.content !== 'records') {
+      throw new InvalidArgumentError(`order key requires a stream of records, and ${whole} is a stream of bytes`)
+    }
+    if (settings.durability !== 'sync') {
+      throw new InvalidArgumentError(
+        `a group requires a stream with durability sync, and ${source.name} has ${settings.durability}`
+      )
+    }
+    checkLease(sessionTimeoutMs)
+    if (starts == null ? start > 0 && partitions.length > 1 : starts.length !== partitions.length) {
+      throw new InvalidArgumentError(`${whole} has ${partitions.length} partitions, so a group needs a start for each`)
+    }
+    await inParallel([...partitions.entries()], BEGIN_CONCURRENCY, async ([index, { stream }]) => {
+      const height = starts?.[index] ?? start
+      if (height > 0) {
+        await placeAt(await client.openStream(stream), height)
+      }
+    })
+  }
+
+  /**
+   * Returns how a group begins on a partition. It has the same settings as on partition 0. On a partition that was
+   * added after the group was created, it begins at the start: otherwise it would skip the first records.
+   */
+  async #beginning (source: Stream, request: CreateGroupRequest): Promise<NewGroup> {
+    const { catalog, client } = this.#options
+    const { name, order = 'any', sessionTimeoutMs, maxDeliveries, start, starts } = request
+    const partition = catalog.byStream(source.id)
+    const whole = partition?.genesis.partitionOf
+    const first = whole == null ? undefined : catalog.byName(groupStreamName(wholeNameOf(source.settings), name))
+    const own = starts?.[source.settings.partition ?? 0] ?? start
+    if (partition == null || whole == null || first == null) {
+      return { order, sessionTimeoutMs, maxDeliveries, start: own }
+    }
+    const settings = await this.#begun(await client.openStream(first.stream), await client.openStream(whole), request)
+
+    return { ...settings, start: partition.height > first.height ? 0 : own }
+  }
+
   /** Returns a group's settings. Reads them once for all members that join within a few seconds. */
-  async #begun (made: Stream, source: Stream, settings: NewGroup): Promise<GroupReport> {
+  async #begun (made: Stream, source: Stream, request: CreateGroupRequest): Promise<GroupReport> {
     const gone = this.#options.catalog.whyGone(made.id)
     if (gone != null) {
       throw gone
@@ -186,7 +255,7 @@ export class NodeGroupService implements GroupService {
     if (known != null) {
       return await known
     }
-    const reading = this.#begin(made, source, settings)
+    const reading = this.#begin(made, source, request)
     this.#known.set(made.id, reading)
     const forget = (): void => {
       if (this.#known.get(made.id) === reading) {
@@ -201,11 +270,7 @@ export class NodeGroupService implements GroupService {
   }
 
   /** Writes a group's settings if its stream is empty: the client that created the stream may have failed before. */
-  async #begin (
-    made: Stream,
-    source: Stream,
-    { order, sessionTimeoutMs, maxDeliveries, start }: NewGroup
-  ): Promise<GroupReport> {
+  async #begin (made: Stream, source: Stream, request: CreateGroupRequest): Promise<GroupReport> {
     const { clock } = this.#options
     const read = async (): Promise<GroupReport> =>
       reportOf(made.id, await readHistory(logOf(made), made.id, clock.timeout(START_TIMEOUT_MS)))
@@ -216,6 +281,7 @@ export class NodeGroupService implements GroupService {
         throw err
       }
     }
+    const { order, sessionTimeoutMs, maxDeliveries, start } = await this.#beginning(source, request)
     checkLease(sessionTimeoutMs)
     const place = await placeAt(source, start ?? (await source.tail()).end)
     const created = {

@@ -14,6 +14,7 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   answer: AdminResult
 }, {
   createStream: { right: 'create', need: ({ settings: { name } }) => ({ right: 'create', name }) },
+  addPartitions: { right: 'alter', need: ({ stream }) => ({ right: 'alter', stream }) },
   listStreams: { right: 'describe' },
   listRemoved: { right: 'describe' },
   lockStream: { right: 'lock', need: stream => ({ right: 'lock', stream }) },

@@ -35,6 +35,7 @@ export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8
     ackTimeoutMs: request.ackTimeoutMs,
     proof: request.proof === true,
     traceparent: request.traceparent ?? '',
+    partitions: request.partitions,
     frame: NO_BYTES
   })
 
@@ -60,6 +61,7 @@ export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: 
       expectTail: pb.expectEmpty ? 'empty' : pb.expectTail,
       ackTimeoutMs: pb.ackTimeoutMs,
       proof: pb.proof,
+      partitions: pb.partitions,
       // ignore an invalid one
       traceparent: isTraceparent(pb.traceparent) ? pb.traceparent : undefined
     }

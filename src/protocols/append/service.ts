@@ -36,6 +36,8 @@ export interface AppendRequest {
   readonly ackTimeoutMs: number
   /** include a receipt in the ack; with `quorum` and `all` */
   readonly proof?: boolean
+  /** the number of partitions by which the writer has chosen this one @default the caller chose it: any will do */
+  readonly partitions?: number
   /** the trace span that the append belongs to, in W3C Trace Context format */
   readonly traceparent?: string
 }

@@ -181,16 +181,17 @@ function announcedIn (machine: SimMachine, segment: SegmentId, listed: Listed, j
       frame.kind === BlockKind.data && decodeDescriptor(listed.descriptorBytes).settings.name === CATALOG_NAME
     ) {
       for (const data of frame.data()) {
-        const { streamNamed, signed } = PbCatalogCommand.decode(data)
+        const { streamsNamed, signed } = PbCatalogCommand.decode(data)
         const { streamRemoved } = signed == null ? {} : PbCommand.decode(signed.command)
-        if (streamNamed != null) {
-          const segment = streamIdOf(streamNamed.genesis)
+        for (const genesis of streamsNamed?.geneses ?? []) {
+          const segment = streamIdOf(genesis)
           announced.set(segment, {
             segment,
             number: 0,
-            descriptorBytes: decodeGenesis(streamNamed.genesis).descriptorBytes
+            descriptorBytes: decodeGenesis(genesis).descriptorBytes
           })
-        } else if (streamRemoved != null) {
+        }
+        if (streamRemoved != null) {
           announced.delete(hashToId(streamRemoved.streamId))
         }
       }

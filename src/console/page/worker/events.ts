@@ -191,11 +191,13 @@ function eventOf (
   { change, signed }: CatalogCommand,
   names: Map<string, string>
 ): Pick<EventRow, 'by' | 'isAboutNodes' | 'text' | 'stream'> | undefined {
-  const { streamNamed } = change
-  if (streamNamed != null) {
-    const genesis = decodeGenesis(streamNamed.genesis)
+  const geneses = change.streamsNamed?.geneses ?? []
+  for (const genesisBytes of geneses) {
+    names.set(streamIdOf(genesisBytes), decodeGenesis(genesisBytes).descriptor.settings.name)
+  }
+  if (geneses[0] != null) {
+    const genesis = decodeGenesis(geneses[0])
     const { name } = genesis.descriptor.settings
-    names.set(streamIdOf(streamNamed.genesis), name)
     return { by: genesis.creator, text: created(genesis), stream: isInternalStreamName(name) ? undefined : name }
   }
   const { streamId } = Object.values(change).find(value => value != null) as { readonly streamId?: Uint8Array }

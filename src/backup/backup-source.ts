@@ -12,7 +12,7 @@ import type { CatalogState } from '../cluster/state/catalog-state.js'
 import type { OpenProof } from '../protocols/open/service.js'
 import type { BackedUpSegment } from './backed-up-frames.js'
 import type { BackupFolder, SegmentFile } from './backup-folder.js'
-import type { BackedUpStream } from './manifest.js'
+import type { BackedUpStream, Manifest } from './manifest.js'
 
 /**
  * Returns the source of a stream, or of the catalog, as a run has it. It reads the stream's last two files.
@@ -39,10 +39,15 @@ export async function backupSource (folder: BackupFolder, stream: BackedUpStream
 /**
  * Verifies the catalog of the newest run, and returns its state.
  *
+ * @param newest - that run's manifest, if the caller has read it
  * @throws {InvalidBackupError} naming a damaged or missing file
  */
-export async function backedUpCatalog (folder: BackupFolder, signal: AbortSignal): Promise<CatalogState> {
-  const { catalog } = await folder.manifest()
+export async function backedUpCatalog (
+  folder: BackupFolder,
+  signal: AbortSignal,
+  newest?: Manifest
+): Promise<CatalogState> {
+  const { catalog } = newest ?? await folder.manifest()
   const state = foundCatalog(fromBase64(catalog.genesis))
   await replayCatalog(folder, catalog, state, signal)
 

@@ -1,17 +1,19 @@
-import { isInternalStreamName } from '../chain/index.js'
+import { areSameKeys, isInternalStreamName } from '../chain/index.js'
 import { AnySignal } from '../base/abort.js'
 import { systemClock } from '../base/clock.js'
-import { DeadlineError, InvalidBackupError, NotKnownYetError, StreamUnavailableError } from '../base/errors.js'
+import { DeadlineError, NotKnownYetError, StreamUnavailableError } from '../base/errors.js'
 import { abortSignal, callback, Options, whole } from '../base/options.js'
 import { clusterWithRights } from './check-rights.js'
 import { access } from '../cluster/state/access.js'
 import { BACKUP_RIGHTS } from '../cluster/state/backups.js'
 import { partOf } from '../cluster/state/catalog-state.js'
+import { recoveryKeys } from '../cluster/state/recovery-keys.js'
 import { without } from '../chain/heights.js'
 import { BackupFolder } from './backup-folder.js'
 import { applyNew, copyOf, isGone, namedStreams, wasRemoved } from './catalog-replay.js'
 import { permissionsIn, readGroups, readKafkaGroups, readPipelines } from './cluster-state.js'
-import { copyStream, cutStream, hasLastBlock } from './copy-stream.js'
+import { checkHistory } from './check-history.js'
+import { copyStream, cutStream } from './copy-stream.js'
 import { inCutOrder } from './cut-order.js'
 import { dueErasures, eraseDue, savedState } from './due-erasures.js'
 import { lockFolder } from './folder-lock.js'
@@ -21,7 +23,7 @@ import { Pace } from './pace.js'
 import { runsWithBlocksBelow } from './trimmed-records.js'
 import type { OptionTable } from '../base/options.js'
 import type { HeightRange, StreamId } from '../chain/index.js'
-import type { Client, Stream } from '../client/index.js'
+import type { Client } from '../client/index.js'
 import type { NamedStream } from '../cluster/state/streams.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
 import type { CopyContext, StreamCut } from './copy-stream.js'
@@ -76,6 +78,10 @@ export interface BackupReport {
    * only if it is given the backup
    */
   readonly trimmed: ReadonlyArray<{ readonly name: string, readonly runs: readonly number[] }>
+  /** peer ids of the cluster's recovery keys, one of which a restore needs */
+  readonly recoveryKeys: readonly string[]
+  /** streams that have other recovery keys in this run, because their segments began before the list was changed */
+  readonly outdated: ReadonlyArray<{ readonly name: string, readonly recoveryKeys: readonly string[] }>
 }
 
 /**
@@ -90,7 +96,7 @@ export interface BackupReport {
 export async function backup (client: Client, directory: string, options: BackupOptions = {}): Promise<BackupReport> {
   const { bytesPerSecond, keep, onProgress, signal: given = new AbortController().signal } = BACKUP_OPTIONS.of(options)
   const cluster = await clusterWithRights(client, BACKUP_RIGHTS, 'back up', given)
-  const folder = await BackupFolder.claim(directory, cluster)
+  const folder = await BackupFolder.claim(directory, cluster, client.trustKeys)
   const lock = await lockFolder(directory)
   const stop = new AnySignal(given, lock.lost)
   const { signal } = stop
@@ -100,7 +106,7 @@ export async function backup (client: Client, directory: string, options: Backup
     const moment = new Date(systemClock.nowMicros() / 1000)
 
     const catalog = await client.openStream(cluster, { signal })
-    await checkHistory(catalog, known.get(cluster), directory, signal)
+    await checkHistory(catalog, known.get(cluster), signal)
     const saved = await savedState(folder, catalog.genesis!, known.get(cluster)?.end ?? 0)
     const state = copyOf(saved)
     await applyNew(catalog, state, signal)
@@ -158,13 +164,19 @@ export async function backup (client: Client, directory: string, options: Backup
       const { name, writers, readers, admins } = partOf(state, access).lists.get(stream.id)!
       return { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased: [] }
     }
+    const { current } = partOf(state, recoveryKeys)
+    const outdated: Array<BackupReport['outdated'][number]> = []
+    const cutNamed = async (id: StreamId): Promise<StreamCut> => {
+      const stream = await client.openStream(id, { signal })
+      const { recoveryKeys = [] } = await stream.provenDescriptor(signal)
+      const cut = await cutStream(stream, known.get(id), signal)
+      if (!cut.isLocked && !areSameKeys(recoveryKeys, current)) {
+        outdated.push({ name: stream.name, recoveryKeys })
+      }
+      return cut
+    }
     const { streams: unerased, catalog: copiedCatalog } = await inCutOrder(named, {
-      cut: async ({ name, stream }) =>
-        await unlessMissing(
-          name,
-          stream,
-          async () => await cutStream(await client.openStream(stream, { signal }), known.get(stream), signal)
-        ),
+      cut: async ({ name, stream }) => await unlessMissing(name, stream, async () => await cutNamed(stream)),
       copy: async cut =>
         await unlessMissing(cut.stream.name, cut.stream.id, async () => {
           const stream = await copy(cut)
@@ -172,7 +184,7 @@ export async function backup (client: Client, directory: string, options: Backup
           report()
           return stream
         }),
-      catalog: async () => await copy(await cutStream(catalog, known.get(cluster), signal))
+      catalog: async () => await copy(await cutNamed(cluster))
     })
     const erasures = await dueErasures(folder, copiedCatalog, saved, signal)
     const streams = unerased.map(stream => ({
@@ -221,7 +233,9 @@ export async function backup (client: Client, directory: string, options: Backup
       ...countsOf(manifest),
       bytes,
       removed,
-      trimmed: await trimmedBeforeErasure(folder, streams, known)
+      trimmed: await trimmedBeforeErasure(folder, streams, known),
+      recoveryKeys: current,
+      outdated: outdated.sort((a, b) => a.name.localeCompare(b.name))
     }
   } finally {
     stop.release()
@@ -264,28 +278,6 @@ async function newestStreams (folder: BackupFolder): Promise<Map<StreamId, Backe
   }
 
   return new Map(manifests.flatMap(({ catalog, streams }) => [catalog, ...streams]).map(stream => [stream.id, stream]))
-}
-
-/**
- * Makes sure that one history owns the directory: after a restore, the old nodes or a second restore may continue the
- * same catalog differently.
- *
- * @throws {InvalidBackupError} unless the catalog contains the newest block that the backup has of it
- */
-async function checkHistory (
-  catalog: Stream,
-  before: BackedUpStream | undefined,
-  directory: string,
-  signal: AbortSignal
-): Promise<void> {
-  const end = Math.max(await catalog.witnessedEnd(signal), (await catalog.tail({ signal })).end)
-  if (before != null && (end < before.end || !await hasLastBlock(catalog, before, signal))) {
-    throw new InvalidBackupError(
-      `${directory} belongs to another history of this cluster: its catalog has a block at height ${
-        before.end - 1
-      } that these nodes don't have. They have lost blocks, or other nodes were restored from this backup and have continued it. Keep it, and back up to another directory`
-    )
-  }
 }
 
 function isOutage (err: unknown): err is Error {

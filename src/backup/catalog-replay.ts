@@ -7,7 +7,7 @@ import {
 } from '../base/errors.js'
 import { BlockKind } from '../chain/index.js'
 import { commandOf } from '../cluster/catalog-store.js'
-import { applyBlock, decodeState, encodeState, partOf } from '../cluster/state/catalog-state.js'
+import { applyBlock, applySeal, decodeState, encodeState, partOf } from '../cluster/state/catalog-state.js'
 import { streams } from '../cluster/state/streams.js'
 import { verifySignature } from '../transport/signatures.js'
 import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
@@ -71,6 +71,7 @@ export async function applyNew (
 }
 
 async function applyFrame (state: CatalogState, frame: Frame, onApplied: OnApplied | undefined): Promise<void> {
+  applySeal(state, frame)
   for (const cursor = frame.cursor(); frame.kind === BlockKind.data && cursor.next();) {
     const { height, data } = cursor
     if (height >= state.end) {

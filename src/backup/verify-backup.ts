@@ -1,7 +1,10 @@
 import { InvalidBackupError } from '../base/errors.js'
-import { abortSignal, callback, Options, whole } from '../base/options.js'
+import { abortSignal, callback, listOf, Options, whole } from '../base/options.js'
+import { firstSegment, fromBase64, namedBySeal } from '../chain/index.js'
+import { peer } from '../client/validators.js'
 import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
+import { backupSource } from './backup-source.js'
 import { countsOf } from './manifest.js'
 import type { OptionTable } from '../base/options.js'
 import type { BackedUpStream } from './manifest.js'
@@ -9,6 +12,10 @@ import type { BackedUpStream } from './manifest.js'
 export interface VerifyBackupOptions {
   /** number of the run @default the newest one */
   readonly run?: number | undefined
+  /** peer id of a key: also verify that it may sign the recovery of each stream @default no key is tested */
+  readonly recoveryKey?: string | undefined
+  /** as for a client: the new keys with which the cluster was restored @default none */
+  readonly trustKeys?: readonly string[] | undefined
   /** called from time to time with the number of bytes that were verified */
   readonly onProgress?: ((bytes: number) => void) | undefined
   readonly signal?: AbortSignal | undefined
@@ -18,6 +25,8 @@ const VERIFY_OPTIONS = new Options(
   'verifyBackup',
   {
     run: whole(1),
+    recoveryKey: peer,
+    trustKeys: listOf(peer),
     onProgress: callback<(bytes: number) => void>(),
     signal: abortSignal
   } satisfies OptionTable<VerifyBackupOptions>
@@ -43,8 +52,8 @@ export interface VerifiedBackup {
  * @throws {StorageError} if a file can't be read
  */
 export async function verifyBackup (directory: string, options: VerifyBackupOptions = {}): Promise<VerifiedBackup> {
-  const { run: chosen, onProgress, signal } = VERIFY_OPTIONS.of(options)
-  const folder = await BackupFolder.open(directory)
+  const { run: chosen, recoveryKey, trustKeys, onProgress, signal } = VERIFY_OPTIONS.of(options)
+  const folder = await BackupFolder.open(directory, trustKeys)
   const manifest = await folder.manifest(chosen)
   const { run, moment, cluster, streams, catalog } = manifest
   const errors: InvalidBackupError[] = []
@@ -70,5 +79,24 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
         onProgress?.(bytes)
       }
     }
+    // a stream without blocks still needs its seals
+    if (recoveryKey != null || stream.receipt == null) {
+      checkKey(stream, (await backupSource(folder, stream)).newest?.sealFrame, recoveryKey)
+    }
+  }
+}
+
+/**
+ * @param sealFrame - names the segment that a restore would recover; undefined for the first one
+ * @throws {InvalidBackupError} unless that segment names the key
+ */
+function checkKey (stream: BackedUpStream, sealFrame: Uint8Array | undefined, key: string | undefined): void {
+  const { id, name, genesis, isLocked } = stream
+  const { descriptor } = sealFrame == null ? firstSegment(fromBase64(genesis)) : namedBySeal(id, sealFrame)!
+  const { recoveryKeys = [] } = descriptor
+  if (key != null && !isLocked && !recoveryKeys.includes(key)) {
+    throw new InvalidBackupError(
+      `key ${key} can't restore ${name}. That takes one of these recovery keys: ${recoveryKeys.join(', ')}`
+    )
   }
 }

@@ -53,11 +53,13 @@ export class JoinSecret {
   }
 
   /** Describes the problem and its remedy if this secret can't admit nodes to a cluster; undefined if it can. */
-  mismatch ({ founding }: Genesis): string | undefined {
-    return founding?.joinKey === this.key
+  mismatch (
+    { genesis, joinKey = genesis.founding?.joinKey }: { genesis: Genesis, joinKey?: string }
+  ): string | undefined {
+    return joinKey === this.key
       ? undefined
       : `this is not the cluster's join secret, so new nodes can't join with it. ${
-        founding?.joinKey == null
+        joinKey == null
           ? 'The cluster was created without one: add'
           : 'Restore the secret that the cluster was created with, or add'
       } nodes with catenary cluster ticket`

@@ -3,7 +3,7 @@ import { entriesOf } from '../access/entries.js'
 import { InvalidDescriptorError, StreamUnavailableError } from '../base/errors.js'
 import { commandOf } from '../cluster/catalog-store.js'
 import { access } from '../cluster/state/access.js'
-import { applyBlock, foundCatalog, partOf } from '../cluster/state/catalog-state.js'
+import { applyBlock, applySeal, foundCatalog, partOf } from '../cluster/state/catalog-state.js'
 import { verifySignature } from '../transport/signatures.js'
 import type { Entry } from '../access/entries.js'
 import type { Client, From } from '../client/index.js'
@@ -30,16 +30,23 @@ export async function accessAt (
     ? (await catalog.fetch(at, { signal })).height
     : at
   const isAfter = (height: number): boolean => place === 'start' || (typeof place === 'number' && height > place)
-  for await (const { height, timestamp, data } of catalog.stream({ from: 'start', fresh: true, signal })) {
-    if (isAfter(height)) {
+  // a later block may have an earlier time: the clock of the node that took a command may have been ahead
+  const isIncluded = (height: number, time: number): boolean =>
+    !isAfter(height) && (!(place instanceof Date) || time <= place.getTime() * 1000)
+  for await (const batch of catalog.frames({ from: 'start', fresh: true, signal })) {
+    if (isAfter(batch.from)) {
       break
     }
-    const command = await commandOf(data, state, verifySignature)
-    const takenAt = command instanceof InvalidDescriptorError ? timestamp : command.takenAt ?? timestamp
-    // no reason to stop: the clock of the node that took this one may have been ahead
-    if (!(place instanceof Date) || takenAt <= place.getTime() * 1000) {
-      applyBlock(state, { height, timestamp, command: command instanceof InvalidDescriptorError ? undefined : command })
+    for (const { height, timestamp, data } of batch.blocks()) {
+      const read = await commandOf(data, state, verifySignature)
+      const command = read instanceof InvalidDescriptorError ? undefined : read
+      if (isIncluded(height, command?.takenAt ?? timestamp)) {
+        applyBlock(state, { height, timestamp, command })
+      }
     }
+    batch.frames.filter(({ height, timestamp }) => isIncluded(height, timestamp)).forEach(frame => {
+      applySeal(state, frame)
+    })
   }
   const time = place instanceof Date ? place.getTime() * 1000 : state.timestamp
 

@@ -39,5 +39,9 @@ export interface Backend {
   ): Promise<Client>
   testnet(options: TestnetArguments, terminal: Terminal, output: Output): Promise<void>
   initCluster(options: ClusterInitArguments, terminal: Terminal, output: Output): Promise<void>
-  runNode(options: NodeArguments, terminal: Terminal, output: Output): Promise<void>
+  runNode(
+    options: NodeArguments & { readonly trustKeys?: readonly string[] },
+    terminal: Terminal,
+    output: Output
+  ): Promise<void>
 }

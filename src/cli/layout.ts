@@ -14,6 +14,18 @@ export interface ClusterInitArguments {
   readonly port?: number
   /** one per host or per node @default each host is a zone */
   readonly zones?: readonly string[]
+  /** continue the cluster of a backup @default create a new one */
+  readonly restore?: RestoreArguments
+}
+
+export interface RestoreArguments {
+  /** directory of the backup */
+  readonly backup: string
+  /** file of the recovery key, and the option that named it; absent for a new key */
+  readonly key?: { readonly file: string, readonly flag: string }
+  /** file of the join secret */
+  readonly joinSecret?: string
+  readonly trustKeys?: readonly string[]
 }
 
 /** maximum number of nodes of a cluster that is created on the command line */

@@ -93,7 +93,8 @@ const backend: Backend = {
   async initCluster (options, terminal, output) {
     await (await import('./commands/cluster.js')).clusterInit(options, terminal, output)
   },
-  async runNode ({ cluster, data, init, join, expect, zone, operator, log, logLevel, ...options }, terminal, output) {
+  async runNode ({ cluster, data, init, join, expect, zone, operator, log, logLevel, ...rest }, terminal, output) {
+    const { trustKeys, ...options } = rest
     const [{ createNode }, { clusterFileOf, ownClusterFile }, { logLines }] = await Promise.all([
       import('../node/node.js'),
       import('./files.js'),
@@ -110,7 +111,19 @@ const backend: Backend = {
       const place = { name: options.name, listen: options.listen, announce: options.announce, zone }
       await (join == null
         ? foundCluster(folder, place)
-        : joinCluster(folder, join, { ...place, signal: terminal.interrupt, onLog }))
+        : joinCluster(folder, join, { ...place, trustKeys, signal: terminal.interrupt, onLog }))
+    }
+    if (init) {
+      const [{ partLogger }, { OPERATOR_KEY_FILE }, { KEEP_RECOVERY_KEY }] = await Promise.all([
+        import('../observe/log.js'),
+        import('../transport/keys.js'),
+        import('./recoveries.js')
+      ])
+      partLogger('first start', onLog)(
+        "The operator's key is %s. %s",
+        resolve(folder, OPERATOR_KEY_FILE),
+        KEEP_RECOVERY_KEY
+      )
     }
     if (expect != null) {
       const [{ numberedFounders }, { startTogether }] = await Promise.all([

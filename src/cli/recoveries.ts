@@ -4,6 +4,10 @@ import { formatTime } from './sizes.js'
 import { UsageError } from './usage-error.js'
 import type { Recovery } from '../chain/index.js'
 
+/** advice that follows a sentence about the cluster's first key */
+export const KEEP_RECOVERY_KEY =
+  'It is also the recovery key, without which no backup can be restored as it was: keep a copy on another machine.'
+
 export const recoveryOption = {
   type: 'string',
   array: true,

@@ -153,6 +153,11 @@ export class Client {
     return existing
   }
 
+  /** peer ids of the option `trustKeys` @internal */
+  get trustKeys (): readonly string[] | undefined {
+    return this.#context.proven.verify.trustedKeys
+  }
+
   /** the steps of a recovery; created on demand, because the console's build leaves them out @internal */
   get recoverer (): Recoverer {
     return new Recoverer(this.#context, this.#catalog)

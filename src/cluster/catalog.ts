@@ -26,6 +26,7 @@ import type { CatenaryError } from '../base/errors.js'
 import type {
   CatalogCommand,
   Certificate,
+  Checkpoint,
   Height,
   HeightRange,
   StreamId,
@@ -58,7 +59,9 @@ const AHEAD_MAX = 256
 export interface CatalogActorOptions {
   readonly clusterFile: {
     /** the catalog's own genesis, whose hash is the cluster's id */
-    readonly genesisBytes: Uint8Array
+    readonly genesisBytes: Uint8Array,
+    /** the catalog's own recoveries are accepted before this segment */
+    readonly checkpoint?: Checkpoint
   }
   readonly catalogStream: {
     /** Yields the catalog's committed data blocks from a height on, without end. May fail, and is then called again. */
@@ -230,7 +233,14 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
   checkSeal (certificate: Certificate, number: number | undefined): void {
     const { stream, segment, recovered } = certificate
     const all = partOf(this.state, recoveries).get(stream)?.all ?? []
-    if (recovered === true) {
+    if (recovered === true && stream === this.state.cluster) {
+      // no block can list it, and a recovery key alone must not be able to take over a living cluster
+      if ((number ?? Infinity) >= (this.#options.clusterFile.checkpoint?.number ?? 0)) {
+        throw new InvalidCertificateError(
+          `the recovery ${recoveryIdOf(certificate)} of the catalog is not before the checkpoint in the cluster file`
+        )
+      }
+    } else if (recovered === true) {
       const id = recoveryIdOf(certificate)
       if (!all.some(listed => listed.id === id)) {
         throw new InvalidCertificateError(`the catalog doesn't list the recovery ${id} of stream ${stream}`)

@@ -37,8 +37,15 @@ export interface ClusterFile {
   readonly isJoined?: true
   /** height of the catalog entry that admitted the node: the file has the members of that height or a later one */
   readonly asOf?: Height
-  /** a segment of the catalog from the ticket: removed nodes could present a different history */
+  /**
+   * A segment of the catalog, from the ticket or the restore: removed nodes could present a different history. The node
+   * accepts only those recoveries of the catalog that precede it.
+   */
   readonly checkpoint?: Checkpoint
+  /** peer id of the key of the join secret that a restore has set; it replaces the one in the genesis */
+  readonly joinKey?: string
+  /** peer ids of keys whose recoveries the node accepts although the chain doesn't name them, as in a drill */
+  readonly trustKeys?: readonly string[]
 }
 
 /**
@@ -64,10 +71,21 @@ function isEverywhere (address: string): boolean {
 }
 
 /** Formats a cluster file. */
-export function formatCluster ({ cluster, genesisBytes, nodes, isJoined, asOf, checkpoint }: ClusterFile): string {
+export function formatCluster (file: ClusterFile): string {
+  const { cluster, genesisBytes, nodes, isJoined: joined, asOf, checkpoint, joinKey, trustKeys } = file
+
   return `${
     JSON.stringify(
-      { cluster, genesis: bytesToString(genesisBytes, 'base64pad'), joined: isJoined, asOf, checkpoint, nodes },
+      {
+        cluster,
+        genesis: bytesToString(genesisBytes, 'base64pad'),
+        joined,
+        asOf,
+        checkpoint,
+        joinKey,
+        trustKeys,
+        nodes
+      },
       undefined,
       2
     )
@@ -76,7 +94,10 @@ export function formatCluster ({ cluster, genesisBytes, nodes, isJoined, asOf, c
 
 /** @throws {InvalidArgumentError} naming the invalid field */
 export function parseCluster (text: string): ClusterFile {
-  const { cluster, genesis: encoded, nodes: listed, joined, asOf, checkpoint } = fieldsOf(json(text), 'the file')
+  const { cluster, genesis: encoded, nodes: listed, joined, asOf, checkpoint, joinKey, trustKeys } = fieldsOf(
+    json(text),
+    'the file'
+  )
   const genesisBytes = Buffer.from(textOf(encoded, 'genesis', FILE_BYTES_MAX), 'base64')
   if (streamIdOf(genesisBytes) !== cluster) {
     throw new InvalidArgumentError(`cluster: ${String(cluster)} is not the hash of genesis`)
@@ -109,8 +130,19 @@ export function parseCluster (text: string): ClusterFile {
     nodes,
     ...(joined === true ? { isJoined: joined } : {}),
     ...(asOf == null ? {} : { asOf: asOf as Height }),
-    ...(checkpoint == null ? {} : { checkpoint: readCheckpoint(checkpoint, 'checkpoint') })
+    ...(checkpoint == null ? {} : { checkpoint: readCheckpoint(checkpoint, 'checkpoint') }),
+    ...(joinKey == null ? {} : { joinKey: checkedPeerId(joinKey, 'joinKey') }),
+    ...(trustKeys == null ? {} : { trustKeys: [trustKeys].flat().map(key => checkedPeerId(key, 'trustKeys')) })
   }
+}
+
+function checkedPeerId (value: unknown, where: string): string {
+  const peerId = textOf(value, where)
+  if (!isPeerId(peerId)) {
+    throw new InvalidArgumentError(`${where}: ${JSON.stringify(peerId)} is not an Ed25519 peer id`)
+  }
+
+  return peerId
 }
 
 /**
@@ -119,13 +151,10 @@ export function parseCluster (text: string): ClusterFile {
  */
 export function checkNode (node: unknown, where: string, isHint = false): ClusterNode {
   const fields = fieldsOf(node, where)
-  const peerId = textOf(fields['peerId'], `${where}.peerId`)
+  const peerId = checkedPeerId(fields['peerId'], `${where}.peerId`)
   const incarnation = textOf(fields['incarnation'], `${where}.incarnation`)
   const zone = fields['zone'] == null ? '' : zoneOf(fields['zone'], `${where}.zone`)
   const { addresses } = fields
-  if (!isPeerId(peerId)) {
-    throw new InvalidArgumentError(`${where}.peerId: ${JSON.stringify(peerId)} is not an Ed25519 peer id`)
-  }
   if (!isIncarnation(incarnation) && !(isHint && incarnation === '')) {
     throw new InvalidArgumentError(`${where}.incarnation: ${JSON.stringify(incarnation)} is not 32 hex digits`)
   }

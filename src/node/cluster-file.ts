@@ -39,15 +39,19 @@ export const CATALOG_SEGMENT_BYTES = 1024 * 1024
 /** number of shards of the catalog once a growing cluster has enough nodes */
 export const CATALOG_REPLICATION = 5
 /** maximum number of shards of the catalog's first segment */
-const CATALOG_SHARDS_MAX = 3
+export const CATALOG_SHARDS_MAX = 3
 
-export interface InitOptions {
+/** The number of a new cluster's nodes, and their places. */
+export interface NodeLayout {
   /** number of nodes, 1 to 256 */
   readonly nodes: number
   /** returns the multiaddrs of node `index`, counted from 0 @default a free port of 127.0.0.1 */
   readonly listen?: ((index: number) => readonly string[]) | undefined
   /** returns the failure domain of node `index` @default the same zone for all */
   readonly zone?: ((index: number) => string) | undefined
+}
+
+export interface InitOptions extends NodeLayout {
   /** peer ids of the operators @default a new key, in `operator.key` next to the cluster file */
   readonly operators?: readonly string[] | undefined
   /** give everyone access to everything except cluster administration, as in a testnet @default false */
@@ -82,14 +86,36 @@ export function nodeFolder (dir: string, index: number): string {
  * @throws {StorageError} if the disk fails
  */
 export async function initCluster (dir: string, options: InitOptions): Promise<ClusterFile> {
-  const { nodes: count, zone, operators, open, createdAt = Date.now() * 1000, listen = await loopback(count) } =
-    INIT_OPTIONS.of(options)
+  const { operators, open, createdAt = Date.now() * 1000, ...layout } = INIT_OPTIONS.of(options)
   path.needed.check(dir, 'initCluster: dir')
 
+  return await initNodes(
+    dir,
+    { ...layout, hasOperatorKey: operators == null },
+    async nodes =>
+      clusterOf(nodes, createdAt, {
+        operators: operators ?? [peerIdOf(await makeKey(join(dir, OPERATOR_KEY_FILE)))],
+        open
+      })
+  )
+}
+
+/**
+ * Creates the files for `initCluster` and `restoreCluster`.
+ *
+ * @param layout - `hasOperatorKey`: `describe` creates `operator.key`
+ * @param describe - returns the cluster of these nodes, whose data directories exist by then
+ */
+export async function initNodes (
+  dir: string,
+  layout: NodeLayout & { readonly hasOperatorKey: boolean },
+  describe: (nodes: readonly ClusterNode[]) => Promise<ClusterFile>
+): Promise<ClusterFile> {
+  const { nodes: count, zone = () => '', listen = await loopback(count), hasOperatorKey } = layout
   const folders = Array.from({ length: count }, (_, index) => nodeFolder(dir, index))
   const file = join(dir, CLUSTER_FILE)
-  const operatorKey = join(dir, OPERATOR_KEY_FILE)
-  for (const path of [file, ...folders, ...operators == null ? [operatorKey] : []]) {
+  const keys = hasOperatorKey ? [join(dir, OPERATOR_KEY_FILE)] : []
+  for (const path of [file, ...folders, ...keys]) {
     if (await exists(path)) {
       throw new WrongDirectoryError(dir, `${path} already exists; nothing was created or changed`)
     }
@@ -107,11 +133,8 @@ export async function initCluster (dir: string, options: InitOptions): Promise<C
       )
     }
 
-    const founding = { operators: operators ?? [peerIdOf(await makeKey(operatorKey))], open }
-    if (operators == null) {
-      made.push(operatorKey)
-    }
-    const cluster = clusterOf(nodes, createdAt, founding)
+    made.push(...keys)
+    const cluster = await describe(nodes)
     for (const [index, folder] of folders.entries()) {
       await claimFolder(folder, cluster.cluster, (nodes[index] as ClusterNode).peerId)
     }

@@ -51,7 +51,7 @@ export function searchForPeers (
     start: async () => {
       if (joinSecret != null) {
         const secret = await JoinSecret.read(joinSecret)
-        const mismatch = secret.mismatch(cluster.genesis)
+        const mismatch = secret.mismatch(cluster)
         if (mismatch != null) {
           log.error('%s: %s', joinSecret, mismatch)
         }

@@ -188,7 +188,7 @@ export async function startTogether (folder: string, options: FirstStartOptions)
         )
       }
 
-      const mismatch = secret.mismatch(cluster.genesis)
+      const mismatch = secret.mismatch(cluster)
       if (mismatch != null) {
         throw new InvalidArgumentError(`${joinSecret}: ${mismatch}`)
       }
@@ -196,7 +196,10 @@ export async function startTogether (folder: string, options: FirstStartOptions)
       try {
         waiting.for = `cluster ${cluster.cluster} to take it in`
         const addresses = cluster.nodes.flatMap(({ addresses }) => addresses)
-        return await joinCluster(folder, makeTicket(cluster.cluster, addresses, secret.seed).text, {
+        const { checkpoint, joinKey, trustKeys } = cluster
+        return await joinCluster(folder, makeTicket(cluster.cluster, addresses, secret.seed, { checkpoint }).text, {
+          joinKey,
+          trustKeys,
           name,
           listen: listenAddresses(node),
           announce,
@@ -237,10 +240,10 @@ async function findUnmounted (folder: string): Promise<string | undefined> {
 
 /**
  * Returns true if a node of this name was among the founders of the cluster, which always has the expected number of
- * founders, and so the same ones.
+ * founders, and so the same ones. A restored cluster has lost its founders.
  */
-function isFounder ({ genesis }: ClusterFile, founders: readonly string[], name: string): boolean {
-  return founders.includes(name) && genesis.descriptor.settings.writers.length === founders.length
+function isFounder ({ genesis, joinKey }: ClusterFile, founders: readonly string[], name: string): boolean {
+  return joinKey == null && founders.includes(name) && genesis.descriptor.settings.writers.length === founders.length
 }
 
 /** Updates the node's zone: it may run on another host than the last time. */

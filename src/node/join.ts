@@ -17,6 +17,7 @@ import {
 import { abortSignal, callback, listOf, Options, text } from '../base/options.js'
 import { dialable } from '../bootstrap/addresses.js'
 import { readTicket } from '../client/admin/ticket.js'
+import { peer } from '../client/validators.js'
 import { partLogger } from '../observe/log.js'
 import { ADDRESSES_MAX } from '../cluster/state/members.js'
 import { checkNode, formatCluster, withPeerId } from '../cluster/members.js'
@@ -70,6 +71,10 @@ export const PLACE_TABLE: OptionTable<PlaceOptions> = {
 const FOUND_OPTIONS = new Options('foundCluster', PLACE_TABLE)
 
 export interface JoinOptions extends PlaceOptions {
+  /** the new keys with which the cluster was restored, whose recoveries the node accepts @default none */
+  readonly trustKeys?: readonly string[]
+  /** as in the cluster file of the node that it has found with the join secret @internal */
+  readonly joinKey?: string
   /** ends the wait */
   readonly signal?: AbortSignal
   /** receives log lines about nodes that it waits for */
@@ -78,7 +83,13 @@ export interface JoinOptions extends PlaceOptions {
 
 const JOIN_OPTIONS = new Options(
   'joinCluster',
-  { ...PLACE_TABLE, signal: abortSignal, onLog: callback<LogSink>() } satisfies OptionTable<JoinOptions>
+  {
+    ...PLACE_TABLE,
+    trustKeys: listOf(peer),
+    joinKey: peer,
+    signal: abortSignal,
+    onLog: callback<LogSink>()
+  } satisfies OptionTable<JoinOptions>
 )
 
 /**
@@ -136,7 +147,7 @@ export async function joinCluster (
   ticketText: string,
   options: JoinOptions = {}
 ): Promise<ClusterFile> {
-  const { signal, onLog, ...place } = JOIN_OPTIONS.of(options)
+  const { trustKeys, joinKey, signal, onLog, ...place } = JOIN_OPTIONS.of(options)
   path.needed.check(folder, 'joinCluster: directory')
   const ticket = readTicket(ticketText)
   const file = join(folder, CLUSTER_FILE)
@@ -172,9 +183,10 @@ export async function joinCluster (
         )
     )
     await claimFolder(folder, ticket.cluster, peerId)
-    await writeFresh(file, formatCluster(admitted), 0o644)
+    const cluster = { ...admitted, ...joinKey == null ? {} : { joinKey }, ...trustKeys == null ? {} : { trustKeys } }
+    await writeFresh(file, formatCluster(cluster), 0o644)
 
-    return admitted
+    return cluster
   } finally {
     await host.stop()
   }

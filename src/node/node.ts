@@ -4,6 +4,7 @@ import { openTelemetry } from '../base/open-telemetry.js'
 import { Options } from '../base/options.js'
 import { dialable } from '../bootstrap/addresses.js'
 import { DiskWatch } from './disk-watch.js'
+import { trusting } from '../chain/index.js'
 import { MemberList } from '../cluster/member-list.js'
 import { HttpEndpoint } from '../observe/http.js'
 import { parseHttpAddress } from '../observe/http-address.js'
@@ -104,7 +105,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
       members,
       storage,
       signer: signerOf(privateKey),
-      verify: verifySignature,
+      verify: trusting(verifySignature, cluster.trustKeys),
       clock: systemClock,
       network: new Libp2pNetwork(host.libp2p),
       host: {

@@ -1,11 +1,12 @@
 /** A cluster of nodes in this process: real libp2p, real files, in a folder of its own. */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { copyFile, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../../src/node/cluster-file.js'
 import { createNode } from '../../src/node/node.js'
+import { restoreCluster } from '../../src/node/restore-cluster.js'
 import { connect } from '../../src/connect.js'
-import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transport/keys.js'
 import { patienceMs } from '../patience.js'
 import type { Client } from '../../src/client/index.js'
 import type { ConnectOptions } from '../../src/connect.js'
@@ -44,6 +45,34 @@ export class LocalCluster {
   static async start (count: number, options: LocalOptions = {}): Promise<LocalCluster> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-cluster-'))
     await initCluster(dir, { nodes: count, zone: options.zone, open: options.closed !== true })
+
+    return await LocalCluster.#run(dir, options)
+  }
+
+  /**
+   * Starts new nodes with the catalog of a backup.
+   *
+   * @param options - `keyFile`: a recovery key, which `operator` then uses @default a new key, as in a drill
+   */
+  static async restore (
+    backup: string,
+    count: number,
+    { keyFile, ...options }: LocalOptions & { readonly keyFile?: string } = {}
+  ): Promise<LocalCluster> {
+    const dir = await mkdtemp(join(tmpdir(), 'catenary-cluster-'))
+    const recoveryKey = keyFile == null ? 'new' : signerOf(await loadKey(keyFile))
+    await restoreCluster(dir, { backup, nodes: count, zone: options.zone, recoveryKey }).catch(async (err: unknown) => {
+      await rm(dir, { recursive: true })
+      throw err
+    })
+    if (keyFile != null) {
+      await copyFile(keyFile, join(dir, OPERATOR_KEY_FILE))
+    }
+
+    return await LocalCluster.#run(dir, options)
+  }
+
+  static async #run (dir: string, options: LocalOptions): Promise<LocalCluster> {
     const cluster = new LocalCluster(dir, await readClusterFile(join(dir, CLUSTER_FILE)), options)
     try {
       await Promise.all(cluster.file.nodes.map(async (_, index) => {
@@ -102,7 +131,7 @@ export class LocalCluster {
   ): Promise<Client> {
     const peers = indexes.flatMap(index => this.file.nodes[index]!.addresses)
     // on a busy machine, the handshakes of all nodes in one process can take longer than the usual deadline
-    const client = await connect({ peers, deadlineMs: patienceMs(), ...options })
+    const client = await connect({ peers, deadlineMs: patienceMs(), trustKeys: this.file.trustKeys, ...options })
     this.#clients.add(client)
 
     return client

@@ -6,7 +6,7 @@ import { backup, listBackupRuns, restore, verifyBackup } from '../../src/backup/
 import { InvalidBackupError, StreamUnavailableError } from '../../src/base/errors.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { filesWith } from '../cluster/data-files.js'
-import { failureOf } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 
 describe('a backup of a cluster in trouble', () => {
@@ -25,6 +25,14 @@ describe('a backup of a cluster in trouble', () => {
 
   /** Copies the only node's disk, and returns a function that takes the node back to that copy. */
   async function snapshot (): Promise<() => Promise<void>> {
+    const client = await cluster.operator()
+    await client.cluster.setRecoveryKeys([client.peerId]) // a node registers only in a catalog that has a block
+    const catalog = await client.openStream(cluster.file.cluster)
+    // otherwise it does so again after the copy, and the catalog loses that block
+    await eventually(
+      'the node has registered its address',
+      async () => (await catalog.poll({ fresh: true })).some(({ data }) => Buffer.from(data).includes('/tcp/'))
+    )
     await cluster.stopNode(0)
     await cp(cluster.data(0), join(root, 'older'), { recursive: true })
     await cluster.startNode(0)
@@ -73,7 +81,9 @@ describe('a backup of a cluster in trouble', () => {
     await trimmed!.trim({ before: (await trimmed!.tail()).end })
     await backup(client, folder)
 
-    expect(await backup(client, folder)).to.include({ run: 3, streams: 4, bytes: 0 })
+    const unchanged = await backup(client, folder)
+    expect(unchanged).to.include({ run: 3, streams: 4 })
+    expect(unchanged.bytes, 'the command that has recorded the previous run').to.be.below(500)
     await altered!.append('another record')
     await backup(client, folder)
     expect(await verifyBackup(folder)).to.deep.include({ run: 4, errors: [] })

@@ -1,7 +1,9 @@
 import { resolve } from 'node:path'
 import { backup, listBackupRuns, verifyBackup } from '../../backup/index.js'
+import { peerIdOf } from '../../transport/keys.js'
 import { numberOption, sizeOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
+import { keyOf } from '../files.js'
 import { Progress } from '../progress.js'
 import { formatCount, formatSize } from '../sizes.js'
 import { makeTable } from '../table.js'
@@ -38,40 +40,47 @@ export const command = defineCommand(
           await output.result(runs, runs.length === 0 ? 'no completed runs' : table.toString())
         }
       }),
-      defineCommand('verify <directory>', 'verify a backup, which needs no cluster', {
-        options: cli => directoryArgument(cli).option('run', runOption),
-        runLocally: ({ directory, run: chosen }) => async ({ terminal, output }) => {
-          const progress = new Progress(terminal, output, 'verified {value} MiB', 0)
-          const { run, moment, cluster, streams, groups, bytes, errors } = await verifyBackup(
-            resolve(terminal.cwd, directory),
-            {
-              run: chosen,
-              signal: terminal.interrupt,
-              onProgress: bytes => {
-                progress.update(Math.round(bytes / 1024 ** 2))
+      defineCommand(
+        'verify <directory>',
+        'verify a backup, which needs no cluster; with --key also that this key can restore it',
+        {
+          options: cli => directoryArgument(cli).option('run', runOption),
+          runLocally: ({ directory, run: chosen }) => async ({ options: { key, trustKey }, terminal, output }) => {
+            const recoveryKey = key == null ? undefined : peerIdOf(await keyOf(key, terminal.cwd))
+            const progress = new Progress(terminal, output, 'verified {value} MiB', 0)
+            const { run, moment, cluster, streams, groups, bytes, errors } = await verifyBackup(
+              resolve(terminal.cwd, directory),
+              {
+                run: chosen,
+                recoveryKey,
+                trustKeys: trustKey,
+                signal: terminal.interrupt,
+                onProgress: bytes => {
+                  progress.update(Math.round(bytes / 1024 ** 2))
+                }
               }
+            ).finally(() => {
+              progress.stop()
+            })
+            await output.summary(
+              { run, moment, cluster, streams, groups, bytes, errors: errors.map(({ message }) => message) },
+              [
+                ...errors.map(({ message }) => message),
+                `run ${run} of ${moment.toISOString()}: ${formatCount(streams, 'stream')}, ${
+                  formatCount(groups, 'group')
+                }, ${formatSize(bytes)}; ${
+                  errors.length === 0
+                    ? `everything is valid${key == null ? '' : `, and ${key} can restore it`}`
+                    : `${formatCount(errors.length, 'stream')} can't be restored`
+                }`
+              ]
+            )
+            if (errors.length > 0) {
+              throw errors[0]!
             }
-          ).finally(() => {
-            progress.stop()
-          })
-          await output.summary(
-            { run, moment, cluster, streams, groups, bytes, errors: errors.map(({ message }) => message) },
-            [
-              ...errors.map(({ message }) => message),
-              `run ${run} of ${moment.toISOString()}: ${formatCount(streams, 'stream')}, ${
-                formatCount(groups, 'group')
-              }, ${formatSize(bytes)}; ${
-                errors.length === 0
-                  ? 'everything is valid'
-                  : `${formatCount(errors.length, 'stream')} can't be restored`
-              }`
-            ]
-          )
-          if (errors.length > 0) {
-            throw errors[0]!
           }
         }
-      })
+      )
     ],
     options: cli =>
       directoryArgument(cli)
@@ -86,7 +95,7 @@ export const command = defineCommand(
     needs: () => ({ isBackground: true }),
     run: ({ directory, rate: bytesPerSecond, keep }) => async ({ client, terminal, output }) => {
       const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
-      const { run, moment, streams, groups, bytes, removed, trimmed } = await backup(
+      const report = await backup(
         client,
         resolve(terminal.cwd, directory),
         {
@@ -100,7 +109,20 @@ export const command = defineCommand(
       ).finally(() => {
         progress.stop()
       })
-      await output.summary({ run, moment, streams, groups, bytes, removed, trimmed }, [
+      const { run, moment, streams, groups, bytes, removed, trimmed, recoveryKeys, outdated } = report
+      if (run === 1) {
+        output.note(
+          `A restore needs one of these recovery keys: ${
+            recoveryKeys.join(', ')
+          }. Keep it on another machine than the nodes, and test it with catenary backup verify ${directory} --key FILE`
+        )
+      }
+      await output.summary(report, [
+        ...outdated.map(({ name, recoveryKeys }) =>
+          `${name} doesn't have the current recovery keys yet, so this run needs one of these for it: ${
+            recoveryKeys.join(', ')
+          }`
+        ),
         ...trimmed.map(({ name, runs }) =>
           `${name} has new erasures, and these runs have blocks that it has trimmed: ${
             runs.join(', ')

@@ -1,21 +1,24 @@
 import { relative, resolve } from 'node:path'
 import { PEERS_MAX } from '../../chain/index.js'
 import { CLUSTER_FILE, initCluster, nodeFolder } from '../../node/cluster-file.js'
-import { OPERATOR_KEY_FILE } from '../../transport/keys.js'
+import { OPERATOR_KEY_FILE, signerOf } from '../../transport/keys.js'
 import { shortAddress } from '../addresses.js'
-import { numberOption } from '../arguments.js'
+import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { followContext } from '../contexts.js'
 import { checkHost, checkZone, layoutOf, NODES_MAX } from '../layout.js'
+import { describeRecovery, KEEP_RECOVERY_KEY, recoveryJson } from '../recoveries.js'
 import { formatCount, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
 import { expiresOption } from '../ticket-options.js'
-import type { ClusterInitArguments } from '../layout.js'
+import { UsageError } from '../usage-error.js'
+import type { ClusterFile, NodeLayout } from '../../node/cluster-file.js'
+import type { ClusterInitArguments, RestoreArguments } from '../layout.js'
 import type { Output, Terminal } from '../terminal.js'
 
 export const command = defineCommand('cluster', 'create a cluster, and admit nodes to it', {
   commands: [
-    defineCommand('init <dir>', 'create the files of a new cluster', {
+    defineCommand('init <dir>', 'create the files of a new cluster, or of one that continues a backup', {
       options: cli =>
         cli
           .positional('dir', { type: 'string', demandOption: true, describe: 'directory to create them in' })
@@ -46,15 +49,43 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
             describe: 'failure domain, e.g. rack or site; once per host or per node [default: the host]',
             coerce: (zones: string[]) => zones.map(checkZone)
           })
+          .option(
+            'restore',
+            textOption('directory of a backup whose cluster the new nodes continue, with the same id and permissions')
+          )
+          .option(
+            'recovery-key',
+            textOption('with --restore: file of the recovery key, if that is not the one of --key')
+          )
+          .option('new-key', {
+            type: 'boolean',
+            default: false,
+            describe: 'with --restore: sign with a new key that only these nodes trust, as for a drill'
+          })
+          .option('join-secret', textOption('with --restore: file of a secret with which further nodes may join'))
+          .example('$0 cluster init new --restore /backup --key operator.key', 'the nodes for a restore')
           .example(
             '$0 cluster init mycluster --host a.example --host b.example --host c.example --port 4001',
             'a node on each of three hosts'
           ),
-      runLocally: ({ dir: folder, nodes, host: hosts, port, zone: zones }) => {
-        const options = { folder, nodes, hosts, port, zones }
-        layoutOf(options)
-        return async ({ backend, terminal, output }) => {
-          await backend.initCluster(options, terminal, output)
+      runLocally: ({ dir: folder, nodes, host: hosts, port, zone: zones, restore: backup, ...signing }) => {
+        const { recoveryKey, newKey, joinSecret } = signing
+        const layout = { folder, nodes, hosts, port, zones }
+        layoutOf(layout)
+        if (backup == null && (recoveryKey != null || newKey || joinSecret != null)) {
+          throw new UsageError('--recovery-key, --new-key and --join-secret require --restore')
+        }
+        if (recoveryKey != null && newKey) {
+          throw new UsageError("--recovery-key and --new-key can't be combined")
+        }
+        return async ({ options, backend, terminal, output }) => {
+          const file = newKey ? undefined : recoveryKey ?? options.key ?? (terminal.env.CATENARY_KEY || undefined)
+          if (backup != null && file == null && !newKey) {
+            throw new UsageError('--restore needs a recovery key: pass its file with --key, or for a drill --new-key')
+          }
+          const key = file == null ? undefined : { file, flag: recoveryKey == null ? '--key' : '--recovery-key' }
+          const restore = backup == null ? undefined : { backup, key, joinSecret, trustKeys: options.trustKey }
+          await backend.initCluster(restore == null ? layout : { ...layout, restore }, terminal, output)
         }
       }
     }),
@@ -133,9 +164,19 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
 export async function clusterInit (options: ClusterInitArguments, terminal: Terminal, output: Output): Promise<void> {
   const layout = layoutOf(options)
   const folder = resolve(terminal.cwd, options.folder)
-  const { cluster, nodes } = await initCluster(folder, layout)
-
   const shown = (path: string): string => relative(terminal.cwd, path) === '' ? '.' : relative(terminal.cwd, path)
+  const keyFile = shown(resolve(folder, OPERATOR_KEY_FILE))
+  const { cluster: { cluster, nodes }, notes, json } = options.restore == null
+    ? {
+      cluster: await initCluster(folder, layout),
+      notes: [
+        `Only the key ${keyFile} has permissions. Use it with --key, and grant permissions to other keys.`,
+        KEEP_RECOVERY_KEY
+      ],
+      json: {}
+    }
+    : await restored(folder, layout, options.restore, { terminal, keyFile })
+
   const table = makeTable(['node', 'address', 'zone', 'data directory'])
   for (const [index, { peerId, addresses, zone }] of nodes.entries()) {
     table.push([peerId, addresses.map(shortAddress).join('\n'), zone, shown(nodeFolder(folder, index))])
@@ -146,9 +187,7 @@ export async function clusterInit (options: ClusterInitArguments, terminal: Term
     '',
     ...table.toString().split('\n'),
     '',
-    `Only the key ${
-      shown(resolve(folder, OPERATOR_KEY_FILE))
-    } has permissions. Use it with --key, and grant permissions to other keys.`,
+    ...notes,
     '',
     isElsewhere
       ? `Copy ${CLUSTER_FILE} to each host, and each node's data directory only to its own host, because it contains the node's private key. On each host, run:`
@@ -161,6 +200,49 @@ export async function clusterInit (options: ClusterInitArguments, terminal: Term
   await output.result({
     cluster,
     folder,
-    nodes: nodes.map((node, index) => ({ ...node, data: nodeFolder(folder, index) }))
+    nodes: nodes.map((node, index) => ({ ...node, data: nodeFolder(folder, index) })),
+    ...json
   }, cluster)
+}
+
+/** Creates the files of a cluster that continues a backup, and returns what the user has to know. */
+async function restored (
+  folder: string,
+  layout: NodeLayout,
+  { backup, key, joinSecret, trustKeys }: RestoreArguments,
+  { terminal: { cwd, interrupt: signal }, keyFile }: { readonly terminal: Terminal, readonly keyFile: string }
+): Promise<{ readonly cluster: ClusterFile, readonly notes: string[], readonly json: object }> {
+  const [{ restoreCluster }, { JoinSecret }, { keyOf }] = await Promise.all([
+    import('../../node/restore-cluster.js'),
+    import('../../bootstrap/join-secret.js'),
+    import('../files.js')
+  ])
+  const { cluster, recovery, run, moment, former } = await restoreCluster(folder, {
+    ...layout,
+    backup: resolve(cwd, backup),
+    recoveryKey: key == null ? 'new' : signerOf(await keyOf(key.file, cwd, key.flag)),
+    joinKey: joinSecret == null ? undefined : (await JoinSecret.read(resolve(cwd, joinSecret))).key,
+    trustKeys,
+    signal
+  })
+  const trust = (cluster.trustKeys ?? []).map(peerId => ` --trust-key ${peerId}`).join('')
+
+  return {
+    cluster,
+    notes: [
+      `It continues cluster ${cluster.cluster} with the catalog of run ${run}, as of ${moment.toISOString()}. Later revocations and erasure requests are lost.`,
+      `recovery ${describeRecovery(recovery)}`,
+      `${
+        formatCount(former.length, 'former node')
+      } will be named in erasure reports until you confirm with catenary node forget that the data there is deleted.`,
+      ...key == null
+        ? [
+          `The new key is in ${keyFile}. Only these nodes trust it, and clients that are given${trust}.`,
+          'Passwords and commands that are sent to these nodes are also valid in the original cluster.'
+        ]
+        : [],
+      `When the nodes run, restore the streams: catenary restore ${backup} --key ${key?.file ?? keyFile}${trust}`
+    ],
+    json: { run, moment, recovery: recoveryJson(recovery), former, trustKeys: cluster.trustKeys ?? [] }
+  }
 }

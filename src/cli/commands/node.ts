@@ -138,8 +138,13 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     if (expect == null && operator != null) {
       throw new UsageError('--operator requires --expect: an existing cluster has operators, who can grant permissions')
     }
-    return async ({ backend, terminal, output }) => {
-      await backend.runNode(options, terminal, output)
+    return async ({ options: { trustKey: trustKeys }, backend, terminal, output }) => {
+      if (trustKeys != null && join == null) {
+        throw new UsageError(
+          '--trust-key requires --join: an existing node has the keys that it trusts in its cluster file'
+        )
+      }
+      await backend.runNode({ ...options, ...trustKeys == null ? {} : { trustKeys } }, terminal, output)
     }
   }
 })

@@ -18,7 +18,7 @@ import {
 } from '../../access/rules.js'
 import { sorted } from './catalog-module.js'
 import type { CatenaryError } from '../../base/errors.js'
-import type { Granted, StreamId } from '../../chain/index.js'
+import type { Granted, Height, StreamId } from '../../chain/index.js'
 import type { GrantedRight, RightsObject, Rule, Rules, StreamLists } from '../../access/rules.js'
 import type { Measure } from '../../access/quotas.js'
 import type { CatalogModule, ApplyContext } from './catalog-module.js'
@@ -458,4 +458,17 @@ export function setLists ({ lists, rules }: Rules, stream: StreamId, own: Stream
   } else {
     lists.set(stream, own)
   }
+}
+
+/** Applies a recovery of the catalog: the new nodes may write to it, and the signer is an operator without an end. */
+export function restoreAccess (
+  { rules, lists }: Rules,
+  cluster: StreamId,
+  writers: readonly string[],
+  signer: string,
+  height: Height
+): void {
+  const rule: Rule = { subject: signer, right: 'operate', pattern: ALL, by: signer, height }
+  rules.set(ruleKey(rule), rule)
+  lists.set(cluster, { ...lists.get(cluster)!, writers })
 }

@@ -4,18 +4,26 @@
  * accepted it; an invalid one has no effect, and returns the reason.
  */
 import { BusyError, CatenaryError, InvalidArgumentError, InvalidDescriptorError } from '../../base/errors.js'
-import { decodeGenesis, streamIdOf } from '../../chain/index.js'
+import { BlockKind, decodeGenesis, decodeSeal, streamIdOf } from '../../chain/index.js'
 import { CatalogSnapshot as PbSnapshot } from '../../chain/pb/catalog.pb.js'
 import { isOperator } from '../../access/rules.js'
-import { access } from './access.js'
+import { access, restoreAccess } from './access.js'
 import { backups } from './backups.js'
 import { erasures } from './erasures.js'
 import { sorted } from './catalog-module.js'
-import { hasTicket, members } from './members.js'
+import { hasTicket, members, replaceMembers } from './members.js'
 import { recoveries } from './recoveries.js'
-import { recoveryKeys } from './recovery-keys.js'
+import { recoveryKeys, setRecoveryKeys } from './recovery-keys.js'
 import { nameCatalog, streams } from './streams.js'
-import type { CatalogCommand, Genesis, Height, CatalogChangeName, StreamId, Timestamp } from '../../chain/index.js'
+import type {
+  CatalogCommand,
+  Frame,
+  Genesis,
+  Height,
+  CatalogChangeName,
+  StreamId,
+  Timestamp
+} from '../../chain/index.js'
 import type { Change, CatalogModule, ApplyContext } from './catalog-module.js'
 
 /** Every module of commands; a later one may use what those before it keep. */
@@ -125,6 +133,24 @@ export function applyBlock (
   judgement()
 
   return undefined
+}
+
+/**
+ * Applies a verified frame of the catalog if it is the seal of a recovery: the successor's writers replace all nodes,
+ * and the signer becomes an operator. This isn't a command, so it can't be submitted to a living cluster.
+ */
+export function applySeal (state: CatalogState, frame: Frame): void {
+  const { kind, height, timestamp } = frame
+  const { recovery, successor } = kind === BlockKind.seal && height >= state.end
+    ? decodeSeal(frame.data().next().value!)
+    : {}
+  if (recovery != null && successor != null) {
+    replaceMembers(partOf(state, members), successor, recovery.joinKey, height)
+    restoreAccess(partOf(state, access), state.cluster, successor.settings.writers, recovery.signer, height)
+    setRecoveryKeys(partOf(state, recoveryKeys), successor.recoveryKeys!)
+    state.end = successor.baseHeight
+    state.timestamp = timestamp
+  }
 }
 
 /**

@@ -22,7 +22,7 @@ import { access } from './access.js'
 import { sorted } from './catalog-module.js'
 import { TICKETS_MAX } from '../../chain/pb/options.pb.js'
 import type { CatenaryError } from '../../base/errors.js'
-import type { Height, Timestamp } from '../../chain/index.js'
+import type { Descriptor, Height, Timestamp } from '../../chain/index.js'
 import type { Member } from '../../base/members.js'
 import type { CatalogModule, ApplyContext } from './catalog-module.js'
 
@@ -83,22 +83,8 @@ export interface MembersState {
 export const members: CatalogModule<MembersState> = {
   name: 'members',
 
-  // every peer that may write to the catalog is a node; those without a shard of it have no known address yet
-  start: ({ descriptor: { shards, settings }, founding }) => ({
-    members: new Map(
-      settings.writers.filter(isPeerId).map((peerId, index) => {
-        const shard = shards.find(shard => shard.peerId === peerId)
-        return [peerId, {
-          peerId,
-          name: founding?.names?.[index] ?? defaultName(index + 1),
-          number: index + 1,
-          incarnation: shard?.incarnation ?? '',
-          zone: shard?.zone ?? '',
-          addresses: [],
-          height: 0
-        }]
-      })
-    ),
+  start: ({ descriptor, founding }) => ({
+    members: new Map(firstMembers(descriptor, 0, founding?.names).map(member => [member.peerId, member])),
     removed: new Map(),
     formerNames: new Map(),
     forgotten: new Set(),
@@ -380,6 +366,36 @@ export const members: CatalogModule<MembersState> = {
       changedAt
     }
   }
+}
+
+/** Every peer that may write to the catalog is a node; those without a shard of it have no known data directory yet. */
+function firstMembers ({ shards, settings }: Descriptor, height: Height, names?: readonly string[]): MemberRecord[] {
+  return settings.writers.filter(isPeerId).map((peerId, index) => {
+    const { incarnation = '', zone = '' } = shards.find(shard => shard.peerId === peerId) ?? {}
+    const number = index + 1
+
+    return { peerId, name: names?.[index] ?? defaultName(number), number, incarnation, zone, addresses: [], height }
+  })
+}
+
+/** Applies a recovery of the catalog: removes all nodes and tickets, and admits the writers of the next segment. */
+export function replaceMembers (
+  part: MembersState,
+  next: Descriptor,
+  joinKey: string | undefined,
+  height: Height
+): void {
+  for (const member of [...part.members.values()]) {
+    remove(part, member, height)
+  }
+  for (const member of firstMembers(next, height)) {
+    part.members.set(member.peerId, member)
+  }
+  part.tickets.clear()
+  if (joinKey != null) {
+    part.tickets.set(joinKey, { key: joinKey, ...JOIN_SECRET })
+  }
+  part.changedAt = height + 1
 }
 
 /** Returns the member with this name. */

@@ -1,7 +1,7 @@
 /** Reads what has happened in the cluster: the catalog's commands, verified, and the log lines of nodes. */
 import { ALL } from '../../../access/rules.js'
 import { inheritedState } from '../../../cluster/catalog-snapshot.js'
-import { applyBlock, decodeState, foundCatalog, partOf } from '../../../cluster/state/catalog-state.js'
+import { applyBlock, applySeal, decodeState, foundCatalog, partOf } from '../../../cluster/state/catalog-state.js'
 import { ERASURE_DELAY_MS, erasures } from '../../../cluster/state/erasures.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { decodeGenesis, hashToId, isInternalStreamName, readCommand, streamIdOf } from '../../../chain/index.js'
@@ -136,6 +136,7 @@ export class CatalogEvents {
         }
       }
     }
+    batch.frames.forEach(frame => applySeal(state, frame))
     catalog.events = catalog.events.slice(-EVENTS_MAX)
   }
 }

@@ -11,7 +11,7 @@ import { Descriptor as PbDescriptor } from './pb/descriptor.pb.js'
 import { RECOVERY_KEYS_MAX } from './pb/options.pb.js'
 import { checkSettings, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, SHARDS_MAX } from './settings.js'
 import type { SegmentId } from './ids.js'
-import type { Descriptor, FirstKept } from './pb/descriptor.pb.js'
+import type { Descriptor, FirstKept, Settings } from './pb/descriptor.pb.js'
 
 export { RECOVERY_KEYS_MAX }
 export type { Descriptor, FirstKept, LastRecovery, Shard } from './pb/descriptor.pb.js'
@@ -24,6 +24,9 @@ export const SHARD_BYTES_MAX = 256
 export const ZONE_BYTES_MAX = 255
 /** most bytes of a node's zone, and so of a shard's that a seal names: the size of a seal must be known in advance */
 export const NODE_ZONE_BYTES_MAX = 128
+
+/** most bytes of a stream's first segment: the least that allows frames of the full size */
+export const FIRST_SEGMENT_BYTES = 8 * FRAME_BYTES_MAX
 
 /** 32 zero bytes */
 export const OWN_ID: SegmentId = hashToId(new Uint8Array(32))
@@ -49,9 +52,21 @@ export function descriptorBytesMax (capacity: number): number {
   return Math.min(DESCRIPTOR_BYTES_MAX, Math.floor(capacity / 16))
 }
 
-/** Returns the capacity of a stream's first segment in bytes. */
-export function firstCapacity ({ segmentBytes }: Descriptor['settings']): number {
-  return segmentBytes
+/**
+ * Returns the capacity of a stream's first segment in bytes. It is small, because its disk space is reserved whether or
+ * not anything is written.
+ */
+export function firstCapacity ({ segmentBytes }: Pick<Settings, 'segmentBytes'>): number {
+  return Math.min(segmentBytes, FIRST_SEGMENT_BYTES)
+}
+
+/** Returns the capacity of the next segment in bytes. Only the successor of a full segment is larger than that. */
+export function nextCapacity (
+  { capacity }: Pick<Descriptor, 'capacity'>,
+  { segmentBytes }: Pick<Settings, 'segmentBytes'>,
+  isFull: boolean
+): number {
+  return isFull ? segmentBytes : Math.min(segmentBytes, Math.max(capacity, FIRST_SEGMENT_BYTES))
 }
 
 /** Returns how many of the shards form a majority. */

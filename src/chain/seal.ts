@@ -16,7 +16,8 @@ export enum SealReason {
   locked = 4,
   trimmed = 5,
   erased = 6,
-  recovered = 7
+  recovered = 7,
+  partitions = 8
 }
 
 export interface Seal {

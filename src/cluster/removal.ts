@@ -1,6 +1,7 @@
 /**
  * Ends the times in which something can be undone: the node that is the catalog's master records there that removed
  * streams are permanently deleted, and that erasures are due. Then every node deletes its data of these streams.
+ * Until then, they only keep the disk space that they have written.
  */
 import { idToHash } from '../chain/index.js'
 import { Job } from '../actors/runtime/job.js'
@@ -11,6 +12,7 @@ import { unlessAborted } from '../base/abort.js'
 import type { ClockCheck } from '../actors/maintenance/clock-check.js'
 import type { Events } from '../base/events.js'
 import type { Role } from '../replication/types.js'
+import type { SegmentStore } from '../storage/segment-store.js'
 import type { CatalogActor } from './catalog.js'
 import type { CatalogWriter } from './catalog-writer.js'
 
@@ -21,6 +23,8 @@ export interface RemovalOptions {
   readonly catalog: Pick<CatalogActor, 'allStreams' | 'isErasureDueBy'>
   readonly shards: {
     tail(stream: StreamId): { readonly role: Role } | undefined,
+    /** this node's shards of open segments */
+    readonly owners: Iterable<{ readonly stream: StreamId, readonly store: Pick<SegmentStore, 'shrink' | 'extend'> }>,
     /** the streams of which this node has any data */
     readonly streams: ReadonlySet<StreamId>,
     /** Deletes this node's data of a stream. */
@@ -39,12 +43,15 @@ export class Removal extends Job {
   readonly #options: RemovalOptions
   /** number of purged streams that were reported */
   #announced = 0
+  /** number of removed streams at the last run */
+  #removed = 0
 
   constructor (options: RemovalOptions) {
     super('removal of streams', LOOK_EVERY_MS, options)
     this.#options = options
     options.events.on('catalog:changed', () => {
-      if (options.catalog.allStreams.purged.size !== this.#announced) {
+      const { purged, byId, byName } = options.catalog.allStreams
+      if (purged.size !== this.#announced || byId.size - byName.size !== this.#removed) {
         this.wake()
       }
     })
@@ -52,6 +59,7 @@ export class Removal extends Job {
 
   protected async run (): Promise<void> {
     const { cluster, catalog, shards, events, log } = this.#options
+    await this.#resizeShards()
     if (shards.tail(cluster)?.role === 'master') {
       await this.#purgeDue()
       await this.#eraseDue()
@@ -70,6 +78,23 @@ export class Removal extends Job {
         } catch (err) {
           log('could not delete stream %s yet: %e', stream, err)
         }
+      }
+    }
+  }
+
+  /**
+   * Gives back the disk space that removed streams have reserved but not written, and takes it again for restored ones.
+   */
+  async #resizeShards (): Promise<void> {
+    const { catalog, shards, log } = this.#options
+    const { byId, byName } = catalog.allStreams
+    this.#removed = byId.size - byName.size
+    for (const { stream, store } of [...shards.owners]) {
+      this.signal.throwIfAborted()
+      try {
+        await (byId.get(stream)?.purgeAt == null ? store.extend() : store.shrink())
+      } catch (err) {
+        log('could not resize the open segment of stream %s: %e', stream, err)
       }
     }
   }

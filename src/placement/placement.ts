@@ -28,6 +28,8 @@ const ROOM_TIMEOUT_MS = 1_000
 /** how many times to select the shards of a new stream again after nodes have refused */
 const NEW_TRIES_MAX = 3
 
+const FREE_SPACE = 'Free disk space on the nodes, add nodes, or use smaller segments'
+
 export interface PlacementOptions {
   /** peer id of this node */
   readonly self: string
@@ -184,7 +186,8 @@ export class Placement {
     const members = activeMembers(peers.members())
     const wanted = Math.min(request.replication, members.length, SHARDS_MAX)
     const refused = new Set<string>()
-    let failure: Error = new NoRoomError(capacity, 0)
+    const unanswered = (): Error => new StreamUnavailableError(name, [...refused])
+    let failure: Error | undefined
 
     for (let tries = 0; tries < NEW_TRIES_MAX; tries++) {
       const up = await this.#candidates(members)
@@ -193,7 +196,8 @@ export class Placement {
       }
       const willing = rank(up.filter(({ peerId }) => !refused.has(peerId)), { capacity, key: name }).slice(0, wanted)
       if (willing.length < majority(wanted)) {
-        throw failure
+        const roomBytes = up.map(({ roomBytes }) => roomBytes).sort((a, b) => b - a)[majority(wanted) - 1]!
+        throw failure ?? (roomBytes < capacity ? new NoRoomError(capacity, roomBytes, FREE_SPACE) : unanswered())
       }
 
       const fewest = Math.min(...willing.map(({ masterships }) => masterships))
@@ -207,7 +211,7 @@ export class Placement {
           try {
             const answer = await this.#reserveAt(peerId, key, { capacity })
             if (answer.incarnation !== incarnation) {
-              throw new NoRoomError(capacity, 0)
+              throw new StreamUnavailableError(name, [peerId], ['it has another data directory by now'])
             }
             promised.push(peerId)
           } catch (err) {
@@ -225,7 +229,7 @@ export class Placement {
       await this.release(key, promised)
     }
 
-    throw failure
+    throw failure ?? unanswered()
   }
 
   /**

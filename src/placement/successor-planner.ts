@@ -1,3 +1,4 @@
+import { nextCapacity } from '../chain/index.js'
 import { LEASE_MS } from './placement.js'
 import type { Clock } from '../base/clock.js'
 import type { Descriptor, ReservationKey, Settings, Shard, StreamId } from '../chain/index.js'
@@ -23,6 +24,8 @@ export interface Successor {
   readonly master?: Shard
   /** the seal trims the stream's segments before this number @default 0: none */
   readonly keptFrom?: number
+  /** the present segment is full, or nearly, so the next one gets the size of the settings @default false */
+  readonly isFull?: boolean
 }
 
 /**
@@ -32,9 +35,10 @@ export interface Successor {
  */
 export class SuccessorPlanner {
   readonly #options: SuccessorPlannerOptions
-  /** identifies the reservations for these settings: a segment of another size needs another reservation */
+  /** identifies the reservations for these settings and this size: other ones need another reservation */
   #nonce: string
   #settings: Settings
+  #capacity: number | undefined
   #plan: {
     readonly plan: SuccessorPlan,
     readonly settings: Settings,
@@ -56,10 +60,12 @@ export class SuccessorPlanner {
    * given. A plan with a node that is leaving the cluster is no longer valid: the next segment would be sealed
    * immediately.
    */
-  ready (settings = this.#options.descriptor.settings): SuccessorPlan | undefined {
-    const { clock, placement } = this.#options
+  ready (settings = this.#options.descriptor.settings, isFull = false): SuccessorPlan | undefined {
+    const { clock, placement, descriptor } = this.#options
 
-    return this.#plan?.settings === settings && clock.nowMs() < this.#plan.renewAtMs &&
+    return this.#plan?.settings === settings &&
+        this.#plan.plan.capacity >= nextCapacity(descriptor, settings, isFull) &&
+        clock.nowMs() < this.#plan.renewAtMs &&
         placement.mayHave(this.#plan.plan.shards)
       ? this.#plan.plan
       : undefined
@@ -76,17 +82,17 @@ export class SuccessorPlanner {
    * @throws {NoRoomError} if less than a majority could reserve space
    */
   async prepare (
-    { settings = this.#options.descriptor.settings, master, keptFrom }: Successor = {}
+    { settings = this.#options.descriptor.settings, master, keptFrom, isFull = false }: Successor = {}
   ): Promise<SuccessorPlan> {
     while (this.#preparing != null) {
       await this.#preparing.catch(() => {}) // the caller that started it gets the error
     }
-    const ready = this.ready(settings)
+    const ready = this.ready(settings, isFull)
     if (ready != null) {
       return ready
     }
 
-    this.#preparing = this.#reserve(settings, master, keptFrom).finally(() => {
+    this.#preparing = this.#reserve(settings, { master, keptFrom, isFull }).finally(() => {
       this.#preparing = undefined
     })
 
@@ -110,14 +116,16 @@ export class SuccessorPlanner {
     }
   }
 
-  async #reserve (settings: Settings, wanted: Shard | undefined, keptFrom: number | undefined): Promise<SuccessorPlan> {
+  async #reserve (settings: Settings, { master: wanted, keptFrom, isFull = false }: Successor): Promise<SuccessorPlan> {
     const { stream, descriptor, placement, self, clock, lost } = this.#options
-    const { segmentBytes: capacity, replication } = settings
-    if (this.#settings !== settings) {
+    const { replication } = settings
+    const capacity = nextCapacity(descriptor, settings, isFull)
+    if (this.#settings !== settings || capacity !== (this.#capacity ?? capacity)) {
       await this.release()
       this.#settings = settings
       this.#nonce = clock.randomHex(16)
     }
+    this.#capacity = capacity
     const key: ReservationKey = { stream, number: descriptor.number + 1, nonce: this.#nonce }
     // if there will be fewer shards, keep this one
     const present = replication < descriptor.shards.length || wanted != null

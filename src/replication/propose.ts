@@ -1,5 +1,5 @@
 /** Handles appends at the master: detects repeats, gaps in sequences, conflicts, and a full segment. */
-import { BlockKind, bytesEqual, fillFrame, isUnplaced, toHex } from '../chain/index.js'
+import { BlockKind, bytesEqual, fillFrame, isUnplaced, partitionCountOf, toHex } from '../chain/index.js'
 import { advance } from './commit.js'
 import { appendFrame } from './outbox.js'
 import { proveAt } from './proving.js'
@@ -23,7 +23,7 @@ export function propose (state: ShardState, event: Propose): void {
     state.out.settled.push({ id, refused: refusal })
     return
   }
-  if (isSettledByProducer(state, event) || rejectsForTail(state, event)) {
+  if (isSettledByProducer(state, event) || rejectsForPartitions(state, event) || rejectsForTail(state, event)) {
     return
   }
   // an empty segment takes what fits of a batch: the next one wouldn't have more room
@@ -120,6 +120,9 @@ function isSettledByProducer (state: ShardState, event: Propose): boolean {
     })
     return true
   }
+  if (rejectsForPartitions(state, event)) {
+    return true // after one such frame, the next ones would look like gaps
+  }
   if (follows !== known) {
     return refused({ reason: 'gap', expected: known + 1 })
   }
@@ -161,6 +164,20 @@ function placeOf (
   return isDense && sequence <= last
     ? { height: height + sequence - log.firstSequence(row), exact: true }
     : { height: end - 1, exact: false }
+}
+
+/**
+ * Handles a frame that was routed by another number of partitions: rejects it, and returns true. This needs no
+ * confirmation, because the count is part of the segment, and no master of it accepts the frame.
+ */
+function rejectsForPartitions (state: ShardState, { id, partitions: routedBy }: Propose): boolean {
+  const partitions = partitionCountOf(state.settings.descriptor.settings)
+  if (routedBy == null || routedBy === partitions) {
+    return false
+  }
+  state.out.settled.push({ id, refused: { reason: 'partitions', partitions } })
+
+  return true
 }
 
 /** Handles a frame that expects a different tail: returns true, and settles once the actual tail is committed. */

@@ -199,6 +199,8 @@ export interface Propose {
   readonly proof?: boolean
   /** hash of the last data block, including appended ones; `empty` in a stream without data */
   readonly expectTail?: Uint8Array | 'empty'
+  /** the number of partitions by which the frame was routed, which must be the segment's @default any */
+  readonly partitions?: number
   /** the driver's clock */
   readonly now: Timestamp
 }
@@ -300,6 +302,8 @@ export type Refusal =
   | { readonly reason: 'full' }
   | { readonly reason: 'gap', readonly expected: Sequence }
   | { readonly reason: 'forgotten' }
+  /** the frame was routed by another number of partitions than the segment has */
+  | { readonly reason: 'partitions', readonly partitions: number }
   /** hash of the tail, undefined if there is no data */
   | { readonly reason: 'tailMismatch', readonly tail?: Uint8Array }
   | { readonly reason: 'tooLarge', readonly limit: number }

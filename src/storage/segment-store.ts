@@ -142,6 +142,15 @@ export interface SegmentStore {
    */
   seal(): Promise<void>
   /**
+   * Gives back the disk space that an open segment has reserved but not written. It takes it again with the next write,
+   * or when it is opened again. Does nothing while a write is in progress.
+   *
+   * @throws {StorageError}
+   */
+  shrink(): Promise<void>
+  /** Takes the space again that `shrink` gave back, even if that exceeds the node's room. @throws {StorageError} */
+  extend(): Promise<void>
+  /**
    * Reads all written data from the disk again, without the map, and verifies the whole chain. Yields part by part, so
    * that a scrubber can pace itself. Ends early if the segment is closed or cut meanwhile. For a sealed segment it also
    * checks the index, and rebuilds it if it is damaged.

@@ -1,28 +1,37 @@
 import { randomBytes } from 'node:crypto'
+import { readdir, stat } from 'node:fs/promises'
+import { join } from 'node:path'
 import { expect } from 'chai'
+import { PartitionsChangedError } from '../../src/base/errors.js'
+import { FrameBuilder, producerIdOf } from '../../src/chain/index.js'
 import { resolveSettings } from '../../src/client/options.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
+import { dialAppend } from '../../src/protocols/append/dialer.js'
 import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { GROUP } from '../../src/protocols/group/calls.js'
 import { dialCalls } from '../../src/protocols/wire/calls.js'
 import { giveUpSignal } from '../patience.js'
-import { startPeer } from './clients.js'
+import { appendOf, startPeer } from './clients.js'
+import { eventually } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
 import type { StreamId } from '../../src/chain/index.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client, Group, Stream } from '../../src/client/index.js'
 import type { StreamSettings } from '../../src/client/options.js'
 import type { AdminDialer } from '../../src/protocols/admin/calls.js'
 import type { DirectoryDialer } from '../../src/protocols/directory/calls.js'
 import type { PeerAddresses } from '../../src/protocols/directory/service.js'
 import type { GroupDialer } from '../../src/protocols/group/calls.js'
+import type { Network } from '../../src/protocols/wire/network.js'
 import type { Host } from '../../src/transport/host.js'
 
+const MIB = 1024 * 1024
 const SMALL = { segmentBytes: 64 * 1024 }
 
 describe('partitions on nodes', () => {
   let cluster: LocalCluster
   let client: Client
   let host: Host
+  let network: Network
   let node: PeerAddresses
   let calls: AdminDialer & DirectoryDialer & GroupDialer
 
@@ -32,6 +41,7 @@ describe('partitions on nodes', () => {
     await client.createStream('first', SMALL)
     const peer = await startPeer()
     host = peer.host
+    network = peer.network
     node = cluster.file.nodes[0]!
     calls = {
       ...dialCalls(peer.network, ADMIN),
@@ -98,5 +108,110 @@ describe('partitions on nodes', () => {
       )
     )
     expect(reports.map(({ floor, maxDeliveries }) => [floor, maxDeliveries])).to.deep.equal([[1, 3], [0, 3]])
+  })
+
+  it('are sealed with the new count, and then reject new frames that were routed by the old one', async () => {
+    const [first, second] = await create('fenced', 2)
+    const append = async (sequence: number, partitions?: number): Promise<unknown> => {
+      const builder = new FrameBuilder({ producer: producerIdOf(host.libp2p.peerId.toString(), 'writer'), sequence })
+      builder.add(Buffer.from('data'))
+      const { master } = await calls.lookup(node, { key: { stream: second! }, limit: 1 }, giveUpSignal())
+      const session = await dialAppend(network, master!, giveUpSignal())
+      const request = { ...appendOf(second!, Buffer.from('')), producerName: 'writer', partitions }
+
+      return await session.append({ ...request, frame: builder.finish(), follows: sequence - 1 })
+        .then(({ isRepeat }) => isRepeat === true ? 'repeat' : 'written', (err: Error) => err.message)
+        .finally(async () => await session.close())
+    }
+    expect(await append(1, 2)).to.equal('written')
+    expect(await append(2, 3)).to.equal('A frame for fenced/1 was routed by 3 partitions, but there are 2')
+
+    await calls.addPartitions(node, { stream: first!, partitions: 3 }, giveUpSignal())
+    for (const id of [first!, second!]) {
+      await eventually(
+        'it is sealed',
+        async () => (await (await client.openStream(id)).info()).settings.partitions === 3
+      )
+    }
+
+    const changed = new PartitionsChangedError('fenced', 3).message
+    expect([await append(1, 2), await append(2, 2), await append(3, 2), await append(2, 3), await append(3)])
+      .to.deep.equal(['repeat', changed, changed, 'written', 'written'])
+  })
+
+  it('deliver nothing after a fence to an ordered group until it is done with what is before the others', async () => {
+    const [first, second] = await create('ordered', 2, { content: 'records' })
+    const open = async (id: StreamId): Promise<Stream> => await client.openStream(id)
+    await calls.createGroup(node, {
+      source: first!,
+      name: 'g',
+      order: 'key',
+      sessionTimeoutMs: 5_000,
+      maxDeliveries: 0
+    }, giveUpSignal())
+    await (await open(second!)).append({ key: 'ada', value: 'old' })
+    const [, , added] = await calls.addPartitions(node, { stream: first!, partitions: 3 }, giveUpSignal())
+    await eventually('it is sealed', async () => (await (await open(first!)).info()).settings.partitions === 3)
+    await (await open(first!)).append({ key: 'ada', value: 'new' })
+    await (await open(added!)).append({ key: 'bob', value: 'new' })
+
+    const handled: string[] = []
+    const stop = new AbortController()
+    const groups = await Promise.all(
+      [first!, added!, second!].map(async id => (await open(id)).group('g', { order: 'key' }))
+    )
+    const consume = async (group: Group): Promise<unknown> =>
+      await group.consume(({ block }) => {
+        handled.push(block.text())
+      }, { signal: stop.signal }).catch((err: unknown) => err)
+    const members = groups.slice(0, 2).map(consume)
+    for (const name of ['ordered/groups/g', 'ordered/2/groups/g']) {
+      const barrier = await eventually(`${name} waits`, async () => {
+        const { stream, master } = await calls.lookup(node, { key: { name }, limit: 1 }, giveUpSignal())
+        return (await calls.groupInfo(master!, stream, giveUpSignal())).barrier
+      })
+      expect(barrier).to.equal(
+        'it waits until ordered/1 is done with the blocks from before the stream got 3 partitions'
+      )
+    }
+    expect(handled).to.deep.equal([])
+
+    members.push(consume(groups[2]!))
+    await eventually('all are handled', () => handled.length === 3)
+    stop.abort()
+    await Promise.all(members)
+    expect(handled).to.deep.equal(['old', 'new', 'new'])
+  })
+
+  it('begin with small segments, which a removed stream gives back until it is restored', async () => {
+    const ids = await create('scratch', 2, { segmentBytes: 64 * MIB })
+    const sizes = async (): Promise<number[]> =>
+      await Promise.all(ids.map(async id => {
+        const folder = join(cluster.data(0), 'streams', id)
+        const name = (await readdir(folder).catch(() => [])).filter(name => name.endsWith('.data')).sort().at(-1)
+        return name == null ? 0 : (await stat(join(folder, name))).size / MIB
+      }))
+    const haveSizes = async (...expected: number[]): Promise<void> => {
+      await eventually(
+        `the open segments have ${expected.join()} MiB`,
+        async () => `${await sizes()}` === `${expected}`
+      )
+    }
+    const second = await client.openStream(ids[1]!)
+    await second.append('kept')
+    await haveSizes(8, 8)
+
+    await (await client.openStream(ids[0]!)).remove()
+    await haveSizes(0.25, 0.25)
+    await client.restoreStream(ids[0]!)
+    await haveSizes(8, 8)
+
+    await second.alter({ erasable: false })
+    await haveSizes(8, 8)
+    for (let block = 0; block < 9; block++) {
+      await second.append(new Uint8Array(MIB - 1024))
+    }
+    await haveSizes(8, 64)
+    expect((await second.poll({ limit: 1 }))[0]!.text()).to.equal('kept')
   })
 })

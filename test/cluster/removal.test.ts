@@ -26,7 +26,7 @@ describe('removed streams', () => {
     const removal = new Removal({
       cluster: 'the catalog',
       catalog: { allStreams: streams, isErasureDueBy: () => isErasureDue },
-      shards: { tail: () => ({ role: 'master' }), streams: new Set(), purge: async () => {} },
+      shards: { tail: () => ({ role: 'master' }), owners: [], streams: new Set(), purge: async () => {} },
       clockCheck: { confirm: async () => isClockGood },
       catalogStream: { submit: async order => purged.push(Object.keys(order).join()) },
       events: new Events(),

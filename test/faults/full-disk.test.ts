@@ -26,12 +26,12 @@ describe('a full disk', () => {
   })
 
   it('rejects a stream without space for it', async () => {
-    const hasty = await cluster.connect([0], { deadlineMs: 500 })
+    const client = await cluster.connect()
 
-    await eventually(
-      'it is rejected before the deadline',
-      async () => causeOf(await failureOf(hasty.createStream('large'))) instanceof NoRoomError
-    )
+    expect(await failureOf(client.createStream('large'))).to.be.instanceOf(NoRoomError).that.includes({
+      neededBytes: 8 * 1024 * 1024,
+      availableBytes: 4 * SEGMENT_BYTES
+    })
     await (await cluster.connect()).createStream('small', { segmentBytes: SEGMENT_BYTES })
   })
 

@@ -320,6 +320,7 @@ describe('the group service', () => {
       dueErasures: () => undefined,
       byName: () => ({ stream }) as NamedStream,
       byStream: () => undefined,
+      partitionCount: () => 1,
       partitionsOf: () => []
     },
     catalogStream: { catchUp: async () => {} },

@@ -35,7 +35,7 @@ function plannerOf (
     self,
     clock,
     stream: someId(1),
-    descriptor: { number: 0, shards, settings } as unknown as Descriptor,
+    descriptor: { capacity: 1024, number: 0, shards, settings } as unknown as Descriptor,
     lost: () => new Set()
   })
 }

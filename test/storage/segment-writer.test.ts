@@ -131,6 +131,8 @@ describe('SegmentWriter', () => {
     })
 
     return new SegmentWriter({
+      fileBytes: 0,
+      onLength: () => {},
       syncs: { synced: () => {} },
       file,
       room,

@@ -112,6 +112,11 @@ export class GroupCoordinator {
     return this.#ending.signal
   }
 
+  /** describes the barrier between partitions at which the group waits; undefined if it doesn't */
+  get barrier (): string | undefined {
+    return this.#feed.barrier
+  }
+
   members (): MemberReport[] {
     const nowMs = this.#options.clock.nowMs()
 

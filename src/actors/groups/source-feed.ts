@@ -18,6 +18,8 @@ export interface SourcePart {
   readonly blocks: readonly SourceBlocks[]
   /** the next blocks are already available */
   readonly hasMore: boolean
+  /** the blocks after these were written when the stream had got this many partitions */
+  readonly fence?: number
 }
 
 /** Blocks with certain keys in a part of the source. */
@@ -60,6 +62,16 @@ export interface SourceFeedOptions {
   /** the group's own stream, for logs */
   readonly stream: StreamId
   readonly source: (stream: StreamId) => GroupSource
+  /**
+   * Resolves once the group is done, on all other partitions, with the blocks that were written while there were fewer
+   * than `partitions`. Calls `onWait` with the name of a partition that it waits for.
+   */
+  readonly barrier?: (
+    source: StreamId,
+    partitions: number,
+    onWait: (partition: string) => void,
+    signal: AbortSignal
+  ) => Promise<void>
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -79,6 +91,7 @@ export class SourceFeed {
   #following: AbortController | undefined
   #hungry: (() => void) | undefined
   #isRecalling = false
+  #barrier: string | undefined
 
   constructor (options: SourceFeedOptions, owner: FeedOwner) {
     this.#options = options
@@ -88,6 +101,11 @@ export class SourceFeed {
   /** false after an error that a repetition won't fix */
   get isFollowing (): boolean {
     return this.#following != null
+  }
+
+  /** describes the barrier at which the group waits; undefined if it doesn't */
+  get barrier (): string | undefined {
+    return this.#barrier
   }
 
   /** Continues to read if the group needs blocks now. Call this after each event. */
@@ -113,6 +131,7 @@ export class SourceFeed {
     this.#following?.abort()
     const following = new AbortController()
     this.#following = following
+    this.#barrier = undefined
     this.#feed(following.signal).then(() => {
       if (!following.signal.aborted) {
         this.#owner.happen({ type: 'end' })
@@ -147,20 +166,40 @@ export class SourceFeed {
   async #feed (signal: AbortSignal): Promise<void> {
     const { settings, knownEnd } = this.#owner.state
     const source = this.#options.source(settings.source)
-    for await (const { blocks, hasMore } of source.follow(knownEnd, settings.order, signal)) {
+    for await (const { blocks, hasMore, fence } of source.follow(knownEnd, settings.order, signal)) {
       if (signal.aborted) {
         return
       }
       this.#owner.happen({ type: 'source', blocks, hasMore })
       // reads from this node's own disk don't pause on their own: let other work run
       await nextTurn(this.#options.clock)
-      while (!needsSource(this.#owner.state) && !signal.aborted) {
-        const hungry = Promise.withResolvers<void>()
-        this.#hungry = hungry.resolve
-        const stop = onAbort(signal, hungry.resolve)
-        await hungry.promise
-        stop()
+      await this.#untilNeeded(signal)
+      if (fence != null) {
+        await this.#pass(fence, signal)
       }
+    }
+  }
+
+  async #untilNeeded (signal: AbortSignal): Promise<void> {
+    while (!needsSource(this.#owner.state) && !signal.aborted) {
+      const hungry = Promise.withResolvers<void>()
+      this.#hungry = hungry.resolve
+      const stop = onAbort(signal, hungry.resolve)
+      await hungry.promise
+      stop()
+    }
+  }
+
+  /** Waits at a fence, because the earlier blocks of a key may be in another partition. */
+  async #pass (partitions: number, signal: AbortSignal): Promise<void> {
+    await this.#options.barrier?.(this.#owner.state.settings.source, partitions, partition => {
+      if (!signal.aborted) {
+        this.#barrier =
+          `it waits until ${partition} is done with the blocks from before the stream got ${partitions} partitions`
+      }
+    }, signal)
+    if (!signal.aborted) {
+      this.#barrier = undefined
     }
   }
 

@@ -97,7 +97,7 @@ export interface ShardManagerOptions {
   readonly log: Logger
   /** @default no metrics */
   readonly meter?: Meter
-  readonly events: Events<ShardManagerEvents>
+  readonly events: Events<ShardManagerEvents & { 'catalog:changed': unknown }>
   /**
    * the catalog, which a node needs before anything else: the start waits only for its shard @default the start waits
    * for all shards
@@ -173,6 +173,13 @@ export class ShardManager {
     })
     options.events.on('segment:copied', record => {
       this.#onCopied(record)
+    })
+    options.events.on('catalog:changed', () => {
+      for (const owner of this.#shards) {
+        if (owner.role === 'master' && owner.needsFence) {
+          owner.post({ type: 'flush' }) // an idle master wouldn't notice it
+        }
+      }
     })
   }
 

@@ -2,6 +2,7 @@
  * Computes the disk space of a stream, as the master of its newest segment knows it, to check quotas before the next
  * segment.
  */
+import { nextCapacity } from '../../chain/index.js'
 import type { SegmentId, Settings } from '../../chain/index.js'
 import type { Storage } from '../../storage/segment-store.js'
 import type { SegmentList } from '../archive/segment-list.js'
@@ -33,7 +34,7 @@ export class StreamBytes {
    * @param isGrowing - count the newest segment with its full capacity @default true
    */
   of (
-    { stream, store, descriptor: { number, settings } }: SegmentOwner,
+    { stream, store, descriptor: { number, capacity, settings } }: SegmentOwner,
     keptFrom = this.#options.segments.firstKept(stream)?.number ?? 0,
     isGrowing = true
   ): number {
@@ -41,7 +42,7 @@ export class StreamBytes {
     const { segment: newest } = store.header
     const others = segments.of(stream).filter(other => other.number >= keptFrom && other.segment !== newest)
       .map(({ segment }) => shards.get(segment)?.store.usedBytes ?? storage.fileBytes(segment) ?? settings.segmentBytes)
-    const own = number < keptFrom ? 0 : isGrowing ? settings.segmentBytes : store.usedBytes
+    const own = number < keptFrom ? 0 : isGrowing ? capacity : store.usedBytes
 
     return others.reduce((sum, bytes) => sum + bytes, own)
   }
@@ -54,9 +55,9 @@ export class StreamBytes {
   withNext (owner: SegmentOwner, keptFrom = 0, settings?: Settings): number {
     const { settings: now } = owner.descriptor
     const next = settings ?? now
-    const free = settings == null ? 0 : now.segmentBytes * FREE_SHARE
+    const free = settings == null ? 0 : owner.descriptor.capacity * FREE_SHARE
 
     return Math.max(0, this.of(owner, keptFrom, settings == null) - free) * now.replication +
-      next.segmentBytes * next.replication
+      nextCapacity(owner.descriptor, next, settings == null) * next.replication
   }
 }

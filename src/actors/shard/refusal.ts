@@ -1,8 +1,10 @@
-import { formatToken, idToHash, toHex } from '../../chain/index.js'
+import { formatToken, idToHash, toHex, wholeNameOf } from '../../chain/index.js'
 import {
+  BusyError,
   InvalidArgumentError,
   MasterReplacedError,
   NotMasterError,
+  PartitionsChangedError,
   ProducerForgottenError,
   SegmentSealedError,
   SequenceGapError,
@@ -42,6 +44,10 @@ export function refusalError (refusal: Refusal, shard: RefusingShard, request?: 
       )
     case 'forgotten':
       return new ProducerForgottenError(request == null ? '' : toHex(request.frame.producer))
+    case 'partitions':
+      return (request?.partitions ?? 0) > refusal.partitions
+        ? new BusyError(`${shard.descriptor.settings.name} is not sealed with its new number of partitions yet`)
+        : new PartitionsChangedError(wholeNameOf(shard.descriptor.settings), refusal.partitions)
     case 'tailMismatch':
       return new TailMismatchError(tailToken(shard, request?.expectTail), tailToken(shard, refusal.tail))
     case 'tooLarge':

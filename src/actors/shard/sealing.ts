@@ -128,7 +128,7 @@ export class Sealing<A extends ParkedAppend> {
     this.#attempt++
     // otherwise repeated changes of settings could make a stream arbitrarily large
     const isSettings = reason === SealReason.settings
-    const plan = isSettings ? undefined : this.#planner.ready(change.settings)
+    const plan = isSettings ? undefined : this.#planner.ready(change.settings, reason === SealReason.full)
     if (reason === SealReason.locked) {
       this.#appendSeal(reason)
       this.takeParked().forEach(({ reply }) => {
@@ -209,7 +209,10 @@ export class Sealing<A extends ParkedAppend> {
   /** Reserves the next segment in time. Call it on the master after each batch. */
   keepUp (): void {
     const { store, log, clock, onError } = this.#options
-    if (this.#reason != null || this.#reserving || this.#planner.ready() != null || usedShare(store) <= RESERVE_AT) {
+    if (
+      this.#reason != null || this.#reserving || usedShare(store) <= RESERVE_AT ||
+      this.#planner.ready(undefined, true) != null
+    ) {
       return
     }
 
@@ -314,7 +317,7 @@ export class Sealing<A extends ParkedAppend> {
   async #grow (keptFrom?: number, settings?: Settings): Promise<SuccessorPlan> {
     await this.#options.mayGrow(keptFrom, settings)
 
-    return await this.#planner.prepare({ settings, keptFrom })
+    return await this.#planner.prepare({ settings, keptFrom, isFull: settings == null })
   }
 
   async #sealWhenReserved (reason: SealReason, change: SealChange, grows: boolean): Promise<void> {

@@ -6,7 +6,15 @@
  *   followers, and only then synced. Batches that arrive during a sync share the next one (group commit).
  * - Nothing is awaited between a step and the execution of its Ready, so no other code sees a half-executed step.
  */
-import { areSameKeys, BlockKind, decodeSeal, encodeDescriptor, majority, SealReason } from '../../chain/index.js'
+import {
+  areSameKeys,
+  BlockKind,
+  decodeSeal,
+  encodeDescriptor,
+  majority,
+  partitionCountOf,
+  SealReason
+} from '../../chain/index.js'
 import { AckTimeoutError, BusyError, ClosedError } from '../../base/errors.js'
 import { isPlausible, LEAP_MAX } from '../../base/peer-claims.js'
 import { hasCommitNotice, needsSeal, step } from '../../replication/index.js'
@@ -68,7 +76,7 @@ export interface SegmentOwnerOptions {
   readonly justOpened: boolean
   /** known commit end of the log */
   readonly markedCommitEnd?: Height
-  readonly catalog: Pick<ShardCatalog, 'recoveryKeys' | 'hasHadRecoveryKeys'>
+  readonly catalog: Pick<ShardCatalog, 'recoveryKeys' | 'hasHadRecoveryKeys' | 'partitionCount'>
   readonly signer: Signer
   readonly certificateVerifier: CertificateVerifier
   readonly peers: ShardPeers
@@ -212,7 +220,14 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
         const { catalog } = options
         // keys that this node's catalog hasn't had yet are newer than its own
         const recoveryKeys = catalog.hasHadRecoveryKeys(this.descriptor.recoveryKeys) ? catalog.recoveryKeys : undefined
-        this.#step({ ...request, successor: request.successor && { ...request.successor, recoveryKeys } })
+        // any seal is the fence if the stream has got more partitions
+        const settings = this.needsFence
+          ? {
+            ...request.successor?.settings ?? this.descriptor.settings,
+            partitions: catalog.partitionCount(this.stream)
+          }
+          : request.successor?.settings
+        this.#step({ ...request, successor: request.successor && { ...request.successor, settings, recoveryKeys } })
         this.#flush()
       },
       onError
@@ -234,6 +249,11 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   /** the shard's record in the node's database after the next sync */
   get record (): ShardRecord {
     return this.#groupCommit.record
+  }
+
+  /** true if the catalog has more partitions than this segment states, so that its master has to seal it */
+  get needsFence (): boolean {
+    return this.#options.catalog.partitionCount(this.stream) > partitionCountOf(this.descriptor.settings)
   }
 
   /** Records that a shard is retired: if it was master, another one is elected. */
@@ -560,7 +580,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       return
     }
 
-    const { frame, batchBytes, follows, ack, expectTail, proof } = message.request
+    const { frame, batchBytes, follows, ack, expectTail, proof, partitions } = message.request
     this.#step({
       type: 'propose',
       id: this.#pending.add(message),
@@ -570,6 +590,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       ack,
       expectTail,
       proof,
+      partitions,
       now: this.#options.clock.nowMicros()
     })
   }
@@ -616,6 +637,8 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     if (this.role === 'master' && this.#certificate == null) {
       if (needsSeal(this.core)) {
         this.sealing.start(SealReason.full)
+      } else if (this.needsFence) {
+        this.sealing.start(SealReason.partitions)
       }
       this.sealing.keepUp()
     }

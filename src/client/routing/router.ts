@@ -7,6 +7,7 @@ import {
   CatenaryError,
   DeadlineError,
   HistoryMismatchError,
+  NoRoomError,
   NotKnownYetError,
   NotMasterError,
   StreamUnavailableError,
@@ -26,6 +27,8 @@ export const CREATE_TIMEOUT_MS = 10_000
 
 /** a silent node may use up this fraction of the remaining time, or an equal share if fewer nodes are left */
 const PARTS = 3
+/** how long a call that any node accepts is repeated while disks are full, in ms: space may be about to be freed */
+const NO_ROOM_MS = 2_000
 
 /** The node that a request is for. */
 export type CallTarget =
@@ -94,6 +97,10 @@ export class Router {
       err => {
         if (!(isMaster ? isRetryableForKnownStream : isRetryable)(err)) {
           throw err
+        }
+        const full = isMaster ? undefined : [...attempts.failures.values()].find(err => err instanceof NoRoomError)
+        if (full != null && clock.nowMs() >= beganMs + Math.min(NO_ROOM_MS, giveUpMs)) {
+          throw full
         }
         if (clock.nowMs() + attempts.retryAfterMs >= beganMs + giveUpMs) {
           throw isMaster

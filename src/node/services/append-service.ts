@@ -4,6 +4,7 @@ import {
   BlockKind,
   bytesEqual,
   checkRecord,
+  partitionCountOf,
   pipelineOfProducer,
   pipelineProducerId,
   pipelineStreamName,
@@ -23,12 +24,14 @@ import {
 } from '../../base/errors.js'
 import { RepeatedAppends } from './repeated-appends.js'
 import type { Access } from '../../access/access.js'
+import type { CatenaryError } from '../../base/errors.js'
 import type { Frame, Settings, StreamId } from '../../chain/index.js'
 import type { ShardAppendResult } from '../../actors/shard/segment-owner.js'
 import type { AppendAck, AppendRequest, AppendService } from '../../protocols/append/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { RepeatedAppendsOptions } from './repeated-appends.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
+import type { CatalogStream } from '../catalog-stream.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 
 const PRODUCER_IDS_MAX = 4096
@@ -36,7 +39,8 @@ const PRODUCER_IDS_MAX = 4096
 export interface NodeAppendServiceOptions extends RepeatedAppendsOptions {
   readonly access: Access
   readonly shards: Pick<ShardManager, 'readable' | 'tail' | 'isLocked'>
-  readonly catalog: Pick<CatalogActor, 'byName' | 'nameOf'>
+  readonly catalog: Pick<CatalogActor, 'byName' | 'nameOf' | 'partitionCount'>
+  readonly catalogStream: Pick<CatalogStream, 'recheck'>
   readonly addressesOf: (peer: string) => readonly string[]
   readonly generations: {
     /** the reason why this node must not acknowledge anything on its own; undefined if it may */
@@ -101,6 +105,9 @@ export class NodeAppendService implements AppendService {
       throw refusal
     }
     this.#check(request, peer, owner.descriptor.settings)
+    if ((request.partitions ?? 0) > partitionCountOf(owner.descriptor.settings) && !owner.needsFence) {
+      throw await this.#unknownCount(request, owner.descriptor.settings)
+    }
     const over = access.rates.over(peer, 'append', request.stream)
     if (over != null) {
       throw over
@@ -120,6 +127,17 @@ export class NodeAppendService implements AppendService {
       }
       throw err
     }
+  }
+
+  /** Returns the error for a frame that was routed by more partitions than this node knows of. */
+  async #unknownCount ({ stream, partitions = 0 }: AppendRequest, { name }: Settings): Promise<CatenaryError> {
+    const { catalog, catalogStream } = this.#options
+    await catalogStream.recheck()
+    const count = catalog.partitionCount(stream)
+
+    return partitions <= count || count === 0
+      ? new BusyError(`${name} is not sealed with its new number of partitions yet`)
+      : new InvalidArgumentError(`A frame for ${name} was routed by ${partitions} partitions, but there are ${count}`)
   }
 
   /** Returns the stream that grants the right to write as a pipeline: append permission for it is required. */

@@ -5,7 +5,14 @@
 import { GroupCoordinator } from '../../actors/groups/coordinator.js'
 import { logOf, readHistory, stateOf } from '../../actors/groups/group-log.js'
 import { lruCache } from '../../base/lru-cache.js'
-import { groupStreamName, isGroupStreamName, sha256, toHex, wholeNameOf } from '../../chain/index.js'
+import {
+  groupStreamName,
+  isGroupStreamName,
+  sha256,
+  sourceOfGroupStream,
+  toHex,
+  wholeNameOf
+} from '../../chain/index.js'
 import { AnySignal, onAbort } from '../../base/abort.js'
 import {
   BusyError,
@@ -24,6 +31,7 @@ import { placeAt } from '../../client/groups/source-position.js'
 import { encodeGroupBlock } from '../../groups/codec.js'
 import { whyFull } from '../../groups/hand-out.js'
 import { NEEDED } from '../../access/rights.js'
+import { GroupBarrier } from './group-barrier.js'
 import { lagOf } from './group-lag.js'
 import { groupSource } from './group-source.js'
 import type { GroupSourceOptions } from './group-source.js'
@@ -81,7 +89,10 @@ export interface NodeGroupServiceOptions extends GroupSourceOptions {
   readonly access: Access
   /** finds the master on behalf of the peer */
   readonly findMaster: (stream: StreamId, peer: string) => Promise<PeerAddresses | undefined>
-  readonly catalog: Pick<CatalogActor, 'whyGone' | 'dueErasures' | 'byName' | 'byStream' | 'partitionsOf'>
+  readonly catalog: Pick<
+    CatalogActor,
+    'whyGone' | 'dueErasures' | 'byName' | 'byStream' | 'partitionCount' | 'partitionsOf'
+  >
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>
   readonly creator: Pick<StreamCreator, 'createGroupStreams'>
   /** peer id of this node */
@@ -96,10 +107,12 @@ export class NodeGroupService implements GroupService {
   readonly #coordinators = new Map<StreamId, Promise<GroupCoordinator>>()
   /** running coordinators */
   readonly #record = new Map<StreamId, GroupCoordinator>()
+  readonly #barrier: GroupBarrier
   readonly #known = lruCache<StreamId, Promise<GroupReport>>(KNOWN_MAX)
 
   constructor (options: NodeGroupServiceOptions) {
     this.#options = options
+    this.#barrier = new GroupBarrier(options)
     options.events.on('catalog:changed', () => {
       this.#forgetRemoved()
     })
@@ -320,7 +333,8 @@ export class NodeGroupService implements GroupService {
 
   async groupInfo (stream: StreamId, peer: string): Promise<GroupReport> {
     const { clock, client } = this.#options
-    const { state } = await this.#coordinator(stream, peer)
+    const coordinator = await this.#coordinator(stream, peer)
+    const { state } = coordinator
     const blocks = await client.openStream(state.settings.source)
     const { end } = await blocks.tail()
     const lag = await lagOf(blocks, state, end, clock)
@@ -345,6 +359,7 @@ export class NodeGroupService implements GroupService {
       paused: pause?.reason ?? '',
       resumesItself: pause?.resumesItself ?? false,
       full: whyFull(state),
+      barrier: coordinator.barrier,
       members: sessions.size,
       next: next.height,
       floor,
@@ -393,6 +408,7 @@ export class NodeGroupService implements GroupService {
 
   async controlGroup (request: ControlRequest, peer: string): Promise<void> {
     const coordinator = await this.#coordinator(request.stream, peer)
+    this.#barrier.forget()
     if ('moveTo' in request) {
       const source = await this.#options.client.openStream(coordinator.state.settings.source)
       await coordinator.submit({ type: 'move', to: await placeAt(source, request.moveTo) })
@@ -501,6 +517,10 @@ export class NodeGroupService implements GroupService {
         log: logOf(group),
         recoveredAt: (await group.recoveries()).at(-1)?.timestamp,
         source: source => groupSource(source, this.#options),
+        barrier: async (source, partitions, onWait, signal) => {
+          const name = group.name.slice(groupStreamName(sourceOfGroupStream(group.name), '').length)
+          await this.#barrier.pass({ name, source, partitions }, onWait, signal)
+        },
         clock,
         logger: logger('groups'),
         onEnd: forget

@@ -1,7 +1,17 @@
 /** A group's source stream, as its coordinator's node reads it. */
 import { failedBlockOf } from '../../actors/groups/dead-letter-blocks.js'
 import { hashBelow } from '../../client/groups/source-position.js'
-import { BlockKind, decodeSeal, follows, headersOf, keysOf, recoveryThatLost, toHex } from '../../chain/index.js'
+import {
+  BlockKind,
+  decodeDescriptor,
+  decodeSeal,
+  follows,
+  headersOf,
+  keysOf,
+  partitionCountOf,
+  recoveryThatLost,
+  toHex
+} from '../../chain/index.js'
 import { InvalidArgumentError, LostBlocksError, ProtocolError, TrimmedError } from '../../base/errors.js'
 import { isIn, runsOf } from '../../chain/heights.js'
 import { SourceCutError } from '../../actors/groups/source-feed.js'
@@ -34,6 +44,8 @@ interface FramesPart {
   readonly frames: readonly Frame[]
   /** height up to which the segment is known to be committed */
   readonly commitEnd: Height
+  /** the number of partitions that the segment states */
+  readonly partitions: number
 }
 
 export function groupSource (
@@ -100,7 +112,9 @@ export function groupSource (
       let blocks: SourceBlocks[] = []
       let bytes = 0
       try {
-        for await (const { frames, commitEnd } of ownFrames(stream, at.height, { own, peer: client.peerId }, signal)) {
+        for await (
+          const { frames, commitEnd, partitions } of ownFrames(stream, at.height, { own, peer: client.peerId }, signal)
+        ) {
           for (const frame of frames.filter(({ end }) => end > at.height)) {
             if (at.height < frame.height) {
               await checkCut()
@@ -110,6 +124,12 @@ export function groupSource (
             } else if (hashBelow(frame, at.height) !== at.hash) {
               await checkCut()
               throw new InvalidArgumentError(`the source has changed: another block is below height ${at.height}`)
+            }
+            const fence = order === 'any' ? undefined : fenceAt(frame, partitions)
+            if (fence != null && at.height === frame.height) {
+              // the group's position stays before the fence, so that the next coordinator waits here, too
+              yield { blocks, hasMore: false, fence }
+              blocks = []
             }
             blocks.push(blocksOf(frame, at.height, order))
             bytes += frame.length
@@ -157,19 +177,22 @@ async function* ownFrames (
   for (let at = from; last == null || !isEnd(last); at = last == null ? from : heightAfter(last)) {
     const before: Frame | undefined = last
     let isHere = false
+    let partitions = 1
     try {
       for await (const event of own.read(
         { stream: stream.id, from: { type: 'height', height: at }, limit: 0, waitMs: FOLLOW_WAIT_MS, fresh: false },
         peer,
         signal
       )) {
-        if (event.type === 'frames') {
+        if (event.type === 'segment') {
+          partitions = partitionsIn(event)
+        } else if (event.type === 'frames') {
           const frames = [...headersOf(event.bytes)]
           for (const frame of frames) {
             checkFollows(frame, last)
             last = frame
           }
-          yield { frames, commitEnd: event.commitEnd }
+          yield { frames, commitEnd: event.commitEnd, partitions }
         }
         isHere = last !== before || (event.type === 'end' && event.reason === 'timeout')
       }
@@ -179,9 +202,9 @@ async function* ownFrames (
     if (isHere) {
       continue
     }
-    for await (const { frames, commitEnd } of stream.frames({ from: at, follow: true, signal })) {
-      last = frames.at(-1)!
-      yield { frames, commitEnd }
+    for await (const batch of stream.frames({ from: at, follow: true, signal })) {
+      last = batch.frames.at(-1)!
+      yield { frames: batch.frames, commitEnd: batch.commitEnd, partitions: partitionsIn(batch) }
       if (last.kind === BlockKind.seal) {
         break // the next segment may be here
       }
@@ -190,6 +213,22 @@ async function* ownFrames (
       return // the stream has ended
     }
   }
+}
+
+/** Returns the number of partitions that a segment states. */
+export function partitionsIn ({ descriptorBytes }: { readonly descriptorBytes?: Uint8Array }): number {
+  return descriptorBytes == null ? 1 : partitionCountOf(decodeDescriptor(descriptorBytes).settings)
+}
+
+/**
+ * Returns the new number of partitions if the frame is a fence: a seal that raises it, or the first frame of a
+ * partition, which may have been added.
+ */
+function fenceAt (frame: Frame, partitions: number): number | undefined {
+  const successor = frame.kind === BlockKind.seal ? decodeSeal(frame.data().next().value!).successor : undefined
+  const after = successor == null ? partitions : partitionCountOf(successor.settings)
+
+  return after > (frame.height === 0 ? 1 : partitions) ? after : undefined
 }
 
 function checkFollows (frame: Frame, last: Frame | undefined): void {

@@ -87,6 +87,13 @@ export class FileRoom {
     this.#wrote(Math.max(this.#writtenBytes, wholePages(to)))
   }
 
+  /** Waits until no zeros are being written. Returns the whole pages that are written, in bytes. */
+  async settled (): Promise<number> {
+    await this.#growing
+
+    return wholePages(this.#writtenBytes)
+  }
+
   /** Stops preallocation. Resolves when no write is in progress. */
   async close (): Promise<void> {
     this.#closed = true

@@ -81,7 +81,14 @@ export class SegmentFile implements SegmentStore {
     })
     if (content.open != null) {
       this.#open = content.open.index
-      this.#writer = writerOf(context, files, header, { file: content.open.file, tail: this.#tail }, log)
+      this.#writer = writerOf(context, files, header, {
+        file: content.open.file,
+        tail: this.#tail,
+        onLength: bytes => {
+          files.bytes = bytes
+          this.#data.drop()
+        }
+      }, log)
     }
   }
 
@@ -296,6 +303,18 @@ export class SegmentFile implements SegmentStore {
       this.#sealing = undefined
     })
     await this.#sealing
+  }
+
+  async shrink (): Promise<void> {
+    if (!this.#closed && this.#open != null && !endsWithSeal(this.#open)) {
+      await this.#writer?.shrink()
+    }
+  }
+
+  async extend (): Promise<void> {
+    if (!this.#closed) {
+      await this.#writer?.extend()
+    }
   }
 
   async *verify (): AsyncGenerator<Verified, void, undefined> {

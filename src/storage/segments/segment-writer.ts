@@ -46,6 +46,10 @@ export interface SegmentWriterOptions {
   readonly lazy: boolean
   /** Called before a cut is written. Resolves once it is durably recorded that the log may end at `height`. */
   beforeCut(height: Height): Promise<void>
+  /** the file's full length in bytes */
+  readonly fileBytes: number
+  /** Called before the file is shrunk to this length, and after it was extended to it. */
+  onLength(bytes: number): void
 }
 
 export class SegmentWriter {
@@ -80,6 +84,10 @@ export class SegmentWriter {
   #nextSync: Waiting[] = []
   #runningSync: Waiting[] = []
   #syncLoop: Promise<void> | undefined
+  /** the file is shorter than its full length, or is about to be */
+  #isShrunk = false
+  /** the change of the file's length that is in progress; never rejects */
+  #resizing: Promise<void> | undefined
   #failure: Error | undefined
   #closed: ClosedError | undefined
 
@@ -180,6 +188,7 @@ export class SegmentWriter {
     this.#next = undefined
     await this.#loop
     await this.#syncLoop
+    await this.#resizing
     await this.#room.close()
     await this.#file.close()
   }
@@ -193,6 +202,43 @@ export class SegmentWriter {
     } catch (err) {
       throw this.#fail(err)
     }
+  }
+
+  /** Truncates the file to its written part, unless a write is in progress. @throws {StorageError} */
+  async shrink (): Promise<void> {
+    if (!this.#isShrunk && this.#loop == null && this.#failure == null) {
+      this.#isShrunk = true
+      await this.#resize(async () => {
+        const bytes = await this.#room.settled()
+        this.#options.onLength(bytes)
+        await this.#file.truncate(bytes)
+      })
+    }
+  }
+
+  /** Gives the file its full length again after `shrink`. @throws {StorageError} */
+  async extend (): Promise<void> {
+    if (this.#isShrunk) {
+      this.#isShrunk = false
+      await this.#resize(async () => {
+        await this.#file.truncate(this.#options.fileBytes)
+        this.#options.onLength(this.#options.fileBytes)
+      })
+    }
+  }
+
+  /** Changes the file's length after the previous change. */
+  async #resize (change: () => Promise<void>): Promise<void> {
+    const resizing: Promise<void> = (this.#resizing ?? Promise.resolve()).then(change).catch((err: unknown) => {
+      this.#fail(err)
+    }).finally(() => {
+      if (this.#resizing === resizing) {
+        this.#resizing = undefined
+      }
+    })
+    this.#resizing = resizing
+    await resizing
+    this.#checkFailure()
   }
 
   /** Returns the last group that isn't written, which includes what is staged now, if anything is. */
@@ -252,6 +298,11 @@ export class SegmentWriter {
     this.#zeroTo = 0
     this.#cutHeight = Infinity
 
+    if (this.#isShrunk || this.#resizing != null) {
+      await this.extend()
+      await this.#resizing
+      this.#checkFailure()
+    }
     if (zeroTo > 0) {
       await this.#options.beforeCut(cutHeight)
       await this.#file.write(zeroPieces(zeroTo - zeroFrom), zeroFrom)
@@ -371,7 +422,7 @@ export function writerOf (
   context: SegmentContext,
   files: SegmentFiles,
   { segment, descriptor }: SegmentHeader,
-  { file, tail }: Pick<SegmentWriterOptions, 'file' | 'tail'>,
+  { file, tail, onLength }: Pick<SegmentWriterOptions, 'file' | 'tail' | 'onLength'>,
   { offset, end }: LogEnd
 ): SegmentWriter {
   const lazy = descriptor.settings.durability === 'interval'
@@ -393,6 +444,8 @@ export function writerOf (
     offset,
     end,
     lazy,
+    fileBytes: files.bytes,
+    onLength,
     beforeCut: async height => {
       await context.lowerMark(segment, height)
     }

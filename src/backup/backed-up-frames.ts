@@ -69,6 +69,11 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
   }
 }
 
+/** Returns the file of a segment in a stream's timeline. */
+export function fileOf (files: readonly SegmentFile[], number: number, stream: BackedUpStream): SegmentFile | undefined {
+  return files.find(file => file.number === number && file.timeline === timelineOf(stream, number))
+}
+
 /**
  * Yields the verified frames of a segment. @throws {InvalidBackupError} naming the file, if it is damaged or missing
  */
@@ -77,9 +82,7 @@ export async function* framesOfSegment (
   { segment, descriptor, end, endHash }: BackedUpSegment,
   stream: BackedUpStream
 ): AsyncGenerator<Frame, void, undefined> {
-  const file = files.find(({ number, timeline }) =>
-    number === descriptor.number && timeline === timelineOf(stream, number)
-  )
+  const file = fileOf(files, descriptor.number, stream)
   if (file == null) {
     throw new InvalidBackupError(
       `the file of segment ${descriptor.number} is missing in streams/${stream.id}. If the cluster still exists, run catenary backup, which copies it again`

@@ -1,4 +1,4 @@
-import { areSameKeys, isInternalStreamName } from '../chain/index.js'
+import { areSameKeys } from '../chain/index.js'
 import { AnySignal } from '../base/abort.js'
 import { systemClock } from '../base/clock.js'
 import { DeadlineError, NotKnownYetError, StreamUnavailableError } from '../base/errors.js'
@@ -11,28 +11,22 @@ import { recoveryKeys } from '../cluster/state/recovery-keys.js'
 import { without } from '../chain/heights.js'
 import { BackupFolder } from './backup-folder.js'
 import { applyNew, copyOf, isGone, namedStreams, wasRemoved } from './catalog-replay.js'
-import { permissionsIn, readGroups, readKafkaGroups, readPipelines } from './cluster-state.js'
 import { checkHistory } from './check-history.js'
 import { copyStream, cutStream } from './copy-stream.js'
 import { inCutOrder } from './cut-order.js'
 import { dueErasures, eraseDue, savedState } from './due-erasures.js'
 import { lockFolder } from './folder-lock.js'
-import { inParallel } from '../base/in-parallel.js'
 import { BACKUP_VERSION, countsOf } from './manifest.js'
 import { Pace } from './pace.js'
 import { runsWithBlocksBelow } from './trimmed-records.js'
 import type { OptionTable } from '../base/options.js'
 import type { HeightRange, StreamId } from '../chain/index.js'
 import type { Client } from '../client/index.js'
-import type { NamedStream } from '../cluster/state/streams.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
 import type { CopyContext, StreamCut } from './copy-stream.js'
 
-const COPIES_AT_ONCE = 4
 const RATE_DEFAULT = 16 * 1024 * 1024
 const KEPT_DEFAULT = 30
-
-type StateReader<T> = (client: Client, named: readonly NamedStream[], signal: AbortSignal) => Promise<T[]>
 
 export interface BackupProgress {
   /** number of streams that are completely copied, and of all */
@@ -112,32 +106,17 @@ export async function backup (client: Client, directory: string, options: Backup
     await applyNew(catalog, state, signal)
     const named = namedStreams(state)
     const unavailable = new Map<string, Error>()
-    const unlessUnavailable = async <T>(name: string, work: () => Promise<T[]>): Promise<T[]> =>
-      await work().catch((err: unknown) => {
-        signal.throwIfAborted()
-        if (!isOutage(err)) {
-          throw err
-        }
-        unavailable.set(name, err)
-        return []
-      })
-    // the state of groups and pipelines, which `restore` translates
-    const readEach = async <T>(read: StateReader<T>): Promise<T[]> =>
-      (await inParallel(
-        named.filter(({ name }) => isInternalStreamName(name)),
-        COPIES_AT_ONCE,
-        async stream => await unlessUnavailable(stream.name, async () => await read(client, [stream], signal))
-      )).flat()
-    const groups = await readEach(readGroups)
-    const kafkaGroups = await readEach(readKafkaGroups)
-    const pipelines = await readEach(readPipelines)
-
     const removed: string[] = []
     /** Leaves out a stream that is unavailable, or is removed during the backup. */
     const unlessMissing = async <T>(name: string, id: StreamId, work: () => Promise<T>): Promise<T[]> => {
       try {
-        return await unlessUnavailable(name, async () => [await work()])
+        return [await work()]
       } catch (err) {
+        signal.throwIfAborted()
+        if (isOutage(err)) {
+          unavailable.set(name, err)
+          return []
+        }
         if (!isGone(err) || !await wasRemoved(catalog, state, id, signal)) {
           throw err
         }
@@ -193,7 +172,6 @@ export async function backup (client: Client, directory: string, options: Backup
     }))
 
     const missing = [...unavailable.keys()].sort()
-    const ids = new Set<StreamId>(streams.map(({ id }) => id))
     const manifest: Manifest = {
       version: BACKUP_VERSION,
       run: (last ?? 0) + 1,
@@ -202,11 +180,7 @@ export async function backup (client: Client, directory: string, options: Backup
       finished: new Date(systemClock.nowMicros() / 1000).toISOString(),
       streams,
       catalog: copiedCatalog,
-      ...missing.length === 0 ? {} : { missing },
-      groups: groups.filter(({ stream }) => ids.has(stream)),
-      kafkaGroups,
-      pipelines,
-      ...permissionsIn(state)
+      ...missing.length === 0 ? {} : { missing }
     }
     await lock.renew()
     await folder.writeManifest(manifest)

@@ -7,12 +7,12 @@ import {
 } from '../base/errors.js'
 import { BlockKind } from '../chain/index.js'
 import { commandOf } from '../cluster/catalog-store.js'
-import { applyBlock, applySeal, decodeState, encodeState, partOf } from '../cluster/state/catalog-state.js'
+import { applyBlock, applySeal, decodeState, encodeState, foundCatalog, partOf } from '../cluster/state/catalog-state.js'
 import { streams } from '../cluster/state/streams.js'
 import { verifySignature } from '../transport/signatures.js'
 import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import type { CatalogCommand, Frame, StreamId } from '../chain/index.js'
-import type { Stream } from '../client/index.js'
+import type { Client, Stream } from '../client/index.js'
 import type { CatalogState } from '../cluster/state/catalog-state.js'
 import type { NamedStream } from '../cluster/state/streams.js'
 import type { BackupFolder } from './backup-folder.js'
@@ -68,6 +68,15 @@ export async function applyNew (
       [`a node ended the catalog at height ${end}, but most of its shards have ${witnessed} blocks`]
     )
   }
+}
+
+/** Returns the present state of a running cluster's catalog. */
+export async function currentCatalog (client: Client, cluster: StreamId, signal: AbortSignal): Promise<CatalogState> {
+  const catalog = await client.openStream(cluster, { signal })
+  const state = foundCatalog(catalog.genesis!)
+  await applyNew(catalog, state, signal)
+
+  return state
 }
 
 async function applyFrame (state: CatalogState, frame: Frame, onApplied: OnApplied | undefined): Promise<void> {

@@ -1,10 +1,7 @@
 /** The manifest of a run of `backup`: everything that a reader needs besides the frames (`docs/formats.md`). */
 import { fromText, isGroupStreamName, isInternalStreamName, sha256, toHex, toText } from '../chain/index.js'
 import { InvalidBackupError } from '../base/errors.js'
-import type { GrantedRight } from '../access/rules.js'
 import type { Height, Recovery, Settings, StreamId } from '../chain/index.js'
-import type { GroupOrder } from '../groups/types.js'
-import type { QuotaOptions } from '../client/index.js'
 
 /** version of the directory's layout and of manifests */
 export const BACKUP_VERSION = 2
@@ -33,41 +30,6 @@ export interface BackedUpStream {
   readonly erased: ReadonlyArray<readonly [from: Height, to: Height]>
 }
 
-export interface BackedUpGroup {
-  readonly name: string
-  /** id of the stream that it reads */
-  readonly stream: StreamId
-  readonly order: GroupOrder
-  /** all blocks below this height are done */
-  readonly position: Height
-  /** a block of the group's stream with a snapshot of its whole state, in base64 */
-  readonly state: string
-}
-
-export interface BackedUpKafkaGroup {
-  readonly name: string
-  readonly offsets: ReadonlyArray<{ readonly stream: StreamId, readonly offset: Height, readonly metadata?: string }>
-}
-
-export interface BackedUpPipeline {
-  readonly name: string
-  /** ids of the streams that it reads and writes */
-  readonly source: StreamId
-  readonly target: StreamId
-  /** all blocks of the source below this height are processed */
-  readonly upTo: Height
-}
-
-export interface BackedUpPermission {
-  readonly subject: string
-  readonly right: GrantedRight
-  /** a stream's name, or a prefix that ends in `*` */
-  readonly streams: string
-  /** microseconds since 1970 */
-  readonly until?: number
-  readonly quota?: QuotaOptions
-}
-
 export interface Manifest {
   readonly version: number
   /** number of the run, starting at 1 */
@@ -82,11 +44,6 @@ export interface Manifest {
   readonly catalog: BackedUpStream
   /** names of the streams that were unavailable; absent if there were none */
   readonly missing?: readonly string[]
-  readonly groups: readonly BackedUpGroup[]
-  readonly kafkaGroups: readonly BackedUpKafkaGroup[]
-  readonly pipelines: readonly BackedUpPipeline[]
-  readonly permissions: readonly BackedUpPermission[]
-  readonly keyGroups: Readonly<Record<string, readonly string[]>>
 }
 
 /**

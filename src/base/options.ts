@@ -190,10 +190,10 @@ export function oneOf<const T extends string> (...values: readonly T[]): Validat
 }
 
 /** Accepts text of a limited length that every encoding preserves. */
-export function text (lengthMax: number): Validator<string> {
+export function text (lengthMax: number, lengthMin = 1): Validator<string> {
   return described(
-    `text of 1 to ${lengthMax} characters`,
-    v.pipe(v.string(), v.nonEmpty(), v.maxLength(lengthMax), v.check(value => value.isWellFormed()))
+    `text of ${lengthMin} to ${lengthMax} characters`,
+    v.pipe(v.string(), v.minLength(lengthMin), v.maxLength(lengthMax), v.check(value => value.isWellFormed()))
   )
 }
 

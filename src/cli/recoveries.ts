@@ -1,8 +1,11 @@
 /** Recoveries on the command line. */
 import { isHashId } from '../chain/index.js'
+import { signerOf } from '../transport/keys.js'
+import { numberOption, textOption } from './arguments.js'
+import { keyOf } from './files.js'
 import { formatTime } from './sizes.js'
 import { UsageError } from './usage-error.js'
-import type { Recovery } from '../chain/index.js'
+import type { Recovery, Signer } from '../chain/index.js'
 
 /** advice that follows a sentence about the cluster's first key */
 export const KEEP_RECOVERY_KEY =
@@ -20,6 +23,18 @@ export const recoveryOption = {
       return id
     })
 } as const
+
+export const recoveryKeyOption = textOption('file with the recovery key that signs, if that is not the one of --key')
+
+export const skipOption = numberOption(
+  { min: 0, max: 2 ** 52, whole: true },
+  'heights to add to the gap, if the stream has had over a million blocks per second on average'
+)
+
+/** Loads the key of `--recovery-key`. */
+export async function recoveryKeyOf (file: string | undefined, cwd: string): Promise<Signer | undefined> {
+  return file == null ? undefined : signerOf(await keyOf(file, cwd, '--recovery-key'))
+}
 
 /** Describes a recovery in one line. */
 export function describeRecovery ({ id, timestamp, cut, resumeAt, key }: Recovery): string {

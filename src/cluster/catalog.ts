@@ -226,6 +226,14 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
     return this.allStreams.purged.has(stream)
   }
 
+  /** Returns true if a stream is purged, or has returned since and isn't recovered yet. */
+  wasPurged (stream: StreamId): boolean {
+    const named = this.byStream(stream)
+    const recoveredAt = partOf(this.state, recoveries).get(stream)?.all.at(-1)?.height ?? 0
+
+    return this.isPurged(stream) || (named?.hasReturned === true && recoveredAt < named.height)
+  }
+
   lastRecoveryOf (stream: StreamId): SealedRecovery | undefined {
     return partOf(this.state, recoveries).get(stream)?.last
   }
@@ -387,7 +395,8 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
       const isCommand = command != null && !(command instanceof InvalidDescriptorError)
       const wrong = applyBlock(this.state, { height, timestamp, command: isCommand ? command : undefined }) ??
         (isCommand ? undefined : command)
-      const geneses = isCommand ? command.change.streamsNamed?.geneses : undefined
+      const { streamsNamed, streamReturned } = isCommand ? command.change : {}
+      const geneses = streamReturned == null ? streamsNamed?.geneses : [streamReturned.genesis]
       if (isCommand && command.signed != null) {
         this.#remember(onceKey(command.signed), { height, wrong })
       }

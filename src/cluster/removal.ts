@@ -32,17 +32,17 @@ export interface RemovalOptions {
   }
   /** decides when the time is over */
   readonly clockCheck: Pick<ClockCheck, 'confirm'>
-  readonly catalogStream: Pick<CatalogWriter, 'submit'>
+  readonly catalogStream: Pick<CatalogWriter, 'submit'> & { readonly isRead: boolean }
   /** `stream:purged`: once for each purged stream, whether this node had any of its data or not */
-  readonly events: Events<{ 'catalog:changed': unknown, 'stream:purged': StreamId }>
+  readonly events: Events<{ 'catalog:changed': unknown, 'stream:named': { readonly stream: StreamId }, 'stream:purged': StreamId }>
   readonly clock: Clock
   readonly log: Logger
 }
 
 export class Removal extends Job {
   readonly #options: RemovalOptions
-  /** number of purged streams that were reported */
-  #announced = 0
+  /** the purged streams that were reported */
+  readonly #announced = new Set<StreamId>()
   /** number of removed streams at the last run */
   #removed = 0
 
@@ -51,14 +51,17 @@ export class Removal extends Job {
     this.#options = options
     options.events.on('catalog:changed', () => {
       const { purged, byId, byName } = options.catalog.allStreams
-      if (purged.size !== this.#announced || byId.size - byName.size !== this.#removed) {
+      if (purged.size !== this.#announced.size || byId.size - byName.size !== this.#removed) {
         this.wake()
       }
+    })
+    options.events.on('stream:named', ({ stream }) => {
+      this.#announced.delete(stream) // it has returned from a backup
     })
   }
 
   protected async run (): Promise<void> {
-    const { cluster, catalog, shards, events, log } = this.#options
+    const { cluster, catalog, catalogStream, shards, events, log } = this.#options
     await this.#resizeShards()
     if (shards.tail(cluster)?.role === 'master') {
       await this.#purgeDue()
@@ -66,11 +69,14 @@ export class Removal extends Job {
     }
 
     const { purged } = catalog.allStreams
-    for (const stream of [...purged].slice(this.#announced)) {
-      this.#announced++
-      events.emit('stream:purged', stream)
+    for (const stream of purged.size === this.#announced.size ? [] : purged) {
+      if (!this.#announced.has(stream)) {
+        this.#announced.add(stream)
+        events.emit('stream:purged', stream)
+      }
     }
-    for (const stream of purged.size === 0 ? [] : shards.streams) {
+    // while this node catches up, a stream that looks purged may have returned
+    for (const stream of purged.size === 0 || !catalogStream.isRead ? [] : shards.streams) {
       if (purged.has(stream) && !this.signal.aborted) {
         try {
           await shards.purge(stream)

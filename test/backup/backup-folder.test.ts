@@ -20,12 +20,7 @@ function manifest (run: number): Manifest {
     moment: new Date(0).toISOString(),
     finished: new Date(1).toISOString(),
     streams: [],
-    catalog: { id: CLUSTER, firstSegment: 0 } as Manifest['catalog'],
-    groups: [],
-    kafkaGroups: [],
-    pipelines: [],
-    permissions: [],
-    keyGroups: {}
+    catalog: { id: CLUSTER, firstSegment: 0 } as Manifest['catalog']
   }
 }
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { ErasureDueError, InvalidArgumentError, NotAllowedError, StreamNotFoundError } from '../../src/base/errors.js'
+import { CatalogFullError, ErasureDueError, InvalidArgumentError, NotAllowedError, StreamNotFoundError } from '../../src/base/errors.js'
 import { idToHash } from '../../src/chain/index.js'
 import { decodeState, encodeState, partOf } from '../../src/cluster/state/catalog-state.js'
 import {
@@ -11,6 +11,7 @@ import {
   MANY_BLOCKS
 } from '../../src/cluster/state/erasures.js'
 import { encodeRuns } from '../../src/chain/run-codec.js'
+import { ERASURES_MAX } from '../../src/protocols/admin/service.js'
 import {
   ALICE,
   apply,
@@ -195,7 +196,7 @@ describe('erasures in the catalog', () => {
     expect(apply(state, request(BOB, { reference: 'TICKET-9' }))).to.deep.equal([undefined])
   })
 
-  it('are the same in a snapshot, and end with their stream', () => {
+  it('are the same in a snapshot, and outlast their stream, which may return from a backup', () => {
     apply(
       state,
       request(ALICE, { delayMs: 0, runs: [{ from: 2, to: 9 }] }),
@@ -211,7 +212,34 @@ describe('erasures in the catalog', () => {
       signed(ALICE, { streamRemoved: { streamId, graceMs: 0 } }),
       signed(NODE, { streamPurged: { streamId } })
     )
-    expect(all()).to.deep.equal([])
-    expect(partOf(state, erasures)).to.deep.equal(partOf(closedCatalog(), erasures))
+    expect(partOf(state, erasures)).to.deep.equal(partOf(restored, erasures))
+  })
+
+  it('of purged streams make room for others at the limit, and those streams can no longer return', () => {
+    const genesis = streamGenesis(ALICE, 'former')
+    const former = hashOf(genesis)
+    const erasure = { streamId: former.streamId, runs: encodeRuns(ONE), delayMs: 0, reference: '', lastHash }
+    apply(state, grant(OPERATOR, ALICE, 'create', 'former'), streamNamed(ALICE, 'former'))
+    expect(apply(state, signed(OPERATOR, { erasureRequested: erasure }), request(BOB))).to.deep.equal([
+      undefined,
+      undefined
+    ])
+    const part = partOf(state, erasures)
+    for (let height = 1e6; part.all.size < ERASURES_MAX; height++) {
+      part.all.set(height, { ...part.all.get(state.end - 1)!, height, runs: [], canceled: height })
+    }
+    expect(apply(state, request(BOB))[0]).to.be.instanceOf(CatalogFullError)
+
+    apply(
+      state,
+      signed(OPERATOR, { streamRemoved: { streamId: former.streamId, graceMs: 0 } }),
+      signed(NODE, { streamPurged: { streamId: former.streamId } })
+    )
+    expect(apply(state, request(BOB), request(BOB)).map(err => err?.name)).to.deep.equal([
+      undefined,
+      'CatalogFullError'
+    ])
+    expect([...partOf(decodeState(encodeState(state)), erasures).dropped]).to.deep.equal([former.id])
+    expect(apply(state, signed(OPERATOR, { streamReturned: { genesis } }))[0]?.message).to.include('only be restored as a copy')
   })
 })

@@ -42,14 +42,6 @@ const SEGMENT_BYTES = 64 * 1024
 const BLOCK_BYTES = 1024
 const SIGNAL = new AbortController().signal
 
-/** Returns the blocks of shell commands in a section of the page about backups. */
-async function commandsIn (heading: string): Promise<string[]> {
-  const page = await readFile(join(ROOT, 'docs/operations/backup.md'), 'utf8')
-  const [, section] = `\n${page}`.split(`\n${heading}\n`)
-
-  return [...section!.split(/\n##/, 1)[0]!.matchAll(/```sh\n(.*?)```/gs)].map(([, commands]) => commands!)
-}
-
 describe('a backup of a cluster', () => {
   let folder: string
   let cluster: LocalCluster
@@ -334,7 +326,7 @@ describe('a backup of a cluster', () => {
   it('requires permissions, a directory of its own, and unused names', async () => {
     const refused = await failureOf(backup(await cluster.connect(), folder))
     expect(refused).to.be.instanceOf(NotAllowedError).with.property('right', 'observe')
-    expect(await failureOf(restore(client, folder))).to.be.instanceOf(InvalidArgumentError).with.property('message')
+    expect(await failureOf(restore(client, folder, { prefix: '' }))).to.be.instanceOf(InvalidArgumentError).with.property('message')
       .that.includes('orders')
 
     const reader = await cluster.connect()
@@ -380,104 +372,5 @@ describe('a backup of a cluster', () => {
     expect(await refusal(run), 'an empty stream of others').to.include('copy/small')
     await (await client.openStream('copy/small')).remove()
     await small.remove()
-  })
-
-  it('restores everything into a cluster of another size, by the commands in the documents', async function () {
-    needs(this, 'a Unix shell')
-    const [backUp, verify] = await commandsIn('# Backup')
-    const [recover] = await commandsIn('## Disaster recovery')
-    const home = await mkdtemp(join(tmpdir(), 'catenary-recovery-'))
-    await writeFile(
-      join(home, 'catenary'),
-      `#!/bin/sh\nexec "${process.execPath}" "${join(ROOT, 'dist/src/bin/catenary.js')}" "$@"\n`,
-      { mode: 0o700 }
-    )
-    /** Runs commands until they end, or until `then` resolves after they have printed a line. */
-    const run = async (commands: string, then?: () => Promise<void>): Promise<void> => {
-      const script = `set -e\n${
-        commands.replaceAll('/backup/catenary', folder)
-      }\necho done\nread line\nkill $! || true\nwait`
-      const shell = spawn('bash', ['-c', script], {
-        cwd: home,
-        env: {
-          ...process.env,
-          PATH: `${home}:${process.env.PATH}`,
-          HOME: home,
-          CATENARY_PEERS: join(cluster.dir, CLUSTER_FILE),
-          CATENARY_KEY: join(cluster.dir, OPERATOR_KEY_FILE)
-        },
-        stdio: ['pipe', 'pipe', 'pipe']
-      })
-      let said = ''
-      const closed = once(shell, 'close')
-      shell.stderr.on('data', (text: Buffer) => {
-        said += text.toString()
-      })
-      const done = (async () => {
-        for await (const text of shell.stdout) {
-          if (String(text).includes('done\n')) {
-            return true
-          }
-        }
-        return false
-      })()
-      try {
-        expect(await done, said).to.equal(true)
-        await then?.()
-      } finally {
-        shell.stdin.end('\n')
-        await closed
-      }
-    }
-
-    // everything that was acknowledged before the backup began has to be there, whatever is written meanwhile
-    const acknowledged = written.length
-    const stop = new AbortController()
-    const load = (async () => {
-      while (!stop.signal.aborted) {
-        await write(1)
-      }
-    })()
-    await run(backUp!)
-    stop.abort()
-    await load
-    await run(verify!)
-    await cluster.stop()
-
-    await run(recover!, async () => {
-      const { nodes } = await readClusterFile(join(home, 'recovered', CLUSTER_FILE))
-      const operator = await connect({
-        peers: nodes.flatMap(({ addresses }) => addresses),
-        keyFile: join(home, 'recovered', OPERATOR_KEY_FILE)
-      })
-      try {
-        const restored = await operator.openStream('orders')
-        const numbers = await numbersOf(restored)
-        expect(numbers).to.deep.equal(Array.from(numbers.keys()))
-        expect(numbers).to.have.length.within(acknowledged, written.length)
-        expect(restored.settings).to.deep.include({ segmentBytes: SEGMENT_BYTES, readers: [client.peerId] })
-        expect((await operator.access.list()).filter(({ subject }) => subject === '@sales')).to.have.length(2)
-
-        const group = restored.group('billing')
-        const next: number[] = []
-        while (next.length < 3) {
-          for (const { block } of await group.fetch(3 - next.length)) {
-            next.push(Number.parseInt(Buffer.from(block.data).toString(), 10))
-          }
-        }
-        await group.close()
-        expect(next.sort((a, b) => a - b)).to.deep.equal([7, delivered, delivered + 1])
-        const offsets = await readOffsets(await openStreamOfGroup(operator, 'team'), SIGNAL)
-        expect((await numbersOf(restored, offsets.get('team')!.get(restored.id)!.offset))[0]).to.equal(teamNext)
-
-        await operator.access.revoke({ subject: '@sales', rights: ['read'], streams: 'ord*' })
-        await restore(operator, folder)
-        expect(await numbersOf(restored), 'a repeated restore changes nothing').to.deep.equal(numbers)
-        expect((await operator.access.list()).filter(({ subject }) => subject === '@sales')).to.have.length(1)
-      } finally {
-        await operator.close()
-      }
-    })
-    await rm(home, { recursive: true })
   })
 })

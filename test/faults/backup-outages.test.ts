@@ -129,8 +129,9 @@ describe('a backup of a cluster in trouble', () => {
     expect(await filesWith(folder, 'a secret')).to.deep.equal([])
 
     await cluster.startNode(holder)
-    expect(await restore(client, folder, { prefix: 'new/' })).to.deep.include({ streams: 2, missing: ['scratch'] })
-    await restore(client, folder, { run: 1, prefix: 'new/', streams: ['scratch'] })
+    const { streams, skipped } = await restore(client, folder, { prefix: 'new/' })
+    expect([streams.length, skipped.map(({ name }) => name)]).to.deep.equal([2, ['scratch']])
+    await restore(client, folder, { prefix: 'new/', streams: ['scratch'] })
     const textsOf = async (name: string): Promise<string[]> =>
       (await (await client.openStream(name)).poll({ fresh: true })).map(block => block.text())
     expect([await textsOf('new/orders'), await textsOf('new/scratch')]).to.deep.equal([['an order'], ['a note']])

@@ -320,7 +320,8 @@ describe('a stream that has permanently lost its majority', () => {
 
     // an operator lists a seal of a key that the segment doesn't name
     await recoverer.record(
-      [{ plan, signed: await recoverer.sign(plan, { signer: keyOf(1), isNewKey: true }, signal) }],
+      plan,
+      await recoverer.sign(plan, { signer: keyOf(1), isNewKey: true }, signal),
       signal
     )
     const { stream, recovery, isNew } = await operator.recoverStream(name, { acceptLoss: true })

@@ -121,7 +121,9 @@ export interface ShardManagerEvents {
   'stream:named': {
     readonly stream: StreamId,
     readonly genesis: Pick<Genesis, 'descriptor'>,
-    readonly genesisBytes: Uint8Array
+    readonly genesisBytes: Uint8Array,
+    /** it was purged, so its first segment has had blocks that no node remembers */
+    readonly hasReturned?: true
   }
 }
 
@@ -403,8 +405,8 @@ export class ShardManager {
    * when the creating node fails. Possibly no other node could repeat the request, so this retries until it succeeds or
    * the stream is removed.
    */
-  #openFirst ({ stream, genesis, genesisBytes }: ShardManagerEvents['stream:named']): void {
-    if (!this.#opener.isHere(genesis.descriptor) || this.#options.segments.has(stream)) {
+  #openFirst ({ stream, genesis, genesisBytes, hasReturned }: ShardManagerEvents['stream:named']): void {
+    if (hasReturned === true || !this.#opener.isHere(genesis.descriptor) || this.#options.segments.has(stream)) {
       return
     }
     const open = async (): Promise<void> => {

@@ -2,13 +2,17 @@ import { resolve } from 'node:path'
 import { restore } from '../../backup/index.js'
 import { textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
+import { isConfirmed } from '../confirm.js'
 import { Progress } from '../progress.js'
+import { describeRecovery, recoveryJson, recoveryKeyOption, recoveryKeyOf, skipOption } from '../recoveries.js'
 import { formatCount, formatSize } from '../sizes.js'
+import { UsageError } from '../usage-error.js'
 import { directoryArgument, rateOption, runOption } from './backup.js'
+import type { PlannedStream, RestoredStream, RestorePlan, RestoreReport } from '../../backup/index.js'
 
 export const command = defineCommand(
   'restore <directory>',
-  'restore a backup into this cluster, which may be another one',
+  "recover this cluster's streams from its backup, with their ids, tokens and times",
   {
     options: cli =>
       directoryArgument(cli)
@@ -16,41 +20,118 @@ export const command = defineCommand(
         .option('stream', {
           type: 'string',
           array: true,
-          describe: 'name of a stream to restore with its groups; can be repeated [default: all, and all permissions]'
+          describe:
+            'name of a stream to restore with its groups and pipelines, even if it is purged; can be repeated [default: all that lack a majority or segments]'
         })
         .option(
           'prefix',
-          textOption('text before the names of restored streams, such as restored/, to keep existing ones')
+          textOption('create copies with new ids instead, with this text before their names; also in another cluster')
         )
-        .option('rate', rateOption('bytes to write per second at most [default: unlimited]')),
-    run:
-      ({ directory, run: chosen, stream: names, prefix, rate: bytesPerSecond }) =>
-      async ({ client, terminal, output }) => {
+        .option('recovery-key', recoveryKeyOption)
+        .option('keep-all', {
+          type: 'boolean',
+          default: false,
+          describe: 'remove the retention of the recovered streams, which would trim what is too old by now'
+        })
+        .option('skip', skipOption)
+        .option('yes', {
+          type: 'boolean',
+          default: false,
+          describe: 'restore without confirmation, which is only requested on a terminal'
+        })
+        .option('rate', rateOption('bytes to read from the backup per second at most [default: unlimited]')),
+    run: ({ directory, run, stream: streams, prefix, recoveryKey, keepAll, skip, yes, rate: bytesPerSecond }) => {
+      if (prefix != null && (recoveryKey != null || keepAll || skip != null)) {
+        throw new UsageError('--recovery-key, --keep-all and --skip apply to recoveries, and --prefix creates copies')
+      }
+      return async ({ client, terminal, output }) => {
         const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
         const report = await restore(client, resolve(terminal.cwd, directory), {
-          run: chosen,
-          streams: names,
+          run,
+          streams,
           prefix,
+          recoveryKey: await recoveryKeyOf(recoveryKey, terminal.cwd),
+          keepAll,
+          skip,
           bytesPerSecond,
           signal: terminal.interrupt,
+          onPlan: async plan => {
+            output.say({ plan }, describePlan(plan))
+            if (!yes && !await isConfirmed('Restore them?', terminal)) {
+              throw new Error('nothing was restored: it was not confirmed')
+            }
+          },
           onProgress: ({ streams, of, bytes }) => {
             progress.update(streams, of, { read: formatSize(bytes) })
           }
         }).finally(() => {
           progress.stop()
         })
-        const { run, moment, streams, groups, permissions, missing, pipelines } = report
-        await output.summary(report, [
-          `restored ${formatCount(streams, 'stream')}, ${formatCount(groups, 'group')} and ${
-            formatCount(permissions, 'permission')
-          } as of ${moment.toISOString()}, from run ${run}`,
-          ...missing.map(name =>
-            `${name} was unavailable during run ${run}, and was not restored. To find an earlier run: catenary backup list ${directory}`
-          ),
-          ...pipelines.map(({ name, source, target, from }) =>
-            `to continue pipeline ${name}, start it with --from ${from}: catenary pipe ${source} ${target} --name ${name} --from ${from}`
-          )
-        ])
+        await output.summary({
+          ...report,
+          streams: report.streams.map(({ recovery, ...stream }) => ({
+            ...stream,
+            recovery: recovery == null ? undefined : recoveryJson(recovery)
+          }))
+        }, describeReport(report, prefix != null))
+        checkComplete(report)
       }
+    }
   }
 )
+
+function describePlan ({ run, moment, streams, skipped }: RestorePlan): string[] {
+  const line = ({ name, action, run: from, cut, trimmedBytes }: PlannedStream): string =>
+    [
+      `  ${name}: ${
+        action === 'complete'
+          ? 'provide the segments that no node has'
+          : `${action === 'return' ? 'bring back' : 'recover'} with its blocks below height ${cut}`
+      }`,
+      ...from === run ? [] : [from == null ? 'no run has it' : `from run ${from}`],
+      ...trimmedBytes === 0 ? [] : [`its retention will trim ${formatSize(trimmedBytes)} unless you pass --keep-all`]
+    ].join('; ')
+
+  return [
+    `The plan for run ${run}, which has everything from before ${moment.toISOString()}:`,
+    ...streams.map(line),
+    ...skipped.map(({ name }) => `  ${name}: skip`),
+    ...streams.every(({ action }) => action === 'complete') ? [] : [
+      'Writes and locks after the backup are lost, and groups repeat their later work. If the whole cluster was restored, so are later revocations and erasure requests.'
+    ]
+  ]
+}
+
+function describeReport ({ run, moment, streams, backup }: RestoreReport, areCopies: boolean): string[] {
+  const lines = ({ name, recovery, formerLists }: RestoredStream): string[] => {
+    const lists = Object.entries<readonly string[]>(formerLists ?? {}).filter(([, peers]) => peers.length > 0)
+    return [
+      ...recovery == null ? [] : [`${name}: recovery ${describeRecovery(recovery)}`],
+      ...lists.map(([list, peers]) => `${name} has no ${list} of its own now. It had ${peers.join(', ')}`)
+    ]
+  }
+
+  return [
+    ...streams.flatMap(lines),
+    `${areCopies ? 'copied' : 'restored'} ${formatCount(streams.length, 'stream')} as of ${moment.toISOString()}, from run ${run}`,
+    ...backup == null ? [] : [
+      'run' in backup ? `backed up the result as run ${backup.run}` : `back up the cluster soon: ${backup.omitted}`
+    ]
+  ]
+}
+
+/** @throws {Error} with everything that wasn't restored */
+function checkComplete ({ streams, skipped, damage }: RestoreReport): void {
+  const problems = [
+    ...skipped.map(({ name, reason }) => `${name} was skipped: ${reason}`),
+    ...damage,
+    ...streams.flatMap(({ name, missing }) =>
+      missing.map(({ from, to }) =>
+        `${name} lacks the heights ${from} to ${to - 1}: restore them from another backup, or trim them`
+      )
+    )
+  ]
+  if (problems.length > 0) {
+    throw new Error(problems.join('\n'))
+  }
+}

@@ -12,15 +12,13 @@ import {
   STREAM_NAME_WORDS
 } from '../../chain/index.js'
 import { describeTime } from '../../base/times.js'
-import { signerOf } from '../../transport/keys.js'
 import { durationOption, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
 import { nodeInTable } from '../addresses.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
-import { keyOf } from '../files.js'
 import { logPlace } from '../place.js'
 import { Progress } from '../progress.js'
-import { describeRecovery, recoveryJson } from '../recoveries.js'
+import { describeRecovery, recoveryJson, recoveryKeyOf, recoveryKeyOption, skipOption } from '../recoveries.js'
 import { listRemoved, listStreams } from '../stream-list.js'
 import { formatRetention, parseRetention } from '../retention.js'
 import { formatCount, formatSize, formatTime } from '../sizes.js'
@@ -297,19 +295,10 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
               default: false,
               describe: 'accept that blocks stored only on the lost shards are permanently lost'
             })
-            .option(
-              'recovery-key',
-              textOption('file with the recovery key that signs, if that is not the one of --key')
-            )
-            .option(
-              'skip',
-              numberOption(
-                { min: 0, max: 2 ** 52, whole: true },
-                'heights to add to the gap, if the stream has had over a million blocks per second on average'
-              )
-            ),
+            .option('recovery-key', recoveryKeyOption)
+            .option('skip', skipOption),
         run: ({ name, acceptLoss, recoveryKey: file, skip }) => async ({ client, terminal, output }) => {
-          const recoveryKey = file == null ? undefined : signerOf(await keyOf(file, terminal.cwd, '--recovery-key'))
+          const recoveryKey = await recoveryKeyOf(file, terminal.cwd)
           const { stream, recovery, isNew, missing } = await client.recoverStream(name, {
             acceptLoss,
             recoveryKey,

@@ -2,7 +2,7 @@
  * Recovers a stream whose last segment has permanently lost most of its shards: chooses the cut, signs a seal after it,
  * records that in the catalog, and serves the segment to its holders. Each step can be repeated, by any operator.
  */
-import { InvalidArgumentError, NotAllowedError, StreamNotFoundError } from '../../base/errors.js'
+import { InvalidArgumentError, NotAllowedError, StreamNotFoundError, StreamRemovedError } from '../../base/errors.js'
 import {
   decodeGenesis,
   encodeCertificate,
@@ -20,6 +20,7 @@ import { offerSegments } from './offer-segments.js'
 import { askMember, MemberSource } from './recovery-source.js'
 import type {
   CertifiedSeal,
+  Descriptor,
   Frame,
   HeightRange,
   Recovery,
@@ -85,7 +86,7 @@ export interface SigningOptions {
   readonly skip?: number | undefined
   /** @default those of the recovered segment */
   readonly settings?: Settings | undefined
-  /** allows a key that the segment doesn't name @default false */
+  /** allows a key that the segment doesn't name @default whether it is one of the client's `trustKeys` */
   readonly isNewKey?: boolean | undefined
 }
 
@@ -98,6 +99,16 @@ export class Recoverer {
     this.#catalog = catalog
   }
 
+  /** the keys whose recoveries the client accepts although no chain names them, as in a drill */
+  get trustKeys (): readonly string[] {
+    return this.#context.options.trustKeys ?? []
+  }
+
+  /** the client's time, in µs since 1970 */
+  get nowMicros (): number {
+    return this.#context.options.clock.nowMicros()
+  }
+
   /** Runs all steps with the members as the only sources; see `Client.recoverStream`. */
   async recover (
     nameOrId: string,
@@ -107,9 +118,7 @@ export class Recoverer {
     const plan = await this.plan(await this.survey(nameOrId, signal), [], signal)
     const { name, cut } = plan
     if (plan.needs === 'nothing') {
-      if (
-        plan.recovery == null || this.#context.options.clock.nowMicros() - plan.recovery.timestamp > REPEATED_MICROS
-      ) {
+      if (plan.recovery == null || !this.isRecent(plan.recovery)) {
         throw new InvalidArgumentError(
           `${name} ${cut.isLocked ? 'is locked' : 'still has a majority of its shards'}: there is nothing to recover`
         )
@@ -117,46 +126,75 @@ export class Recoverer {
       return { recovery: plan.recovery, isNew: false }
     }
 
-    let signed = plan.needs === 'serving' ? plan.signed : undefined
-    const isNew = signed == null
-    if (signed == null) {
+    if (plan.needs === 'signing' && !options.acceptLoss) {
       this.checkKey(plan, options)
-      if (!options.acceptLoss) {
-        throw new InvalidArgumentError(
-          `${name} has lost most shards of its last segment, and any blocks that they had from height ${cut.height} on. To continue without those, pass acceptLoss (--accept-loss on the command line)`
-        )
-      }
+      throw new InvalidArgumentError(
+        `${name} has lost most shards of its last segment, and any blocks that they had from height ${cut.height} on. To continue without those, pass acceptLoss (--accept-loss on the command line)`
+      )
+    }
+    const { recovery, isNew } = await this.carryOut(plan, [], options, signal)
+
+    return { recovery: recovery!, isNew }
+  }
+
+  /**
+   * Signs and records a recovery unless another call has, and serves its segment, so that the successor opens. Returns
+   * the stream's last recovery, and the plan that was carried out in the end.
+   *
+   * @param backups - the further sources of the plan
+   */
+  async carryOut (
+    plan: RecoveryPlan,
+    backups: readonly RecoverySource[],
+    options: SigningOptions,
+    signal: AbortSignal
+  ): Promise<{ readonly plan: RecoveryPlan, readonly recovery: Recovery | undefined, readonly isNew: boolean }> {
+    if (plan.needs === 'nothing') {
+      return { plan, recovery: plan.recovery, isNew: false }
+    }
+    let signed = plan.needs === 'serving' ? plan.signed : undefined
+    if (signed == null) {
       try {
         signed = await this.sign(plan, options, signal)
-        await this.record([{ plan, signed }], signal)
+        await this.record(plan, signed, signal)
       } catch (err) {
         // a concurrent call may have been faster
-        const { listed } = await this.survey(plan.stream, signal).catch(() => plan)
-        if (idOf(listed) === idOf(plan.listed)) {
+        const survey = await this.survey(plan.stream, signal).catch(() => plan)
+        if (idOf(survey.listed) === idOf(plan.listed)) {
           throw err
         }
-        return await this.recover(plan.stream, options, signal)
+        return await this.carryOut(await this.plan(survey, backups, signal), backups, options, signal)
       }
     }
     const { recovery } = signed
-    const sources = [recoveredSource(cut, signed)]
+    const sources = [recoveredSource(plan.cut, signed), ...backups]
     await this.serve(plan, { from: recovery.number, to: recovery.number + 1, sources }, signal)
 
-    return { recovery, isNew }
+    return { plan, recovery, isNew: plan.needs === 'signing' }
+  }
+
+  /** Returns true if a call that finds this recovery complete counts as its repetition. */
+  isRecent ({ timestamp }: Recovery): boolean {
+    return this.nowMicros - timestamp <= REPEATED_MICROS
   }
 
   /**
    * Asks every member about a stream.
    *
+   * @param purged - the stream's genesis, if it may be purged
    * @throws {InvalidArgumentError} if one doesn't answer; {@link StreamNotFoundError} {@link NotAllowedError}
    */
-  async survey (nameOrId: string, signal: AbortSignal): Promise<Survey> {
+  async survey (nameOrId: string, signal: AbortSignal, purged?: Uint8Array): Promise<Survey> {
     const { connector, metadata, router } = this.#context
-    const { genesisBytes, members: peers } = await router.call(
+    const { genesisBytes: known, members: peers } = await router.call(
       { anyNodeTo: `inspect stream ${nameOrId}` },
       async (peer, signal) => await connector.inspectStream(peer, nameOrId, signal),
       { signal }
     )
+    const genesisBytes = known.length > 0 ? known : purged
+    if (genesisBytes == null) {
+      throw new StreamRemovedError(nameOrId, 0)
+    }
     const stream = streamIdOf(genesisBytes)
     const { name } = decodeGenesis(genesisBytes).descriptor.settings
     if (nameOrId !== name && nameOrId !== stream) {
@@ -215,21 +253,24 @@ export class Recoverer {
     const cut = await chooseCut({ genesisBytes, sources: [...members, ...backups], verify, clock }, signal)
     const { segment, descriptor: { shards, baseHeight } } = cut.segment
     const recovery = listed == null ? undefined : recoveryOf(listed)
+    const wasPurged = members.some(({ inspected }) => inspected.wasPurged)
     // a shard that isn't open yet still has its vote
-    const voters = members.filter(member =>
-      shards.some(({ peerId, incarnation }) =>
-        peerId === member.name && incarnation === member.inspected.incarnation
-      ) &&
-      cut.copies.get(member)?.shard?.hasFailed !== true
-    )
+    const hasMajority = (shards: Descriptor['shards'], copies?: Cut['copies']): boolean =>
+      !wasPurged && members.filter(member =>
+            shards.some(({ peerId, incarnation }) =>
+              peerId === member.name && incarnation === member.inspected.incarnation
+            ) && copies?.get(member)?.shard?.hasFailed !== true
+          ).length >= majority(shards.length)
 
     if (recovery?.segment === segment) {
-      const frames = await framesAfterCut(logOf(cut, signal), listed!)
+      // its successor may have had blocks, if that is lost as well
+      const isUsable = hasMajority(namedBySeal(survey.stream, listed!.frameBytes)!.descriptor.shards)
+      const frames = isUsable ? await framesAfterCut(logOf(cut, signal), listed!) : undefined
       // a seal that isn't signed with a recovery key is replaced, like one that no source can complete
       if (frames != null && await verifySeal(cut.segment, listed!, verify).then(() => true, () => false)) {
         return { ...survey, cut, needs: 'serving', signed: { recovery, seal: listed!, frames } }
       }
-    } else if (cut.isLocked || voters.length >= majority(shards.length)) {
+    } else if (cut.isLocked || hasMajority(shards, cut.copies)) {
       return {
         ...survey,
         cut,
@@ -242,8 +283,14 @@ export class Recoverer {
   }
 
   /** @throws {InvalidArgumentError} if the key may not sign this recovery; it names those that may */
-  checkKey ({ cut: { segment } }: RecoveryPlan, { signer, isNewKey }: SigningOptions): void {
-    checkSigner({ segment, signer: signer ?? this.#context.connector.signer, isNewKey })
+  checkKey ({ cut: { segment } }: RecoveryPlan, options: SigningOptions): void {
+    checkSigner({ segment, ...this.#signing(options) })
+  }
+
+  #signing (options: SigningOptions): { readonly signer: Signer, readonly isNewKey: boolean } {
+    const { signer = this.#context.connector.signer, isNewKey = this.trustKeys.includes(signer.peerId) } = options
+
+    return { signer, isNewKey }
   }
 
   /**
@@ -254,7 +301,7 @@ export class Recoverer {
   async sign (plan: RecoveryPlan, options: SigningOptions, signal: AbortSignal): Promise<SignedRecovery> {
     const { connector, router, options: { clock } } = this.#context
     const { stream, name, genesisBytes, members, cut } = plan
-    const { signer = connector.signer, skip, settings = cut.segment.descriptor.settings, isNewKey } = options
+    const { skip, settings = cut.segment.descriptor.settings } = options
     this.checkKey(plan, options)
     const { descriptorBytes } = cut.segment
     const { shards, master, nowMicros, recoveryKeys } = await router.call(
@@ -288,28 +335,22 @@ export class Recoverer {
       successor: { shards, master, capacity: settings.segmentBytes, settings, recoveryKeys },
       skip,
       now,
-      signer,
-      isNewKey
+      ...this.#signing(options)
     })
 
     return { recovery, seal, frames }
   }
 
-  /**
-   * Records recoveries in the catalog with one command, so they must fit into its 128 KiB.
-   *
-   * @throws {InvalidArgumentError} if one of the streams has had another recovery since its survey: none is recorded
-   */
-  async record (
-    recovered: ReadonlyArray<{ readonly plan: Pick<Survey, 'listed'>, readonly signed: SignedRecovery }>,
-    signal: AbortSignal
-  ): Promise<void> {
-    const streams = recovered.map(({ plan, signed: { seal } }) => ({
-      sealFrame: seal.frameBytes,
-      certificate: encodeCertificate(seal.certificate),
-      previous: idOf(plan.listed)
-    }))
+  /** @throws {InvalidArgumentError} if the stream has had another recovery since its survey */
+  async record ({ listed }: Pick<Survey, 'listed'>, { seal }: SignedRecovery, signal: AbortSignal): Promise<void> {
+    const certificate = encodeCertificate(seal.certificate)
+    const streams = [{ sealFrame: seal.frameBytes, certificate, previous: idOf(listed) }]
     await this.#catalog.command({ streamsRecovered: { streams } }, signal)
+  }
+
+  /** Names a purged stream again, so that it can be recovered. Its survey has shown that no member has any of it. */
+  async bringBack ({ genesisBytes: genesis }: Survey, signal: AbortSignal): Promise<void> {
+    await this.#catalog.command({ streamReturned: { genesis } }, signal)
   }
 
   /**

@@ -64,12 +64,14 @@ export interface Erasures {
   readonly lastDue: Map<StreamId, Height>
   /** bytes of all encoded runs */
   runsBytes: number
+  /** purged streams whose erasures had to make room for others: they can't return from a backup */
+  readonly dropped: Set<StreamId>
 }
 
 export const erasures: CatalogModule<Erasures> = {
   name: 'erasures',
 
-  start: () => ({ all: new Map(), due: new Map(), lastDue: new Map(), runsBytes: 0 }),
+  start: noErasures,
 
   commands: {
     /**
@@ -101,14 +103,14 @@ export const erasures: CatalogModule<Erasures> = {
       if (lastHash.length !== HASH_BYTES && lastHash.length !== 0) {
         return new InvalidArgumentError('An erasure names the hash of its last block, which identifies all of them')
       }
-      if (part.all.size >= ERASURES_MAX) {
-        return new CatalogFullError('erasures', ERASURES_MAX)
-      }
-      if (part.runsBytes + bytes > RUNS_BYTES_MAX) {
-        return new CatalogFullError('bytes of erased heights', RUNS_BYTES_MAX)
+      const { lists } = standing.part(access)
+      const dropped = toDrop(part, bytes, stream => !lists.has(stream))
+      if (dropped instanceof CatalogFullError) {
+        return dropped
       }
 
       return () => {
+        drop(part, dropped)
         const { author, height, timestamp } = standing
         part.all.set(height, {
           height,
@@ -159,7 +161,8 @@ export const erasures: CatalogModule<Erasures> = {
     }
   },
 
-  encode: ({ all }) => PbErasuresPart.encode({
+  encode: ({ all, dropped }) => PbErasuresPart.encode({
+    dropped: [...dropped].sort().map(id => idToHash(id)),
     erasures: [...all.values()].map(({ stream, runs, ...told }) => ({
       ...told,
       streamId: idToHash(stream),
@@ -168,8 +171,9 @@ export const erasures: CatalogModule<Erasures> = {
   }),
 
   decode: bytes => {
-    const part: Erasures = { all: new Map(), due: new Map(), lastDue: new Map(), runsBytes: 0 }
-    for (const { streamId, runs, ...record } of PbErasuresPart.decode(bytes).erasures) {
+    const { erasures, dropped } = PbErasuresPart.decode(bytes)
+    const part = { ...noErasures(), dropped: new Set(dropped.map(hash => hashToId(hash))) }
+    for (const { streamId, runs, ...record } of erasures) {
       part.all.set(record.height, { ...record, stream: hashToId(streamId), runs: decodeRuns(runs) })
       part.runsBytes += runs.length
     }
@@ -201,14 +205,49 @@ export function isPending ({ due, canceled }: Erasure): boolean {
   return due == null && canceled == null
 }
 
-/** Removes the erasures of a stream that no longer exists. */
-export function forgetErasures (part: Erasures, stream: StreamId): void {
-  for (const erasure of erasuresOf(part, stream)) {
-    part.all.delete(erasure.height)
-    part.runsBytes -= encodeRuns(erasure.runs).length
+function noErasures (): Erasures {
+  return { all: new Map(), due: new Map(), lastDue: new Map(), runsBytes: 0, dropped: new Set() }
+}
+
+/**
+ * Returns the purged streams whose erasures have to make room for one more with this many bytes, the oldest first. They
+ * are kept as long as possible, because a purged stream may return from a backup.
+ */
+function toDrop (
+  { all, runsBytes }: Erasures,
+  bytes: number,
+  isPurged: (stream: StreamId) => boolean
+): ReadonlySet<StreamId> | CatalogFullError {
+  const dropped = new Set<StreamId>()
+  let [count, used] = [all.size + 1, runsBytes + bytes]
+  for (const { stream, runs } of all.values()) {
+    if (count <= ERASURES_MAX && used <= RUNS_BYTES_MAX) {
+      break
+    }
+    if (isPurged(stream)) {
+      dropped.add(stream)
+      count--
+      used -= encodeRuns(runs).length
+    }
   }
-  part.due.delete(stream)
-  part.lastDue.delete(stream)
+
+  return count > ERASURES_MAX
+    ? new CatalogFullError('erasures', ERASURES_MAX)
+    : used > RUNS_BYTES_MAX
+    ? new CatalogFullError('bytes of erased heights', RUNS_BYTES_MAX)
+    : dropped
+}
+
+function drop (part: Erasures, streams: ReadonlySet<StreamId>): void {
+  for (const stream of streams) {
+    for (const erasure of erasuresOf(part, stream)) {
+      part.all.delete(erasure.height)
+      part.runsBytes -= encodeRuns(erasure.runs).length
+    }
+    part.due.delete(stream)
+    part.lastDue.delete(stream)
+    part.dropped.add(stream)
+  }
 }
 
 /** Returns the erasures of a stream in the order of their requests. */

@@ -30,7 +30,7 @@ import { boundsOf, MEASURED, overQuota } from '../../access/quotas.js'
 import { ALL, covers, isMeant, isOperator, rulesFor, findGrant } from '../../access/rules.js'
 import { access, checkUntil, markGone, setLists } from './access.js'
 import { sorted } from './catalog-module.js'
-import { erasures, forgetErasures } from './erasures.js'
+import { erasures } from './erasures.js'
 import {
   checkNamesFree,
   checkNextPartitions,
@@ -77,6 +77,8 @@ export interface NamedStream {
   readonly quotaBytes?: number
   /** peer id of the peer whose quota it uses, if that isn't its creator */
   readonly payer?: string
+  /** it was purged, and has returned from a backup at `height`: its first segment must not be opened again */
+  readonly hasReturned?: true
 }
 
 export interface Streams {
@@ -84,7 +86,7 @@ export interface Streams {
   readonly byId: Map<StreamId, NamedStream>
   /** streams that aren't removed */
   readonly byName: Map<string, NamedStream>
-  /** ids that can never be used again */
+  /** ids that only a restore can use again */
   readonly purged: Set<StreamId>
   /** the ids of partition 1 and later ones, by the id of partition 0; derived from their geneses */
   readonly laterPartitions: Map<StreamId, StreamId[]>
@@ -304,17 +306,66 @@ export const streams: CatalogModule<Streams> = {
           part.laterPartitions.delete(stream)
           part.purged.add(stream)
           setLists(partOf(access), stream, undefined)
-          forgetErasures(partOf(erasures), stream)
         }
+      }
+    },
+
+    /** Its own lists are empty, because revocations since the purge didn't reach them. Its erasures still apply. */
+    streamReturned: (part, { genesis }, { author, cluster, height, timestamp, part: partOf }) => {
+      if (!isOperator(partOf(access), author, timestamp)) {
+        return new NotAllowedError(author, 'bring back streams of', `cluster ${cluster}`, 'operate')
+      }
+      const made = namedBy(genesis, height)
+      if (made instanceof CatenaryError) {
+        return made
+      }
+      const { stream, name } = made
+      const owner = isGroupStreamName(name) ? sourceOfGroupStream(name) : targetOfPipelineStream(name)
+      const holder = part.byName.get(name)
+      if (holder != null) {
+        return new StreamExistsError(name, holder.stream)
+      }
+      if (!part.purged.has(stream)) {
+        return new InvalidArgumentError(`${name} (${stream}) is not a purged stream of this cluster`)
+      }
+      if (partOf(erasures).dropped.has(stream)) {
+        return new InvalidArgumentError(
+          `The catalog no longer has the erasures of ${name}, so it can only be restored as a copy, with a prefix`
+        )
+      }
+      // the groups of Kafka clients have no source
+      if (owner != null && owner !== '' && !part.byName.has(owner)) {
+        return new StreamNotFoundError(owner)
+      }
+      if (part.byId.size >= STREAMS_MAX) {
+        return new CatalogFullError('streams', STREAMS_MAX)
+      }
+      const { partitionOf } = made.genesis
+      const isNext = partitionOf == null ||
+        (part.byId.has(partitionOf) && partitionIndex(made) === namedPartitionsOf(part, made).length)
+      if (!isNext) {
+        return new InvalidArgumentError(`${name} can only return after the partitions before it`)
+      }
+      const reserved = checkNotReserved(part, made)
+      if (reserved != null) {
+        return reserved
+      }
+
+      return () => {
+        part.purged.delete(stream)
+        addPartition(part, made)
+        add(part, { ...withPayer(part, made), hasReturned: true })
+        setLists(partOf(access), stream, { name, writers: [], readers: [], admins: [], partitionOf })
       }
     }
   },
 
   encode: ({ byId, purged }) => PbStreamsPart.encode({
     streams: sorted(byId).map((
-      { genesisBytes, height, purgeAt, roomBytes, quotaBytes, payer = '' }
+      { genesisBytes, height, purgeAt, roomBytes, quotaBytes, payer = '', hasReturned = false }
     ) => ({
       payer,
+      hasReturned,
       genesis: genesisBytes,
       height,
       purgeAt,
@@ -332,7 +383,7 @@ export const streams: CatalogModule<Streams> = {
       purged: new Set(purged.map(hash => hashToId(hash))),
       laterPartitions: new Map()
     }
-    for (const { genesis, height, purgeAt, roomBytes, quotaBytes, payer } of streams) {
+    for (const { genesis, height, purgeAt, roomBytes, quotaBytes, payer, hasReturned } of streams) {
       const named = namedBy(genesis, height)
       if (named instanceof CatenaryError) {
         throw named
@@ -343,7 +394,8 @@ export const streams: CatalogModule<Streams> = {
         ...(purgeAt == null ? {} : { purgeAt }),
         ...(roomBytes == null ? {} : { roomBytes }),
         ...(quotaBytes == null ? {} : { quotaBytes }),
-        ...(payer === '' ? {} : { payer })
+        ...(payer === '' ? {} : { payer }),
+        ...(hasReturned ? { hasReturned } : {})
       })
     }
 

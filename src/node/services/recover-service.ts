@@ -28,16 +28,16 @@ import type {
 import type { Storage } from '../../storage/segment-store.js'
 import type { CatalogStream } from '../catalog-stream.js'
 
-const NO_FRAMES = new Uint8Array(0)
+const NO_BYTES = new Uint8Array(0)
 
 export interface NodeRecoverServiceOptions {
-  readonly catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'lastRecoveryOf' | 'recoveryKeys'>
+  readonly catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'isPurged' | 'wasPurged' | 'lastRecoveryOf' | 'recoveryKeys'>
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>
   readonly members: Pick<Members, 'all'>
   readonly storage: Pick<Storage, 'incarnation' | 'shard'>
   readonly segments: SegmentList
   readonly sealedSegments: Pick<SealedSegments, 'record' | 'serves'>
-  readonly shards: Pick<ShardManager, 'owner' | 'unopened' | 'readable'>
+  readonly shards: Pick<ShardManager, 'owner' | 'unopened' | 'readable' | 'streams'>
   readonly placement: Pick<Placement, 'reserve'>
   readonly offers: SegmentOffers
   readonly recoveryFollower: Pick<RecoveryFollower, 'missing'>
@@ -63,6 +63,7 @@ export class NodeRecoverService implements RecoverService {
       recoveryKeys: catalog.recoveryKeys,
       recovery: catalog.lastRecoveryOf(stream)?.seal,
       newest: await this.#newest(stream),
+      wasPurged: catalog.wasPurged(stream),
       nowMicros: clock.nowMicros()
     }
   }
@@ -78,7 +79,7 @@ export class NodeRecoverService implements RecoverService {
     const { epoch, logEpoch } = record.hardState
     const known = { openProof: decodeOpenProof(record.openProof), epoch, logEpoch }
     if (sealedSegments.record(segment) != null && !sealedSegments.serves(segment)) {
-      return { ...known, state: 'failed', end: 0, frames: NO_FRAMES }
+      return { ...known, state: 'failed', end: 0, frames: NO_BYTES }
     }
 
     const { store, certificate, read } = await shards.readable(segment)
@@ -88,7 +89,7 @@ export class NodeRecoverService implements RecoverService {
       ...known,
       ...isSealed ? { state: 'sealed', certificate } : { state: 'opened' },
       end: store.end,
-      frames: from == null ? NO_FRAMES : await readLog(store, from, read)
+      frames: from == null ? NO_BYTES : await readLog(store, from, read)
     }
   }
 
@@ -130,10 +131,20 @@ export class NodeRecoverService implements RecoverService {
     return { wanted, missing }
   }
 
-  /** Returns a stream as of the current catalog. @throws {StreamNotFoundError} */
-  async #named (nameOrId: string): Promise<NamedStream> {
-    const { catalog, catalogStream } = this.#options
+  /**
+   * Returns a stream as of the current catalog; a purged one has no genesis.
+   *
+   * @throws {StreamNotFoundError} {@link BusyError} while this node has anything of a purged stream
+   */
+  async #named (nameOrId: string): Promise<Pick<NamedStream, 'stream' | 'genesisBytes'>> {
+    const { catalog, catalogStream, shards } = this.#options
     await catalogStream.catchUp()
+    if (catalog.isPurged(nameOrId)) {
+      if (shards.streams.has(nameOrId)) {
+        throw new BusyError(`The purged stream ${nameOrId} is still being deleted`)
+      }
+      return { stream: nameOrId, genesisBytes: NO_BYTES }
+    }
     const named = isHashId(nameOrId) ? catalog.byStream(nameOrId) : catalog.byName(nameOrId)
     if (named == null) {
       throw new StreamNotFoundError(nameOrId)

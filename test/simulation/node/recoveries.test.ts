@@ -99,7 +99,7 @@ describe('a recovery on simulated nodes', () => {
   async function record (plan: RecoveryPlan): Promise<SignedRecovery> {
     const { recoverer } = cluster.operator
     const signed = await cluster.until(recoverer.sign(plan, {}, signal))
-    await cluster.until(recoverer.record([{ plan, signed }], signal))
+    await cluster.until(recoverer.record(plan, signed, signal))
 
     return signed
   }

@@ -262,6 +262,8 @@ function wordsOf (change: AnyCatalogChange, name: string): string | undefined {
     ? `restored ${name}`
     : streamPurged != null
     ? `deleted the blocks of ${name}`
+    : change.streamReturned != null
+    ? `brought back ${decodeGenesis(change.streamReturned.genesis).descriptor.settings.name} from a backup`
     : streamListed != null
     ? `changed the permissions of ${name}`
     : granted != null

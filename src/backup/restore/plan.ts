@@ -1,0 +1,228 @@
+/** Finds out what a restore has to do for each stream. It changes nothing. */
+import { stat } from 'node:fs/promises'
+import { firstToKeep } from '../../actors/maintenance/retention.js'
+import { CatenaryError, InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../base/errors.js'
+import { decodeSeal, fromBase64, isGroupStreamName, isInternalStreamName, parseFrame, partitionName, SealReason, sourceOfGroupStream, targetOfPipelineStream } from '../../chain/index.js'
+import { partOf } from '../../cluster/state/catalog-state.js'
+import { streams } from '../../cluster/state/streams.js'
+import { fileOf, segmentsOf } from '../backed-up-frames.js'
+import { backupSource } from '../backup-source.js'
+import { currentCatalog, namedStreams } from '../catalog-replay.js'
+import { inParallel } from '../../base/in-parallel.js'
+import { timelineOf } from '../manifest.js'
+import type { Settings, StreamId } from '../../chain/index.js'
+import type { RecoveryPlan, Survey } from '../../client/admin/recover.js'
+import type { RecoverySource } from '../../client/admin/recovery-source.js'
+import type { CatalogState } from '../../cluster/state/catalog-state.js'
+import type { Found } from './runs.js'
+import type { PlannedStream, RestoredStream, Restoring, SkippedStream } from './types.js'
+
+/** A node answers 16 calls of a client at a time. */
+export const STREAMS_AT_ONCE = 8
+/** puts a stream before those that belong to it, and its partitions in their order */
+const NAMES = new Intl.Collator('en', { numeric: true })
+
+export interface Step {
+  readonly planned: PlannedStream
+  readonly plan: RecoveryPlan
+  readonly found: Found | undefined
+  /** the stream's source in the backup, if it has one */
+  readonly backups: readonly RecoverySource[]
+  /** those that the stream continues with */
+  readonly settings: Settings
+}
+
+interface Candidate {
+  readonly name: string
+  readonly stream: StreamId
+  readonly found: Found | undefined
+  readonly isPurged: boolean
+}
+
+/**
+ * @returns the steps; the streams that a recent restore has completed; and those that can't be restored
+ * @throws {InvalidArgumentError} if the backup lacks a named stream, or the key may not sign one of the recoveries
+ */
+export async function planRestore (
+  restoring: Restoring
+): Promise<{ readonly steps: Step[], readonly repeated: RestoredStream[], readonly skipped: SkippedStream[] }> {
+  const { client, runs, options: { streams: names, recoveryKey: signer }, signal } = restoring
+  const { recoverer } = client
+  const state = await currentCatalog(client, runs.folder.cluster, signal)
+  const steps: Step[] = []
+  const repeated: RestoredStream[] = []
+  const skipped: SkippedStream[] = []
+
+  // each family is a named stream with those that belong to it; without names, all streams are one
+  for (const name of names == null ? [undefined] : new Set(names)) {
+    const family = name == null ? await candidates(restoring, state) : familyOf(await runs.named(name), state)
+    if (typeof family === 'string') {
+      skipped.push({ name: name!, reason: family })
+      continue
+    }
+    const before = steps.length + repeated.length + skipped.length
+    await inParallel(family, STREAMS_AT_ONCE, async candidate => {
+      const { name, stream } = candidate
+      try {
+        const { isNeeded, ...step } = await stepOf(restoring, candidate)
+        const recovery = step.plan.needs === 'nothing' ? step.plan.recovery : undefined
+        if (isNeeded) {
+          steps.push(step)
+        } else if (recovery != null && recoverer.isRecent(recovery)) {
+          repeated.push({ name, stream, recovery, missing: [] })
+        }
+      } catch (err) {
+        skipped.push(skippedBy(err, name, signal))
+      }
+    })
+    if (steps.length + repeated.length + skipped.length === before && family.length > 0) {
+      skipped.push({
+        name: name ?? 'every stream',
+        reason: 'it has a majority of its shards and all of its segments. To get its earlier state as a copy, pass --prefix'
+      })
+    }
+  }
+
+  const unique = [...new Map(steps.map(step => [step.planned.stream, step])).values()]
+  for (const { plan } of unique.filter(({ plan }) => plan.needs === 'signing')) {
+    recoverer.checkKey(plan, { signer })
+  }
+
+  return { steps: unique.sort((a, b) => NAMES.compare(a.planned.name, b.planned.name)), repeated, skipped }
+}
+
+/** Turns the failure of one stream into its reason. @throws those errors that concern all streams */
+export function skippedBy (err: unknown, name: string, signal: AbortSignal): SkippedStream {
+  signal.throwIfAborted()
+  if (!(err instanceof CatenaryError) || err instanceof NotAllowedError) {
+    throw err
+  }
+
+  return { name, reason: err.message }
+}
+
+async function candidates ({ runs }: Restoring, state: CatalogState): Promise<Candidate[]> {
+  return await inParallel(
+    namedStreams(state),
+    1,
+    async ({ name, stream }) => ({ name, stream, found: await runs.newest(stream), isPurged: false })
+  )
+}
+
+/** Returns a stream of the backup with its partitions, groups and pipelines, or why it can't be restored. */
+function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogState): Candidate[] | string {
+  const { byName, byId, purged } = partOf(state, streams)
+  const named = byId.get(id)
+  const holder = byName.get(name)
+  if (holder != null && holder.stream !== id) {
+    return `another stream has its name. Pass --prefix, or first: catenary stream remove ${name}`
+  }
+  if (named?.purgeAt != null) {
+    return `it is removed, and not yet purged. Undo that: catenary stream restore ${id}`
+  }
+  const later = [...manifest.streams, ...namedStreams(state).map(({ name, genesis }) => ({ name, ...genesis.descriptor }))]
+    .filter(other => other.name === partitionName(name, other.settings.partition ?? 0))
+  const partitions = new Set([name, ...later.map(other => other.name)])
+  const isOfFamily = (other: { readonly name: string }): boolean => other.name === name || partitions.has(ownerOf(other.name))
+  const inRun = new Map(manifest.streams.filter(isOfFamily).map(backedUp => [backedUp.id, { manifest, backedUp }]))
+  // a group that was deleted on its own stays deleted
+  const returning = named == null || named.hasReturned === true
+    ? [...inRun.values()].filter(({ backedUp }) => purged.has(backedUp.id) && !byName.has(backedUp.name))
+    : []
+
+  return [
+    ...namedStreams(state).filter(isOfFamily)
+      .map(({ name, stream }) => ({ name, stream, found: inRun.get(stream), isPurged: false })),
+    ...returning.map(found => ({ name: found.backedUp.name, stream: found.backedUp.id, found, isPurged: true }))
+  ]
+}
+
+/** Returns the name of the stream that a group reads or a pipeline writes to; any other name unchanged. */
+function ownerOf (name: string): string {
+  return isGroupStreamName(name) ? sourceOfGroupStream(name) : targetOfPipelineStream(name) ?? name
+}
+
+async function stepOf (restoring: Restoring, candidate: Candidate): Promise<Step & { readonly isNeeded: boolean }> {
+  const { client, options: { keepAll = false }, signal } = restoring
+  const { name, stream, found, isPurged } = candidate
+  const survey = await client.recoverer.survey(stream, signal, isPurged ? fromBase64(found!.backedUp.genesis) : undefined)
+  const { plan, backups } = await planWith(restoring, survey, found).catch(async (err: unknown) => {
+    throw err instanceof InvalidBackupError ? await withIntactRun(err, restoring, survey, found!) : err
+  })
+  const { retention, ...others } = plan.cut.segment.descriptor.settings
+  const isKept = retention == null || (keepAll && plan.needs === 'signing' && !isInternalStreamName(name))
+  const action = isPurged ? 'return' : plan.needs === 'nothing' ? 'complete' : 'recover'
+  const isNeeded = action !== 'complete' || await lacksSegments(restoring, plan)
+  const trimmedBytes = isKept || !isNeeded || found == null ? 0 : await trimmedOf(restoring, found, retention)
+
+  return {
+    planned: { name, stream, action, run: found?.manifest.run, cut: plan.cut.height, trimmedBytes },
+    plan,
+    found,
+    backups,
+    settings: isKept ? others : { ...others, retention },
+    isNeeded
+  }
+}
+
+async function planWith (
+  { client, runs, signal }: Restoring,
+  survey: Survey,
+  found: Found | undefined
+): Promise<Pick<Step, 'plan' | 'backups'>> {
+  const backups = found == null ? [] : [await backupSource(runs.folder, found.backedUp)]
+
+  return { plan: await client.recoverer.plan(survey, backups, signal), backups }
+}
+
+/** Adds the newest run from which the stream can be recovered to the error of a damaged file. */
+async function withIntactRun (
+  err: InvalidBackupError,
+  restoring: Restoring,
+  survey: Survey,
+  damaged: Found
+): Promise<InvalidArgumentError> {
+  let advice = 'No earlier run of it is intact'
+  for await (const found of restoring.runs.with(survey.stream)) {
+    const { run } = found.manifest
+    if (run < damaged.manifest.run && await planWith(restoring, survey, found).then(() => true, () => false)) {
+      advice = `Its newest intact run is ${run}: pass --stream ${survey.name} --run ${run}`
+      break
+    }
+  }
+
+  return new InvalidArgumentError(`${err.message}. ${advice}`, { cause: err })
+}
+
+async function lacksSegments ({ client, signal }: Restoring, { stream, members, cut }: RecoveryPlan): Promise<boolean> {
+  if (cut.isLocked && members.every(member => cut.copies.get(member)?.certificate == null)) {
+    return true
+  }
+
+  return (await client.recoverer.missing(await client.openStream(stream, { signal }), signal)).length > 0
+}
+
+async function trimmedOf (
+  { client, runs }: Restoring,
+  { backedUp }: Found,
+  retention: NonNullable<Settings['retention']>
+): Promise<number> {
+  const now = client.recoverer.nowMicros
+  const segments = await segmentsOf(runs.folder, backedUp)
+  const files = await runs.folder.segments(backedUp.id)
+  const seals = await runs.folder.seals(backedUp.id, timelineOf(backedUp))
+  const ages = await inParallel(segments, 1, async ({ descriptor: { number } }) => {
+    const file = fileOf(files, number, backedUp)
+    const next = segments[number - backedUp.firstSegment + 1]
+    return {
+      number,
+      bytes: file == null ? 0 : (await stat(file.path)).size,
+      // the last one gets its seal now
+      lastTimestamp: next?.descriptor.baseTimestamp ?? now,
+      isFull: next != null && decodeSeal([...parseFrame(seals[number]!.frameBytes).data()][0]!).reason === SealReason.full
+    }
+  })
+  const kept = firstToKeep(ages.toReversed(), retention, now)
+
+  return ages.reduce((sum, { number, bytes }) => sum + (number < kept ? bytes : 0), 0)
+}

@@ -1,0 +1,235 @@
+/** Streams of a living cluster come back from its backup, under their own ids. */
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { backup, listBackupRuns, restore, verifyBackup } from '../../src/backup/index.js'
+import { systemClock } from '../../src/base/clock.js'
+import { InvalidArgumentError, LostBlocksError, NotAllowedError } from '../../src/base/errors.js'
+import { verifyProof } from '../../src/chain/index.js'
+import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { verifySignature } from '../../src/transport/signatures.js'
+import { keyOf } from '../chain/signed-stream.js'
+import { collect } from '../client/support.js'
+import { filesWith } from '../cluster/data-files.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { runCommand } from '../cluster/run-command.js'
+import type { RestorePlan } from '../../src/backup/index.js'
+import type { Client, Stream, StreamSettings } from '../../src/client/index.js'
+
+const SEGMENT_BYTES = 64 * 1024
+
+/** Returns what must not change about each block. */
+async function blocksOf (stream: Stream, from?: number): Promise<unknown[]> {
+  return (await collect(stream.stream({ from, fresh: true })))
+    .map(block => [block.text().trimEnd(), block.height, block.token, block.timestamp])
+}
+
+describe('a restore in a living cluster', () => {
+  let cluster: LocalCluster
+  let client: Client
+  let folder: string
+
+  /** Creates a stream with blocks of a tenth of a segment. */
+  async function create (name: string, count: number, settings: StreamSettings = {}): Promise<Stream> {
+    const stream = await client.createStream(name, { segmentBytes: SEGMENT_BYTES, ...settings })
+    for (let number = 0; number < count; number++) {
+      await stream.append(`${name} ${number}`.padEnd(6_000))
+    }
+    return stream
+  }
+
+  async function purge (...streams: Stream[]): Promise<void> {
+    for (const stream of streams) {
+      await stream.remove({ graceMs: 0 })
+    }
+    await eventually('they are purged', async () => (await client.listRemoved()).length === 0)
+  }
+
+  async function damage ({ id }: Stream, index: number): Promise<string> {
+    const names = (await readdir(join(folder, 'streams', id))).filter(name => name.endsWith('.frames')).sort()
+    const path = join(folder, 'streams', id, names.at(index)!)
+    const bytes = await readFile(path)
+    bytes[bytes.length >> 1]! ^= 1
+    await writeFile(path, bytes)
+    return path
+  }
+
+  before(async () => {
+    cluster = await LocalCluster.start(3, { closed: true })
+    client = await cluster.operator()
+  })
+  beforeEach(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'catenary-restoring-'))
+  })
+  afterEach(async () => {
+    await rm(folder, { recursive: true })
+  })
+  after(async () => {
+    await cluster.stop()
+  })
+
+  it('brings back a purged stream with its group, pipeline and later erasures, but not its lists', async () => {
+    const reader = await cluster.connect()
+    const source = await create('source', 2)
+    const orders = await create('orders', 25, { readers: [reader.peerId] })
+    await source.lock()
+    await source.pipe(orders, { name: 'import' })
+    const group = orders.group('billing', { from: 'start' })
+    await (await group.fetch(1, { waitMs: 20_000 }))[0]!.ack()
+    await group.close()
+    const kept = await blocksOf(orders) as Array<[string, number, string]>
+    await backup(client, folder)
+    const lost = await orders.append('lost')
+    await orders.erase([kept[12]![2]], { delayMs: 0 })
+    await purge(orders)
+
+    const { code, stderr } = await runCommand(cluster, ['restore', folder, '--stream', 'orders'])
+    expect(code, stderr).to.equal(0)
+    expect(stderr).to.include(`orders: bring back with its blocks below height ${lost.height}\n`)
+    const restored = await client.openStream('orders')
+    const [recovery, ...others] = await restored.recoveries()
+    expect([restored.id, others]).to.deep.equal([orders.id, []])
+    expect(stderr).to.include(`orders: recovery ${recovery!.id}`)
+      .and.include(`orders has no readers of its own now. It had ${reader.peerId}`)
+      .and.include('restored 3 streams').and.include('backed up the result as run 2')
+
+    expect(await blocksOf(restored)).to.deep.equal(kept.toSpliced(12, 1))
+    expect(await filesWith(cluster.dir, 'orders 12 ')).to.deep.equal([])
+    expect(await filesWith(folder, 'orders 12 ')).to.deep.equal([])
+    const proof = await restored.prove(kept.at(-1)![2])
+    expect(await verifyProof(proof, verifySignature, { stream: orders.id })).to.include({ stream: orders.id })
+    expect(await failureOf(reader.openStream('orders'))).to.be.instanceOf(Error)
+    expect(await failureOf(restored.append('new'))).to.be.instanceOf(LostBlocksError)
+    expect((await restored.append('new')).height).to.equal(recovery!.resumeAt)
+    await source.pipe(restored, { name: 'import' })
+    expect(await blocksOf(restored)).to.have.length(kept.length)
+    const continued = restored.group('billing')
+    expect((await continued.fetch(1, { waitMs: 20_000 }))[0]!.block.token).to.equal(kept[1]![2])
+    await continued.close()
+    expect((await verifyBackup(folder)).errors).to.deep.equal([])
+  })
+
+  it('uses no height twice if the stream is purged again, and returns from the same run', async () => {
+    const twice = await create('twice', 2)
+    await backup(client, folder)
+    const heights = []
+    for (let round = 0; round < 2; round++) {
+      await purge(await client.openStream('twice'))
+      await restore(client, folder, { streams: ['twice'], run: 1 })
+      heights.push((await (await (await cluster.operator()).openStream('twice')).append('new')).height)
+    }
+
+    expect(heights[1]).to.be.greaterThan(heights[0]!)
+    expect(await blocksOf(await client.openStream(twice.id))).to.have.length(3)
+  })
+
+  it('brings back a locked stream without a recovery', async () => {
+    const locked = await create('locked', 12)
+    await locked.lock()
+    const kept = await blocksOf(locked)
+    await backup(client, folder)
+    await purge(locked)
+
+    const { streams } = await restore(client, folder, { streams: ['locked'], recoveryKey: keyOf(1) })
+    expect(streams.map(({ recovery, missing }) => [recovery, missing])).to.deep.equal([[undefined, []]])
+    const restored = await client.openStream('locked')
+    expect(await blocksOf(restored)).to.deep.equal(kept)
+    expect(await failureOf(restored.append('more'))).to.have.property('name', 'StreamLockedError')
+  })
+
+  it('shows what retention will trim, and removes the retention on request', async () => {
+    const brief = await create('brief', 25, { retention: { ageMs: 3_600_000 } })
+    await backup(client, folder)
+    const kept = await blocksOf(brief)
+    await purge(brief)
+    const later = await cluster.connect(undefined, {
+      keyFile: join(cluster.dir, OPERATOR_KEY_FILE),
+      clock: Object.assign(Object.create(systemClock), { nowMicros: () => systemClock.nowMicros() + 7_200_000_000 })
+    })
+    const trimmed = async (client: Client, keepAll: boolean): Promise<number | undefined> => {
+      let shown: RestorePlan | undefined
+      const onPlan = (plan: RestorePlan): void => {
+        shown = plan
+        throw new Error('not confirmed')
+      }
+      expect((await failureOf(restore(client, folder, { streams: ['brief'], keepAll, onPlan }))).message)
+        .to.equal('not confirmed')
+      return shown?.streams[0]!.trimmedBytes
+    }
+
+    expect([await trimmed(client, false), await trimmed(later, true)]).to.deep.equal([0, 0])
+    expect(await trimmed(later, false), 'all segments but the last').to.be.within(20 * 6_000, 24 * 6_000)
+    await restore(client, folder, { streams: ['brief'], keepAll: true })
+    const restored = await client.openStream('brief')
+    expect((await restored.info()).settings.retention).to.equal(undefined)
+    expect(await blocksOf(restored)).to.deep.equal(kept)
+  })
+
+  it('skips a stream whose last file is damaged, and reports an older one as missing until it is provided', async () => {
+    const [torn, holed] = [await create('torn', 2), await create('holed', 45)]
+    await backup(client, folder)
+    for (let number = 0; number < 25; number++) {
+      await torn.append('later'.padEnd(6_000))
+    }
+    await backup(client, folder)
+    const kept = await blocksOf(holed)
+    const { segments } = await holed.info()
+    await purge(torn, holed)
+    const [last, older] = [await damage(torn, -1), await damage(holed, 1)]
+
+    const report = await restore(client, folder, { streams: ['torn', 'holed'] })
+    expect(report.skipped.map(({ name }) => name)).to.deep.equal(['torn'])
+    expect(report.skipped[0]!.reason).to.include(last).and.include('Its newest intact run is 1')
+    expect(report.damage).to.have.length(1).and.have.property('0').that.includes(older)
+    expect(report.streams[0]!.missing[0]).to.include({ from: segments[1]!.baseHeight })
+
+    await damage(holed, 1)
+    const again = await restore(client, folder, { streams: ['holed'], run: 2, recoveryKey: keyOf(1) })
+    expect(again.streams.map(({ missing }) => missing)).to.deep.equal([[]])
+    expect(await blocksOf(await client.openStream('holed'))).to.deep.equal(kept)
+  })
+
+  it('changes nothing if it is refused, and names the remedy', async () => {
+    const [taken, removed, gone] = [await create('taken', 1), await create('removed', 1), await create('gone', 1)]
+    await create('healthy', 1)
+    await backup(client, folder)
+    await purge(taken, gone)
+    await client.createStream('taken')
+    await removed.remove()
+
+    const names = ['healthy', 'taken', 'removed'].flatMap(name => ['--stream', name])
+    const { code, stderr } = await runCommand(cluster, ['restore', folder, ...names])
+    expect(code).to.equal(1)
+    expect(stderr).to.match(/healthy was skipped: it has a majority .* pass --prefix/)
+      .and.match(/taken was skipped: another stream has its name.* catenary stream remove taken/)
+      .and.include(`removed was skipped: it is removed, and not yet purged. Undo that: catenary stream restore ${removed.id}`)
+    expect(await failureOf(restore(client, folder, { streams: ['gone'], recoveryKey: keyOf(1) })))
+      .to.be.instanceOf(InvalidArgumentError).with.property('message').that.includes(client.peerId)
+    expect(await failureOf(restore(client, folder, { streams: ['gone', 'unknown'] })))
+      .to.be.instanceOf(InvalidArgumentError).with.property('message').that.includes('has a stream unknown')
+    expect(await failureOf(restore(await cluster.connect(), folder))).to.be.instanceOf(NotAllowedError)
+    expect(await failureOf(client.openStream(gone.id))).to.have.property('name').that.matches(/Removed|NotFound/)
+    expect(await listBackupRuns(folder)).to.have.length(1)
+  })
+
+  it('only copies into another cluster, without the blocks whose erasure is pending', async () => {
+    const people = await create('people', 3)
+    await people.erase([(await people.poll())[1]!.token])
+    await backup(client, folder)
+    const other = await LocalCluster.start(1)
+    try {
+      const operator = await other.operator()
+      expect(await failureOf(restore(operator, folder))).to.be.instanceOf(InvalidArgumentError)
+        .with.property('message').that.includes('cluster init DIRECTORY --restore')
+
+      await restore(operator, folder, { streams: ['people'], prefix: '' })
+      const copy = await operator.openStream('people')
+      expect(copy.id).not.to.equal(people.id)
+      expect((await copy.poll()).map(block => block.text().trimEnd())).to.deep.equal(['people 0', 'people 2'])
+    } finally {
+      await other.stop()
+    }
+  })
+})

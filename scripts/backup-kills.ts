@@ -1,11 +1,11 @@
 /**
- * Kills backups and restores at random points, and checks that the next ones complete them: every record exists once.
+ * Kills backups and restores at random points, and checks that the next ones complete them: every record exists once, and every stream has one recovery.
  *
  *   npm run build && node dist/scripts/backup-kills.js [KILLS] [SEED]
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { copyFile, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -74,7 +74,7 @@ async function textsOf (client: Client, name: string): Promise<string[]> {
 console.log(`seed ${seed}`)
 const folder = await mkdtemp(join(tmpdir(), 'catenary-kills-'))
 const source = await LocalCluster.start(1, { closed: true })
-const target = await LocalCluster.start(1, { closed: true })
+let target: LocalCluster | undefined
 try {
   const client = await source.operator()
   const names = Array.from({ length: STREAMS }, (_, index) => `stream-${index}`)
@@ -99,6 +99,10 @@ try {
   if (errors.length > 0) {
     throw errors[0]!
   }
+  const keyFile = join(folder, OPERATOR_KEY_FILE)
+  await copyFile(join(source.dir, OPERATOR_KEY_FILE), keyFile)
+  await source.stop()
+  target = await LocalCluster.restore(directory, 3, { keyFile })
   await torment(target, ['restore', directory, '--rate', '2MiB'], 1.5 * wholeMs)
   const operator = await target.operator()
   for (const name of names) {
@@ -106,11 +110,16 @@ try {
     if (texts.length !== BLOCKS || texts.some((text, index) => text !== String(index))) {
       throw new Error(`${name} has ${texts.length} blocks, or not in order`)
     }
-    const { next, floor } = await (await operator.openStream(name)).group('readers').info()
+    const stream = await operator.openStream(name)
+    const { length } = await stream.recoveries()
+    if (length !== 1) {
+      throw new Error(`${name} has ${length} recoveries`)
+    }
+    const { next, floor } = await stream.group('readers').info()
     console.log(`${name}: ${texts.length} blocks; its group continues at ${floor} of ${next}`)
   }
-  console.log(`every record exists exactly once after ${2 * kills} kills`)
+  console.log(`every record exists exactly once, and every stream has one recovery, after ${2 * kills} kills`)
 } finally {
-  await Promise.all([source.stop(), target.stop()])
+  await Promise.all([source.stop(), target?.stop()])
   await rm(folder, { recursive: true })
 }

@@ -1,10 +1,7 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { BackupFolder } from '../../src/backup/backup-folder.js'
 import { backedUpCatalog, backupSource } from '../../src/backup/backup-source.js'
@@ -25,19 +22,15 @@ import { systemClock } from '../../src/base/clock.js'
 import { fromBase64 } from '../../src/chain/index.js'
 import { chooseCut } from '../../src/client/admin/choose-cut.js'
 import { encodeOpenProof } from '../../src/protocols/open/codec.js'
-import { connect } from '../../src/connect.js'
-import { addOffsets, readOffsets } from '../../src/kafka/groups/offsets.js'
+import { addOffsets } from '../../src/kafka/groups/offsets.js'
 import { openStreamOfGroup } from '../../src/kafka/groups/group-streams.js'
-import { CLUSTER_FILE, readClusterFile } from '../../src/node/cluster-file.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import { needs } from '../needs.js'
 import type { StreamCut } from '../../src/backup/copy-stream.js'
 import type { Client, Stream, StreamInfo } from '../../src/client/index.js'
 
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const SEGMENT_BYTES = 64 * 1024
 const BLOCK_BYTES = 1024
 const SIGNAL = new AbortController().signal
@@ -48,10 +41,6 @@ describe('a backup of a cluster', () => {
   let client: Client
   let orders: Stream
   const written: string[] = []
-  /** number of blocks that the group has delivered: all are done but one */
-  let delivered = 0
-  /** number of the block that a group of Kafka clients reads next */
-  let teamNext = 0
 
   const write = async (count: number): Promise<void> => {
     const from = written.length
@@ -81,14 +70,12 @@ describe('a backup of a cluster', () => {
     while (deliveries.length < 8) {
       deliveries.push(...await group.fetch(100 - deliveries.length, { waitMs: 20_000 }))
     }
-    delivered = deliveries.length
     await Promise.all(deliveries.map(async (delivery, index) => {
       if (index !== 7) {
         await delivery.ack()
       }
     }))
     await group.close()
-    teamNext = (await numbersOf(orders, 150))[0]!
     const offsets = new Map([[orders.id, { offset: 150, committedMs: 1 }]])
     await addOffsets(await openStreamOfGroup(client, 'team'), new Map([['team', offsets]]), SIGNAL)
     await client.access.group({ name: '@sales', peers: [client.peerId], signal: SIGNAL })

@@ -12,6 +12,7 @@ import { FakeShell } from '../cli/support.js'
 import { eventually } from '../cluster/eventually.js'
 import { snippetsOf } from '../docs/snippets.js'
 import { needs } from '../needs.js'
+import { hasSigsum, sigsumOrigin, startSigsum } from './sigsum-witness.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
 
@@ -123,39 +124,18 @@ describe('a published log, for tools that know nothing of Catenary', () => {
   })
 
   it("is signed by Sigsum's witness while it grows (where sigsum-witness is installed)", async function () {
-    if (await runTool('sigsum-witness', ['--version']) == null) {
+    if (!hasSigsum()) {
       this.skip()
     }
     const file = (name: string): string => join(shell.cwd, name)
-    const { publicKey } = await loadOrMakeKey(file('public.key'))
-    const publish = `publish orders public --once --origin sigsum.org/v1/tree/${
-      createHash('sha256').update(publicKey.raw).digest('hex')
-    }`
+    const publish = `publish orders public --once --origin ${await sigsumOrigin(shell.cwd)}`
     await run('stream create orders')
     await run('append orders', lines(3))
     await run(publish)
-    await runTool('sigsum-key', ['from-vkey', '-k', file('public/log.vkey'), '-o', file('log.pub')])
-    await runTool('sigsum-key', ['generate', '-o', file('witness')])
-    const { text: hash } = (await runTool('sigsum-key', ['to-hash', '-k', file('witness.pub')]))!
-    const name = `sigsum.org/v1/witness/${hash.trim()}`
-    const { text: key } =
-      (await runTool('sigsum-key', ['to-vkey', '-k', file('witness.pub'), '-n', name, '-t', 'cosignature/v1']))!
-    const [port] = await freePorts(1)
-    await writeFile(file('policy'), `witness w ${key.trim()} http://127.0.0.1:${port}\nquorum w\n`)
+    const witness = await startSigsum(shell.cwd)
+    const { name } = witness
+    await writeFile(file('policy'), `${witness.line}\nquorum ${name}\n`)
 
-    const args = [
-      '-k',
-      file('witness'),
-      '--log-key',
-      file('log.pub'),
-      '--state-file',
-      file('state'),
-      `127.0.0.1:${port}`
-    ]
-    const witness = spawn('sigsum-witness', args, {
-      stdio: 'ignore',
-      env: { ...process.env, GODEBUG: 'httpmuxgo121=0' }
-    })
     try {
       await eventually('the witness signs', async () => (await shell.run(`${publish} --policy policy`)).code === 0)
       for (const count of [300, 5]) {
@@ -166,8 +146,7 @@ describe('a published log, for tools that know nothing of Catenary', () => {
         '5'
       ).that.contains(`— ${name} `)
     } finally {
-      witness.kill()
-      await once(witness, 'exit')
+      await witness.stop()
     }
   })
 })

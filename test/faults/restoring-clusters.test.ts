@@ -1,0 +1,138 @@
+/** New nodes continue a lost cluster from its backup. `test/end-to-end/disaster.test.ts` has the applications. */
+import { copyFile, mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { backup, restore, verifyBackup } from '../../src/backup/index.js'
+import { verifyProof } from '../../src/chain/index.js'
+import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { verifySignature } from '../../src/transport/signatures.js'
+import { collect } from '../client/support.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import type { RestorePlan } from '../../src/backup/index.js'
+import type { Client, Stream } from '../../src/client/index.js'
+
+const SETTINGS = { segmentBytes: 64 * 1024 }
+
+async function blocksOf (stream: Stream): Promise<Array<{ readonly token: string, readonly height: number }>> {
+  return (await collect(stream.stream({ fresh: true })))
+    .map(block => ({ text: block.text().trimEnd(), height: block.height, token: block.token, at: block.timestamp }))
+}
+
+async function write (stream: Stream, count: number): Promise<void> {
+  for (let number = 0; number < count; number++) {
+    await stream.append(`${stream.name} ${number}`.padEnd(6_000))
+  }
+}
+
+describe('a restore of a whole cluster', () => {
+  let home: string
+  let folder: string
+  let cluster: LocalCluster
+  let client: Client
+
+  /** Destroys the cluster, and starts new nodes with the catalog of its backup. */
+  async function lose (nodes: number): Promise<void> {
+    await cluster.stop()
+    cluster = await LocalCluster.restore(folder, nodes, { keyFile: join(home, OPERATOR_KEY_FILE) })
+    client = await cluster.operator()
+  }
+
+  beforeEach(async () => {
+    home = await mkdtemp(join(tmpdir(), 'catenary-restoring-'))
+    folder = join(home, 'backup')
+    cluster = await LocalCluster.start(3, { closed: true, trimDelayMs: 0 })
+    await copyFile(join(cluster.dir, OPERATOR_KEY_FILE), join(home, OPERATOR_KEY_FILE))
+    client = await cluster.operator()
+  })
+  afterEach(async () => {
+    await cluster.stop()
+    await rm(home, { recursive: true })
+  })
+
+  it('keeps every block of long, trimmed, locked and empty streams, with a proof that needs no recovery', async () => {
+    const streams = await Promise.all(
+      ['empty', 'locked', 'long', 'trimmed'].map(async name => await client.createStream(name, SETTINGS))
+    )
+    const [, locked, , trimmed] = streams as [Stream, Stream, Stream, Stream]
+    await Promise.all(streams.slice(1).map(async stream => await write(stream, 35)))
+    await locked.lock()
+    await trimmed.trim({ before: (await trimmed.info()).segments[2]!.baseHeight })
+    await eventually('it is trimmed', async () => (await blocksOf(trimmed)).length < 35)
+    const kept = await Promise.all(streams.map(blocksOf))
+    await backup(client, folder)
+    await lose(5)
+
+    const report = await restore(client, folder)
+    expect(report).to.deep.include({ skipped: [], damage: [], backup: { run: 2 } })
+    expect(report.streams.map(({ stream, recovery, missing }) => [stream, recovery != null, missing]))
+      .to.deep.equal(streams.map(({ id }) => [id, id !== locked.id, []]))
+    for (const [index, { id }] of streams.entries()) {
+      const restored = await client.openStream(id)
+      expect(await blocksOf(restored)).to.deep.equal(kept[index])
+      for (const { token } of kept[index]!.filter((_, number, { length }) => number % 8 === 0 || number === length - 1)) {
+        await verifyProof(await restored.prove(token), verifySignature, { stream: id })
+      }
+    }
+    expect((await verifyBackup(folder)).errors).to.deep.equal([])
+  })
+
+  it('makes one recovery of each stream if it is interrupted, runs twice concurrently, and is repeated', async () => {
+    const names = ['first', 'second', 'third']
+    const kept = await Promise.all(names.map(async name => {
+      const stream = await client.createStream(name, SETTINGS)
+      await write(stream, 25)
+      return await blocksOf(stream)
+    }))
+    await backup(client, folder)
+    await lose(3)
+
+    const stop = new AbortController()
+    const onProgress = ({ bytes }: { readonly bytes: number }): void => {
+      if (bytes > 0) {
+        stop.abort(new Error('killed'))
+      }
+    }
+    const [interrupted, ...reports] = await Promise.all([
+      failureOf(restore(await cluster.operator(), folder, { signal: stop.signal, onProgress })),
+      restore(await cluster.operator(), folder),
+      restore(client, folder)
+    ])
+    expect(interrupted.message).to.equal('killed')
+    reports.push(await restore(client, folder))
+
+    const streams = await Promise.all(names.map(async name => await client.openStream(name)))
+    const recoveries = await Promise.all(streams.map(async stream => (await stream.recoveries()).map(({ id }) => id)))
+    for (const { streams, skipped } of reports) {
+      expect([streams.map(({ recovery }) => [recovery?.id]), skipped]).to.deep.equal([recoveries, []])
+    }
+    expect(await Promise.all(streams.map(blocksOf))).to.deep.equal(kept)
+  })
+
+  it('takes older cuts but the newest erasures, and uses no height again after a second disaster', async () => {
+    const orders = await client.createStream('orders', SETTINGS)
+    await write(orders, 3)
+    const [first, ...kept] = await blocksOf(orders)
+    await backup(client, folder)
+    await write(orders, 25)
+    await orders.erase([first!.token], { delayMs: 0 })
+    await write(await client.createStream('younger', SETTINGS), 1)
+    await backup(client, folder)
+
+    const heights = []
+    for (const nodes of [3, 1]) {
+      await lose(nodes)
+      let plan: RestorePlan | undefined
+      const report = await restore(client, folder, { run: 1, onPlan: shown => void (plan = shown) })
+      expect(report).to.deep.include({ skipped: [] }).and.have.nested.property('backup.run')
+      expect(plan!.streams.map(({ name, run }) => [name, run])).to.deep.equal([['orders', 1], ['younger', undefined]])
+      const restored = await client.openStream('orders')
+      expect([await blocksOf(restored), await blocksOf(await client.openStream('younger'))]).to.deep.equal([kept, []])
+      heights.push((await restored.append('new')).height)
+    }
+
+    expect(heights[1]).to.be.greaterThan(heights[0]!)
+    expect((await verifyBackup(folder, { run: 2 })).errors).to.deep.equal([])
+  })
+})

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { expect } from 'chai'
 import { parse } from '../../src/cli/parse.js'
 
-const OPERATIONS = ['deployment', 'kubernetes', 'nodes', 'kafka', 'monitoring', 'troubleshooting', 'backup']
+const OPERATIONS = ['deployment', 'kubernetes', 'nodes', 'kafka', 'monitoring', 'troubleshooting', 'backup', 'disaster-recovery']
 const PAGES = ['README.md', 'docs/tour.md', 'docs/guide.md', ...OPERATIONS.map(name => `docs/operations/${name}.md`)]
 
 /** Returns the command lines on a page, without their shell syntax. */
@@ -14,7 +14,7 @@ function commandsOf (page: string): string[] {
   return blocks.map(block => block.replaceAll(/ *\\\n */g, ' ')).flatMap(
     block => [
       ...block.matchAll(
-        /(?:^|[ $|])(?:npx )?catenary ((?:node|cluster|stream|append|read|follow|fetch|status|scrub|verify-proof|testnet|top|bench|completion)\b.*)$/gm
+        /(?:^|[ $|])(?:npx )?catenary ((?:node|cluster|restore|stream|append|read|follow|fetch|status|scrub|verify-proof|testnet|top|bench|completion)\b.*)$/gm
       )
     ]
   )

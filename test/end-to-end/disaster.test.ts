@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
-import { Kafka, logLevel } from 'kafkajs'
+import kafkajs from 'kafkajs'
 import { NotAllowedError } from '../../src/base/errors.js'
 import { connect } from '../../src/connect.js'
 import { CLUSTER_FILE } from '../../src/node/cluster-file.js'
@@ -23,7 +23,7 @@ import { needs } from '../needs.js'
 import { patienceMs } from '../patience.js'
 import { FakeWitness } from '../tlog/fake-witness.js'
 import { hasSigsum, sigsumOrigin, startSigsum } from '../tlog/sigsum-witness.js'
-import type { Producer } from 'kafkajs'
+import type { Kafka, Producer } from 'kafkajs'
 import type { Client, Stream } from '../../src/client/index.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
@@ -132,10 +132,10 @@ describe('a cluster that was destroyed', () => {
     tokens = (await orders.poll()).map(({ token }) => token)
     const login = await run('catenary kafka login --until 90d --key shop.key')
     const [username, password] = login.trim().split('\n').map(line => line.slice(line.indexOf('=') + 1))
-    kafka = new Kafka({
+    kafka = new kafkajs.Kafka({
       brokers: [`127.0.0.1:${ports[0]}`],
       sasl: { mechanism: 'plain', username: username!, password: password! },
-      logLevel: logLevel.NOTHING,
+      logLevel: kafkajs.logLevel.NOTHING,
       retry: { retries: 20, maxRetryTime: 1_000 }
     })
     producer = kafka.producer({ idempotent: true })

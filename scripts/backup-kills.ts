@@ -1,5 +1,6 @@
 /**
- * Kills backups and restores at random points, and checks that the next ones complete them: every record exists once, and every stream has one recovery.
+ * Kills backups and restores at random points, and checks that the next ones complete them: every record exists once,
+ * and every stream has one recovery.
  *
  *   npm run build && node dist/scripts/backup-kills.js [KILLS] [SEED]
  */

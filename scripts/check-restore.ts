@@ -26,7 +26,10 @@ const TARGETS = { firstAppend: 1.5, cpu: 1.2 }
 
 const { segments, runs } = scriptArguments('Measures restores.', cli =>
   cli
-    .option('segments', { ...numberOption({ min: 2, max: 1_000, whole: true }, 'Full segments of 4 MiB'), default: 100 })
+    .option('segments', {
+      ...numberOption({ min: 2, max: 1_000, whole: true }, 'Full segments of 4 MiB'),
+      default: 100
+    })
     .option('runs', { ...numberOption({ min: 1, max: 99, whole: true }, 'Restores of each length'), default: 3 }))
 
 const home = await mkdtemp(join(tmpdir(), 'catenary-restore-'))
@@ -81,7 +84,11 @@ async function backUp (full: number): Promise<string> {
 
 /** Returns the time until the first append in ms, and the CPU seconds for each copy of the stream. */
 async function measure (folder: string): Promise<{ firstAppendMs: number, restoreCpu: number, repairCpu: number }> {
-  const [data, keyFile, from] = [await mkdtemp(join(home, 'new-')), join(folder, OPERATOR_KEY_FILE), join(folder, 'backup')]
+  const [data, keyFile, from] = [
+    await mkdtemp(join(home, 'new-')),
+    join(folder, OPERATOR_KEY_FILE),
+    join(folder, 'backup')
+  ]
   await restoreCluster(data, { backup: from, nodes: NODES, recoveryKey: signerOf(await loadKey(keyFile)) })
 
   return await withCluster(data, keyFile, async (testnet, operator, application) => {
@@ -97,7 +104,9 @@ async function measure (folder: string): Promise<{ firstAppendMs: number, restor
       }).catch(() => stop.signal.aborted || Promise.reject(new Error('the restore has failed')))
       await eventually('an append', async () => {
         const signal = AbortSignal.timeout(250)
-        return await application.openStream('orders', { signal }).then(async orders => await orders.append(BLOCK, { signal }))
+        return await application.openStream('orders', { signal }).then(async orders =>
+          await orders.append(BLOCK, { signal })
+        )
           .catch(() => false)
       })
       firstAppendMs = performance.now() - beganMs
@@ -113,7 +122,10 @@ async function measure (folder: string): Promise<{ firstAppendMs: number, restor
       await rm(join(node.data, name), { recursive: true })
     }
     await node.restart()
-    const repairCpu = await cpuSecondsOf(testnet, async () => await eventually('the repair', async () => await files() >= before))
+    const repairCpu = await cpuSecondsOf(
+      testnet,
+      async () => await eventually('the repair', async () => await files() >= before)
+    )
 
     return { firstAppendMs, restoreCpu: restoreCpu / NODES, repairCpu }
   })
@@ -125,7 +137,9 @@ try {
   for (let run = 0; run < runs; run++) {
     const [short, long] = [await measure(folders.short), await measure(folders.long)]
     console.log(
-      `first append after ${long.firstAppendMs.toFixed(0)} ms with ${segments} segments, ${short.firstAppendMs.toFixed(0)} ms with 1; ` +
+      `first append after ${long.firstAppendMs.toFixed(0)} ms with ${segments} segments, ${
+        short.firstAppendMs.toFixed(0)
+      } ms with 1; ` +
         `a copy takes ${long.restoreCpu.toFixed(1)} CPU seconds to restore, ${long.repairCpu.toFixed(1)} to repair`
     )
     ratios.firstAppend.push(long.firstAppendMs / short.firstAppendMs)

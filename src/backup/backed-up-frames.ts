@@ -70,7 +70,11 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
 }
 
 /** Returns the file of a segment in a stream's timeline. */
-export function fileOf (files: readonly SegmentFile[], number: number, stream: BackedUpStream): SegmentFile | undefined {
+export function fileOf (
+  files: readonly SegmentFile[],
+  number: number,
+  stream: BackedUpStream
+): SegmentFile | undefined {
   return files.find(file => file.number === number && file.timeline === timelineOf(stream, number))
 }
 

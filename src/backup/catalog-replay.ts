@@ -7,7 +7,14 @@ import {
 } from '../base/errors.js'
 import { BlockKind } from '../chain/index.js'
 import { commandOf } from '../cluster/catalog-store.js'
-import { applyBlock, applySeal, decodeState, encodeState, foundCatalog, partOf } from '../cluster/state/catalog-state.js'
+import {
+  applyBlock,
+  applySeal,
+  decodeState,
+  encodeState,
+  foundCatalog,
+  partOf
+} from '../cluster/state/catalog-state.js'
 import { streams } from '../cluster/state/streams.js'
 import { verifySignature } from '../transport/signatures.js'
 import { framesOfSegment, segmentsOf } from './backed-up-frames.js'

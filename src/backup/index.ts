@@ -8,4 +8,12 @@ export type { BackupRun } from './list-runs.js'
 export { verifyBackup } from './verify-backup.js'
 export type { VerifiedBackup, VerifyBackupOptions } from './verify-backup.js'
 export { restore } from './restore/restore.js'
-export type { PlannedStream, RestoredStream, RestoreOptions, RestorePlan, RestoreProgress, RestoreReport, SkippedStream } from './restore/types.js'
+export type {
+  PlannedStream,
+  RestoredStream,
+  RestoreOptions,
+  RestorePlan,
+  RestoreProgress,
+  RestoreReport,
+  SkippedStream
+} from './restore/types.js'

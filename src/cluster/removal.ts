@@ -34,7 +34,9 @@ export interface RemovalOptions {
   readonly clockCheck: Pick<ClockCheck, 'confirm'>
   readonly catalogStream: Pick<CatalogWriter, 'submit'> & { readonly isRead: boolean }
   /** `stream:purged`: once for each purged stream, whether this node had any of its data or not */
-  readonly events: Events<{ 'catalog:changed': unknown, 'stream:named': { readonly stream: StreamId }, 'stream:purged': StreamId }>
+  readonly events: Events<
+    { 'catalog:changed': unknown, 'stream:named': { readonly stream: StreamId }, 'stream:purged': StreamId }
+  >
   readonly clock: Clock
   readonly log: Logger
 }

@@ -1,5 +1,11 @@
 import { expect } from 'chai'
-import { CatalogFullError, ErasureDueError, InvalidArgumentError, NotAllowedError, StreamNotFoundError } from '../../src/base/errors.js'
+import {
+  CatalogFullError,
+  ErasureDueError,
+  InvalidArgumentError,
+  NotAllowedError,
+  StreamNotFoundError
+} from '../../src/base/errors.js'
 import { idToHash } from '../../src/chain/index.js'
 import { decodeState, encodeState, partOf } from '../../src/cluster/state/catalog-state.js'
 import {
@@ -239,7 +245,10 @@ describe('erasures in the catalog', () => {
       undefined,
       'CatalogFullError'
     ])
+    part.all.clear()
     expect([...partOf(decodeState(encodeState(state)), erasures).dropped]).to.deep.equal([former.id])
-    expect(apply(state, signed(OPERATOR, { streamReturned: { genesis } }))[0]?.message).to.include('only be restored as a copy')
+    expect(apply(state, signed(OPERATOR, { streamReturned: { genesis } }))[0]?.message).to.include(
+      'only be restored as a copy'
+    )
   })
 })

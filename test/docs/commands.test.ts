@@ -2,7 +2,16 @@ import { readFile } from 'node:fs/promises'
 import { expect } from 'chai'
 import { parse } from '../../src/cli/parse.js'
 
-const OPERATIONS = ['deployment', 'kubernetes', 'nodes', 'kafka', 'monitoring', 'troubleshooting', 'backup', 'disaster-recovery']
+const OPERATIONS = [
+  'deployment',
+  'kubernetes',
+  'nodes',
+  'kafka',
+  'monitoring',
+  'troubleshooting',
+  'backup',
+  'disaster-recovery'
+]
 const PAGES = ['README.md', 'docs/tour.md', 'docs/guide.md', ...OPERATIONS.map(name => `docs/operations/${name}.md`)]
 
 /** Returns the command lines on a page, without their shell syntax. */

@@ -313,7 +313,8 @@ describe('a backup of a cluster', () => {
   it('requires permissions, a directory of its own, and unused names', async () => {
     const refused = await failureOf(backup(await cluster.connect(), folder))
     expect(refused).to.be.instanceOf(NotAllowedError).with.property('right', 'observe')
-    expect(await failureOf(restore(client, folder, { prefix: '' }))).to.be.instanceOf(InvalidArgumentError).with.property('message')
+    expect(await failureOf(restore(client, folder, { prefix: '' }))).to.be.instanceOf(InvalidArgumentError).with
+      .property('message')
       .that.includes('orders')
 
     const reader = await cluster.connect()

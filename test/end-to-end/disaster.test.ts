@@ -48,11 +48,15 @@ describe('a cluster that was destroyed', () => {
   let producer: Producer
   let operator: Client
   let id: string
+  let origin = 'example.com/orders'
   let tokens: string[]
 
   const script = (commands: string): string =>
     `set -e\nports=(0 ${ports.join(' ')})\n${commands}`
-      .replaceAll('/backup/catenary', join(home, 'backup')).replaceAll('909$node', '$' + '{ports[node]}')
+      .replaceAll('example.com/orders', origin).replaceAll('/backup/catenary', join(home, 'backup')).replaceAll(
+        '909$node',
+        '$' + '{ports[node]}'
+      )
   const place = () => ({ cwd: home, env: { ...process.env, PATH: `${home}:${process.env.PATH}`, HOME: home } })
   /** Runs commands as the operator, with the cluster file that the applications have. Returns their output. */
   const run = async (commands: string): Promise<string> => {
@@ -145,8 +149,8 @@ describe('a cluster that was destroyed', () => {
     expect(await ship(2)).to.deep.equal(['parcel 1', 'parcel 2'])
     await producer.send({ topic: 'parcels', messages: [{ value: 'parcel 3' }] })
 
-    const origin = hasSigsum() ? await sigsumOrigin(home) : 'example.com/orders'
-    await run(`catenary publish orders public --origin ${origin} --once`)
+    origin = hasSigsum() ? await sigsumOrigin(home) : origin
+    await run('catenary publish orders public --origin example.com/orders --once')
     const witness = hasSigsum() ? await startSigsum(home) : await FakeWitness.start('witness.example')
     cleanups.push(async () => await witness.stop())
     await writeFile(join(home, 'witnesses'), `${witness.line}\nquorum ${witness.name}\n`)
@@ -157,7 +161,7 @@ describe('a cluster that was destroyed', () => {
     expect(await filesWith(join(home, 'backup', 'streams', id), 'order 2'), 'it is pending').to.have.length(1)
     await run(verify!)
     expect(await shop(['lost order'], 3, 1)).to.deep.equal(['lost order'])
-    await run('catenary publish orders public --policy witnesses --once')
+    await run('catenary publish orders public --origin example.com/orders --policy witnesses --once')
     await old.stop()
 
     const [init, start, restore] = await commandsOf('disaster-recovery.md')
@@ -215,7 +219,8 @@ describe('a cluster that was destroyed', () => {
 
   it('continues its published log, which was ahead of the backup, with the signature of the witness', async () => {
     const sizeOf = async (): Promise<number> => Number((await checkpoint())[1])
-    const checkpoint = async (): Promise<string[]> => (await readFile(join(home, 'public/checkpoint'), 'utf8')).split('\n')
+    const checkpoint = async (): Promise<string[]> =>
+      (await readFile(join(home, 'public/checkpoint'), 'utf8')).split('\n')
     const before = await sizeOf()
     const [recovery] = await (await operator.openStream(id)).recoveries()
     await run((await commandsOf('disaster-recovery.md'))[3]!.replace('RECOVERY', recovery!.id))

@@ -71,7 +71,9 @@ describe('a restore of a whole cluster', () => {
     for (const [index, { id }] of streams.entries()) {
       const restored = await client.openStream(id)
       expect(await blocksOf(restored)).to.deep.equal(kept[index])
-      for (const { token } of kept[index]!.filter((_, number, { length }) => number % 8 === 0 || number === length - 1)) {
+      for (
+        const { token } of kept[index]!.filter((_, number, { length }) => number % 8 === 0 || number === length - 1)
+      ) {
         await verifyProof(await restored.prove(token), verifySignature, { stream: id })
       }
     }
@@ -94,12 +96,9 @@ describe('a restore of a whole cluster', () => {
         stop.abort(new Error('killed'))
       }
     }
-    const [interrupted, ...reports] = await Promise.all([
-      failureOf(restore(await cluster.operator(), folder, { signal: stop.signal, onProgress })),
-      restore(await cluster.operator(), folder),
-      restore(client, folder)
-    ])
-    expect(interrupted.message).to.equal('killed')
+    const interrupted = restore(client, folder, { streams: ['first'], signal: stop.signal, onProgress })
+    expect((await failureOf(interrupted)).message).to.equal('killed')
+    const reports = await Promise.all([restore(await cluster.operator(), folder), restore(client, folder)])
     reports.push(await restore(client, folder))
 
     const streams = await Promise.all(names.map(async name => await client.openStream(name)))

@@ -204,7 +204,9 @@ describe('a restore in a living cluster', () => {
     expect(code).to.equal(1)
     expect(stderr).to.match(/healthy was skipped: it has a majority .* pass --prefix/)
       .and.match(/taken was skipped: another stream has its name.* catenary stream remove taken/)
-      .and.include(`removed was skipped: it is removed, and not yet purged. Undo that: catenary stream restore ${removed.id}`)
+      .and.include(
+        `removed was skipped: it is removed, and not yet purged. Undo that: catenary stream restore ${removed.id}`
+      )
     expect(await failureOf(restore(client, folder, { streams: ['gone'], recoveryKey: keyOf(1) })))
       .to.be.instanceOf(InvalidArgumentError).with.property('message').that.includes(client.peerId)
     expect(await failureOf(restore(client, folder, { streams: ['gone', 'unknown'] })))

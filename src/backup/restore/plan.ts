@@ -2,7 +2,17 @@
 import { stat } from 'node:fs/promises'
 import { firstToKeep } from '../../actors/maintenance/retention.js'
 import { CatenaryError, InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../base/errors.js'
-import { decodeSeal, fromBase64, isGroupStreamName, isInternalStreamName, parseFrame, partitionName, SealReason, sourceOfGroupStream, targetOfPipelineStream } from '../../chain/index.js'
+import {
+  decodeSeal,
+  fromBase64,
+  isGroupStreamName,
+  isInternalStreamName,
+  parseFrame,
+  partitionName,
+  SealReason,
+  sourceOfGroupStream,
+  targetOfPipelineStream
+} from '../../chain/index.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { streams } from '../../cluster/state/streams.js'
 import { fileOf, segmentsOf } from '../backed-up-frames.js'
@@ -78,7 +88,8 @@ export async function planRestore (
     if (steps.length + repeated.length + skipped.length === before && family.length > 0) {
       skipped.push({
         name: name ?? 'every stream',
-        reason: 'it has a majority of its shards and all of its segments. To get its earlier state as a copy, pass --prefix'
+        reason:
+          'it has a majority of its shards and all of its segments. To get its earlier state as a copy, pass --prefix'
       })
     }
   }
@@ -120,10 +131,14 @@ function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogSt
   if (named?.purgeAt != null) {
     return `it is removed, and not yet purged. Undo that: catenary stream restore ${id}`
   }
-  const later = [...manifest.streams, ...namedStreams(state).map(({ name, genesis }) => ({ name, ...genesis.descriptor }))]
+  const later = [
+    ...manifest.streams,
+    ...namedStreams(state).map(({ name, genesis }) => ({ name, ...genesis.descriptor }))
+  ]
     .filter(other => other.name === partitionName(name, other.settings.partition ?? 0))
   const partitions = new Set([name, ...later.map(other => other.name)])
-  const isOfFamily = (other: { readonly name: string }): boolean => other.name === name || partitions.has(ownerOf(other.name))
+  const isOfFamily = (other: { readonly name: string }): boolean =>
+    other.name === name || partitions.has(ownerOf(other.name))
   const inRun = new Map(manifest.streams.filter(isOfFamily).map(backedUp => [backedUp.id, { manifest, backedUp }]))
   // a group that was deleted on its own stays deleted
   const returning = named == null || named.hasReturned === true
@@ -145,7 +160,11 @@ function ownerOf (name: string): string {
 async function stepOf (restoring: Restoring, candidate: Candidate): Promise<Step & { readonly isNeeded: boolean }> {
   const { client, options: { keepAll = false }, signal } = restoring
   const { name, stream, found, isPurged } = candidate
-  const survey = await client.recoverer.survey(stream, signal, isPurged ? fromBase64(found!.backedUp.genesis) : undefined)
+  const survey = await client.recoverer.survey(
+    stream,
+    signal,
+    isPurged ? fromBase64(found!.backedUp.genesis) : undefined
+  )
   const { plan, backups } = await planWith(restoring, survey, found).catch(async (err: unknown) => {
     throw err instanceof InvalidBackupError ? await withIntactRun(err, restoring, survey, found!) : err
   })
@@ -219,7 +238,8 @@ async function trimmedOf (
       bytes: file == null ? 0 : (await stat(file.path)).size,
       // the last one gets its seal now
       lastTimestamp: next?.descriptor.baseTimestamp ?? now,
-      isFull: next != null && decodeSeal([...parseFrame(seals[number]!.frameBytes).data()][0]!).reason === SealReason.full
+      isFull: next != null &&
+        decodeSeal([...parseFrame(seals[number]!.frameBytes).data()][0]!).reason === SealReason.full
     }
   })
   const kept = firstToKeep(ages.toReversed(), retention, now)

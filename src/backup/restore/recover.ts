@@ -40,10 +40,14 @@ export async function recoverStreams (
 
   // groups and pipelines continue as soon as their own streams are back
   const isInternal = ({ planned }: Step): number => Number(isInternalStreamName(planned.name))
-  const writable = await forEach(named.toSorted((a, b) => isInternal(a) - isInternal(b)), STREAMS_AT_ONCE, async step => {
-    const { plan, backups, settings } = step
-    return { ...step, ...await recoverer.carryOut(plan, backups, { signer, skip, settings }, signal) }
-  })
+  const writable = await forEach(
+    named.toSorted((a, b) => isInternal(a) - isInternal(b)),
+    STREAMS_AT_ONCE,
+    async step => {
+      const { plan, backups, settings } = step
+      return { ...step, ...await recoverer.carryOut(plan, backups, { signer, skip, settings }, signal) }
+    }
+  )
 
   let done = 0
   const streams = await forEach(writable, STREAMS_AT_ONCE, async step => {

@@ -51,12 +51,15 @@ export class Runs {
   /** Returns undefined for a damaged manifest. */
   async #manifest (run: number): Promise<Manifest | undefined> {
     if (!this.#earlier.has(run)) {
-      this.#earlier.set(run, this.folder.manifest(run).catch((err: unknown) => {
-        if (!(err instanceof InvalidBackupError)) {
-          throw err
-        }
-        return undefined
-      }))
+      this.#earlier.set(
+        run,
+        this.folder.manifest(run).catch((err: unknown) => {
+          if (!(err instanceof InvalidBackupError)) {
+            throw err
+          }
+          return undefined
+        })
+      )
     }
 
     return await this.#earlier.get(run)

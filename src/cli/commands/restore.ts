@@ -113,7 +113,9 @@ function describeReport ({ run, moment, streams, backup }: RestoreReport, areCop
 
   return [
     ...streams.flatMap(lines),
-    `${areCopies ? 'copied' : 'restored'} ${formatCount(streams.length, 'stream')} as of ${moment.toISOString()}, from run ${run}`,
+    `${areCopies ? 'copied' : 'restored'} ${
+      formatCount(streams.length, 'stream')
+    } as of ${moment.toISOString()}, from run ${run}`,
     ...backup == null ? [] : [
       'run' in backup ? `backed up the result as run ${backup.run}` : `back up the cluster soon: ${backup.omitted}`
     ]

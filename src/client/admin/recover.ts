@@ -256,11 +256,12 @@ export class Recoverer {
     const wasPurged = members.some(({ inspected }) => inspected.wasPurged)
     // a shard that isn't open yet still has its vote
     const hasMajority = (shards: Descriptor['shards'], copies?: Cut['copies']): boolean =>
-      !wasPurged && members.filter(member =>
-            shards.some(({ peerId, incarnation }) =>
-              peerId === member.name && incarnation === member.inspected.incarnation
-            ) && copies?.get(member)?.shard?.hasFailed !== true
-          ).length >= majority(shards.length)
+      !wasPurged &&
+      members.filter(member =>
+        shards.some(({ peerId, incarnation }) =>
+          peerId === member.name && incarnation === member.inspected.incarnation
+        ) && copies?.get(member)?.shard?.hasFailed !== true
+      ).length >= majority(shards.length)
 
     if (recovery?.segment === segment) {
       // its successor may have had blocks, if that is lost as well

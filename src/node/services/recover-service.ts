@@ -31,7 +31,10 @@ import type { CatalogStream } from '../catalog-stream.js'
 const NO_BYTES = new Uint8Array(0)
 
 export interface NodeRecoverServiceOptions {
-  readonly catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'isPurged' | 'wasPurged' | 'lastRecoveryOf' | 'recoveryKeys'>
+  readonly catalog: Pick<
+    CatalogActor,
+    'byName' | 'byStream' | 'isPurged' | 'wasPurged' | 'lastRecoveryOf' | 'recoveryKeys'
+  >
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>
   readonly members: Pick<Members, 'all'>
   readonly storage: Pick<Storage, 'incarnation' | 'shard'>

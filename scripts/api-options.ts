@@ -13,6 +13,8 @@ export type {
   OpenStreamOptions,
   FetchOptions,
   GroupOptions,
+  PartitionedReadOptions,
+  PartitionedStreamSettings,
   PipeOptions,
   ReadOptions,
   StreamSettings,

@@ -40,7 +40,8 @@ const LIBRARY = {
 const LEFT_OUT_OF_CONSOLE = [
   'dist/src/client/admin/recover.js',
   'dist/src/protocols/append/dialer.js',
-  'dist/src/client/groups/member.js'
+  'dist/src/client/groups/member.js',
+  'dist/src/client/partitions/partitioned-stream.js'
 ]
 /** packages that load files from their own folders */
 const WITH_ADDONS = ['classic-level', 'mmap-io']
@@ -206,7 +207,7 @@ async function writeConsole () {
       name: 'compiled',
       setup (build) {
         build.onResolve(
-          { filter: /\/(dialer|member|recover)\.js$/ },
+          { filter: /\/(dialer|member|partitioned-stream|recover)\.js$/ },
           ({ path, resolveDir }) =>
             LEFT_OUT_OF_CONSOLE.includes(withSlashes(relative(root, join(resolveDir, path))))
               ? { path: join(consolePage, 'worker/left-out.ts') }

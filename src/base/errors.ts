@@ -684,6 +684,22 @@ export class ErasureDueError extends CatenaryError {
   }
 }
 
+/** A stream with several partitions was used where only one stream can be. */
+export class HasPartitionsError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'HasPartitionsError',
+    wireCode: 98,
+    fields: { stream: 'text', partitions: 'number' }
+  }
+  constructor (readonly stream: string, readonly partitions: number) {
+    super(
+      `Stream ${stream} has ${partitions} partitions. Open it with openPartitioned, or name one of them, from ${stream}/0 to ${stream}/${
+        partitions - 1
+      }`
+    )
+  }
+}
+
 /** An invariant is broken, which is a bug. Stops the shard concerned. */
 export class InvariantError extends CatenaryError {
   static override readonly declares: Declaration = { name: 'InvariantError', wireCode: 32 }

@@ -12,7 +12,7 @@ const INTERRUPTED_TIMEOUT_MS = 5000
  * @param acknowledged - returns the number of acknowledged blocks
  */
 export function closerOf (
-  writer: Writer,
+  writer: Pick<Writer, 'close'>,
   interrupt: AbortSignal,
   acknowledged: () => number,
   clock = systemClock

@@ -1,6 +1,15 @@
 /** What the commands `group` and `consume` share. */
+import { PartitionedStream } from '../client/index.js'
 import { durationOption, numberOption, positionOption } from './arguments.js'
-import type { From, GroupOptions, GroupReport } from '../client/index.js'
+import type {
+  From,
+  Group,
+  GroupOptions,
+  GroupReport,
+  PartitionedGroup,
+  PartitionedGroupOptions
+} from '../client/index.js'
+import type { AnyStream } from './open-stream.js'
 import type { Syntax } from './syntax.js'
 
 interface NewGroup {
@@ -44,6 +53,19 @@ export function groupOptionsOf ({ order, maxDeliveries, sessionTimeout, from }: 
     sessionTimeoutMs: sessionTimeout,
     from
   }
+}
+
+/** Returns a group of a stream with or without partitions. */
+export function groupOf (stream: AnyStream, name: string, options?: GroupOptions): Group | PartitionedGroup {
+  // it rejects a single height itself
+  return stream instanceof PartitionedStream
+    ? stream.group(name, options as PartitionedGroupOptions)
+    : stream.group(name, options)
+}
+
+/** Describes a height, or a position in all partitions. */
+export function placeWords (place: number | string): string {
+  return `${typeof place === 'number' ? 'height' : 'position'} ${place}`
 }
 
 /** A line that explains why no blocks arrive; none if the group delivers them. */

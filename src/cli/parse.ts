@@ -105,6 +105,7 @@ export async function commandTree (
 ): Promise<SyntaxCommand> {
   const build = (definition: Definition): SyntaxCommand => {
     const command = new SyntaxCommand(definition.words, definition.describe, definition.syntax())
+    command.aliases(definition.alias == null ? [] : [definition.alias])
     command.addFlags(COMMON, 'Common options:')
     addVersion(command, 'Common options:')
     definition.commands.forEach(each => command.addCommand(build(each)))

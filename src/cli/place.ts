@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { parseToken, TOKEN_LENGTH } from '../chain/index.js'
 import { parseFuture, parsePast, TIME_WORDS } from '../base/times.js'
+import { parseHeights } from '../client/partitions/position.js'
 import { asUsage, UsageError } from './usage-error.js'
 import type { InvalidTokenError } from '../base/errors.js'
 import type { From } from '../client/index.js'
@@ -9,13 +10,14 @@ import type { From } from '../client/index.js'
 const MICROSECONDS_FROM = 1e15
 
 /** The forms of a position, for help and errors. */
-export const POSITION_WORDS = `start, end, a height, a token, an age such as 24h, or ${TIME_WORDS}`
+export const POSITION_WORDS =
+  `start, end, a height, a token, heights by partition such as 0:120,1:77, an age such as 24h, or ${TIME_WORDS}`
 
 /**
  * Parses a position in a stream; a number of 16 digits or more is a time, as `--json` prints it. @throws {UsageError}
  */
 export function parsePlace (text: string): From {
-  if (text === 'start' || text === 'end') {
+  if (text === 'start' || text === 'end' || asUsage(() => parseHeights(text)) != null) {
     return text
   }
   if (/^\d+$/.test(text)) {

@@ -14,6 +14,9 @@ export class ProgressCounter {
   readonly #withTokens: boolean
   readonly #onCount: (count: number) => void
   #lastAcked: AckedFrame | undefined
+  /** lines of blocks that were acknowledged before earlier ones, by sequence */
+  readonly #early = new Map<number, string>()
+  #nextSequence = 1
   #waiting = 0
   #printed: Promise<void> = Promise.resolve()
 
@@ -35,14 +38,31 @@ export class ProgressCounter {
     this.#lastAcked = acked
     this.#onCount(this.blocks)
     if (this.#withTokens) {
-      this.#waiting += acked.count
-      this.#printed = this.#printed.then(async () => {
-        await this.#print(acked)
-        this.#waiting -= acked.count
-      })
-      // reported by `room` and `flushed`
-      this.#printed.catch(() => {})
+      this.#print(acked.count, () => Array.from({ length: acked.count }, (_, index) => this.#lineOf(acked, index)))
     }
+  }
+
+  /**
+   * Counts a frame of a stream with partitions. Only the blocks before the first unacknowledged one count, so tokens
+   * are printed in the order of the input.
+   *
+   * @param inOrder - the number of those blocks
+   */
+  addOfPartition (acked: AckedFrame, partition: number, inOrder: number): void {
+    if (this.#withTokens) {
+      acked.sequences().forEach((sequence, index) => {
+        this.#early.set(sequence, this.#lineOf(acked, index, partition))
+      })
+      const lines: string[] = []
+      for (; this.#early.has(this.#nextSequence); this.#early.delete(this.#nextSequence++)) {
+        lines.push(this.#early.get(this.#nextSequence)!)
+      }
+      if (lines.length > 0) {
+        this.#print(lines.length, () => lines)
+      }
+    }
+    this.blocks = inOrder
+    this.#onCount(this.blocks)
   }
 
   /** Waits while the reader of the tokens is far behind. */
@@ -56,12 +76,19 @@ export class ProgressCounter {
     await this.#printed
   }
 
-  async #print (acked: AckedFrame): Promise<void> {
-    const lines: string[] = []
-    for (let index = 0; index < acked.count; index++) {
-      const { token, height, timestamp, provisional } = acked.result(index)
-      lines.push(this.#output.isJson ? JSON.stringify({ token, height, timestamp, provisional }) : token)
-    }
-    await this.#output.write(`${lines.join('\n')}\n`)
+  #print (count: number, lines: () => readonly string[]): void {
+    this.#waiting += count
+    this.#printed = this.#printed.then(async () => {
+      await this.#output.write(`${lines().join('\n')}\n`)
+      this.#waiting -= count
+    })
+    // reported by `room` and `flushed`
+    this.#printed.catch(() => {})
+  }
+
+  #lineOf (acked: AckedFrame, index: number, partition?: number): string {
+    const { token, height, timestamp, provisional } = acked.result(index)
+
+    return this.#output.isJson ? JSON.stringify({ token, partition, height, timestamp, provisional }) : token
   }
 }

@@ -81,6 +81,7 @@ type Part = (block: StreamBlock, isRecord: boolean) => string | Uint8Array
 
 const FIELDS: Readonly<Record<string, Part>> = {
   h: ({ height }) => String(height),
+  p: ({ partition }) => String(partition),
   k: (block, isRecord) => (isRecord ? block.record().key : undefined) ?? '',
   v: valueOf,
   H: (block, isRecord) =>
@@ -100,7 +101,7 @@ const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', '\\': '\\'
 
 /** the fields of a format, for help and errors */
 export const FORMAT_WORDS =
-  '%h height, %k key, %v value, %H headers, %t token, %T time in µs, %% a percent sign; \\t and \\n'
+  '%h height, %p partition, %k key, %v value, %H headers, %t token, %T time in µs, %% a percent sign; \\t and \\n'
 
 /** Parses the format in which blocks are printed. @throws {UsageError} naming an unknown field */
 export function parseFormat (format: string): Part {

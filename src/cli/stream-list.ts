@@ -4,7 +4,7 @@ import { CatenaryError } from '../base/errors.js'
 import { isInternalStreamName } from '../chain/index.js'
 import { formatSize, formatTime } from './sizes.js'
 import { makeTable } from './table.js'
-import type { Client, NodeReport } from '../client/index.js'
+import type { Client, NodeReport, PartitionedStream } from '../client/index.js'
 import type { Output, Terminal } from './terminal.js'
 
 type StreamSummary = Awaited<ReturnType<Client['listStreams']>>[number]
@@ -12,7 +12,7 @@ type StreamSummary = Awaited<ReturnType<Client['listStreams']>>[number]
 type ShardStatus = NonNullable<NodeReport['status']>['shards'][number]
 
 /** A row of the list of streams. */
-interface Listed extends StreamSummary {
+export interface Listed extends StreamSummary {
   readonly state: 'open' | 'locked' | 'unavailable'
   /** height after the last block; undefined if no node that stores it responds */
   readonly end?: number
@@ -20,6 +20,8 @@ interface Listed extends StreamSummary {
   readonly copies?: number
   /** number of the newest segment, from 0 */
   readonly segment?: number
+  /** peer id of the master, if it responds */
+  readonly master?: string
   /** size of all blocks, if they are in one segment */
   readonly bytes?: number
   /** upper limit of the size, which assumes that all segments are full and includes trimmed ones */
@@ -31,8 +33,90 @@ interface Listed extends StreamSummary {
 /** maximum concurrent requests for single streams */
 const ASKED_AT_ONCE = 16
 
+/** the columns of `cellsOf` */
+export const COLUMNS = ['state', 'end', 'bytes', 'last block', 'segment', 'copies']
+
 export async function listStreams (client: Client, all: boolean, terminal: Terminal, output: Output): Promise<void> {
-  const signal = terminal.interrupt
+  const listed = await describeStreams(
+    client,
+    ({ name, stream }, catalog) => all || (stream !== catalog && !isInternalStreamName(name)),
+    terminal.interrupt
+  )
+  const streams = listed.filter(({ partitionOf }) => partitionOf == null).map(first =>
+    first.partitions == null
+      ? first
+      : sumOf([first, ...listed.filter(({ partitionOf }) => partitionOf === first.stream)])
+  )
+  if (output.isJson) {
+    await output.result(streams, '')
+    return
+  }
+
+  const hasPartitions = streams.some(({ partitions }) => partitions != null)
+  const table = makeTable(['name', ...hasPartitions ? ['partitions'] : [], ...COLUMNS])
+  for (const stream of streams) {
+    table.push([stream.name, ...hasPartitions ? [stream.partitions ?? 1] : [], ...cellsOf(stream)])
+  }
+  await output.write(`${table.toString()}\n`)
+}
+
+/** Describes the partitions of a stream, in order. */
+export async function listPartitions (
+  client: Client,
+  whole: PartitionedStream,
+  signal: AbortSignal
+): Promise<Listed[]> {
+  const numbers = new Map(whole.partitions.map(({ id }, partition) => [id, partition]))
+  const listed = await describeStreams(client, ({ stream }) => numbers.has(stream), signal)
+
+  return listed.sort((a, b) => numbers.get(a.stream)! - numbers.get(b.stream)!)
+}
+
+export function cellsOf (
+  { state, end, bytes, bytesMax, lastTimestamp, segment, copies }: Listed
+): Array<string | number> {
+  const size = bytes != null ? formatSize(bytes) : bytesMax == null ? '' : `≤ ${formatSize(bytesMax)}`
+
+  return [
+    state,
+    end ?? '',
+    size,
+    lastTimestamp == null || end === 0 ? '' : formatTime(lastTimestamp),
+    segment ?? '',
+    copies ?? ''
+  ]
+}
+
+/** Combines the rows of a stream's partitions: it has the sums of their sizes, and the fewest copies of any. */
+function sumOf (partitions: readonly Listed[]): Listed {
+  const fold = (
+    field: 'end' | 'bytes' | 'bytesMax' | 'copies',
+    by: (a: number, b: number) => number
+  ): number | undefined => {
+    const values = partitions.flatMap(listed => listed[field] ?? [])
+    return values.length < partitions.length ? undefined : values.reduce((a, b) => by(a, b))
+  }
+  const add = (a: number, b: number): number => a + b
+  const times = partitions.flatMap(({ lastTimestamp, end }) => end === 0 ? [] : lastTimestamp ?? [])
+  const { segment: _, master: __, ...first } = partitions[0]!
+
+  return {
+    ...first,
+    state: (['unavailable', 'open'] as const).find(state => partitions.some(listed => listed.state === state)) ??
+      'locked',
+    end: fold('end', add),
+    bytes: fold('bytes', add),
+    bytesMax: fold('bytesMax', add),
+    copies: fold('copies', Math.min),
+    lastTimestamp: times.length === 0 ? undefined : Math.max(...times)
+  }
+}
+
+async function describeStreams (
+  client: Client,
+  isWanted: (summary: StreamSummary, catalog: string | undefined) => boolean,
+  signal: AbortSignal
+): Promise<Listed[]> {
   const [summaries, reports] = await Promise.all([client.listStreams({ signal }), client.status({ signal })])
   const catalog = reports.find(({ status }) => status != null)?.status?.cluster
   const shards = new Map<string, ShardStatus & { copies: number }>()
@@ -49,9 +133,15 @@ export async function listStreams (client: Client, all: boolean, terminal: Termi
     }
   }
 
+  const masters = new Map(
+    reports.flatMap(({ peerId, status }) =>
+      (status?.shards ?? []).filter(({ role }) => role === 'master').map(({ segment }) => [segment, peerId] as const)
+    )
+  )
   const queue = new PQueue({ concurrency: ASKED_AT_ONCE })
-  const streams = await Promise.all(
-    summaries.filter(({ name, stream }) => all || (stream !== catalog && !isInternalStreamName(name))).map(
+
+  return await Promise.all(
+    summaries.filter(summary => isWanted(summary, catalog)).map(
       async (summary): Promise<Listed> => {
         const shard = shards.get(summary.stream)
         return shard == null
@@ -62,31 +152,13 @@ export async function listStreams (client: Client, all: boolean, terminal: Termi
             end: shard.commitEnd,
             copies: shard.copies,
             segment: shard.number,
+            master: masters.get(shard.segment),
             ...sizesOf(summary, shard.number, shard.bytes),
             lastTimestamp: shard.lastTimestamp
           }
       }
     )
   )
-  if (output.isJson) {
-    await output.result(streams, '')
-    return
-  }
-
-  const table = makeTable(['name', 'state', 'end', 'bytes', 'last block', 'segment', 'copies'])
-  for (const { name, state, end, bytes, bytesMax, lastTimestamp, segment, copies } of streams) {
-    const size = bytes != null ? formatSize(bytes) : bytesMax == null ? '' : `≤ ${formatSize(bytesMax)}`
-    table.push([
-      name,
-      state,
-      end ?? '',
-      size,
-      lastTimestamp == null || end === 0 ? '' : formatTime(lastTimestamp),
-      segment ?? '',
-      copies ?? ''
-    ])
-  }
-  await output.write(`${table.toString()}\n`)
 }
 
 /** @param bytes - of the newest segment, which has this number */

@@ -9,10 +9,14 @@ import {
   isHashId,
   isStreamName,
   parseToken,
-  streamIdOf
+  partitionCountOf,
+  streamIdOf,
+  wholeNameOf
 } from '../chain/index.js'
 import {
   BlockNotFoundError,
+  BusyError,
+  HasPartitionsError,
   InvalidArgumentError,
   ProtocolError,
   StreamExistsError,
@@ -31,6 +35,7 @@ import { MajorityVotes } from './routing/majority-votes.js'
 import { currentSettingsOf, MetadataCache } from './routing/metadata-cache.js'
 import { CREATE_TIMEOUT_MS, Router } from './routing/router.js'
 import { CALL_OPTIONS, RECOVER_OPTIONS, resolveOptions, resolveSettings, SCRUB_OPTIONS } from './options.js'
+import { PartitionedStream } from './partitions/partitioned-stream.js'
 import { ProvenSegments } from './read/proven-segments.js'
 import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
 import { Reader } from './read/reader.js'
@@ -53,6 +58,7 @@ import type {
   CreateStreamOptions,
   InternalOptions,
   OpenStreamOptions,
+  PartitionedStreamSettings,
   RecoverOptions,
   ScrubOptions,
   StreamSettings
@@ -73,7 +79,10 @@ export class Client {
   readonly #context: ClientContext
   readonly #sessions: Sessions
   readonly #opening = new PQueue({ concurrency: OPENING_MAX })
+  /** handles that stand for a whole stream, and fail if it gets more partitions */
   readonly #streams = new Map<StreamId, Stream>()
+  readonly #partitions = new Map<StreamId, Stream>()
+  readonly #partitioned = new Map<StreamId, PartitionedStream>()
   readonly #reports: NodeReports
   readonly #catalog: CatalogClient
   readonly #names: ConfirmedNames
@@ -122,13 +131,24 @@ export class Client {
 
   /**
    * Creates a stream; resolves when a majority of its first segment's shards is open. If a node fails, another one is
-   * tried with the same nonce, so that the stream is created once.
+   * tried with the same nonce, so that the stream is created once. With the setting `partitions`, it resolves with a
+   * {@link PartitionedStream}.
    *
    * @throws {StreamExistsError} if another stream has the name, unless `ifExists` is `open`
    * @throws {InvalidArgumentError} naming the setting that is out of range, or if the name could be mistaken for an id;
    * with `ifExists`, if the existing stream has a different content type
    */
-  async createStream (name: string, settings: StreamSettings = {}, options: CreateStreamOptions = {}): Promise<Stream> {
+  async createStream (
+    name: string,
+    settings: PartitionedStreamSettings,
+    options?: CreateStreamOptions
+  ): Promise<PartitionedStream>
+  async createStream (name: string, settings?: StreamSettings, options?: CreateStreamOptions): Promise<Stream>
+  async createStream (
+    name: string,
+    settings: Partial<PartitionedStreamSettings> = {},
+    options: CreateStreamOptions = {}
+  ): Promise<Stream | PartitionedStream> {
     const resolved = resolveSettings(name, settings, this.peerId)
     const { ifExists, signal } = CALL_OPTIONS.createStream.of(options)
     if (isHashId(name)) {
@@ -136,13 +156,16 @@ export class Client {
     }
 
     try {
-      return await this.#create(resolved, signal)
+      const created = await this.#create(resolved, signal)
+      return settings.partitions == null ? created : await this.openPartitioned(name, { signal })
     } catch (err) {
       if (ifExists !== 'open' || !(err instanceof StreamExistsError)) {
         throw err
       }
     }
-    const existing = await this.openStream(name, { signal })
+    const existing = settings.partitions == null
+      ? await this.openStream(name, { signal })
+      : await this.openPartitioned(name, { signal })
     const { content = 'bytes' } = existing.settings
     if (content !== resolved.content) {
       throw new InvalidArgumentError(
@@ -180,6 +203,16 @@ export class Client {
     }
 
     return this.#context.calls.run(signal, async signal => {
+      const { partitions } = isHashId(nameOrId)
+        ? {}
+        : await this.#context.metadata.lookup({ key: { name: nameOrId }, limit: 1 }, signal).catch(() => ({
+          partitions: undefined // the recovery reports why the stream can't be found
+        }))
+      if (partitions != null) {
+        throw new InvalidArgumentError(
+          `A recovery applies to one partition, and ${nameOrId} has ${partitions.length}. Name the lost one, such as ${nameOrId}/0`
+        )
+      }
       const { recovery, isNew } = await this.recoverer.recover(nameOrId, { acceptLoss, signer, skip }, signal)
       const stream = await this.openStream(recovery.stream, { signal })
       // it waits for the new segment's master
@@ -216,7 +249,7 @@ export class Client {
       )
     }
 
-    return this.#open(stream, genesis.descriptor.settings, genesisBytes)
+    return this.#open(stream, genesis.descriptor.settings, genesisBytes, true)
   }
 
   /** Checks that the catalog has a stream that a node reports as created: it could have kept it to itself. */
@@ -237,8 +270,11 @@ export class Client {
   }
 
   /**
-   * Opens a stream by its name or its id; returns the same handle each time.
+   * Opens a stream by its name or its id; returns the same handle each time. If the stream gets more partitions, the
+   * handle fails with a `PartitionsChangedError`. The name `orders/3`, or the id of a partition, opens that partition,
+   * and `orders/0` the first one.
    *
+   * @throws {HasPartitionsError} for the name of a stream with several partitions: use `openPartitioned`
    * @throws {StreamNotFoundError} {@link StreamUnavailableError}
    * @throws {UnconfirmedError} if no majority of the catalog's shards confirms which stream the name means
    */
@@ -261,6 +297,94 @@ export class Client {
     )
   }
 
+  /**
+   * Opens a stream with all its partitions, of which it may have only one; returns the same handle each time.
+   *
+   * @param nameOrId - its name, or the id of its partition 0
+   * @throws as `openStream` does; {@link InvalidArgumentError} for a single partition of a stream
+   */
+  async openPartitioned (nameOrId: string, options: OpenStreamOptions = {}): Promise<PartitionedStream> {
+    const { trust = this.#context.options.trust, signal } = CALL_OPTIONS.openPartitioned.of(options)
+    if (typeof nameOrId !== 'string' || !isStreamName(nameOrId)) {
+      throw new InvalidArgumentError(`openPartitioned: expected the name or id of a stream, got ${shown(nameOrId)}`)
+    }
+    const { metadata } = this.#context
+    const all = await this.#ask(signal, () => metadata.unavailable(nameOrId), async signal => {
+      const name = isHashId(nameOrId) ? (await this.#openBy({ stream: nameOrId }, signal)).name : nameOrId
+      const ids = await this.#idsOf(name, await metadata.lookup({ key: { name }, limit: 1 }, signal), trust, signal)
+      if (isHashId(nameOrId) && ids[0] !== nameOrId) {
+        throw new StreamNotFoundError(nameOrId)
+      }
+      return await this.#openPartitions(ids, signal)
+    })
+    const { id, name, settings } = all[0]!
+    if (settings.partition != null || (nameOrId !== name && nameOrId !== id)) {
+      throw new InvalidArgumentError(
+        `openPartitioned: ${nameOrId} is one partition of ${wholeNameOf(settings)}. Open that stream, or use openStream`
+      )
+    }
+
+    const known = this.#partitioned.get(id)
+    if (known != null) {
+      if (known.partitions.length < all.length) {
+        await known.refresh({ signal })
+      }
+      return known
+    }
+    const handle = new PartitionedStream(this.#context, all, {
+      openAdded: async (known, least, signal) => this.#openAdded(all[0]!, { known, least, trust }, signal),
+      streamOf: async (token, signal) => (await this.openStreamOf(token, { signal })).id
+    })
+    this.#partitioned.set(id, handle)
+
+    return handle
+  }
+
+  /** Opens the partitions of a stream after the `known` ones. Retries until a node reports at least `least` in all. */
+  async #openAdded (
+    { id, name }: Stream,
+    { known, least, trust }: { readonly known: number, readonly least: number, readonly trust: Trust },
+    signal: AbortSignal
+  ): Promise<Stream[]> {
+    const { metadata } = this.#context
+
+    return this.#ask(signal, () => metadata.unavailable(id), async signal => {
+      const found = await metadata.lookup({ key: { name }, limit: 1 }, signal)
+      if (found.stream === id && Math.max(least, found.partitions?.length ?? 1) <= known) {
+        return []
+      }
+      const ids = await this.#idsOf(name, found, trust, signal, least)
+      if (ids[0] !== id) {
+        throw new StreamNotFoundError(id) // it was removed, and another stream has its name
+      }
+      if (ids.length < least) {
+        throw new BusyError(`The nodes don't know yet that ${name} has ${least} partitions`)
+      }
+      return await this.#openPartitions(ids.slice(known), signal)
+    })
+  }
+
+  async #openPartitions (ids: readonly StreamId[], signal: AbortSignal): Promise<Stream[]> {
+    return await Promise.all(ids.map(async stream => this.#openBy({ stream }, signal, undefined, true)))
+  }
+
+  /** Returns the ids of the partitions that a name means, given one node's answer. */
+  async #idsOf (
+    name: string,
+    found: LookupAnswer,
+    trust: Trust,
+    signal: AbortSignal,
+    least = 0
+  ): Promise<readonly StreamId[]> {
+    const { stream, partitions: reported = [stream] } = found
+    const partitions = Math.max(least, reported.length)
+
+    return trust === 'node'
+      ? reported
+      : await this.#names.confirmAll({ name, stream, ...partitions > 1 ? { partitions } : {} }, signal)
+  }
+
+  /** Lists the streams. Each partition has a row: see `partitions` and `partitionOf`. */
   async listStreams (options: CallOptions = {}): Promise<StreamSummary[]> {
     const { signal } = CALL_OPTIONS.listStreams.of(options)
 
@@ -296,7 +420,8 @@ export class Client {
   }
 
   /**
-   * Restores a removed stream with its name and its groups.
+   * Restores a removed stream with its name, its partitions and its groups. To read or write one with several
+   * partitions, open it with `openPartitioned`.
    *
    * @param nameOrId - the id, if several removed streams had the same name
    * @throws {StreamNotFoundError} if it can't be restored; {@link StreamExistsError} if another stream has its name
@@ -313,7 +438,13 @@ export class Client {
       signal
     )
 
-    return this.openStream(nameOrId, { signal })
+    return this.openStream(nameOrId, { signal }).catch(async (err: unknown) => {
+      if (!(err instanceof HasPartitionsError)) {
+        throw err
+      }
+      const { id, settings, genesis } = await this.openStream(`${nameOrId}/0`, { signal })
+      return this.#open(id, settings, genesis, true)
+    })
   }
 
   /**
@@ -409,7 +540,9 @@ export class Client {
     try {
       const [, ...results] = await Promise.allSettled([
         ended,
-        ...[...this.#streams.values()].map(async stream => stream.close({ signal }))
+        ...[...this.#streams.values(), ...this.#partitions.values(), ...this.#partitioned.values()].map(
+          async stream => stream.close({ signal })
+        )
       ])
       const failed = results.find(result => result.status === 'rejected')
       if (failed != null) {
@@ -435,7 +568,13 @@ export class Client {
     return this.#context.calls.run(signal, async signal => this.#context.router.complete(signal, makeError, work))
   }
 
-  async #openBy (key: LookupKey, signal: AbortSignal, trust = this.#context.options.trust): Promise<Stream> {
+  /** @param asPartition - the handle continues when the stream gets more partitions, also if it has only one now */
+  async #openBy (
+    key: LookupKey,
+    signal: AbortSignal,
+    trust = this.#context.options.trust,
+    asPartition = false
+  ): Promise<Stream> {
     const { metadata } = this.#context
     const answer = await this.#opening.add(async () => {
       const found = await metadata.lookup({ key, limit: 1 }, signal, async (answer, signal) => {
@@ -443,9 +582,10 @@ export class Client {
           throw new ProtocolError(`segment ${key.segment} is not part of stream ${answer.stream}`, { retryable: true })
         }
       })
-      const stream = 'name' in key && trust === 'majority'
-        ? await this.#names.confirm({ name: key.name, stream: found.stream }, signal)
-        : found.stream
+      const [stream = found.stream, ...others] = 'name' in key ? await this.#idsOf(key.name, found, trust, signal) : []
+      if ('name' in key && others.length > 0) {
+        throw new HasPartitionsError(key.name, others.length + 1)
+      }
 
       return stream === found.stream ? found : await metadata.lookup({ key: { stream }, limit: 1 }, signal)
     }, { signal })
@@ -459,7 +599,11 @@ export class Client {
     const settings = currentSettingsOf(await metadata.described(answer, signal)) ??
       (genesisBytes == null ? await this.#settingsOf(stream, signal) : decodeGenesis(genesisBytes).descriptor.settings)
 
-    return this.#open(stream, settings, genesisBytes)
+    const isWhole = 'name' in key
+      ? key.name === settings.name && settings.partition == null
+      : !asPartition && partitionCountOf(settings) === 1
+
+    return this.#open(stream, settings, genesisBytes, isWhole)
   }
 
   /** Checks a node's answer. A segment's id is the hash of the genesis, or of a seal, which names the stream. */
@@ -490,8 +634,12 @@ export class Client {
     return reader.verifier.descriptor.settings
   }
 
-  #open (stream: StreamId, settings: Settings, genesisBytes: Uint8Array | undefined): Stream {
-    const known = this.#streams.get(stream)
+  #open (stream: StreamId, settings: Settings, genesisBytes: Uint8Array | undefined, isWhole: boolean): Stream {
+    const { connector } = this.#context
+    // a node works on single partitions
+    const isFenced = isWhole && !connector.isLocal(connector.peerId)
+    const handles = isFenced ? this.#streams : this.#partitions
+    const known = handles.get(stream)
     if (known != null) {
       known.renew(settings)
       return known
@@ -501,6 +649,7 @@ export class Client {
       ...this.#context,
       stream,
       genesisBytes,
+      partitions: isFenced ? 1 : undefined,
       sessions: this.#sessions,
       command: async (order, signal) => {
         await this.#catalog.command(order, signal)
@@ -508,7 +657,7 @@ export class Client {
       submit: async (order, signal) => this.#catalog.command(order, signal),
       streams: this
     }, settings)
-    this.#streams.set(stream, handle)
+    handles.set(stream, handle)
 
     return handle
   }

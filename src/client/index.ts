@@ -17,6 +17,34 @@ export type {
   QuotaOptions,
   RevokeOptions
 } from './admin/access.js'
+export type {
+  PartitionedGroup,
+  PartitionedGroupOptions,
+  PartitionedGroupReport
+} from './partitions/partitioned-group.js'
+export type {
+  PairReport,
+  PartitionedPipelineHandle,
+  PartitionedPipeOptions,
+  VerifyPairsOptions
+} from './partitions/partitioned-pipeline.js'
+export type { PartitionedRead, PartitionedReadOptions } from './partitions/partitioned-reader.js'
+export { PartitionedStream } from './partitions/partitioned-stream.js'
+export type {
+  PartitionedAppendOptions,
+  PartitionedInfo,
+  PartitionedSettings,
+  PartitionedTail,
+  PartitionedTrimOptions
+} from './partitions/partitioned-stream.js'
+export type {
+  PartitionedAppendResult,
+  PartitionedWriter,
+  PartitionedWriterOptions,
+  RouteOptions
+} from './partitions/partitioned-writer.js'
+export { partitionOfKey } from './partitions/partitioner.js'
+export type { Position } from './partitions/position.js'
 export { Stream } from './stream.js'
 export { StreamErasures } from './admin/erasures.js'
 export type { EraseOptions, ErasureProgress, ErasureReport, GoneOptions } from './admin/erasures.js'
@@ -45,6 +73,7 @@ export type {
   ClientOptions,
   CreateStreamOptions,
   OpenStreamOptions,
+  PartitionedStreamSettings,
   RecoverOptions,
   RemoveStreamOptions,
   RetentionOptions,

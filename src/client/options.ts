@@ -5,11 +5,13 @@ import {
   isInternalStreamName,
   isStreamName,
   NODE_NAME_LENGTH_MAX,
+  PARTITIONS_MAX,
   SEGMENT_BYTES_DEFAULT,
   SEGMENT_BYTES_MAX,
   SEGMENT_BYTES_MIN,
   SHARDS_MAX,
-  STREAM_NAME_WORDS
+  STREAM_NAME_WORDS,
+  whyNotPartitions
 } from '../chain/index.js'
 import { systemClock } from '../base/clock.js'
 import { InvalidArgumentError } from '../base/errors.js'
@@ -242,6 +244,12 @@ export interface StreamSettings {
   readonly retention?: RetentionOptions | undefined
 }
 
+/** The settings of a new stream with partitions. Each of them has all settings, and keeps what `retention` says. */
+export interface PartitionedStreamSettings extends StreamSettings {
+  /** number of partitions, 1 to 1,024. Each has its own master, and keeps the order of its own records */
+  readonly partitions: number
+}
+
 /** The settings that can change during a stream's life. */
 export type ChangeableSettings = Omit<StreamSettings, 'content'>
 
@@ -284,8 +292,9 @@ export const STREAM_SETTINGS = new Options(
     content: oneOf('bytes', 'records').or('bytes'),
     writers: peersOrAll.or([]),
     readers: peersOrAll.or([]),
-    admins: peersOrAll
-  } satisfies OptionTable<StreamSettings>
+    admins: peersOrAll,
+    partitions: whole(1, PARTITIONS_MAX)
+  } satisfies OptionTable<Partial<PartitionedStreamSettings>>
 )
 
 const CHANGED_SETTINGS = new Options('alter', SETTINGS_TABLE)
@@ -294,15 +303,25 @@ const CHANGED_SETTINGS = new Options('alter', SETTINGS_TABLE)
  * Validates the options of a new stream. Its creator is its admin unless others are named. @throws
  * {InvalidArgumentError} naming what is wrong
  */
-export function resolveSettings (name: string, settings: StreamSettings, creator: string): Settings {
-  const { retention, admins = [creator], erasable, ...resolved } = STREAM_SETTINGS.of(settings)
+export function resolveSettings (
+  name: string,
+  settings: Partial<PartitionedStreamSettings>,
+  creator: string
+): Settings {
+  const { retention, admins = [creator], erasable, partitions = 1, ...resolved } = STREAM_SETTINGS.of(settings)
+  streamName.check(name, 'createStream: name')
+  const obstacle = partitions > 1 ? whyNotPartitions(name, partitions) : undefined
+  if (obstacle != null) {
+    throw new InvalidArgumentError(`createStream: ${obstacle}`)
+  }
   const kept = retention == null || Object.values(retention).every(value => value == null)
     ? {}
     : { retention: resolveRetention(retention) }
 
   return {
-    name: streamName.check(name, 'createStream: name'),
+    name,
     ...resolved,
+    ...partitions > 1 ? { partitions } : {},
     ...erasable && !isInternalStreamName(name) ? { erasable } : {},
     admins,
     ...kept
@@ -356,6 +375,7 @@ export const CALL_OPTIONS = {
     { ...CALL_TABLE, ifExists: oneOf('fail', 'open').or('fail') } satisfies OptionTable<CreateStreamOptions>
   ),
   openStream: new Options('openStream', { ...CALL_TABLE, trust } satisfies OptionTable<OpenStreamOptions>),
+  openPartitioned: new Options('openPartitioned', { ...CALL_TABLE, trust } satisfies OptionTable<OpenStreamOptions>),
   listStreams: new Options('listStreams', CALL_TABLE),
   listRemoved: new Options('listRemoved', CALL_TABLE),
   restoreStream: new Options('restoreStream', CALL_TABLE),

@@ -6,7 +6,10 @@ import {
   frameBytesMax,
   idToHash,
   parseToken,
-  pipelineStreamName
+  partitionCountOf,
+  pipelineStreamName,
+  producerIdOf,
+  wholeNameOf
 } from '../chain/index.js'
 import { AnySignal } from '../base/abort.js'
 import { BlockNotFoundError, ErasedError, InvalidArgumentError, StreamLockedError } from '../base/errors.js'
@@ -19,6 +22,7 @@ import { closeLimit } from './closing.js'
 import { pastTime, place } from './validators.js'
 import { Group } from './groups/group.js'
 import { CopyWriter } from './pipelines/copy-writer.js'
+import { lastSequenceOf } from './pipelines/idempotent-writer.js'
 import { PipelineHandle } from './pipelines/pipeline-handle.js'
 import { PIPE_OPTIONS, Pipeline } from './pipelines/pipeline.js'
 import { CALL_OPTIONS, REMOVE_OPTIONS, resolveChange, TRIM_OPTIONS } from './options.js'
@@ -42,7 +46,7 @@ import { currentSettingsOf } from './routing/metadata-cache.js'
 import { listSegments } from './routing/segment-listing.js'
 import { verifyStream } from './read/verify.js'
 import { witnessedEnd } from './read/witnessed-end.js'
-import { ANSWER_TIMEOUT_MS } from './write/write-options.js'
+import { ANSWER_TIMEOUT_MS, DEADLINE_MS } from './write/write-options.js'
 import { Writer } from './write/writer.js'
 import type {
   CatalogChange,
@@ -51,6 +55,7 @@ import type {
   Height,
   Proof,
   Recovery,
+  Sequence,
   Settings,
   StreamId,
   Timestamp
@@ -66,6 +71,7 @@ import type { AppendContext } from './write/append-queue.js'
 import type { BlockData } from './write/block-data.js'
 import type { StreamBlock, VerifiedBatch } from './read/block.js'
 import type { GroupOptions } from './groups/group-options.js'
+import type { GroupStream } from './groups/group-membership.js'
 import type { BlockToErase, From, Trust } from './validators.js'
 import type { PipeOptions } from './pipelines/pipeline.js'
 import type { StreamsOfCluster } from './pipelines/streams.js'
@@ -84,11 +90,20 @@ import type { ReaderContext } from './read/read-plan.js'
 import type { FramesPlan, Tail } from './read/stream-reads.js'
 import type { VerifyResult } from './read/verify.js'
 import type { AppendOptions, WriterOptions } from './write/write-options.js'
+import type { Routing } from './write/writer.js'
 
 /**
  * limit of unacknowledged bytes for single appends: unlike a writer's, these calls can be slowed down only by an error
  */
 const APPENDER_IN_FLIGHT_BYTES = 64 * 1024 * 1024
+
+/** Returns the options of the writer behind single appends. */
+export function appendingOptions ({ appendDeadlineMs: deadlineMs }: ClientContext['options']): WriterOptions {
+  // a caller that waits for an acknowledgement for a shorter time also waits no longer for an answer
+  const answerTimeoutMs = Math.min(ANSWER_TIMEOUT_MS, deadlineMs)
+
+  return { lingerMs: 0, inFlightBytes: APPENDER_IN_FLIGHT_BYTES, deadlineMs, answerTimeoutMs }
+}
 
 export interface StreamInfo {
   readonly name: string
@@ -151,15 +166,8 @@ export class Stream {
     this.#prover = new Prover({ ...context, trust: 'majority' })
     this.erasures = new StreamErasures(context, this, this.#prover)
     const { clock, appendDeadlineMs: deadlineMs } = context.options
-    // a caller that waits for an acknowledgement for a shorter time also waits no longer for an answer
-    const writing = {
-      lingerMs: 0,
-      inFlightBytes: APPENDER_IN_FLIGHT_BYTES,
-      deadlineMs,
-      answerTimeoutMs: Math.min(ANSWER_TIMEOUT_MS, deadlineMs)
-    }
     this.#appender = new Appender(
-      () => this.#makeWriter(writing),
+      () => this.#makeWriter(appendingOptions(context.options)),
       bytesFor(this.#first.content),
       async () => (await this.tail()).token == null,
       { clock, deadlineMs }
@@ -504,18 +512,19 @@ export class Stream {
    * group is created.
    */
   group (name: string, options?: GroupOptions): Group {
-    return new Group(
-      {
-        name: this.name,
-        stream: this,
-        context: this.#context,
-        heightOf: async (position, signal) => this.heightOf(position, { signal }),
-        read: (from, until, signal, last) =>
-          this.#calls.iterate(signal, signal => this.#readsWith().decided(from, until, signal, last))
-      },
-      name,
-      options
-    )
+    return new Group(this.groupSource, name, options)
+  }
+
+  /** what its groups need from the stream @internal */
+  get groupSource (): GroupStream {
+    return {
+      name: this.name,
+      stream: this,
+      context: this.#context,
+      heightOf: async (position, signal) => this.heightOf(position, { signal }),
+      read: (from, until, signal, last) =>
+        this.#calls.iterate(signal, signal => this.#readsWith().decided(from, until, signal, last))
+    }
   }
 
   /**
@@ -530,7 +539,12 @@ export class Stream {
   async pipe (target: Stream, options: PipeOptions): Promise<void> {
     const { signal, ...checked } = PIPE_OPTIONS.of(options)
     if (!(target instanceof Stream)) {
-      throw new InvalidArgumentError(`pipe: target must be a stream returned by openStream, got ${shown(target)}`)
+      const hint = 'partitions' in Object(target)
+        ? '. For a target with partitions, open the source with openPartitioned'
+        : ''
+      throw new InvalidArgumentError(
+        `pipe: target must be a stream returned by openStream, got ${shown(target)}${hint}`
+      )
     }
     const context = target.#context
     const pipeline = new Pipeline({ source: this, target, context, streams: context.streams, ...checked })
@@ -543,6 +557,43 @@ export class Stream {
         joined.release()
       }
     })
+  }
+
+  /** Updates `settings` from the newest segment, and returns true if the stream is locked. @internal */
+  async refresh (signal: AbortSignal): Promise<boolean> {
+    const answer = await this.#ask(signal, async signal => this.#context.metadata.newest(this.id, signal))
+    this.renew(currentSettingsOf(answer) ?? this.#settings)
+
+    return answer.locked
+  }
+
+  /** Creates the writer of this partition for a writer of the whole stream, which also closes it. @internal */
+  partitionWriter (options: WriterOptions, routing: Routing): Writer {
+    const { backoff, clock } = this.#context.options
+    const queue = { backoff, clock, partitions: routing.partitions }
+
+    return new Writer(this.#context, this.#frameBytesMax, options, queue, undefined, routing)
+  }
+
+  /** Returns the last sequence of this client's producer with this name; 0 if the master knows none. @internal */
+  async lastSequenceOf (producerName: string, signal: AbortSignal): Promise<Sequence> {
+    const context = this.#context
+    const { backoff, clock } = context.options
+    const producer = producerIdOf(context.connector.peerId, producerName)
+    const limits = { deadlineMs: DEADLINE_MS, answerTimeoutMs: ANSWER_TIMEOUT_MS, backoff, clock }
+
+    return await lastSequenceOf({ context, producerName, producer, ...limits }, signal)
+  }
+
+  /** Like `frames`, but throws a `PartitionsChangedError` at the first segment with more partitions. @internal */
+  framesToFence (
+    options: ReadOptions,
+    limits: Pick<ReaderContext, 'partitions' | 'windowBytes'>
+  ): AsyncGenerator<VerifiedBatch, void, undefined> {
+    const plan = FRAMES_OPTIONS.of(options)
+    const reads = new StreamReads({ ...this.#context, ...limits, trust: plan.trust ?? this.#context.options.trust })
+
+    return this.#calls.iterate(plan.signal, signal => reads.frames(plan, signal))
   }
 
   /** Returns the descriptor of the newest segment, as certified seals prove it. @internal */
@@ -630,6 +681,20 @@ export class Stream {
    * removed
    */
   async remove (options: RemoveStreamOptions = {}): Promise<void> {
+    const { connector } = this.#context
+    // nodes can't tell partition 0 from the whole stream
+    if (partitionCountOf(this.settings) > 1 && !connector.isLocal(connector.peerId)) {
+      throw new InvalidArgumentError(
+        `remove: a single partition can't be removed. To remove all, open ${
+          wholeNameOf(this.settings)
+        } with openPartitioned`
+      )
+    }
+    await this.removeWhole(options)
+  }
+
+  /** Removes the stream with all its partitions. @internal */
+  async removeWhole (options: RemoveStreamOptions): Promise<void> {
     const { graceMs, signal } = REMOVE_OPTIONS.of(options)
     await this.#context.command({ streamRemoved: { streamId: idToHash(this.id), graceMs } }, signal)
   }
@@ -670,13 +735,21 @@ export class Stream {
     return this.#calls.run(signal, async signal => router.complete(signal, () => metadata.unavailable(this.id), work))
   }
 
-  #makeWriter (options: WriterOptions | undefined): Writer {
-    const limit = frameBytesMax({ capacity: this.settings.segmentBytes, settings: this.settings })
+  get #frameBytesMax (): number {
+    return frameBytesMax({ capacity: this.settings.segmentBytes, settings: this.settings })
+  }
 
-    const { backoff, clock } = this.#context.options
+  #makeWriter (options: WriterOptions | undefined): Writer {
+    const { partitions, options: { backoff, clock } } = this.#context
     this.#calls.checkOpen()
 
-    return new Writer(this.#context, limit, options, { backoff, clock }, bytesFor(this.settings.content))
+    return new Writer(
+      this.#context,
+      this.#frameBytesMax,
+      options,
+      { backoff, clock, partitions },
+      bytesFor(this.settings.content)
+    )
   }
 
   #readsWith (trust = this.#context.options.trust): StreamReads {

@@ -47,7 +47,11 @@ describe('the leased blocks of a group member', () => {
     order: GroupOrder,
     isKeyTogether?: boolean
   ): { readonly holdings: LeasedBlocks, readonly next: () => number[] } => {
-    const holdings = new LeasedBlocks(order, { nowMs: () => 1, settle: async () => {} }, isKeyTogether)
+    const holdings = new LeasedBlocks(order, {
+      nowMs: () => 1,
+      settle: async () => ({ lost: [] }),
+      fail: async () => {}
+    }, isKeyTogether)
     return {
       holdings,
       next: () => {

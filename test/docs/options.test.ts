@@ -14,9 +14,9 @@ describe('docs/api/options.md', () => {
     ConsumeBatchOptions: BATCH_OPTIONS.of({}),
     ConsumeOptions: CONSUME_OPTIONS.of({}),
     GroupOptions: GROUP_OPTIONS.of({}),
+    PartitionedStreamSettings: STREAM_SETTINGS.of({}),
     PipeOptions: PIPE_OPTIONS.of({ name: 'any' }),
     ReadOptions: STREAM_OPTIONS.of({}),
-    StreamSettings: STREAM_SETTINGS.of({}),
     WriterOptions: resolveWriterOptions({})
   }
   for (const [section, checked] of Object.entries(sections)) {

@@ -134,23 +134,26 @@ describe('the commands for erasures and backups, in a cluster with permissions',
   })
 
   it('let that key wait for a topic, and write a statement that shows every change', async () => {
-    const [first] = [await create('mail/0', ['ada', 'alan', 'ada']), await create('mail/1', ['ada'])]
+    const mail = await operator.createStream('mail', { content: 'records', segmentBytes: 65_536, partitions: 2 })
+    for (const [partition, key] of [[0, 'ada'], [0, 'alan'], [0, 'ada'], [1, 'ada']] as const) {
+      await mail.append({ key, value: `mail of ${key}` }, { partition })
+    }
     await catenary('stream erase mail --record-key ada --now --reference TICKET-9')
-    const officer = await keyWith(['erase'], 'mail/*')
+    const officer = await keyWith(['erase'], 'mail')
     const done = await catenary('stream erasures mail --wait --statement ticket.json', officer)
     expect(done.stdout.match(/^\d+ +done .*TICKET-9/gm), done.stderr).to.have.length(2)
     expect(done.stderr).to.contain('waiting for')
 
     const path = join(cluster.dir, 'ticket.json')
     const text = await readFile(path, 'utf8')
-    const verified = async (changed: string, stream = first.id): ReturnType<typeof runCommand> => {
+    const verified = async (changed: string, stream = mail.id): ReturnType<typeof runCommand> => {
       await writeFile(path, changed)
       return await catenary(`verify-proof ticket.json --stream ${stream}`)
     }
     expect(text).to.contain('"heights": "0, 2"')
     const { stdout } = await verified(text.replaceAll('\n', '\r\n'))
     expect(stdout).to.match(
-      /^ticket.json is valid\nnot checked: 1 other stream.*\nstream +mail\/0.*\nerasure +\d+ \(TICKET-9\): 2 blocks/
+      /^ticket.json is valid\nnot checked: 1 other stream.*\nstream +mail\b.*\nerasure +\d+ \(TICKET-9\): 2 blocks/
     )
     expect(stdout.match(/^destroyed by/gm)).to.have.length(2)
 
@@ -159,7 +162,7 @@ describe('the commands for erasures and backups, in a cluster with permissions',
       const [from, to] of [
         ['TICKET-9', 'TICKET-8'],
         ['"0, 2"', '"0-2"'],
-        ['"mail/0"', '"orders"'],
+        ['"mail"', '"orders"'],
         ['"statedAt": "2', '"statedAt": "3'],
         ['"requestedAt": "2', '"requestedAt": "x'],
         ['"reference"', '"reference": "TICKET-8", "reference"']

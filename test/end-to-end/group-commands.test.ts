@@ -231,8 +231,8 @@ describe('the commands of groups and pipelines', () => {
   })
 
   it('erase the records of a person in all partitions of a topic, with what pipelines made of them', async () => {
-    for (const name of ['people/0', 'people/1', 'copies']) {
-      await catenary(['stream', 'create', name, '--replication', '1', '--content', 'records'])
+    for (const [name, partitions] of [['people', '2'], ['copies', '1']] as const) {
+      await catenary(['stream', 'create', name, '--partitions', partitions, '--content', 'records'])
     }
     await catenary(['append', 'people/0', '--key-separator', ':'], 'ada:London\nalan:Maida Vale\nada:Paris\n')
     await catenary(['append', 'people/1', '--key-separator', ':'], 'ada:Turin\n')

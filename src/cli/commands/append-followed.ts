@@ -15,6 +15,7 @@ import { configFolder } from '../../find-cluster.js'
 import { renameFile } from '../../storage/disk/portable-files.js'
 import { closerOf } from '../closing.js'
 import { followFile } from '../followed-file.js'
+import { openAny } from '../open-stream.js'
 import { recordMaker } from '../records.js'
 import { formatCount } from '../sizes.js'
 import type { Client } from '../../client/index.js'
@@ -24,6 +25,7 @@ import type { Output, Terminal } from '../terminal.js'
 
 export interface FollowArguments extends RecordOptions {
   readonly name: string
+  readonly partition?: number
   /** the log file */
   readonly follow: string
   /**
@@ -57,7 +59,7 @@ export async function appendFollowed (
 ): Promise<void> {
   const { interrupt } = terminal
   const path = resolve(terminal.cwd, options.follow)
-  const stream = await client.openStream(options.name, { signal: interrupt })
+  const stream = await openAny(client, options.name, interrupt, options.partition)
   const stateFile = options.state == null
     ? join(
       configFolder(terminal.env),

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { frameBytesMax } from '../../chain/index.js'
-import { blockBytesMax } from '../../client/index.js'
+import { blockBytesMax, PartitionedStream } from '../../client/index.js'
 import {
   AckTimeoutError,
   MalformedRecordError,
@@ -16,6 +16,7 @@ import { durationOption, numberOption, textOption } from '../arguments.js'
 import { closerOf } from '../closing.js'
 import { defineCommand } from '../command.js'
 import { BlockInput, checkTarget, findSources, InterruptedError } from '../input.js'
+import { onePartition, openAny, partitionOption } from '../open-stream.js'
 import { Progress } from '../progress.js'
 import { ProofPieces } from '../proof-pieces.js'
 import { parseHeader, recordMaker, recordOptions } from '../records.js'
@@ -24,7 +25,7 @@ import { ProgressCounter } from '../progress-counter.js'
 import { UnfinishedError } from '../unfinished-error.js'
 import { UsageError } from '../usage-error.js'
 import { appendFollowed } from './append-followed.js'
-import type { Client, Writer } from '../../client/index.js'
+import type { Client, PartitionedWriter, Writer } from '../../client/index.js'
 import type { RecordOptions } from '../records.js'
 import type { Output, Terminal } from '../terminal.js'
 
@@ -64,6 +65,7 @@ export const command = defineCommand('append <name> [files..]', 'append lines fr
         default: 0
       })
       .options(recordOptions)
+      .option('partition', partitionOption)
       .option('ack', {
         choices: ['none', 'master', 'quorum', 'all'] as const,
         default: 'quorum' as const,
@@ -90,6 +92,7 @@ export const command = defineCommand('append <name> [files..]', 'append lines fr
   run: (
     {
       name,
+      partition,
       files,
       follow,
       state,
@@ -115,7 +118,7 @@ export const command = defineCommand('append <name> [files..]', 'append lines fr
       return async ({ client, options: { timeoutMs: deadlineMs }, terminal, output }) => {
         await appendFollowed(
           client,
-          { name, follow, state, crlf, keySeparator, headers, tombstones, lingerMs, deadlineMs },
+          { name, partition, follow, state, crlf, keySeparator, headers, tombstones, lingerMs, deadlineMs },
           terminal,
           output
         )
@@ -140,6 +143,7 @@ export const command = defineCommand('append <name> [files..]', 'append lines fr
         client,
         {
           name,
+          partition,
           files,
           binary,
           crlf,
@@ -162,6 +166,7 @@ export const command = defineCommand('append <name> [files..]', 'append lines fr
 
 interface AppendArguments extends RecordOptions {
   readonly name: string
+  readonly partition?: number
   /** files to read; standard input if there are none */
   readonly files: readonly string[]
   readonly binary: boolean
@@ -202,9 +207,10 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   if (options.proof != null && proofFile != null) {
     await checkTarget(options.proof, proofFile, sources)
   }
-  const stream = await client.openStream(options.name, { signal: interrupt }).catch((err: unknown) => {
+  const stream = await openAny(client, options.name, interrupt, options.partition).catch((err: unknown) => {
     throw interrupt.aborted ? new UnfinishedError(err, ['nothing was appended'], { appended: 0 }) : err
   })
+  const proving = proofFile == null ? undefined : onePartition(stream, 'A proof')
   const { settings } = stream
   const toData = options.binary ? (data: Uint8Array) => data : recordMaker(settings, options)
   const input = new BlockInput(sources, {
@@ -223,17 +229,23 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   const tally = new ProgressCounter(output, options.tokens, count => {
     progress.update(count)
   })
-  const writer = stream.writer({
-    ack: options.ack,
-    lingerMs: options.lingerMs,
-    deadlineMs: options.deadlineMs ?? DELAY_MS_MAX,
-    onAck: acked => {
-      tally.add(acked)
-    }
-  })
+  const writing = { ack: options.ack, lingerMs: options.lingerMs, deadlineMs: options.deadlineMs ?? DELAY_MS_MAX }
+  const writer: Writer | PartitionedWriter = stream instanceof PartitionedStream
+    ? stream.writer({
+      ...writing,
+      onAck: (acked, partition) => {
+        tally.addOfPartition(acked, partition, writer.ackedSequence)
+      }
+    })
+    : stream.writer({
+      ...writing,
+      onAck: acked => {
+        tally.add(acked)
+      }
+    })
   const close = closerOf(writer, terminal.interrupt, () => tally.blocks)
   const startedAt = performance.now()
-  const pieces = proofFile == null ? undefined : new ProofPieces(writer, tally)
+  const pieces = proving == null ? undefined : new ProofPieces(writer as Writer, tally)
   let failure: unknown
   const orFail = async (step: () => Promise<void>): Promise<void> => {
     await step().catch((err: unknown) => {
@@ -260,7 +272,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   await orFail(async () => {
     const receipt = pieces?.receipt
     if (options.proof != null && proofFile != null && pieces != null && receipt != null) {
-      await pieces.save(stream, proofFile)
+      await pieces.save(proving!, proofFile)
       const what = pieces.end > (tally.last ?? 0) ? 'the appended blocks' : `the blocks below height ${pieces.end}`
       proven = `wrote a proof of ${what} to ${options.proof}, signed by ${
         formatCount(receipt.signatures.length, 'shard')
@@ -277,7 +289,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
     return
   }
 
-  const left = whatIsLeft(input, tally, options, failure)
+  const left = whatIsLeft(input, tally, { ...options, hasPartitions: stream instanceof PartitionedStream }, failure)
   const lines = [...left.lines, ...proven == null ? [] : [proven]]
   const isEndOfStandardInput = failure instanceof InterruptedError && options.files.length === 0
   if (!isEndOfStandardInput) {
@@ -289,7 +301,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
 async function write (
   input: BlockInput,
   toData: ReturnType<typeof recordMaker>,
-  writer: Writer,
+  writer: Writer | PartitionedWriter,
   tally: ProgressCounter,
   pieces: ProofPieces | undefined
 ): Promise<void> {
@@ -328,21 +340,22 @@ function speed (bytes: number | undefined, seconds: number): string {
 function whatIsLeft (
   input: BlockInput,
   tally: ProgressCounter,
-  { binary, skip, files, proof }: AppendArguments,
+  { binary, skip, files, proof, hasPartitions }: AppendArguments & { readonly hasPartitions: boolean },
   failure: unknown
 ): { lines: string[], facts: object } {
   const what = binary ? 'record' : 'line'
   const option = binary ? '--skip-records' : '--skip-lines'
   // a block is written even if some shards don't have it yet
   const there = failure instanceof AckTimeoutError ? input.taken : tally.blocks
-  const unknown = NOTHING_WRITTEN.some(kind => failure instanceof kind) ? 0 : input.taken - there
+  // other partitions may have accepted later blocks
+  const unknown = !hasPartitions && NOTHING_WRITTEN.some(kind => failure instanceof kind) ? 0 : input.taken - there
   const place = input.placeOf(there)
   const lines: string[] = []
 
   if (there > 0) {
     lines.push(
       `appended ${blocksOf(tally, there)}, up to ${what} ${place?.number} of ${place?.source}${
-        there === tally.blocks ? `; the last token is ${tally.lastToken}` : ''
+        there === tally.blocks && !hasPartitions ? `; the last token is ${tally.lastToken}` : ''
       }`
     )
   } else {
@@ -354,7 +367,11 @@ function whatIsLeft (
   }
   if (there > 0 && unknown > 0) {
     lines.push(
-      `up to ${unknown} more may have been written. Read the stream with --after and that token, and skip the blocks found there as well`
+      `up to ${unknown} more may have been written${
+        hasPartitions
+          ? ', in any partition. Check the ends of the partitions before you continue'
+          : '. Read the stream with --after and that token, and skip the blocks found there as well'
+      }`
     )
   }
   if (input.leftUnfinished) {

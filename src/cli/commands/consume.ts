@@ -4,11 +4,13 @@ import { ClosedError } from '../../base/errors.js'
 import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
-import { groupOptionsOf, whyPaused, withGroupOptions } from '../group-arguments.js'
+import { groupOf, groupOptionsOf, placeWords, whyPaused, withGroupOptions } from '../group-arguments.js'
+import { openAny } from '../open-stream.js'
 import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../records.js'
 import { NoShellError, ShellCommand } from '../shell-command.js'
 import { UsageError } from '../usage-error.js'
-import type { Client, Delivery, Group, GroupOptions, Stream } from '../../client/index.js'
+import type { Client, Delivery, GroupOptions } from '../../client/index.js'
+import type { AnyStream } from '../open-stream.js'
 import type { Output, Terminal } from '../terminal.js'
 
 interface ConsumeArguments {
@@ -94,10 +96,10 @@ async function consume (
   const { interrupt } = terminal
   const enough = new AnySignal(interrupt)
   const { signal } = enough
-  const stream = await client.openStream(name, { signal })
+  const stream = await openAny(client, name, signal)
   const isRecord = stream.settings.content === 'records'
   const print = format == null ? valueOf : parseFormat(format)
-  const handle: Group = stream.group(group, options)
+  const handle = groupOf(stream, group, options)
   let left = limit === 0 ? Infinity : limit
   /** those that are not being processed yet */
   let free = left
@@ -112,7 +114,7 @@ async function consume (
   const report = await handle.info({ signal })
   const { floor } = report
   output.say({ event: 'consuming', stream: name, group, from: floor, paused: report.paused }, [
-    `consuming ${name} in group ${group} from height ${floor}`
+    `consuming ${name} in group ${group} from ${placeWords(floor)}`
   ])
 
   await handle.consume(async delivery => {
@@ -184,20 +186,29 @@ async function consume (
 }
 
 function asObject ({ block, deliveries, fence }: Delivery, isRecord: boolean): object {
-  const { height, token, timestamp } = block
+  const { height, token, timestamp, partition, partitions } = block
 
-  return { height, token, timestamp, deliveries, fence, ...contentOf(block.data, isRecord) }
+  return {
+    ...partitions > 1 ? { partition } : {},
+    height,
+    token,
+    timestamp,
+    deliveries,
+    fence,
+    ...contentOf(block.data, isRecord)
+  }
 }
 
 /** @throws an error with the command's last output on standard error, if it fails; {@link NoShellError} */
 async function runCommand (
   command: string,
   { block, deliveries, fence, signal }: Delivery,
-  stream: Stream,
+  stream: AnyStream,
   { cwd, env, stderr }: Terminal
 ): Promise<void> {
   const isRecord = stream.settings.content === 'records'
   const facts = {
+    CATENARY_PARTITION: String(block.partition),
     CATENARY_HEIGHT: String(block.height),
     CATENARY_TOKEN: block.token,
     CATENARY_DELIVERIES: String(deliveries),

@@ -5,19 +5,21 @@ import { lostErasures } from '../../backup/lost-erasures.js'
 import { trimmedRecords } from '../../backup/trimmed-records.js'
 import { CatenaryError } from '../../base/errors.js'
 import { bytesEqual, fromText } from '../../chain/index.js'
+import { PartitionedStream } from '../../client/index.js'
 import { dueOf } from '../../client/admin/erasures.js'
 import { rangesOfErasures } from '../../client/read/erasure-pages.js'
 import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
 import { findCopies, streamsWithCopies } from '../erase-copies.js'
-import { openPartitions } from '../open-partitions.js'
+import { nameOf, onePartition, openAny, partitionsOf } from '../open-stream.js'
 import { formatCount, formatTime } from '../sizes.js'
 import { UsageError } from '../usage-error.js'
 import type { Height } from '../../chain/index.js'
 import type { Client, Stream } from '../../client/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { FoundBlocks } from '../erase-copies.js'
+import type { AnyStream } from '../open-stream.js'
 import type { Output, Terminal } from '../terminal.js'
 
 /** most blocks in one request, if they may all be separate */
@@ -51,7 +53,7 @@ export const eraseCommand = defineCommand<EraseArguments>(
         .option('list', textOption('file with tokens or heights, one per line'))
         .option(
           'record-key',
-          textOption('all records with this key up to now; also of all partitions of a Kafka topic')
+          textOption('all records with this key up to now, in all partitions')
         )
         .option('backup', textOption('with --record-key: also the trimmed records that only this backup still has'))
         .option(
@@ -136,7 +138,7 @@ async function eraseBlocks (
     throw new Error([`nothing to erase: ${name} has no such records`, ...left].join('. '))
   }
   for (const { stream, blocks } of wanted) {
-    output.note(`to erase: ${formatCount(blocks.length, 'block')} of ${stream.name}`)
+    output.note(`to erase: ${formatCount(blocks.length, 'block')} of ${nameOf(stream)}`)
   }
   const withCopies = derived ? [] : await streamsWithCopies(wanted, signal)
   if (withCopies.length > 0) {
@@ -156,7 +158,7 @@ async function eraseBlocks (
       if (requested.length === 0 || !(err instanceof CatenaryError)) {
         throw err
       }
-      left.push(`${part.stream.name} can't be erased: ${err.message}`)
+      left.push(`${nameOf(part.stream)} can't be erased: ${err.message}`)
     }
   }
   await output.summary({ erasures: requested, withCopies, trimmed, left }, requested.map(nextStepOf))
@@ -174,7 +176,7 @@ async function* requestAll (
     const named = blocks.slice(at, at + BLOCKS_AT_ONCE).map(({ height, token }) =>
       token == null ? height : { height, token }
     )
-    yield { ...await stream.erase(named, { reference, ...now ? { delayMs: 0 } : {}, signal }), name: stream.name }
+    yield { ...await stream.erase(named, { reference, ...now ? { delayMs: 0 } : {}, signal }), name: nameOf(stream) }
   }
 }
 
@@ -186,7 +188,7 @@ function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {
     : `erasure ${height}: nodes are destroying the data. To wait for them: catenary stream erasures ${name} --wait`
 }
 
-/** Returns the blocks that the arguments name, which may be in all partitions of a topic. */
+/** Returns the blocks that the arguments name, which may be in several partitions. */
 async function blocksIn (
   client: Client,
   { name, blocks = [], list, recordKey, backup, derived }: EraseArguments & { readonly name: string },
@@ -194,12 +196,17 @@ async function blocksIn (
 ): Promise<FoundBlocks[]> {
   if (recordKey == null) {
     const texts = list == null ? blocks : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
-    return [await blocksNamed(await client.openStream(name, { signal }), texts, signal)]
+    const named = await byPartition(
+      await openAny(client, name, signal),
+      texts.map(text => text.trim()).filter(text => text !== ''),
+      signal
+    )
+    return await Promise.all([...named].map(async ([stream, texts]) => await blocksNamed(stream, texts, signal)))
   }
 
   const key = fromText(recordKey)
   const found: FoundBlocks[] = []
-  for (const stream of await openPartitions(client, name, signal)) {
+  for (const stream of partitionsOf(await openAny(client, name, signal))) {
     const kept = await blocksOfKey(stream, key, signal)
     // asked afterwards, so that blocks which are trimmed meanwhile aren't missed
     const descriptor = await stream.provenDescriptor(signal)
@@ -223,10 +230,32 @@ async function blocksIn (
   return found
 }
 
+/** Finds the partition of each token. @param texts - heights and tokens */
+async function byPartition (
+  whole: AnyStream,
+  texts: readonly string[],
+  signal: AbortSignal
+): Promise<Map<Stream, string[]>> {
+  if (!(whole instanceof PartitionedStream)) {
+    return new Map([[whole, [...texts]]])
+  }
+  const bySegment = new Map<string, Stream>()
+  const named = new Map<Stream, string[]>()
+  for (const text of texts) {
+    const [segment = ''] = text.split('.')
+    const stream = bySegment.get(segment) ??
+      (/^\d+$/.test(text) ? onePartition(whole, 'A height') : await whole.partitionOf(text, { signal }))
+    bySegment.set(segment, stream)
+    named.set(stream, named.get(stream) ?? []).get(stream)!.push(text)
+  }
+
+  return named
+}
+
 /** @param texts - heights and tokens */
 async function blocksNamed (stream: Stream, texts: readonly string[], signal: AbortSignal): Promise<FoundBlocks> {
   const found = new Map<Height, FoundBlocks['blocks'][number]>()
-  for (const text of texts.map(text => text.trim()).filter(text => text !== '')) {
+  for (const text of texts) {
     if (/^\d+$/.test(text)) {
       const height = Number(text)
       found.set(height, found.get(height) ?? { height })
@@ -261,7 +290,7 @@ async function cancelErasure (
   { interrupt: signal }: Terminal,
   output: Output
 ): Promise<void> {
-  for (const stream of await openPartitions(client, name, signal)) {
+  for (const stream of partitionsOf(await openAny(client, name, signal))) {
     if ((await stream.erasures.list({ signal })).some(({ height }) => height === erasure)) {
       await stream.erasures.cancel(erasure, { signal })
       await output.summary({ name: stream.name, canceled: erasure }, [`canceled erasure ${erasure} of ${stream.name}`])

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { encodeErasureFile, toBase64, toHex } from '../../chain/index.js'
 import { textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
-import { openPartitions } from '../open-partitions.js'
+import { nameOf, openAny, partitionsOf } from '../open-stream.js'
 import { formatCount, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
 import type { ErasureProgress, ErasureReport, Stream } from '../../client/index.js'
@@ -26,7 +26,7 @@ export const erasuresCommand = defineCommand(
         .positional('name', {
           type: 'string',
           demandOption: true,
-          describe: "the stream's name or id, or a Kafka topic"
+          describe: "the stream's name or id"
         })
         .option('wait', {
           type: 'boolean',
@@ -36,15 +36,16 @@ export const erasuresCommand = defineCommand(
         .option('statement', textOption("write the nodes' signed statements to this file, which verify-proof checks")),
     run: ({ name, wait, statement }) => async ({ client, terminal: { cwd, interrupt: signal }, output }) => {
       const all: StreamReport[] = []
-      for (const stream of await openPartitions(client, name, signal)) {
+      const streams = partitionsOf(await openAny(client, name, signal))
+      for (const stream of streams) {
         const report = wait
           ? await stream.erasures.gone({ onProgress: progressNotes(stream, output), signal })
           : await stream.erasures.report({ signal })
         all.push({ stream, report, erasures: await stream.erasures.list({ signal }) })
       }
       await output.result(
-        all[0]!.stream.name === name || all[0]!.stream.id === name ? jsonOf(all[0]!) : { partitions: all.map(jsonOf) },
-        all.flatMap(one => [...all.length > 1 ? [`${one.stream.name}:`] : [], ...linesOf(one, output)]).join('\n')
+        streams.length === 1 ? jsonOf(all[0]!) : { partitions: all.map(jsonOf) },
+        all.flatMap(one => [...all.length > 1 ? [`${nameOf(one.stream)}:`] : [], ...linesOf(one, output)]).join('\n')
       )
       if (statement != null) {
         await writeStatement(resolve(cwd, statement), all, signal)
@@ -96,7 +97,7 @@ function stateOf ({ due, canceled }: Erasure, { statements, missing }: ErasureRe
 
 function linesOf ({ stream, erasures, report }: StreamReport, output: Output): string[] {
   if (erasures.length === 0) {
-    return [`no data of ${stream.name} was erased`]
+    return [`no data of ${nameOf(stream)} was erased`]
   }
   const table = makeTable(['erasure', 'state', 'blocks', 'requested', 'by', 'reference'])
   for (const erasure of erasures) {
@@ -118,7 +119,7 @@ function linesOf ({ stream, erasures, report }: StreamReport, output: Output): s
 
 function jsonOf ({ stream, erasures, report }: StreamReport): object {
   return {
-    name: stream.name,
+    name: nameOf(stream),
     erasures: erasures.map(erasure => ({ ...erasure, state: stateOf(erasure, report) })),
     statements: report.statements.map(statement => ({
       ...statement,

@@ -1,38 +1,53 @@
 import { InvalidArgumentError, NotAllowedError } from '../../base/errors.js'
 import { groupStreamName } from '../../chain/index.js'
+import { PartitionedStream } from '../../client/index.js'
+import { formatHeights, parseHeights } from '../../client/partitions/position.js'
 import { GROUP_STREAMS } from '../../kafka/groups/group-streams.js'
 import { readOffsets } from '../../kafka/groups/offsets.js'
 import { peerInTable } from '../addresses.js'
 import { everyOption, positionOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import {
+  groupOf,
   groupOptionsOf,
   maxDeliveriesOption,
+  placeWords,
   sessionTimeoutOption,
   whyPaused,
   withGroupOptions
 } from '../group-arguments.js'
+import { checkWhole, nameOf, onePartition, openAny, partitionsOf } from '../open-stream.js'
 import { formatCount, formatDuration, formatSize } from '../sizes.js'
 import { makeTable } from '../table.js'
 import { UsageError } from '../usage-error.js'
 import { eachLook } from '../watch.js'
 import type { Height, StreamId } from '../../chain/index.js'
-import type { Group, GroupReport, Stream } from '../../client/index.js'
+import type {
+  From,
+  Group,
+  GroupReport,
+  PartitionedGroup,
+  PartitionedGroupReport,
+  Position,
+  Stream
+} from '../../client/index.js'
 import type { ClusterContext } from '../command.js'
+import type { AnyStream } from '../open-stream.js'
 import type { Syntax } from '../syntax.js'
 
 /**
  * Returns the groups of Kafka clients that have a position in a stream; none if the caller may not read their state.
  */
 async function kafkaGroupsOf (
-  source: StreamId,
+  source: AnyStream,
   state: Stream,
   signal: AbortSignal
-): Promise<Array<{ readonly group: string, readonly stream: StreamId, readonly committed: Height }>> {
+): Promise<Array<{ readonly group: string, readonly stream: StreamId, readonly committed: Height | string }>> {
   try {
     return [...await readOffsets(state, signal)].flatMap(([group, offsets]) => {
-      const committed = offsets.get(source)?.offset
-      return committed == null ? [] : [{ group, stream: state.id, committed }]
+      const heights = partitionsOf(source).map(({ id }) => offsets.get(id)?.offset)
+      const committed = source instanceof PartitionedStream ? formatHeights(heights) : heights[0]!
+      return heights.every(height => height == null) ? [] : [{ group, stream: state.id, committed }]
     })
   } catch (err) {
     if (err instanceof NotAllowedError) {
@@ -51,7 +66,12 @@ const withGroup = (cli: Syntax): Syntax<{ stream: string, group: string }> =>
   withStream(cli).positional('group', { type: 'string', demandOption: true, describe: "the group's name" })
 const withHeights = (cli: Syntax): Syntax<{ stream: string, group: string, heights: string[], all: boolean }> =>
   withGroup(cli)
-    .positional('heights', { type: 'string', array: true, default: [], describe: 'heights of the blocks' })
+    .positional('heights', {
+      type: 'string',
+      array: true,
+      default: [],
+      describe: 'heights of the blocks, or partition:height'
+    })
     .option('all', { type: 'boolean', default: false, describe: 'all dead letters' })
 
 export const command = defineCommand('group', 'create, show and manage consumer groups', {
@@ -59,31 +79,32 @@ export const command = defineCommand('group', 'create, show and manage consumer 
     defineCommand('create <stream> <group>', 'create a group, whose members share the blocks of a stream', {
       options: cli => withGroupOptions(withGroup(cli)),
       run: ({ stream, group, ...settings }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-        const made = (await client.openStream(stream, { signal })).group(group, groupOptionsOf(settings))
+        const made = groupOf(await openAny(client, stream, signal), group, groupOptionsOf(settings))
         await made.create({ signal })
         const report = await made.info({ signal })
         await output.summary(report, [
-          `group ${group} delivers ${stream} from height ${report.next}, in order ${report.order}`
+          `group ${group} delivers ${stream} from ${placeWords(report.next)}, in order ${report.order}`
         ])
       }
     }),
     defineCommand('list <stream>', 'list the groups of a stream', {
       options: withStream,
       run: ({ stream: name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-        const source = await client.openStream(name, { signal })
+        const source = await openAny(client, name, signal)
         const prefix = groupStreamName(source.name, '')
         const names = await client.listStreams({ signal })
-        const groups: Array<{ readonly group: string, readonly stream: string, readonly committed?: Height }> = names
-          .filter(({ name }) => name.startsWith(prefix))
-          .map(({ name, stream }) => ({ group: name.slice(prefix.length), stream }))
+        const groups: Array<{ readonly group: string, readonly stream: string, readonly committed?: Height | string }> =
+          names
+            .filter(({ name }) => name.startsWith(prefix))
+            .map(({ name, stream }) => ({ group: name.slice(prefix.length), stream }))
         for (const { stream } of names.filter(({ name }) => GROUP_STREAMS.includes(name))) {
-          groups.push(...await kafkaGroupsOf(source.id, await client.openStream(stream, { signal }), signal))
+          groups.push(...await kafkaGroupsOf(source, await client.openStream(stream, { signal }), signal))
         }
         if (output.isJson) {
           await output.result(groups, '')
         } else if (groups.length > 0) {
           const lines = groups.map(({ group, committed }) =>
-            committed == null ? group : `${group} (Kafka clients, at height ${committed})`
+            committed == null ? group : `${group} (Kafka clients, at ${placeWords(committed)})`
           )
           await output.write(`${lines.join('\n')}\n`)
         }
@@ -95,14 +116,14 @@ export const command = defineCommand('group', 'create, show and manage consumer 
           .option('watch', { type: 'boolean', default: false, describe: 'refresh until Ctrl-C' })
           .option('every', everyOption),
       run: ({ stream, group, watch, every }) => async context => {
-        const handle = await groupOf(context, stream, group)
+        const handle = await openGroup(context, stream, group)
         await eachLook(
           { everyMs: every, looks: watch ? 0 : 1 },
           context.terminal,
           context.output,
           async signal => {
             const report = await handle.info({ signal })
-            return { value: report, text: describeGroup(group, report) }
+            return { value: report, text: describeGroup(group, report) + describePartitions(report) }
           }
         )
       }
@@ -111,12 +132,21 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       options: withGroup,
       run: ({ stream, group }) => async context => {
         const { terminal: { interrupt: signal }, output } = context
-        const members = await (await groupOf(context, stream, group)).members({ signal })
-        const table = makeTable(['member', 'peer', 'in flight', 'credit', 'last seen'])
+        const members = await (await openGroup(context, stream, group)).members({ signal })
+        const hasPartitions = members.some(member => 'partition' in member)
+        const table = makeTable([
+          ...hasPartitions ? ['partition'] : [],
+          'member',
+          'peer',
+          'in flight',
+          'credit',
+          'last seen'
+        ])
         table.push(
           ...members.map((
-            { session, peer, holds, credit, silentMs }
+            { session, peer, holds, credit, silentMs, ...rest }
           ) => [
+            ...'partition' in rest ? [rest.partition as number] : [],
             output.isTerminal ? session.slice(0, SESSION_SHOWN) : session,
             peer === '' ? '?' : peerInTable(peer, output),
             holds,
@@ -129,18 +159,20 @@ export const command = defineCommand('group', 'create, show and manage consumer 
     }),
     defineCommand(
       'dead-letters <stream> <group>',
-      "list a group's dead letters: height, deliveries, token and reason",
+      "list a group's dead letters: height or partition:height, deliveries, token and reason",
       {
         options: withGroup,
         run: ({ stream, group }) => async context => {
           const { terminal: { interrupt: signal }, output } = context
-          const deadLetters = await (await groupOf(context, stream, group)).deadLetters({ signal })
+          const deadLetters = await (await openGroup(context, stream, group)).deadLetters({ signal })
           if (output.isJson) {
             await output.result(deadLetters)
           } else if (deadLetters.length > 0) {
             await output.write(
-              deadLetters.map(({ height, deliveries, token, reason }) =>
-                `${height} ${deliveries} ${token === '' ? '-' : token} ${reason.replaceAll(/\s+/g, ' ')}\n`
+              deadLetters.map(({ height, deliveries, token, reason, ...rest }) =>
+                `${'partition' in rest ? `${rest.partition as number}:` : ''}${height} ${deliveries} ${
+                  token === '' ? '-' : token
+                } ${reason.replaceAll(/\s+/g, ' ')}\n`
               ).join('')
             )
           }
@@ -161,18 +193,14 @@ export const command = defineCommand('group', 'create, show and manage consumer 
           .option('to', { ...positionOption('where the group continues'), demandOption: true })
           .option('dry-run', { type: 'boolean', default: false, describe: 'only show what would change' }),
       run: ({ stream: name, group, to, dryRun }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-        const stream = await client.openStream(name, { signal })
-        const handle = stream.group(group)
+        const stream = await openAny(client, name, signal)
+        const handle = groupOf(stream, group)
         const { floor, leased } = await handle.info({ signal })
-        const { end } = await stream.tail({ signal })
-        const height = to === 'start' ? 0 : await stream.heightOf(to, { signal })
-        if (height > end) {
-          throw new InvalidArgumentError(`can't move group ${group} to height ${height}: ${name} ends at ${end}`)
-        }
+        const height = await placeToMoveTo(stream, group, to, signal)
         if (!dryRun) {
-          await handle.moveTo(height, { signal })
+          await handle.moveTo(height as never, { signal }) // a height for a stream, and text for one with partitions
         }
-        const words = `from height ${floor} to ${height}${
+        const words = `from ${placeWords(floor)} to ${height}${
           leased > 0 ? `, cancelling ${formatCount(leased, 'block')} in flight` : ''
         }`
         await output.summary({ group, from: floor, to: height, leased, moved: !dryRun }, [
@@ -187,7 +215,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
           .option('session-timeout', sessionTimeoutOption()),
       run: ({ stream, group, maxDeliveries, sessionTimeout }) => async context => {
         const { terminal: { interrupt: signal }, output } = context
-        const handle = await groupOf(context, stream, group)
+        const handle = await openGroup(context, stream, group)
         if (maxDeliveries != null || sessionTimeout != null) {
           await handle.update(
             { maxDeliveries, sessionTimeoutMs: sessionTimeout },
@@ -207,61 +235,110 @@ export const command = defineCommand('group', 'create, show and manage consumer 
     defineCommand('pause <stream> <group>', 'stop delivering blocks until the group is resumed', {
       options: withGroup,
       run: ({ stream, group }) => async context => {
-        await (await groupOf(context, stream, group)).pause(undefined, { signal: context.terminal.interrupt })
+        await (await openGroup(context, stream, group)).pause(undefined, { signal: context.terminal.interrupt })
         await context.output.summary({ group, paused: true }, [`paused group ${group}`])
       }
     }),
     defineCommand('resume <stream> <group>', 'deliver blocks again', {
       options: withGroup,
       run: ({ stream, group }) => async context => {
-        await (await groupOf(context, stream, group)).resume({ signal: context.terminal.interrupt })
+        await (await openGroup(context, stream, group)).resume({ signal: context.terminal.interrupt })
         await context.output.summary({ group, paused: false }, [`resumed group ${group}`])
       }
     }),
     defineCommand('delete <stream> <group>', 'delete a group permanently', {
       options: withGroup,
       run: ({ stream, group }) => async context => {
-        await (await groupOf(context, stream, group)).delete({ signal: context.terminal.interrupt })
+        const signal = context.terminal.interrupt
+        const source = await openAny(context.client, stream, signal)
+        checkWhole(source, 'deleting a group')
+        await source.group(group).delete({ signal })
         await context.output.summary({ group, deleted: true }, [`deleted group ${group}`])
       }
     })
   ]
 })
 
-async function groupOf (
+async function openGroup (
   { client, terminal: { interrupt: signal } }: ClusterContext,
   stream: string,
   group: string
-): Promise<Group> {
-  return (await client.openStream(stream, { signal })).group(group)
+): Promise<Group | PartitionedGroup> {
+  return groupOf(await openAny(client, stream, signal), group)
+}
+
+/** Returns a height, or one for each partition. @throws {InvalidArgumentError} if it is beyond the end */
+async function placeToMoveTo (
+  stream: AnyStream,
+  group: string,
+  to: From,
+  signal: AbortSignal
+): Promise<Height | string> {
+  const place = stream instanceof PartitionedStream
+    ? await stream.positionOf(to as Position, { signal })
+    : to === 'start'
+    ? 0
+    : await stream.heightOf(to, { signal })
+  const heights = typeof place === 'string' ? parseHeights(place)! : [place]
+  for (const [index, partition] of partitionsOf(stream).entries()) {
+    const [height = 0, { end }] = [heights[index], await partition.tail({ signal })]
+    if (height > end) {
+      throw new InvalidArgumentError(
+        `can't move group ${group} to height ${height}: ${nameOf(partition)} ends at ${end}`
+      )
+    }
+  }
+
+  return place
+}
+
+/** A block that a command names. */
+interface NamedBlock {
+  readonly partition?: number
+  readonly height: Height
 }
 
 /** @throws {UsageError} unless there are either heights or `--all` */
-function heightsOf (heights: readonly string[], all: boolean): number[] {
+function heightsOf (heights: readonly string[], all: boolean): NamedBlock[] {
   if (all === (heights.length > 0)) {
     throw new UsageError('no blocks selected: give their heights, or --all')
   }
 
   return heights.map(text => {
-    const height = Number(text)
-    if (!/^\d+$/.test(text) || !Number.isSafeInteger(height)) {
+    const [, partition, height] = /^(?:(\d{1,4}):)?(\d+)$/.exec(text) ?? []
+    if (!Number.isSafeInteger(Number(height))) {
       throw new UsageError(`invalid height: ${text}`)
     }
-    return height
+    return { partition: partition == null ? undefined : Number(partition), height: Number(height) }
   })
 }
 
-/** Redelivers dead letters, or skips blocks. @param heights - none: all dead letters */
+/** Redelivers dead letters, or skips blocks. @param named - none: all dead letters */
 function settleDeadLetters (
   how: 'retry' | 'skip',
   stream: string,
   group: string,
-  heights: readonly number[]
+  named: readonly NamedBlock[]
 ): (context: ClusterContext) => Promise<void> {
   return async context => {
-    const { terminal: { interrupt: signal }, output } = context
-    const handle = await groupOf(context, stream, group)
-    await handle[how](heights, { signal })
+    const { client, terminal: { interrupt: signal }, output } = context
+    const source = await openAny(client, stream, signal)
+    const handle = groupOf(source, group)
+    const byStream = new Map<Stream, Height[]>()
+    for (const { partition, height } of named) {
+      const one = onePartition(
+        partition == null ? source : await openAny(client, stream, signal, partition),
+        'A height'
+      )
+      byStream.set(one, [...byStream.get(one) ?? [], height])
+    }
+    if (named.length === 0) {
+      await handle[how]([], { signal })
+    }
+    for (const [one, heights] of byStream) {
+      await one.group(group)[how](heights, { signal })
+    }
+    const heights = named.map(({ partition, height }) => partition == null ? height : `${partition}:${height}`)
     const blocks = heights.length === 0
       ? 'all dead letters'
       : `${heights.length === 1 ? 'block' : 'blocks'} ${heights.join(', ')}`
@@ -288,13 +365,14 @@ function describeGroup (
     paused,
     resumesItself,
     full,
+    barrier,
     lost,
     deadLetters,
     lagBlocks,
     lagBytes,
     oldestMs,
     isEstimate
-  }: GroupReport
+  }: GroupReport | PartitionedGroupReport
 ): string {
   const facts = makeTable()
   facts.push(
@@ -307,12 +385,12 @@ function describeGroup (
         ? `${resumesItself ? 'trying single blocks until one succeeds' : 'paused'}: ${paused}`
         : full !== ''
         ? `full: ${full}`
+        : barrier != null
+        ? `waiting: ${barrier}`
         : 'delivering'
     },
     { members },
-    { committed: floor },
-    { 'read up to': next },
-    { 'end of stream': end },
+    ...typeof floor === 'string' ? [] : [{ committed: floor }, { 'read up to': next }, { 'end of stream': end }],
     { 'in flight': leased },
     { waiting },
     {
@@ -325,4 +403,25 @@ function describeGroup (
   )
 
   return facts.toString()
+}
+
+function describePartitions (report: GroupReport | PartitionedGroupReport): string {
+  if (!('partitions' in report)) {
+    return ''
+  }
+  const table = makeTable([
+    'partition',
+    'members',
+    'committed',
+    'read up to',
+    'end',
+    'in flight',
+    'lag',
+    'dead letters'
+  ])
+  report.partitions.forEach(({ members, floor, next, end, leased, lagBlocks, deadLetters }, partition) => {
+    table.push([partition, members, floor, next, end, leased, lagBlocks, deadLetters])
+  })
+
+  return `\n\n${table.toString()}`
 }

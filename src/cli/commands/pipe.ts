@@ -2,13 +2,17 @@ import { setImmediate } from 'node:timers/promises'
 import PQueue from 'p-queue'
 import { onAbort, unlessAborted } from '../../base/abort.js'
 import { InvalidArgumentError } from '../../base/errors.js'
-import { toRecords } from '../../client/index.js'
+import { PartitionedStream, toRecords } from '../../client/index.js'
+import { formatHeights } from '../../client/partitions/position.js'
 import { positionOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
+import { placeWords } from '../group-arguments.js'
 import { loadMap, mapOption } from '../map-module.js'
+import { openAny } from '../open-stream.js'
 import { NoShellError, ShellCommand } from '../shell-command.js'
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
-import type { BlockData, Stream, StreamBlock } from '../../client/index.js'
+import type { BlockData, PipeOptions, Position, Stream, StreamBlock } from '../../client/index.js'
+import type { AnyStream } from '../open-stream.js'
 import type { Terminal } from '../terminal.js'
 
 export const command = defineCommand(
@@ -44,37 +48,67 @@ export const command = defineCommand(
       async ({ client, withOther, terminal, output }) => {
         await withOther(peers, '--to', async other => {
           const signal = terminal.interrupt
-          const source = await client.openStream(from, { signal })
-          const target = await (other ?? client).openStream(to, { signal })
+          const source = await openAny(client, from, signal)
+          const target = await openAny(other ?? client, to, signal)
           const command = exec == null ? undefined : new MapCommand(exec, source, target, terminal)
-          let upTo: number | undefined
           output.note(`pipeline ${name} is writing from ${from} to ${to}, until Ctrl-C`)
+          let upTo: number | string | undefined
           try {
-            await source.pipe(target, {
+            const options = {
               name,
               map: command == null
                 ? map == null ? undefined : await loadMap(map, terminal)
-                : async block => await command.map(block),
+                : async (block: StreamBlock) => await command.map(block),
               from: start,
-              onProgress: place => {
-                upTo = place.upTo
-              },
               signal
-            })
+            }
+            upTo = source instanceof PartitionedStream || target instanceof PartitionedStream
+              ? await pipePartitions(
+                await client.openPartitioned(from, { signal }),
+                await (other ?? client).openPartitioned(to, { signal }),
+                options
+              )
+              : await pipeOne(source, target, options)
           } finally {
             command?.end()
           }
-          const report = await target.pipeline(name).info().catch(() => undefined)
-          upTo = report?.upTo ?? upTo
           await output.summary({ pipeline: name, upTo }, [
             `pipeline ${name} stopped${
-              upTo == null ? '' : `, with all blocks of ${from} below height ${upTo} processed`
+              upTo == null ? '' : `, with all blocks of ${from} below ${placeWords(upTo)} processed`
             }`
           ])
         })
       }
   }
 )
+
+/** Runs a pipeline, and returns the height that it has reached. */
+async function pipeOne (source: Stream, target: Stream, options: PipeOptions): Promise<number | undefined> {
+  let upTo: number | undefined
+  await source.pipe(target, {
+    ...options,
+    onProgress: place => {
+      upTo = place.upTo
+    }
+  })
+
+  return await target.pipeline(options.name).info().then(report => report.upTo, () => upTo)
+}
+
+/** Runs a pipeline, and returns the position that it has reached. */
+async function pipePartitions (
+  source: PartitionedStream,
+  target: PartitionedStream,
+  options: Omit<PipeOptions, 'onProgress'>
+): Promise<string | undefined> {
+  await source.pipe(target, { ...options, from: options.from as Position }) // it rejects a single height itself
+  const heights: number[] = []
+  for (const { sourcePartition, upTo } of await target.pipeline(options.name).info().catch(() => [])) {
+    heights[sourcePartition] = Math.min(upTo, heights[sourcePartition] ?? upTo)
+  }
+
+  return heights.length === 0 ? undefined : formatHeights(heights)
+}
 
 /** a reply can't be longer than a block */
 const REPLY_BYTES_MAX = 1024 * 1024
@@ -103,7 +137,7 @@ class MapCommand {
   #running: RunningCommand | undefined
   #wrong: Error | undefined
 
-  constructor (command: string, source: Stream, target: Stream, terminal: Terminal) {
+  constructor (command: string, source: AnyStream, target: AnyStream, terminal: Terminal) {
     this.#command = command
     this.#isOfRecords = source.settings.content === 'records'
     this.#makesRecords = target.settings.content === 'records'

@@ -1,11 +1,13 @@
 import { InvalidArgumentError, StreamNotFoundError, StreamRemovedError } from '../../base/errors.js'
+import { PartitionedStream, PipelineHandle } from '../../client/index.js'
 import { peerInTable } from '../addresses.js'
 import { textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { loadMap, mapOption } from '../map-module.js'
+import { isPartition, openAny } from '../open-stream.js'
 import { formatCount, formatDuration } from '../sizes.js'
 import { makeTable } from '../table.js'
-import type { Client, PipelineReport } from '../../client/index.js'
+import type { Client, PairReport, PipelineReport, Stream } from '../../client/index.js'
 import type { Output, Terminal } from '../terminal.js'
 import type { Syntax } from '../syntax.js'
 
@@ -20,7 +22,7 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
       options: withStream,
       run: ({ stream: name }) => async ({ client, terminal, output }) => {
         const signal = terminal.interrupt
-        const target = await client.openStream(name, { signal })
+        const target = await openTarget(client, name, signal)
         const found = await Promise.all(
           (await target.pipelines({ signal })).map(async pipeline =>
             await target.pipeline(pipeline).info({ signal }).catch((err: unknown) => {
@@ -31,9 +33,25 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
             })
           )
         )
-        const reports = found.filter(report => report != null)
-        const table = makeTable(['pipeline', 'state', 'position', 'lag', 'open erasures', 'runs', 'peer', 'last seen'])
-        table.push(...reports.map(report => rowOf(report, output)))
+        const reports: Array<PipelineReport & Partial<PairReport>> = found.flatMap(report => report ?? [])
+        const hasPairs = reports.some(({ sourcePartition = 0, targetPartition = 0 }) =>
+          sourcePartition + targetPartition > 0
+        )
+        const table = makeTable([
+          'pipeline',
+          ...hasPairs ? ['from partition', 'to partition'] : [],
+          'state',
+          'position',
+          'lag',
+          'open erasures',
+          'runs',
+          'peer',
+          'last seen'
+        ])
+        for (const report of reports) {
+          const pair = hasPairs ? [report.sourcePartition ?? 0, report.targetPartition ?? 0] : []
+          table.push([report.name, ...pair, ...rowOf(report, output)])
+        }
         await output.result(reports, reports.length === 0 ? `no pipelines write to ${name}` : table.toString())
       }
     }),
@@ -63,7 +81,7 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
       {
         options: withPipeline,
         run: ({ stream, pipeline }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-          await (await client.openStream(stream, { signal })).pipeline(pipeline).delete({ signal })
+          await (await openTarget(client, stream, signal)).pipeline(pipeline).delete({ signal })
           await output.summary({ pipeline, deleted: true }, [
             `deleted pipeline ${pipeline}; the blocks that it wrote were kept`
           ])
@@ -73,12 +91,20 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
   ]
 })
 
+/** Opens a target as a whole, unless the name selects a partition: its pipelines may read several partitions. */
+async function openTarget (client: Client, name: string, signal: AbortSignal): Promise<Stream | PartitionedStream> {
+  const target = await openAny(client, name, signal)
+
+  return target instanceof PartitionedStream || isPartition(target)
+    ? target
+    : await client.openPartitioned(target.id, { signal })
+}
+
 function rowOf (
-  { name, isRunning, isDeadLetters, upTo, lag, openErasures, runs, peer, notedAt }: PipelineReport,
+  { isRunning, isDeadLetters, upTo, lag, openErasures, runs, peer, notedAt }: PipelineReport,
   output: Output
 ): Array<string | number> {
   return [
-    name,
     ...isDeadLetters === true
       ? ['dead letters', '-', '-']
       : [isRunning ? 'running' : 'stopped', upTo, lag ?? '?'],
@@ -98,10 +124,13 @@ async function verifyPipeline (
   output: Output
 ): Promise<void> {
   const signal = terminal.interrupt
-  const target = await client.openStream(stream, { signal })
-  const handle = target.pipeline(pipeline)
-  const source = await other?.openStream((await handle.info({ signal })).source, { signal })
-  const report = await handle.verify({ signal, source, map: map == null ? undefined : await loadMap(map, terminal) })
+  const handle = (await openTarget(client, stream, signal)).pipeline(pipeline)
+  const ids = other == null ? [] : new Set([await handle.info({ signal })].flat().map(({ source }) => source))
+  const partitions = await Promise.all([...ids].map(async id => await other!.openStream(id, { signal })))
+  const options = { signal, map: map == null ? undefined : await loadMap(map, terminal) }
+  const report = handle instanceof PipelineHandle
+    ? await handle.verify({ ...options, source: partitions[0] })
+    : await handle.verify({ ...options, source: { partitions } })
   const { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked } = report
   await output.result(
     report,
@@ -129,7 +158,7 @@ export async function verifyPipelines (
   terminal: Terminal,
   output: Output
 ): Promise<void> {
-  const pipelines = await (await client.openStream(stream, { signal: terminal.interrupt })).pipelines({
+  const pipelines = await (await openTarget(client, stream, terminal.interrupt)).pipelines({
     signal: terminal.interrupt
   })
   if (pipelines.length === 0) {

@@ -2,8 +2,10 @@ import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { encodeProof, encodeSeals } from '../../chain/index.js'
 import { InvalidArgumentError } from '../../base/errors.js'
+import { PartitionedStream } from '../../client/index.js'
 import { named, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
+import { onePartition, openAny } from '../open-stream.js'
 import { checkToken, logPlace } from '../place.js'
 
 export const command = defineCommand(
@@ -36,7 +38,10 @@ export const command = defineCommand(
     run: ({ stream: name, block, seals, log, out }) => {
       const wanted = /^\d{1,15}$/.test(block) ? { height: Number(block) } : named('<block>', () => checkToken(block))
       return async ({ client, terminal: { cwd, interrupt: signal }, output }) => {
-        const stream = await client.openStream(name, { signal })
+        const whole = await openAny(client, name, signal)
+        const stream = whole instanceof PartitionedStream && typeof wanted === 'string'
+          ? await whole.partitionOf(wanted, { signal })
+          : onePartition(whole, 'A height')
         if (log != null && out != null) {
           const { proveInLog } = await import('../../tlog/index.js')
           const { height, data, proof } = await proveInLog(

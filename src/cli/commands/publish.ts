@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { durationOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
+import { openOne } from '../open-stream.js'
 import { formatCount } from '../sizes.js'
 import { folder, publish } from '../../tlog/index.js'
 import { recoveryOption } from '../recoveries.js'
@@ -40,7 +41,7 @@ export const command = defineCommand(
     run:
       ({ stream: name, directory, origin, logKey, policy, recovery: recoveries, every, once }) =>
       async ({ client, terminal: { cwd, interrupt: signal }, output }) => {
-        const stream = await client.openStream(name, { signal })
+        const stream = await openOne(client, name, 'A transparency log', signal)
         const path = resolve(cwd, directory)
         const last = await publish(stream, {
           to: folder(path),

@@ -1,13 +1,27 @@
 import { BlockNotFoundError, ClosedError } from '../../base/errors.js'
+import { inParallel } from '../../base/in-parallel.js'
 import { describeTime } from '../../base/times.js'
+import { PartitionedStream } from '../../client/index.js'
+import { formatHeights } from '../../client/partitions/position.js'
 import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, positionOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
+import { onePartition, openAny, partitionOption } from '../open-stream.js'
 import { checkToken } from '../place.js'
 import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../records.js'
 import { UsageError } from '../usage-error.js'
-import type { Client, From, ReadOptions, Stream, StreamBlock, VerifiedBatch } from '../../client/index.js'
+import type {
+  Client,
+  From,
+  PartitionedRead,
+  PartitionedReadOptions,
+  ReadOptions,
+  Stream,
+  StreamBlock,
+  VerifiedBatch
+} from '../../client/index.js'
 import type { Definition } from '../command.js'
+import type { AnyStream } from '../open-stream.js'
 import type { Output, Terminal } from '../terminal.js'
 
 export const command = readingCommand('read <name>', 'print blocks up to the current end', false)
@@ -18,6 +32,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
     options: cli =>
       cli
         .positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
+        .option('partition', partitionOption)
         .option('from', {
           ...positionOption('first block to read'),
           defaultDescription: follow ? 'end' : 'start'
@@ -50,7 +65,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
           describe: 'print raw blocks, each preceded by its length (4 bytes, little-endian)'
         })
         .option('format', textOption(`format of a line: ${FORMAT_WORDS}`, checkFormat)),
-    run: ({ name, from, until, after, last, limit, tokens, binary, format, json }) => {
+    run: ({ name, partition, from, until, after, last, limit, tokens, binary, format, json }) => {
       if (format != null && (tokens || binary || json)) {
         throw new UsageError(`--format can't be combined with ${tokens ? '--tokens' : binary ? '--binary' : '--json'}`)
       }
@@ -62,7 +77,12 @@ export function readingCommand (words: string, describe: string, follow: boolean
         )
       }
       return async ({ client, terminal, output }) => {
-        await read(client, { name, from, until, after, last, limit, tokens, binary, format, follow }, terminal, output)
+        await read(
+          client,
+          { name, partition, from, until, after, last, limit, tokens, binary, format, follow },
+          terminal,
+          output
+        )
       }
     }
   })
@@ -70,6 +90,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
 
 interface ReadArguments {
   readonly name: string
+  readonly partition?: number
   /** where to start @default the start; the end with `follow` */
   readonly from?: From
   /** where to stop; that block is not read */
@@ -88,6 +109,8 @@ interface ReadArguments {
 }
 
 const NEWLINE = Buffer.from('\n')
+/** most partitions whose ends are looked up concurrently */
+const ASKED_AT_ONCE = 16
 
 /** Prints the blocks of a stream as lines, as raw blocks preceded by their lengths, or as JSON objects. */
 async function read (client: Client, options: ReadArguments, terminal: Terminal, output: Output): Promise<void> {
@@ -95,8 +118,13 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
   const from = after != null || last != null ? undefined : options.from ?? (follow ? 'end' : 'start')
   const { interrupt: signal } = terminal
 
+  let merged: PartitionedRead<VerifiedBatch> | undefined
+
   try {
-    const stream = await client.openStream(options.name, { signal })
+    const stream = await openAny(client, options.name, signal, options.partition)
+    if (after != null || last != null || typeof from === 'number' || typeof until === 'number') {
+      onePartition(stream, after != null ? '--after' : last != null ? '--last' : 'A height')
+    }
     const isRecord = stream.settings.content === 'records'
     const print = options.format == null ? undefined : parseFormat(options.format)
     const place = follow && from === 'end' ? await endAt(stream, terminal) : from
@@ -106,7 +134,11 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
       ])
     }
     let isEmpty = true
-    for await (const batch of framesOf(stream, { from: place, until, after, last, limit, follow, signal })) {
+    const range = { from: place, until, limit, follow, signal }
+    const batches = stream instanceof PartitionedStream
+      ? merged = stream.frames(range as PartitionedReadOptions)
+      : framesOf(stream, { ...range, after, last })
+    for await (const batch of batches) {
       const parts: Uint8Array[] = []
       for (const block of batch.blocks()) {
         if (print != null) {
@@ -127,7 +159,9 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
       output.say({ event: 'nothing', from: place }, [
         `no blocks after the end of ${stream.name}. To print the last ones, use --last ${limit}`
       ])
-    } else if (isEmpty && (typeof place === 'number' || place instanceof Date)) {
+    } else if (
+      isEmpty && (typeof place === 'number' || place instanceof Date) && !(stream instanceof PartitionedStream)
+    ) {
       const { end, timestamp } = await stream.tail({ signal })
       const at = typeof place === 'number' ? `height ${place}` : describeTime(place)
       const last = timestamp == null
@@ -141,6 +175,11 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
     // interrupting `follow`, or closing the output, is a normal end; interrupting `read` means that blocks are missing
     if (!signal.aborted || (!follow && signal.reason instanceof ClosedError)) {
       throw err
+    }
+  } finally {
+    const position = merged?.position
+    if (position != null && (follow || limit > 0) && !terminal.stdout.destroyed) {
+      output.say({ event: 'stopped', position }, [`to continue, use --from ${position}`])
     }
   }
 }
@@ -160,7 +199,15 @@ async function* framesOf (stream: Stream, options: ReadOptions): AsyncGenerator<
  * Returns where the stream ended when the command was started, so that blocks appended while it connected are included.
  * If the local clock is behind the stream's last block, it is corrected by the difference.
  */
-async function endAt (stream: Stream, { startedAtMs, interrupt: signal }: Terminal): Promise<number> {
+async function endAt (stream: AnyStream, terminal: Terminal): Promise<From> {
+  return stream instanceof PartitionedStream
+    ? formatHeights(
+      await inParallel(stream.partitions, ASKED_AT_ONCE, async partition => endOfOne(partition, terminal))
+    )
+    : await endOfOne(stream, terminal)
+}
+
+async function endOfOne (stream: Stream, { startedAtMs, interrupt: signal }: Terminal): Promise<number> {
   const { end, timestamp = 0 } = await stream.tail({ signal })
   const behindMs = Math.max(0, timestamp / 1000 - Date.now())
 
@@ -192,7 +239,7 @@ function format (
 
 /** Returns a block as `--json` prints it. */
 export function blockAsObject (block: StreamBlock, isRecord: boolean): object {
-  const { height, token, timestamp } = block
+  const { height, token, timestamp, partition, partitions } = block
 
-  return { height, token, timestamp, ...contentOf(block.data, isRecord) }
+  return { ...partitions > 1 ? { partition } : {}, height, token, timestamp, ...contentOf(block.data, isRecord) }
 }

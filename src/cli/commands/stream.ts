@@ -5,6 +5,7 @@ import {
   isHashId,
   isPeerId,
   isStreamName,
+  PARTITIONS_MAX,
   PEERS_MAX,
   SEGMENT_BYTES_MAX,
   SEGMENT_BYTES_MIN,
@@ -12,14 +13,18 @@ import {
   STREAM_NAME_WORDS
 } from '../../chain/index.js'
 import { describeTime } from '../../base/times.js'
+import { PartitionedStream } from '../../client/index.js'
+import { parseHeights } from '../../client/partitions/position.js'
 import { durationOption, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
 import { nodeInTable } from '../addresses.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
+import { placeWords } from '../group-arguments.js'
+import { checkWhole, nameOf, onePartition, openAny, openOne, partitionsOf } from '../open-stream.js'
 import { logPlace } from '../place.js'
 import { Progress } from '../progress.js'
 import { describeRecovery, recoveryJson, recoveryKeyOf, recoveryKeyOption, skipOption } from '../recoveries.js'
-import { listRemoved, listStreams } from '../stream-list.js'
+import { cellsOf, COLUMNS, listPartitions, listRemoved, listStreams } from '../stream-list.js'
 import { formatRetention, parseRetention } from '../retention.js'
 import { formatCount, formatSize, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
@@ -27,8 +32,9 @@ import { UsageError } from '../usage-error.js'
 import { eraseCommand } from './erase.js'
 import { erasuresCommand } from './erasures.js'
 import { verifyPipelines } from './pipeline.js'
-import type { Client, From } from '../../client/index.js'
+import type { Client, From, Position, Stream } from '../../client/index.js'
 import type { Settings } from '../../chain/index.js'
+import type { AnyStream } from '../open-stream.js'
 import type { Output, Terminal } from '../terminal.js'
 import type { Syntax } from '../syntax.js'
 
@@ -43,6 +49,8 @@ const peers = (describe: string): { array: true, value: string, describe: string
   describe,
   coerce: peerList
 })
+const partitionsOption = (describe: string): ReturnType<typeof numberOption> =>
+  numberOption({ min: 1, max: PARTITIONS_MAX, whole: true }, describe)
 const retention = {
   type: 'string' as const,
   array: true as const,
@@ -60,6 +68,10 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             type: 'string',
             demandOption: true,
             describe: `name of the stream: ${STREAM_NAME_WORDS}`
+          })
+          .option('partitions', {
+            ...partitionsOption('number of partitions, each with its own master'),
+            default: 1
           })
           .option('replication', {
             ...numberOption(
@@ -98,6 +110,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
       run: (
         {
           name,
+          partitions,
           replication,
           segmentSize,
           frameSize,
@@ -124,10 +137,17 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           retention
         }
         return async ({ client, keyFile, terminal, output }) => {
-          const stream = await client.createStream(name, settings, { signal: terminal.interrupt })
-          const copies = stream.genesis == null ? Infinity : decodeGenesis(stream.genesis).descriptor.shards.length
+          const options = { signal: terminal.interrupt }
+          const stream = partitions === 1
+            ? await client.createStream(name, settings, options)
+            : await client.createStream(name, { ...settings, partitions }, options)
+          const copies = Math.min(
+            ...partitionsOf(stream).map(({ genesis }) =>
+              genesis == null ? Infinity : decodeGenesis(genesis).descriptor.shards.length
+            )
+          )
           output.note(
-            `created ${name}${
+            `created ${name}${partitions === 1 ? '' : ` with ${partitions} partitions`}${
               copies < stream.settings.replication
                 ? `, with ${copies} of ${stream.settings.replication} copies until more nodes have free space`
                 : ''
@@ -143,8 +163,18 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
       }
     }),
     defineCommand('settings <name>', "show a stream's settings, or change those that are given", {
+      alias: 'alter',
       options: cli =>
         withName(cli)
+          .option(
+            'partitions',
+            partitionsOption('number of partitions, which can only grow; most keys move to another one')
+          )
+          .option('yes', {
+            type: 'boolean',
+            default: false,
+            describe: 'add partitions without confirmation, which is only requested on a terminal'
+          })
           .option(
             'replication',
             numberOption(
@@ -180,9 +210,26 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           .option('admins', peers('peer id that may change and lock it, or *'))
           .option('retention', retention),
       run:
-        ({ name, replication, segmentSize, frameSize, durability, erasable, writers, readers, admins, retention }) =>
-        async ({ client, terminal: { interrupt: signal }, output }) => {
+        (
+          {
+            name,
+            partitions,
+            yes,
+            replication,
+            segmentSize,
+            frameSize,
+            durability,
+            erasable,
+            writers,
+            readers,
+            admins,
+            retention
+          }
+        ) =>
+        async ({ client, terminal, output }) => {
+          const signal = terminal.interrupt
           const given = {
+            partitions,
             replication,
             segmentBytes: segmentSize,
             frameBytesMax: frameSize,
@@ -194,12 +241,19 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             retention
           }
           const change = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
-          const stream = await client.openStream(name, { signal })
+          let stream = await openAny(client, name, signal)
+          if (writers != null || readers != null || admins != null || partitions != null) {
+            checkWhole(stream, partitions == null ? 'a list of peers' : '--partitions')
+          }
+          if (partitions != null) {
+            stream = await client.openPartitioned(stream.id, { signal })
+            await confirmGrowth(stream, { partitions, yes }, terminal, output)
+          }
           const settings = Object.keys(change).length === 0
             ? (await stream.info({ signal })).settings
             : await stream.alter(change, { signal })
           const facts = makeTable()
-          facts.push({ name: stream.name }, ...settingsRows(settings))
+          facts.push({ name: nameOf(stream) }, ...settingsRows(settings))
           await output.result({ stream: stream.id, settings }, facts.toString())
         }
     }),
@@ -248,9 +302,9 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
     defineCommand('lock <name>', 'make a stream permanently read-only', {
       options: withName,
       run: ({ name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-        const stream = await client.openStream(name, { signal })
+        const stream = await openAny(client, name, signal)
         await stream.lock({ signal })
-        await output.summary({ name: stream.name, stream: stream.id, locked: true }, [`locked ${stream.name}`])
+        await output.summary({ name: nameOf(stream), stream: stream.id, locked: true }, [`locked ${nameOf(stream)}`])
       }
     }),
     defineCommand('remove <name>', 'remove a stream: its name is free immediately, its blocks are deleted later', {
@@ -264,7 +318,8 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             default: '24h'
           }),
       run: ({ name, grace: graceMs }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-        const stream = await client.openStream(name, { signal })
+        const stream = await openAny(client, name, signal)
+        checkWhole(stream, 'a removal')
         await stream.remove({ graceMs, signal })
         await output.summary({ name: stream.name, stream: stream.id, graceMs }, [
           `removed ${stream.name}${
@@ -312,7 +367,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             isNew,
             missing
           }, [
-            `${isNew ? 'recovered' : 'completed the earlier recovery of'} ${stream.name}`,
+            `${isNew ? 'recovered' : 'completed the earlier recovery of'} ${nameOf(stream)}`,
             `recovery ${describeRecovery(recovery)}`,
             `any blocks that were written from height ${recovery.cut} on are lost`,
             ...missing.map(({ from, to }) =>
@@ -338,7 +393,11 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             )
           ),
       run: ({ name, lineage, log }) => async ({ client, terminal, output }) => {
-        await verifyStream(client, name, terminal, output)
+        const stream = await openAny(client, name, terminal.interrupt)
+        if (log != null) {
+          onePartition(stream, 'A transparency log')
+        }
+        await verifyAll(stream, terminal, output)
         if (lineage) {
           await verifyPipelines(client, name, terminal, output)
         }
@@ -350,9 +409,53 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
   ]
 })
 
+async function confirmGrowth (
+  { name, partitions: { length } }: PartitionedStream,
+  { partitions, yes }: { readonly partitions: number, readonly yes: boolean },
+  terminal: Terminal,
+  output: Output
+): Promise<void> {
+  if (partitions > length) {
+    output.note(
+      `${name} grows from ${length} to ${partitions} partitions, which can't be undone. New records of most keys go to another partition. Catenary's clients keep the order of each key, and Kafka's clients don't`
+    )
+    if (!yes && !await isConfirmed('Add them?', terminal)) {
+      throw new Error(`${name} wasn't changed: adding partitions was not confirmed`)
+    }
+  }
+}
+
+/** Shows a row for each partition, also if some are unavailable. */
+async function showPartitions (
+  client: Client,
+  whole: PartitionedStream,
+  signal: AbortSignal,
+  output: Output
+): Promise<void> {
+  const partitions = await listPartitions(client, whole, signal)
+  const { name, id: stream, settings } = whole
+  const locked = partitions.every(({ state }) => state === 'locked')
+  if (output.isJson) {
+    await output.result({ name, stream, settings, locked, partitions }, '')
+    return
+  }
+
+  const facts = makeTable()
+  facts.push({ name }, { stream }, { state: locked ? 'locked' : 'open' }, ...settingsRows(settings))
+  const table = makeTable(['partition', 'master', ...COLUMNS])
+  partitions.forEach((listed, partition) => {
+    table.push([partition, listed.master == null ? '' : nodeInTable(listed.master, output), ...cellsOf(listed)])
+  })
+  await output.write(`${facts.toString()}\n\n${table.toString()}\n`)
+}
+
 async function showStream (client: Client, name: string, terminal: Terminal, output: Output): Promise<void> {
   const signal = terminal.interrupt
-  const stream = await client.openStream(name, { signal })
+  const stream = await openAny(client, name, signal)
+  if (stream instanceof PartitionedStream) {
+    await showPartitions(client, stream, signal, output)
+    return
+  }
   const info = await stream.info({ signal })
   // the newest end would require a majority, and a recent one is enough here
   const tail = await stream.tail({ fresh: false, signal })
@@ -365,7 +468,7 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
   await client.status({ signal }) // reports the names of the nodes
   const facts = makeTable()
   facts.push(
-    { name: info.name },
+    { name: nameOf(stream) },
     { stream: info.stream },
     { state: info.locked ? 'locked' : 'open' },
     { master: info.locked ? '' : info.master == null ? 'unknown' : nodeInTable(info.master.peerId, output) },
@@ -389,10 +492,21 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
 }
 
 function settingsRows (
-  { replication, segmentBytes, durability, content = 'bytes', erasable = false, retention, writers, readers, admins }:
-    Settings
+  {
+    replication,
+    segmentBytes,
+    durability,
+    content = 'bytes',
+    erasable = false,
+    retention,
+    writers,
+    readers,
+    admins,
+    partitions
+  }: Settings
 ): Array<Record<string, string | number>> {
   return [
+    ...partitions == null ? [] : [{ partitions }],
     { replication },
     { 'segment size': formatSize(segmentBytes) },
     { durability },
@@ -423,19 +537,24 @@ async function trimStream (
     throw new UsageError(`--before: ${describeTime(before)} is in the future; to delete all blocks, use end`)
   }
   const signal = terminal.interrupt
-  const stream = await client.openStream(name, { signal })
-  const height = await stream.heightOf(before, { signal })
-  const { segments } = await stream.info({ signal })
-  const { end } = await stream.tail({ signal })
-  const kept = height >= end ? segments.length : segments.findLastIndex(({ baseHeight }) => baseHeight <= height)
-  const deleted = {
-    segments: Math.max(0, kept),
-    blocks: Math.max(0, (segments[kept]?.baseHeight ?? end) - segments[0]!.baseHeight)
+  const stream = await openAny(client, name, signal)
+  const place = stream instanceof PartitionedStream
+    ? await stream.positionOf(before as Position, { signal }) // it rejects a single height itself
+    : await stream.heightOf(before, { signal })
+  const heights = typeof place === 'string' ? parseHeights(place)! : [place]
+  const deleted = { segments: 0, blocks: 0 }
+  for (const [index, partition] of partitionsOf(stream).entries()) {
+    const height = heights[index] ?? 0
+    const { segments } = await partition.info({ signal })
+    const { end } = await partition.tail({ signal })
+    const kept = height >= end ? segments.length : segments.findLastIndex(({ baseHeight }) => baseHeight <= height)
+    deleted.segments += Math.max(0, kept)
+    deleted.blocks += Math.max(0, (segments[kept]?.baseHeight ?? end) - segments[0]!.baseHeight)
   }
-  const from = before instanceof Date ? describeTime(before) : `height ${height}`
+  const from = before instanceof Date ? describeTime(before) : placeWords(place)
   if (deleted.blocks > 0) {
     output.note(
-      `${stream.name} keeps all blocks since ${from}. Earlier ones are deleted permanently: ${
+      `${nameOf(stream)} keeps all blocks since ${from}. Earlier ones are deleted permanently: ${
         formatCount(deleted.blocks, 'block')
       } in ${formatCount(deleted.segments, 'segment')}, at most ${
         formatSize(deleted.segments * stream.settings.segmentBytes)
@@ -447,15 +566,29 @@ async function trimStream (
   } else {
     output.note(`nothing to delete: no segment of ${stream.name} ends before ${from}`)
   }
-  const keptFrom = await stream.trim({ before: height, signal })
+  const keptFrom = await stream.trim({ before: place as never, signal }) // a height, or text for partitions
   await output.summary({ name: stream.name, stream: stream.id, from: keptFrom, deleted }, [
-    `${stream.name} now starts at height ${keptFrom}`
+    `${nameOf(stream)} now starts at ${placeWords(keptFrom)}`
   ])
 }
 
-async function verifyStream (client: Client, name: string, terminal: Terminal, output: Output): Promise<void> {
+async function verifyAll (stream: AnyStream, terminal: Terminal, output: Output): Promise<void> {
+  const all = []
+  for (const partition of partitionsOf(stream)) {
+    all.push(await verifyStream(partition, terminal, output))
+  }
+  await output.result(
+    stream instanceof PartitionedStream ? { partitions: all.map(({ result }) => result) } : all[0]!.result,
+    all.map(({ text }) => text).join('\n\n')
+  )
+}
+
+async function verifyStream (
+  stream: Stream,
+  terminal: Terminal,
+  output: Output
+): Promise<{ result: object, text: string }> {
   const signal = terminal.interrupt
-  const stream = await client.openStream(name, { signal })
   const progress = new Progress(terminal, output, 'verified {bar} {percentage}% {value}/{total}', 1)
   const startedAt = performance.now()
 
@@ -472,7 +605,7 @@ async function verifyStream (client: Client, name: string, terminal: Terminal, o
   const { blocks, certificates, recoveries } = result
   const total = blocks.data + blocks.seal + blocks.snapshot + blocks.producers
   const lines = [
-    `verified ${stream.name}: ${formatCount(total, 'block')} in ${formatCount(result.segments, 'segment')}, ${
+    `verified ${nameOf(stream)}: ${formatCount(total, 'block')} in ${formatCount(result.segments, 'segment')}, ${
       formatSize(result.bytes)
     } in ${seconds.toFixed(2)} s`,
     `blocks by kind: data ${blocks.data}, seals ${blocks.seal}, producers ${blocks.producers}, snapshots ${blocks.snapshot}`,
@@ -491,7 +624,8 @@ async function verifyStream (client: Client, name: string, terminal: Terminal, o
     ...(result.erased > 0 ? [`the data of ${formatCount(result.erased, 'block')} was erased`] : []),
     ...(result.locked ? ['the stream is locked'] : [])
   ]
-  await output.result({ ...result, recoveries: recoveries.map(recoveryJson), seconds }, lines.join('\n'))
+
+  return { result: { ...result, recoveries: recoveries.map(recoveryJson), seconds }, text: lines.join('\n') }
 }
 
 async function verifyPublished (
@@ -502,7 +636,7 @@ async function verifyPublished (
   output: Output
 ): Promise<void> {
   const { verifyLog } = await import('../../tlog/index.js')
-  const stream = await client.openStream(name, { signal })
+  const stream = await openOne(client, name, 'A transparency log', signal)
   const result = await verifyLog(stream, { log: logPlace(cwd, log), signal })
   await output.result(
     result,

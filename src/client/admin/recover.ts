@@ -197,7 +197,7 @@ export class Recoverer {
     }
     const stream = streamIdOf(genesisBytes)
     const { name } = decodeGenesis(genesisBytes).descriptor.settings
-    if (nameOrId !== name && nameOrId !== stream) {
+    if (![name, `${name}/0`, stream].includes(nameOrId)) {
       throw new StreamNotFoundError(nameOrId)
     }
     if (stream === await this.#catalog.clusterId(signal)) {

@@ -3,16 +3,15 @@ import { warn } from '../../base/warn.js'
 import { LeaseLostError } from '../../base/errors.js'
 import { isIn } from '../../chain/heights.js'
 import { toldReason } from './delivery.js'
-import type { Delivery } from './delivery.js'
+import type { Delivery, Holder } from './delivery.js'
 import type { ConsumeOptions } from './group-options.js'
-import type { Member } from './member.js'
+import type { Supply } from './group-membership.js'
 
 /**
  * Acknowledges the blocks that `work` hasn't settled itself, or returns them for redelivery if it fails. The next
  * blocks are handled while the acknowledgement is in progress.
  */
 export async function settleAfter (
-  member: Member,
   taken: readonly Delivery[],
   work: () => Promise<unknown>,
   onError: NonNullable<ConsumeOptions['onError']>
@@ -21,10 +20,24 @@ export async function settleAfter (
     await atHandler(taken, work)
   } catch (err) {
     onError(err, taken)
-    await member.fail(taken, reasonOf(err))
+    await fail(taken, err)
     return
   }
-  settleDone(member, taken, onError)
+  settleDone(taken, onError)
+}
+
+/** Splits deliveries by the member that has delivered them: a batch may have blocks of several partitions. */
+function byHolder (taken: readonly Delivery[]): Iterable<readonly [Holder, readonly Delivery[]]> {
+  const first = taken[0]?.holder
+  if (first != null && taken.every(({ holder }) => holder === first)) {
+    return [[first, taken]]
+  }
+
+  return [...new Set(taken.map(({ holder }) => holder))].map(one => [one, taken.filter(({ holder }) => holder === one)])
+}
+
+async function fail (taken: readonly Delivery[], err: unknown): Promise<void> {
+  await Promise.all([...byHolder(taken)].map(async ([holder, own]) => holder.fail(own, reasonOf(err))))
 }
 
 async function atHandler (taken: readonly Delivery[], work: () => Promise<unknown>): Promise<void> {
@@ -45,8 +58,14 @@ async function atHandler (taken: readonly Delivery[], work: () => Promise<unknow
  * Acknowledges blocks whose handler has returned, while the next ones are handled. Calls `onError` with those that were
  * rejected.
  */
-function settleDone (
-  member: Member,
+function settleDone (taken: readonly Delivery[], onError: NonNullable<ConsumeOptions['onError']>): void {
+  for (const [holder, own] of byHolder(taken)) {
+    settleDoneAt(holder, own, onError)
+  }
+}
+
+function settleDoneAt (
+  member: Holder,
   taken: readonly Delivery[],
   onError: NonNullable<ConsumeOptions['onError']>
 ): void {
@@ -72,7 +91,7 @@ export function isOpen ({ isSettled, isLost }: Delivery): boolean {
 
 /** Calls the handler with a batch and, if that fails, with smaller and smaller parts of it, in order. */
 export async function settleBatch (
-  member: Member,
+  member: Supply,
   batch: readonly Delivery[],
   handler: (deliveries: readonly Delivery[]) => unknown,
   onError: NonNullable<ConsumeOptions['onError']>
@@ -86,20 +105,22 @@ export async function settleBatch (
       return false
     })
     if (isDone) {
-      settleDone(member, part, onError)
+      settleDone(part, onError)
     } else {
       const left = part.filter(isOpen)
       if (left.length > 1) {
         const middle = Math.ceil(left.length / 2)
         parts.push(left.slice(middle), left.slice(0, middle))
       } else {
-        await member.fail(left, reasonOf(error))
+        await fail(left, error)
       }
     }
     // blocks with the failed key were returned with it; the time limit of the others restarts
     const rest = parts.splice(0).map(other => other.filter(isOpen)).filter(({ length }) => length > 0)
     if (member.isSuspended || member.hasEnded) {
-      void member.settle(rest.reverse().flat(), 'returned')
+      for (const [holder, own] of byHolder(rest.reverse().flat())) {
+        void holder.settle(own, 'returned')
+      }
       return
     }
     rest.flat().forEach(delivery => {

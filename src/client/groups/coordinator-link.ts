@@ -53,6 +53,8 @@ export interface CoordinatorLinkOptions {
   readonly member: Subscriber
   /** aborts when the member has left: all communication ends */
   readonly left: AbortSignal
+  /** 32 hex digits @default random ones */
+  readonly session?: string | undefined
 }
 
 export class CoordinatorLink {
@@ -70,7 +72,7 @@ export class CoordinatorLink {
   constructor (options: CoordinatorLinkOptions) {
     const { clock } = options.context.options
     this.#options = options
-    this.#session = clock.randomHex(16)
+    this.#session = options.session ?? clock.randomHex(16)
     this.#heardMs = clock.nowMs()
   }
 

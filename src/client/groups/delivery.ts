@@ -1,6 +1,7 @@
 import { InvalidArgumentError, LeaseLostError } from '../../base/errors.js'
 import { custom, milliseconds, Options } from '../../base/options.js'
 import type { OptionTable } from '../../base/options.js'
+import type { HeightRange } from '../../chain/index.js'
 import type { SubscriptionEvent, Settlement } from '../../protocols/group/service.js'
 import type { StreamBlock } from '../read/block.js'
 
@@ -43,7 +44,13 @@ export interface SettleOptions extends NackOptions {
 export interface Holder {
   readonly nowMs: () => number
   /** Settles blocks, once each. Resolves when that is committed. */
-  readonly settle: (deliveries: readonly Delivery[], how: Settlement, options?: SettleOptions) => Promise<unknown>
+  readonly settle: (
+    deliveries: readonly Delivery[],
+    how: Settlement,
+    options?: SettleOptions
+  ) => Promise<{ readonly lost: readonly HeightRange[] }>
+  /** Reports unsettled blocks as failed. Never rejects. */
+  readonly fail: (deliveries: readonly Delivery[], reason: string | undefined) => Promise<void>
 }
 
 /**
@@ -62,7 +69,8 @@ export class Delivery {
   hasTurn = false
   /** a handler that the group calls is working on it */
   isAtHandler = false
-  readonly #holder: Holder
+  /** @internal */
+  readonly holder: Holder
   #lost: LeaseLostError | undefined
   #isRefused = false
   #settled: Promise<unknown> | undefined
@@ -74,7 +82,7 @@ export class Delivery {
     this.block = block
     this.lease = lease
     this.key = key
-    this.#holder = holder
+    this.holder = holder
   }
 
   /** number of deliveries that failed, plus this one */
@@ -141,7 +149,7 @@ export class Delivery {
 
   /** Restarts the time limit `maxHandleMs` of a handler that needs longer. */
   working (): void {
-    this.sinceMs = Math.floor(this.#holder.nowMs())
+    this.sinceMs = Math.floor(this.holder.nowMs())
   }
 
   /** Marks the block as lost to another member. Called by the member that delivered it. */
@@ -192,7 +200,7 @@ export class Delivery {
     }
     if (this.#settled == null) {
       // a caller that doesn't wait for the result has no use for an error
-      this.#holder.settle([this], how, { ...options, isAwaited: true }).catch(() => {})
+      this.holder.settle([this], how, { ...options, isAwaited: true }).catch(() => {})
     }
     await this.#settled
     if (this.#isRefused) {

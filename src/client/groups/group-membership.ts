@@ -15,6 +15,7 @@ import type { ReaderContext } from '../read/read-plan.js'
 import type { CallLimits } from '../routing/router.js'
 import type { From } from '../validators.js'
 import type { AppendContext } from '../write/append-queue.js'
+import type { Pool } from './member.js'
 import type { CONSUME_OPTIONS, GROUP_OPTIONS } from './group-options.js'
 
 /** how long a member that has left continues to copy dead letters */
@@ -41,16 +42,30 @@ export interface GroupStream {
 /** How a member takes part. */
 export type MemberPlan = Omit<ReturnType<typeof CONSUME_OPTIONS.of>, 'onError'> & {
   readonly repeatKeys?: boolean,
-  readonly idleMs?: number
+  readonly idleMs?: number,
+  readonly pool?: Pool
+}
+
+/** A member as its consumer sees it: that of one stream, or those of several partitions. */
+export type Supply = Pick<Member, 'take' | 'next' | 'demand' | 'leave' | 'hasEnded' | 'isSuspended'>
+
+/** Lets a client join a group and leave it. */
+export interface Membership {
+  /** of the group */
+  readonly name: string
+  /** The member accepts no more blocks when the signal aborts. */
+  join(how: MemberPlan, signal: AbortSignal): Promise<Supply>
+  /** Ends the membership and copies the last dead letters. */
+  leave(member: Supply): Promise<void>
 }
 
 /** Creates a group if necessary, and lets this client join and leave it. */
-export class GroupMembership {
+export class GroupMembership implements Membership {
   readonly #source: GroupStream
-  readonly #name: string
+  readonly name: string
   readonly #options: ReturnType<typeof GROUP_OPTIONS.of>
   /** the copying of dead letters, by member */
-  readonly #copying = new WeakMap<Member, Promise<void>>()
+  readonly #copying = new WeakMap<Supply, Promise<void>>()
   /** the last logged difference between the group's settings and the options */
   #warned = ''
   /** where a new group begins, once it is looked up */
@@ -58,11 +73,12 @@ export class GroupMembership {
 
   constructor (source: GroupStream, name: string, options: ReturnType<typeof GROUP_OPTIONS.of>) {
     this.#source = source
-    this.#name = name
+    this.name = name
     this.#options = options
   }
 
-  async create (limits: CallLimits): Promise<GroupReport> {
+  /** @param starts - where a new group begins in each partition, instead of the option `from` */
+  async create (limits: CallLimits, starts?: readonly Height[]): Promise<GroupReport> {
     const { stream, connector, router } = this.#source.context
     const { order, leaseMs = SESSION_TIMEOUT_MS, sessionTimeoutMs = leaseMs, maxDeliveries = 0, from } = this.#options
     const start = from === 'start'
@@ -70,10 +86,18 @@ export class GroupMembership {
       : from === 'end'
       ? undefined
       : this.#start ??= await this.#source.heightOf(from, limits.signal)
-    const request = { source: stream, name: this.#name, order, sessionTimeoutMs, maxDeliveries, start }
+    const request = {
+      source: stream,
+      name: this.name,
+      order,
+      sessionTimeoutMs,
+      maxDeliveries,
+      start,
+      ...starts == null ? {} : { starts }
+    }
 
     const report = await router.call(
-      { anyNodeTo: `make group ${this.#name}` },
+      { anyNodeTo: `make group ${this.name}` },
       async (peer, signal) => await connector.createGroup(peer, request, signal),
       { ...limits, answerMs: CREATE_TIMEOUT_MS }
     )
@@ -95,7 +119,7 @@ export class GroupMembership {
     } = this.#options
     if (made.source !== this.#source.context.stream) {
       throw new GroupDiffersError(
-        this.#name,
+        this.name,
         `it reads ${made.source}, a newer stream with the same name. Open that stream`
       )
     }
@@ -109,69 +133,28 @@ export class GroupMembership {
     if (differences !== '' && differences !== this.#warned) {
       this.#warned = differences
       warn(
-        `group ${this.#name} has other settings than this program asked for, and keeps them: ${differences}. To order them, call group.update() or run: catenary group settings ${this.#source.name} ${this.#name}`,
+        `group ${this.name} has other settings than this program asked for, and keeps them: ${differences}. To order them, call group.update() or run: catenary group settings ${this.#source.name} ${this.name}`,
         'CATENARY_GROUP_SETTINGS'
       )
     }
   }
 
-  /**
-   * Runs `work` as a member, until it has ended or the signal aborts. Waits for work in progress, unless the client is
-   * closed.
-   */
-  async run (how: MemberPlan, work: (member: Member) => Promise<void>): Promise<void> {
-    const { calls } = this.#source.context
-    let working: Promise<void> | undefined
-    let member: Member | undefined
-    const failure = await calls.run(how.signal, async signal => {
-      working = (async () => {
-        member = await this.#join(how, signal)
-        try {
-          await work(member)
-        } finally {
-          await this.#leave(member)
-        }
-      })()
-      await working
-    }).then(() => undefined, (err: unknown) => how.signal?.aborted === true ? undefined : { err })
-
-    await unlessAborted(
-      Promise.resolve(working).catch(() => {/* the failure, or what it was ended with */}),
-      calls.closed
-    ).catch((err: unknown) => {
-      void member?.leave() // a handler that never returns must not keep the process alive
-      throw err
-    })
-    if (failure != null) {
-      throw failure.err
-    }
-  }
-
-  /** Yields a member, which leaves when the caller asks for the next value. */
-  async *iterate (how: MemberPlan, signal: AbortSignal): AsyncGenerator<Member, void, undefined> {
-    const member = await this.#join(how, signal)
-    try {
-      yield member
-    } finally {
-      await this.#leave(member)
-    }
-  }
-
-  async #join ({
+  async join ({
     concurrency,
     maxHandleMs,
     idleMs,
     ackWhen,
     onPause = pause => {
-      warnOfPause(this.#name, pause)
+      warnOfPause(this.name, pause)
     },
-    repeatKeys = false
+    repeatKeys = false,
+    pool
   }: MemberPlan, signal: AbortSignal): Promise<Member> {
     const group = await this.create({ signal })
     const isDoneFirst = ackWhen === 'delivered'
     if (isDoneFirst && group.order !== 'any') {
       throw new InvalidArgumentError(
-        `consume: ackWhen 'delivered' requires order any, but group ${this.#name} has order ${group.order}`
+        `consume: ackWhen 'delivered' requires order any, but group ${this.name} has order ${group.order}`
       )
     }
     const deadLetters = await this.#openDeadLetters(group, signal)
@@ -186,6 +169,7 @@ export class GroupMembership {
       isDoneFirst,
       isKeyTogether: repeatKeys && group.order !== 'any',
       onPause,
+      pool,
       read
     }, signal)
     context.calls.hold(member.left)
@@ -196,8 +180,7 @@ export class GroupMembership {
     return member
   }
 
-  /** Ends the membership and copies the last dead letters. */
-  async #leave (member: Member): Promise<void> {
+  async leave (member: Supply): Promise<void> {
     await member.leave()
     await this.#copying.get(member)
   }
@@ -221,7 +204,7 @@ export class GroupMembership {
     const { deadLetters: target } = this.#options
 
     return target == null ? undefined : await DeadLetters.open({
-      group: this.#name,
+      group: this.name,
       source,
       target,
       streams: context.streams,
@@ -245,11 +228,61 @@ export class GroupMembership {
   }
 }
 
-function warnOfPause (group: string, pause: GroupPause | undefined): void {
+export function warnOfPause (group: string, pause: GroupPause | undefined): void {
   if (pause != null) {
     const next = pause.resumesItself
       ? 'It tries a single block from time to time, and resumes once one succeeds'
       : 'It hands out blocks again once an admin resumes it'
     warn(`group ${group} is paused: ${pause.reason}. ${next}`, 'CATENARY_GROUP_PAUSED')
+  }
+}
+
+/**
+ * Runs `work` as a member, until it has ended or the signal aborts. Waits for work in progress, unless the client is
+ * closed.
+ */
+export async function runAsMember (
+  membership: Membership,
+  calls: Calls,
+  how: MemberPlan,
+  work: (member: Supply) => Promise<void>
+): Promise<void> {
+  let working: Promise<void> | undefined
+  let member: Supply | undefined
+  const failure = await calls.run(how.signal, async signal => {
+    working = (async () => {
+      member = await membership.join(how, signal)
+      try {
+        await work(member)
+      } finally {
+        await membership.leave(member)
+      }
+    })()
+    await working
+  }).then(() => undefined, (err: unknown) => how.signal?.aborted === true ? undefined : { err })
+
+  await unlessAborted(
+    Promise.resolve(working).catch(() => {/* the failure, or what it was ended with */}),
+    calls.closed
+  ).catch((err: unknown) => {
+    void member?.leave() // a handler that never returns must not keep the process alive
+    throw err
+  })
+  if (failure != null) {
+    throw failure.err
+  }
+}
+
+/** Yields a member, which leaves when the caller asks for the next value. */
+export async function* iterateAsMember (
+  membership: Membership,
+  how: MemberPlan,
+  signal: AbortSignal
+): AsyncGenerator<Supply, void, undefined> {
+  const member = await membership.join(how, signal)
+  try {
+    yield member
+  } finally {
+    await membership.leave(member)
   }
 }

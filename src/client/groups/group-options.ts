@@ -132,6 +132,11 @@ export const BLOCKS_MAX = 16_384
 
 export const MAX_HANDLE_MS = 5 * 60_000
 
+/** minimum wait for the first block, in ms, after others got the member's blocks and it needs new ones */
+export const ANEW_MS = 1_000
+/** how long blocks are delivered without a pause, in ms, before network events are processed */
+export const TURN_MS = 2
+
 const CONSUME_TABLE = {
   concurrency: whole(1, BLOCKS_MAX).or(1),
   maxHandleMs: milliseconds(1).or(MAX_HANDLE_MS),

@@ -6,6 +6,7 @@ import { joined } from '../../chain/heights.js'
 import { isRetryable } from '../routing/attempts.js'
 import { CoordinatorLink } from './coordinator-link.js'
 import { Credit } from './credit.js'
+import { ANEW_MS, TURN_MS } from './group-options.js'
 import { Settlements } from './settlements.js'
 import { SourceReader } from './source-reader.js'
 import { LeasedBlocks } from './leased-blocks.js'
@@ -31,10 +32,6 @@ const LEAVE_MS = 5_000
 const READ_AGAIN_MS = 1_000
 /** a member returns blocks beyond this multiple of its credit, for others that may be free */
 const SPARE = 2
-/** minimum wait for the first block, in ms, after others got the member's blocks and it needs new ones */
-const ANEW_MS = 1_000
-/** how long blocks are delivered without a pause, in ms, before network events are processed */
-const TURN_MS = 2
 
 /** Limits for the wait for blocks. */
 export interface Patience {
@@ -43,6 +40,16 @@ export interface Patience {
   /** for more blocks after the first one @default 0 */
   readonly moreMs?: number
   readonly signal?: AbortSignal
+}
+
+/** A consumer that takes the blocks of several members, with `poll`. */
+export interface Pool {
+  /** the member's session, 32 hex digits @default a random one */
+  readonly session: string | undefined
+  /** returns true if no caller has taken blocks for too long */
+  readonly isStuck: () => boolean
+  /** called when the member may have blocks, or has ended */
+  readonly onChange: (member: Member) => void
 }
 
 export interface MemberOptions {
@@ -63,6 +70,7 @@ export interface MemberOptions {
   readonly isKeyTogether?: boolean
   /** called when the group's pause begins or changes and, without an argument, when it ends */
   readonly onPause?: (pause?: GroupPause) => void
+  readonly pool?: Pool | undefined
   /** aborts when the client is closed: no more requests are sent */
   readonly closed?: AbortSignal
   /**
@@ -117,7 +125,7 @@ export class Member implements Holder {
     this.#takenMs = clock.nowMs()
     this.#credit = new Credit(options.concurrency, this.#takenMs)
     const [member, left] = [this.#asSubscriber(), this.#leaving.signal]
-    this.#link = new CoordinatorLink({ context: options.context, member, left })
+    this.#link = new CoordinatorLink({ context: options.context, member, left, session: options.pool?.session })
     this.#settlements = new Settlements({
       link: this.#link,
       member,
@@ -139,6 +147,7 @@ export class Member implements Holder {
     this.#reading = this.#read(this.#ending.signal).catch(fail).finally(() => {
       this.#credit.end()
       this.#handBack()
+      this.#notify()
     })
   }
 
@@ -150,6 +159,16 @@ export class Member implements Holder {
   /** the group delivers single blocks from time to time, because several in a row have failed */
   get isSuspended (): boolean {
     return this.#paused?.resumesItself === true
+  }
+
+  /** the source has ended, and all its blocks are done */
+  get isComplete (): boolean {
+    return this.#hasEnded
+  }
+
+  /** true while a caller has blocks that it hasn't settled */
+  get isBusy (): boolean {
+    return this.#leased.unsettled().some(({ sinceMs }) => sinceMs !== -1)
   }
 
   /** resolves when it has left */
@@ -222,6 +241,34 @@ export class Member implements Holder {
       this.#takenMs = this.nowMs()
       this.#isOwed = taken.length === 0
     }
+  }
+
+  /**
+   * Returns up to `most` blocks that are available immediately. With `isDoneFirst`, pass them to `acknowledgeFirst`.
+   *
+   * @throws the error that ended the member
+   */
+  poll (most: number): Delivery[] {
+    this.#ending.signal.throwIfAborted()
+    if (this.#credit.resume()) {
+      this.#link.heartbeatSoon()
+    }
+
+    return this.#handOut([], most)
+  }
+
+  /** Acknowledges blocks before they are delivered. Returns those that no other member has now. */
+  async acknowledgeFirst (ready: readonly Delivery[]): Promise<Delivery[]> {
+    return await this.settle(ready, 'done', { isAwaited: true }).then(
+      () => ready.filter(({ isRefused }) => !isRefused),
+      (err: unknown) => {
+        if (!isRetryable(err)) {
+          throw err
+        }
+        // it is unknown whether they are done: if not, they return to the group, and count as first deliveries there
+        return []
+      }
+    )
   }
 
   /** Returns the next block if one is available immediately. */
@@ -365,16 +412,7 @@ export class Member implements Holder {
       if (ready.length === 0) {
         return []
       }
-      const done = await this.settle(ready, 'done', { isAwaited: true }).then(
-        () => ready.filter(({ isRefused }) => !isRefused),
-        (err: unknown) => {
-          if (!isRetryable(err)) {
-            throw err
-          }
-          // it is unknown whether they are done: if not, they return to the group, and count as first deliveries there
-          return []
-        }
-      )
+      const done = await this.acknowledgeFirst(ready)
       if (done.length > 0) {
         return done
       }
@@ -384,6 +422,7 @@ export class Member implements Holder {
   #notify (): void {
     this.#news?.resolve()
     this.#news = undefined
+    this.#options.pool?.onChange(this)
   }
 
   /** Waits for a change. Returns false after the time limit or at the end. @throws the signal's reason, if it aborts */
@@ -496,7 +535,7 @@ export class Member implements Holder {
    * answer the member's blocks are lost.
    */
   async #sendHeartbeats (signal: AbortSignal): Promise<void> {
-    const { context, maxHandleMs, idleMs = maxHandleMs, group } = this.#options
+    const { context, maxHandleMs, idleMs = maxHandleMs, group, pool } = this.#options
     const { sessionTimeoutMs } = group
     const { clock } = context.options
     const leastMs = Math.min(LOOK_EVERY_MS, sessionTimeoutMs / 4)
@@ -506,7 +545,8 @@ export class Member implements Holder {
       await pause(clock, pauseMs, signal)
       const isIdle = this.#leased.count === 0 && this.#credit.isIdle
       pauseMs = isIdle ? Math.min(LOOK_IDLE_MS, sessionTimeoutMs / 4, 2 * pauseMs) : leastMs
-      this.#isStuck = this.#waiting === 0 && clock.nowMs() - this.#takenMs > (this.#isOwed ? maxHandleMs : idleMs)
+      this.#isStuck = pool?.isStuck() ??
+        (this.#waiting === 0 && clock.nowMs() - this.#takenMs > (this.#isOwed ? maxHandleMs : idleMs))
       this.#credit.adjust(this.#isStuck || this.#ending.signal.aborted)
       if (this.#isStuck) {
         this.#handBack() // the caller is busy with one block for too long, or needs no more

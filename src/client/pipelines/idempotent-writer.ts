@@ -1,4 +1,5 @@
 import { FrameBuilder, frameBytesMax, pipelineProducerId, pipelineProducerName } from '../../chain/index.js'
+import { unlessAborted } from '../../base/abort.js'
 import { ProducerForgottenError, SequenceGapError, TooLargeError } from '../../base/errors.js'
 import { AppendQueue } from '../write/append-queue.js'
 import { blockBytesMax } from '../write/frame-size.js'
@@ -189,13 +190,20 @@ export class IdempotentWriter {
 }
 
 /** Returns the producer's last committed sequence; 0 if it has none. */
-export async function lastSequenceOf (options: Omit<IdempotentWriterOptions, 'frameBytesMax'>): Promise<Sequence> {
+export async function lastSequenceOf (
+  options: Omit<IdempotentWriterOptions, 'frameBytesMax'>,
+  signal?: AbortSignal
+): Promise<Sequence> {
   const { context, producerName, producer, clock } = options
   const queue = new AppendQueue(context, producerName, options, () => {})
   const builder = new FrameBuilder({ producer, sequences: true, clock })
   builder.add(NOTHING, NEVER)
   try {
-    await queue.push({ frame: builder.finish(), follows: NEVER - 1, ack: 'quorum', ackTimeoutMs: ACK_TIMEOUT_MS }).acked
+    const frame = builder.finish()
+    await unlessAborted(
+      queue.push({ frame, follows: NEVER - 1, ack: 'quorum', ackTimeoutMs: ACK_TIMEOUT_MS }).acked,
+      signal
+    )
     return NEVER
   } catch (err) {
     if (err instanceof SequenceGapError) {

@@ -1,4 +1,4 @@
-import { CatenaryError, StreamNotFoundError } from '../../base/errors.js'
+import { CatenaryError, HasPartitionsError, StreamNotFoundError } from '../../base/errors.js'
 import { abortSignal, callback, objectWith, Options, text } from '../../base/options.js'
 import { idToHash, pipelineStreamName } from '../../chain/index.js'
 import { CALL_OPTIONS } from '../options.js'
@@ -150,7 +150,12 @@ export class PipelineHandle {
     const { target, streams } = this.#target
     const own = pipelineStreamName(target.name, this.name)
     const [{ id }, found] = await Promise.all([
-      streams.openStream(target.name, { signal }),
+      streams.openStream(target.name, { signal }).catch(async (err: unknown) => {
+        if (!(err instanceof HasPartitionsError)) {
+          throw err
+        }
+        return await streams.openStream(`${target.name}/0`, { signal })
+      }),
       streams.openStream(own, { signal })
     ])
     if (id !== target.id) {

@@ -15,6 +15,7 @@ export interface PipedStream {
   readonly id: StreamId
   readonly name: string
   readonly settings: Settings
+  readonly genesis?: Uint8Array | undefined
   readonly erasures: {
     list(options?: CallOptions): Promise<Erasure[]>,
     confirmedDue(signal: AbortSignal): Promise<Erasure[]>

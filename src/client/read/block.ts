@@ -2,7 +2,16 @@ import { BlockKind, decodeDescriptor, decodeRecord, erasedRanges, FrameBlock, ha
 import { InvalidArgumentError } from '../../base/errors.js'
 import { contentOf, UTF_8 } from './block-content.js'
 import { BlockGenerator } from './block-generator.js'
-import type { BlockCursor, Frame, Height, SegmentId, Shard, StreamRecord, Timestamp } from '../../chain/index.js'
+import type {
+  BlockCursor,
+  Frame,
+  Height,
+  SegmentId,
+  Settings,
+  Shard,
+  StreamRecord,
+  Timestamp
+} from '../../chain/index.js'
 
 /** A block as a plain object that owns its memory: it can be kept, spread, and posted to a worker thread. */
 export interface PlainBlock {
@@ -39,6 +48,19 @@ export class StreamBlock extends FrameBlock {
   /** the block's token, computed on first use */
   get token (): string {
     return `${this.segment}.${hashToId(this.hash)}`
+  }
+
+  /** the partition that the block is in; 0 in a stream without others */
+  get partition (): number {
+    return settingsOf(this.#descriptorBytes)?.partition ?? 0
+  }
+
+  /**
+   * the number of partitions that its stream had when the block was written
+   * @internal
+   */
+  get partitions (): number {
+    return settingsOf(this.#descriptorBytes)?.partitions ?? 1
   }
 
   /**
@@ -96,7 +118,7 @@ export class StreamBlock extends FrameBlock {
     const { token, height, timestamp, isErased } = this
     const content = isErased ? { isErased } : contentOf(this.data, isOfRecords(this.#descriptorBytes))
 
-    return { token, height, timestamp, ...content }
+    return { token, ...this.partitions > 1 ? { partition: this.partition } : {}, height, timestamp, ...content }
   }
 
   [Symbol.for('nodejs.util.inspect.custom')] (): BlockJson {
@@ -109,17 +131,19 @@ export class StreamBlock extends FrameBlock {
   }
 }
 
-/** whether a stream contains records, by segment descriptor, which all blocks of a batch share */
-const ofRecords = new WeakMap<Uint8Array, boolean>()
+/** the settings by segment descriptor, which all blocks of a batch share */
+const decoded = new WeakMap<Uint8Array, Settings>()
+
+function settingsOf (descriptorBytes: Uint8Array | undefined): Settings | undefined {
+  if (descriptorBytes != null && !decoded.has(descriptorBytes)) {
+    decoded.set(descriptorBytes, decodeDescriptor(descriptorBytes).settings)
+  }
+
+  return descriptorBytes == null ? undefined : decoded.get(descriptorBytes)
+}
 
 function isOfRecords (descriptorBytes: Uint8Array | undefined): boolean {
-  if (descriptorBytes == null) {
-    return false
-  }
-  const known = ofRecords.get(descriptorBytes) ?? decodeDescriptor(descriptorBytes).settings.content === 'records'
-  ofRecords.set(descriptorBytes, known)
-
-  return known
+  return settingsOf(descriptorBytes)?.content === 'records'
 }
 
 /** Verified frames of one segment, with the requested range in them. */
@@ -180,6 +204,26 @@ export class VerifiedBatch {
       : new VerifiedBatch({ ...this, frames: this.frames.filter(({ end }) => end > height), from: height })
   }
 
+  /** Returns the part of the batch with its first `count` data blocks. */
+  first (count: number): VerifiedBatch {
+    let left = count
+    for (const [index, frame] of this.frames.entries()) {
+      const blocks = dataBlocksIn(frame, this.from, this.to, this.withErased)
+      if (blocks >= left) {
+        const to = endOfCount(frame, this.from, left, this.withErased)
+        return new VerifiedBatch({ ...this, frames: this.frames.slice(0, index + 1), to })
+      }
+      left -= blocks
+    }
+
+    return this
+  }
+
+  /** the partition that the frames are in; 0 in a stream without others */
+  get partition (): number {
+    return settingsOf(this.descriptorBytes)?.partition ?? 0
+  }
+
   /** number of requested data blocks, without erased ones */
   get count (): number {
     let count = 0
@@ -191,19 +235,24 @@ export class VerifiedBatch {
   }
 
   /** Yields the requested data blocks in order. Skips those whose data was erased. */
-  blocks (): IterableIterator<StreamBlock, undefined> {
+  blocks (): BatchBlocks {
     return new BatchBlocks(this)
   }
 }
 
 /** The data blocks of a batch. A generator takes twice as long, and so do `#private` fields. */
-class BatchBlocks implements IterableIterator<StreamBlock, undefined> {
+export class BatchBlocks implements IterableIterator<StreamBlock, undefined> {
   private readonly batch: VerifiedBatch
   private nextFrame = 0
   private cursor: BlockCursor | undefined
 
   constructor (batch: VerifiedBatch) {
     this.batch = batch
+  }
+
+  /** the height after the last block that was returned */
+  get height (): Height {
+    return this.cursor != null ? this.cursor.height + 1 : this.nextFrame === 0 ? this.batch.from : this.batch.to
   }
 
   next (): IteratorResult<StreamBlock, undefined> {

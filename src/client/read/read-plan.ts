@@ -11,6 +11,10 @@ export interface ReaderContext extends Omit<ClientContext, 'calls'> {
   readonly kept?: { height: Height }
   /** whose word its reads accept @default the client's */
   readonly trust?: Trust | undefined
+  /** reads fail with a `PartitionsChangedError` at the first segment with more partitions @default no limit */
+  readonly partitions?: number | undefined
+  /** most bytes that a node sends ahead @default the protocol's window */
+  readonly windowBytes?: number | undefined
 }
 
 /** A read's position in one node's copy. */

@@ -8,9 +8,11 @@ import {
   BrokenChainError,
   BusyError,
   DeadlineError,
+  PartitionsChangedError,
   ProtocolError,
   TrimmedError
 } from '../../base/errors.js'
+import { partitionCountOf } from '../../chain/index.js'
 import { StartPosition } from './start-position.js'
 import { dataBlocksIn, endOfCount, VerifiedBatch } from './block.js'
 import { ChainVerifier } from './chain-verifier.js'
@@ -64,6 +66,8 @@ export class Reader {
   #done = false
   /** the position that the current node has named, until it is confirmed */
   #unreported: NodePlace | undefined
+  /** set at a verified segment with more partitions than the read allows */
+  #fence: PartitionsChangedError | undefined
 
   constructor (context: ReaderContext, plan: ReadPlan) {
     this.#context = context
@@ -127,6 +131,9 @@ export class Reader {
       try {
         yield* this.#readFrom(peer, request, confirmation)
       } catch (err) {
+        if (this.#fence != null) {
+          throw this.#fence
+        }
         const isOnlyTheEnd = this.#done && (err instanceof DeadlineError || this.#signal.aborted)
         if (!isOnlyTheEnd) {
           this.#signal.throwIfAborted()
@@ -274,6 +281,7 @@ export class Reader {
 
   #request (): ReadRequest {
     const { from, isAfter, until } = this.#plan
+    const { windowBytes } = this.#context
     const { end } = this.#verifier
     const startsEarlier = isAfter === true || from.type === 'time'
 
@@ -285,7 +293,8 @@ export class Reader {
       // the block before the read's start counts, too
       limit: Number.isFinite(this.#left) ? this.#left + (end == null && startsEarlier ? 1 : 0) : 0,
       waitMs: Math.min(FOLLOW_WAIT_MS, Math.max(0, this.#waitUntil - this.#clock.nowMs())),
-      fresh: this.#consistency.isAsked
+      fresh: this.#consistency.isAsked,
+      ...windowBytes == null ? {} : { windowBytes }
     }
   }
 
@@ -300,6 +309,10 @@ export class Reader {
     }
 
     const descriptor = this.#verifier.begin(event)
+    const partitions = partitionCountOf(descriptor.settings)
+    if (partitions > (this.#context.partitions ?? partitions)) {
+      throw this.#fence = new PartitionsChangedError(descriptor.settings.name, partitions)
+    }
     if (this.#verifier.end == null) {
       this.#from = this.#startPosition.begin(event, descriptor)
       if (this.#plan.waitMs > 0) {

@@ -79,6 +79,16 @@ export class AckedFrame {
     return this.#frame.lastSequence
   }
 
+  /** Returns the producer's sequence of each block. */
+  sequences (): Sequence[] {
+    const sequences: Sequence[] = []
+    for (const cursor = this.#frame.cursor(); cursor.next();) {
+      sequences.push(cursor.sequence)
+    }
+
+    return sequences
+  }
+
   /** hash of block `index`; aliases the frame's hashes */
   hash (index: number): Uint8Array {
     return this.#frame.hashOf(index)

@@ -21,6 +21,7 @@ import {
   LostBlocksError,
   MasterReplacedError,
   NotMasterError,
+  PartitionsChangedError,
   ProducerForgottenError,
   QuotaError,
   SequenceGapError,
@@ -57,6 +58,13 @@ export interface AppendQueueOptions {
    * @default never: the error ends the queue
    */
   readonly resumes?: 'always' | 'afterNewBlock'
+  /**
+   * The first frame follows whichever block of the producer the master has last: a writer of several partitions doesn't
+   * know which of its earlier sequences each one has @default false
+   */
+  readonly continues?: boolean
+  /** the count of partitions by which the frames are routed @default they aren't routed, and pass every fence */
+  readonly partitions?: number | undefined
 }
 
 /** What a queue needs from its client. */
@@ -85,7 +93,10 @@ export interface QueuedAppend {
 
 /** A frame in the queue. */
 export interface PendingAppend {
+  /** its unacknowledged part */
   readonly frame: Frame
+  /** its acknowledged parts */
+  readonly parts: readonly AckedFrame[]
   /** number of times that it was sent */
   attempts: number
   /** the frame with its position, in several parts if earlier writes of the same blocks used different frames */
@@ -93,7 +104,6 @@ export interface PendingAppend {
 }
 
 interface Entry extends QueuedAppend, PendingAppend {
-  /** its unacknowledged part */
   frame: Frame
   follows: Sequence
   readonly parts: AckedFrame[]
@@ -128,7 +138,9 @@ interface Link {
 }
 
 /** errors with which a node confirms that it has written nothing of a request */
-const REFUSALS = [NotMasterError, ProducerForgottenError, QuotaError, SequenceGapError]
+const REFUSALS = [NotMasterError, PartitionsChangedError, ProducerForgottenError, QuotaError, SequenceGapError]
+/** errors that a frame may get because an earlier one wasn't written completely */
+const OUT_OF_ORDER = [PartitionsChangedError, ProducerForgottenError, SequenceGapError]
 
 export class AppendQueue {
   /** bytes of the unsettled frames */
@@ -358,7 +370,8 @@ export class AppendQueue {
       expectTail,
       proof,
       traceparent,
-      producerName: this.#producerName
+      producerName: this.#producerName,
+      partitions: this.#options.partitions
     }
 
     entry.attempts++
@@ -448,7 +461,7 @@ export class AppendQueue {
     // the master rejects frames after one that has to be sent again; they are resent after it
     if (
       !entry.settled && link.trouble == null &&
-      !(link.isResending && (err instanceof SequenceGapError || err instanceof ProducerForgottenError))
+      !(link.isResending && OUT_OF_ORDER.some(refusal => err instanceof refusal))
     ) {
       if (
         err instanceof AckTimeoutError || (err instanceof TailMismatchError && entry.expectTail != null) ||
@@ -458,6 +471,9 @@ export class AppendQueue {
         this.#settle(entry, () => {
           entry.reject(err)
         })
+      } else if (err instanceof SequenceGapError && this.#options.continues === true && this.#last == null) {
+        entry.follows = err.expected - 1
+        link.isResending = true
       } else if (err instanceof ProducerForgottenError || err instanceof SequenceGapError) {
         void this.#onOutOfSequence(link, entry, err)
       } else if (isRetryableForKnownStream(err)) {

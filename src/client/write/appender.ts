@@ -3,7 +3,7 @@ import { parseToken } from '../../chain/index.js'
 import { ClosedError, DeadlineError, InvalidArgumentError, TailMismatchError } from '../../base/errors.js'
 import { isRetryable } from '../routing/attempts.js'
 import { resultIn } from './acked-frame.js'
-import { APPEND_OPTIONS } from './write-options.js'
+import { APPEND_OPTIONS, checkProvable } from './write-options.js'
 import type { Clock } from '../../base/clock.js'
 import type { AppendResult } from './acked-frame.js'
 import type { BlockData, ToBytes } from './block-data.js'
@@ -87,11 +87,8 @@ export class Appender {
   }
 
   async #append (data: Uint8Array, options: CheckedOptions): Promise<AppendResult> {
-    const { expectTail, proof, ack, signal } = options
+    const { expectTail, signal } = checkProvable(options)
     const generation = this.#generation
-    if (proof && (ack === 'none' || ack === 'master')) {
-      throw new InvalidArgumentError(`append: proof requires ack 'quorum' or 'all', got '${ack}'`)
-    }
     if (expectTail != null) {
       const hash = expectTail === 'empty' ? expectTail : parseToken(expectTail).block
       const copy = Uint8Array.from(data)

@@ -40,6 +40,16 @@ export const APPEND_OPTIONS = new Options(
   } satisfies OptionTable<AppendOptions>
 )
 
+/** Returns the options. @throws {InvalidArgumentError} if they ask for a proof without waiting for a majority */
+export function checkProvable<T extends Pick<AppendOptions, 'ack' | 'proof'>> (options: T): T {
+  const { ack, proof } = options
+  if (proof === true && (ack === 'none' || ack === 'master')) {
+    throw new InvalidArgumentError(`append: proof requires ack 'quorum' or 'all', got '${ack}'`)
+  }
+
+  return options
+}
+
 /** default deadline of a block's acknowledgement */
 export const DEADLINE_MS = 60_000
 /** default limit for a node's answer */

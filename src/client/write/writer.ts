@@ -38,9 +38,32 @@ export interface PendingBlock {
   readonly index: number
 }
 
+/** Options that apply to the whole frame of a block. */
+export interface FrameOptions {
+  readonly ack?: Ack
+  readonly ackTimeoutMs?: number
+  readonly proof?: boolean
+}
+
+/** Blocks, or lists of blocks. */
+export type BlockSource = AsyncIterable<BlockData | readonly BlockData[]> | Iterable<BlockData | readonly BlockData[]>
+
+/** Connects the writer of one partition to the writer of the whole stream, which numbers the blocks. */
+export interface Routing {
+  /** the count by which the blocks are routed */
+  readonly partitions: number
+  /** no earlier writer has had the producer's name */
+  readonly isNew: boolean
+  readonly onFrame: (pending: PendingAppend) => void
+  /** called as soon as the writer has failed */
+  readonly onFailure: (err: Error) => void
+}
+
 interface OpenFrame {
   readonly builder: FrameBuilder
   readonly sequence: Sequence
+  /** the sequence of the block before its first */
+  readonly follows: Sequence
   readonly ack: Ack
   readonly ackTimeoutMs: number
   proof: boolean
@@ -69,6 +92,7 @@ export class Writer {
   readonly #blockBytesMax: number
   readonly #toBytes: ToBytes
   readonly #queue: AppendQueue
+  readonly #routing: Routing | undefined
   #sequence: Sequence
   #open: OpenFrame | undefined
   #lastAcked: Promise<unknown> | undefined
@@ -92,8 +116,9 @@ export class Writer {
     context: AppendContext,
     frameBytesMax: number,
     options: WriterOptions | undefined,
-    queueOptions: Pick<AppendQueueOptions, 'backoff' | 'clock'>,
-    toBytes: ToBytes = bytesFor('bytes')
+    queueOptions: Pick<AppendQueueOptions, 'backoff' | 'clock' | 'partitions'>,
+    toBytes: ToBytes = bytesFor('bytes'),
+    routing?: Routing
   ) {
     const resolved = resolveWriterOptions(options)
 
@@ -104,11 +129,14 @@ export class Writer {
     this.#frameBytesMax = frameBytesMax
     this.#blockBytesMax = blockBytesMax(frameBytesMax)
     this.#toBytes = toBytes
-    this.#sequence = resolved.lastSequence ?? 0
+    this.#routing = routing
+    this.#sequence = routing == null ? resolved.lastSequence ?? 0 : 0
     this.#producer = producerIdOf(context.connector.peerId, this.name)
     const { deadlineMs, answerTimeoutMs } = resolved
-    const resumes = resolved.name == null ? 'always' : 'afterNewBlock'
-    this.#queue = new AppendQueue(context, this.name, { deadlineMs, answerTimeoutMs, resumes, ...queueOptions }, () => {
+    const resumes = routing?.isNew ?? resolved.name == null ? 'always' : 'afterNewBlock'
+    const continues = routing?.isNew === false
+    const all = { deadlineMs, answerTimeoutMs, resumes, continues, ...queueOptions } as const
+    this.#queue = new AppendQueue(context, this.name, all, () => {
       this.#onSettled()
     })
   }
@@ -156,9 +184,25 @@ export class Writer {
    * @throws {BusyError} if twice the limit is unacknowledged, because the caller didn't wait for `drained()`
    */
   write (data: BlockData): boolean {
-    this.#take(this.#toBytes(data), this.#options.ack, this.#options.ackTimeoutMs)
+    this.#take(this.#checked(data), this.#sequence + 1, this.#options.ack, this.#options.ackTimeoutMs)
 
     return this.pendingBytes < this.#options.inFlightBytes
+  }
+
+  /** Accepts a block of a writer with `Routing`. Its sequence may skip numbers. @internal */
+  writeNumbered (data: Uint8Array, sequence: Sequence, options: FrameOptions | undefined): void {
+    const { ack, ackTimeoutMs } = this.#options
+    this.#take(data, sequence, options?.ack ?? ack, options?.ackTimeoutMs ?? ackTimeoutMs, options?.proof)
+  }
+
+  /** sequence of the first block that waits for its frame to be sent, if any @internal */
+  get openSequence (): Sequence | undefined {
+    return this.#open?.sequence
+  }
+
+  /** Sends all accepted blocks without waiting for more. @internal */
+  send (): void {
+    this.#finishFrame()
   }
 
   /**
@@ -199,12 +243,9 @@ export class Writer {
   }
 
   /** Adds one block to the open frame, for `write` and `append`. The options apply to that frame. */
-  add (
-    data: BlockData,
-    options: { readonly ack?: Ack, readonly ackTimeoutMs?: number, readonly proof?: boolean } = {}
-  ): PendingBlock {
+  add (data: BlockData, options: FrameOptions = {}): PendingBlock {
     const { ack = this.#options.ack, ackTimeoutMs = this.#options.ackTimeoutMs } = options
-    const { pending, builder } = this.#take(this.#toBytes(data), ack, ackTimeoutMs, options.proof)
+    const { pending, builder } = this.#take(this.#checked(data), this.#sequence + 1, ack, ackTimeoutMs, options.proof)
 
     return { pending, index: builder.count - 1 }
   }
@@ -343,41 +384,10 @@ export class Writer {
    *
    * @throws {InvalidArgumentError} for a single block: use `write`
    */
-  readonly sink = async (
-    source: AsyncIterable<BlockData | readonly BlockData[]> | Iterable<BlockData | readonly BlockData[]>
-  ): Promise<void> => {
-    if (typeof source === 'string' || ArrayBuffer.isView(source)) {
-      throw new InvalidArgumentError(`sink: the source is ${shown(source)}, not an iterable of blocks`)
-    }
-    const written = this.#writeAll(source)
-    // the source may not yield anything for hours
-    await unlessAborted(written, this.#queue.ending).catch(async () => {
-      // a caller that closes the writer together with its source has written everything: the source reports its end
-      // within this turn
-      await nextTurn(this.#clock)
-      await unlessAborted(written, this.#queue.ending)
-    }).catch((err: unknown) => {
+  readonly sink = async (source: BlockSource): Promise<void> => {
+    await sinkInto(this, source, this.#queue.ending, this.#clock).catch((err: unknown) => {
       throw this.#markReported(err)
     })
-  }
-
-  async #writeAll (
-    source: AsyncIterable<BlockData | readonly BlockData[]> | Iterable<BlockData | readonly BlockData[]>
-  ): Promise<void> {
-    for await (const item of source) {
-      if (!Array.isArray(item)) {
-        if (!this.write(item as BlockData)) {
-          await this.drained()
-        }
-        continue
-      }
-      for (const data of item as readonly BlockData[]) {
-        if (!this.write(data)) {
-          await this.drained()
-        }
-      }
-    }
-    await this.flush()
   }
 
   #markReported (err: unknown): unknown {
@@ -393,6 +403,13 @@ export class Writer {
     if (this.#closing != null) {
       throw new ClosedError('the writer is closed', { retryable: false })
     }
+  }
+
+  #checked (data: BlockData): Uint8Array {
+    const bytes = this.#toBytes(data)
+    this.#check(bytes)
+
+    return bytes
   }
 
   #check (data: Uint8Array): void {
@@ -411,15 +428,13 @@ export class Writer {
   }
 
   /** Adds the data to the open frame and returns the frame, which may already be finished and sent. */
-  #take (data: Uint8Array, ack: Ack, ackTimeoutMs: number, proof = false): OpenFrame {
-    this.#check(data)
+  #take (data: Uint8Array, sequence: Sequence, ack: Ack, ackTimeoutMs: number, proof = false): OpenFrame {
     let open = this.#open
-    if (open == null || open.ack !== ack || open.ackTimeoutMs !== ackTimeoutMs || !open.builder.add(data)) {
+    if (open == null || open.ack !== ack || open.ackTimeoutMs !== ackTimeoutMs || !open.builder.add(data, sequence)) {
       this.#finishFrame()
-      open = this.#openFrame(ack, ackTimeoutMs)
-      open.builder.add(data)
+      open = this.#openFrame(data, sequence, ack, ackTimeoutMs)
     }
-    this.#sequence++
+    this.#sequence = sequence
     open.proof ||= proof
     this.#trace(open)
     const { frameBytes } = this.#options
@@ -430,18 +445,24 @@ export class Writer {
     return open
   }
 
-  #openFrame (ack: Ack, ackTimeoutMs: number): OpenFrame {
+  /** Opens a frame with its first block. */
+  #openFrame (data: Uint8Array, sequence: Sequence, ack: Ack, ackTimeoutMs: number): OpenFrame {
     const { promise, resolve } = Promise.withResolvers<PendingAppend>()
     const builder = new FrameBuilder({
       producer: this.#producer,
-      sequence: this.#sequence + 1,
+      sequence,
+      sequences: this.#routing != null,
       bytesMax: this.#frameBytesMax,
       bytesExpected: Math.ceil(this.#frameLength * (1 + SPARE_PART)),
       clock: this.#clock
     })
+    if (!builder.add(data, sequence)) {
+      throw new TooLargeError('A block', data.length, blockBytesMax(this.#frameBytesMax))
+    }
     const open: OpenFrame = {
       builder,
-      sequence: this.#sequence + 1,
+      sequence,
+      follows: this.#sequence,
       ack,
       ackTimeoutMs,
       proof: false,
@@ -492,7 +513,7 @@ export class Writer {
     this.#frameLength = frame.length
     const pending = this.#queue.push({
       frame,
-      follows: open.sequence - 1,
+      follows: open.follows,
       ack,
       ackTimeoutMs,
       proof,
@@ -500,6 +521,7 @@ export class Writer {
     })
     this.#observe(pending, span)
     open.queued(pending)
+    this.#routing?.onFrame(pending)
   }
 
   /** Starts the frame's span with its first traced block. It ends with the acknowledgement. */
@@ -566,6 +588,9 @@ export class Writer {
 
   #onSettled (): void {
     const { failure } = this
+    if (failure != null) {
+      this.#routing?.onFailure(failure)
+    }
     if (this.#open != null && this.#queue.isEmpty) {
       this.#open.cancel?.()
       this.#open.cancel = this.#finishSoon()
@@ -587,6 +612,40 @@ export class Writer {
     }
     this.#waiting.clear()
   }
+}
+
+type Sink = Pick<Writer, 'write' | 'drained'> & { flush(): Promise<void> }
+
+/** Implements a writer's `sink`. @param ending - aborts with the error that ends the writer */
+export async function sinkInto (writer: Sink, source: BlockSource, ending: AbortSignal, clock: Clock): Promise<void> {
+  if (typeof source === 'string' || ArrayBuffer.isView(source)) {
+    throw new InvalidArgumentError(`sink: the source is ${shown(source)}, not an iterable of blocks`)
+  }
+  const written = writeAll(writer, source)
+  // the source may not yield anything for hours
+  await unlessAborted(written, ending).catch(async () => {
+    // a caller that closes the writer together with its source has written everything: the source reports its end
+    // within this turn
+    await nextTurn(clock)
+    await unlessAborted(written, ending)
+  })
+}
+
+async function writeAll (writer: Sink, source: BlockSource): Promise<void> {
+  for await (const item of source) {
+    if (!Array.isArray(item)) {
+      if (!writer.write(item as BlockData)) {
+        await writer.drained()
+      }
+      continue
+    }
+    for (const data of item as readonly BlockData[]) {
+      if (!writer.write(data)) {
+        await writer.drained()
+      }
+    }
+  }
+  await writer.flush()
 }
 
 /** Raises an ack level to at least `quorum`, because a proof needs a majority. */

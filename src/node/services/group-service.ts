@@ -5,14 +5,7 @@
 import { GroupCoordinator } from '../../actors/groups/coordinator.js'
 import { logOf, readHistory, stateOf } from '../../actors/groups/group-log.js'
 import { lruCache } from '../../base/lru-cache.js'
-import {
-  groupStreamName,
-  isGroupStreamName,
-  sha256,
-  sourceOfGroupStream,
-  toHex,
-  wholeNameOf
-} from '../../chain/index.js'
+import { groupStreamName, isGroupStreamName, sourceOfGroupStream, wholeNameOf } from '../../chain/index.js'
 import { AnySignal, onAbort } from '../../base/abort.js'
 import {
   BusyError,
@@ -34,6 +27,7 @@ import { NEEDED } from '../../access/rights.js'
 import { GroupBarrier } from './group-barrier.js'
 import { lagOf } from './group-lag.js'
 import { groupSource } from './group-source.js'
+import { listedSession } from '../../protocols/group/session.js'
 import type { GroupSourceOptions } from './group-source.js'
 import type { StreamCreator } from './stream-creator.js'
 import type { CatalogStream } from '../catalog-stream.js'
@@ -72,7 +66,6 @@ const START_TIMEOUT_MS = 10_000
 const SESSION_TIMEOUT_MS_MIN = 1_000
 /** on how many partitions a new group is begun concurrently */
 const BEGIN_CONCURRENCY = 32
-const SESSION_BYTES = 16
 /** limits of the cache of group settings: all members request them when they join, but they may change */
 const KNOWN_MAX = 10_000
 const KNOWN_MS = 5_000
@@ -314,7 +307,7 @@ export class NodeGroupService implements GroupService {
   }
 
   async settleLeases ({ stream, session: named, leases, leaves, credit }: SettleRequest, peer: string): Promise<Run[]> {
-    const session = ownSession(named, peer)
+    const session = listedSession(named, peer)
     const coordinator = await this.#coordinator(stream, peer)
     const lost = leases.length === 0
       ? []
@@ -328,7 +321,7 @@ export class NodeGroupService implements GroupService {
 
   async groupCredit ({ stream, session, blocks }: CreditRequest, peer: string): Promise<void> {
     const coordinator = await this.#coordinator(stream, peer)
-    await coordinator.submit({ type: 'credit', session: ownSession(session, peer), blocks })
+    await coordinator.submit({ type: 'credit', session: listedSession(session, peer), blocks })
   }
 
   async groupInfo (stream: StreamId, peer: string): Promise<GroupReport> {
@@ -447,14 +440,18 @@ export class NodeGroupService implements GroupService {
     }
     look()
     try {
-      yield* coordinator.subscribe({ session: ownSession(session, peer), blocks, peer }, subscription.signal, hear => {
-        onSaid(said => {
-          access.demand(peer, 'consume', { stream })
-          if (this.#coordinates(stream)) {
-            hear(said)
-          }
-        })
-      })
+      yield* coordinator.subscribe(
+        { session: listedSession(session, peer), blocks, peer },
+        subscription.signal,
+        hear => {
+          onSaid(said => {
+            access.demand(peer, 'consume', { stream })
+            if (this.#coordinates(stream)) {
+              hear(said)
+            }
+          })
+        }
+      )
       access.demand(peer, 'consume', { stream })
     } finally {
       stop()
@@ -544,11 +541,6 @@ function checkLease (sessionTimeoutMs: number): void {
       `sessionTimeoutMs must be at least ${SESSION_TIMEOUT_MS_MIN}, got ${sessionTimeoutMs}`
     )
   }
-}
-
-/** Combines session and peer id, so that a peer can only act for its own members. */
-function ownSession (session: string, peer: string): string {
-  return toHex(sha256(Buffer.from(`${session} ${peer}`)).subarray(0, SESSION_BYTES))
 }
 
 /** Returns the settings of a group from its stream, without its current state. */

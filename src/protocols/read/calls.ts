@@ -15,7 +15,8 @@ const ANSWER_BYTES_MAX = FRAME_BYTES_MAX + 128 * 1024
 /** number of the field `frames` */
 const FRAMES_FIELD = 14
 
-function encodeReadRequest ({ stream, segment, from, until, limit, waitMs, fresh, anchors }: ReadRequest): Uint8Array {
+function encodeReadRequest (request: ReadRequest): Uint8Array {
+  const { stream, segment, from, until, limit, waitMs, fresh, anchors, windowBytes } = request
   const forever = waitMs === Infinity
 
   return PbRequest.encode({
@@ -29,17 +30,28 @@ function encodeReadRequest ({ stream, segment, from, until, limit, waitMs, fresh
     waitMs: forever ? 0 : waitMs,
     forever,
     fresh,
-    anchors
+    anchors,
+    windowBytes
   })
 }
 
 /** @throws {ProtocolError} */
 function decodeReadRequest (bytes: Uint8Array): ReadRequest {
   const pb = PbRequest.decode(bytes)
-  const { stream, segment, until, limit, fresh } = pb
+  const { stream, segment, until, limit, fresh, windowBytes } = pb
   const waitMs = pb.forever ? Infinity : pb.waitMs
 
-  return { stream, segment, from: startOf(pb), until, limit, waitMs, fresh, ...pb.anchors && { anchors: true } }
+  return {
+    stream,
+    segment,
+    from: startOf(pb),
+    until,
+    limit,
+    waitMs,
+    fresh,
+    ...pb.anchors && { anchors: true },
+    ...windowBytes == null ? {} : { windowBytes }
+  }
 }
 
 function startOf ({ from: type, position, blockHash }: PbRequest): ReadFrom {
@@ -140,6 +152,7 @@ export const READ: ServerStream<ReadRequest, ReadEvent> = {
   decodeRequest: decodeReadRequest,
   encodeCredit: ReadCredit.encode,
   decodeCredit: ReadCredit.decode,
+  windowOf: ({ windowBytes }) => windowBytes,
   encodeEvent: encodeReadEvent,
   bytesOf: event => event.type === 'frames' || event.type === 'hashes' ? event.bytes.length : 0,
   decodeAnswer: decodeReadAnswer

@@ -35,6 +35,8 @@ export interface ReadRequest {
   readonly fresh: boolean
   /** in a sealed segment, send the certificate first, and anchors with the frames @default false */
   readonly anchors?: boolean
+  /** most bytes to send ahead of the reader, if that is less than the protocol's window */
+  readonly windowBytes?: number
   /** send `hashes` instead of `frames`. On the wire, this selects the protocol `hashes/1` @default false */
   readonly hashesOnly?: boolean
 }

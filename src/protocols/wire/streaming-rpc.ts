@@ -6,7 +6,7 @@ import { onAbort } from '../../base/abort.js'
 import { ClosedError, ProtocolError } from '../../base/errors.js'
 import { encodeFailed, throwIfFailed } from './errors.js'
 import { IdleStreamPool } from './idle-stream-pool.js'
-import { ReceiveWindow, SendWindow } from './window.js'
+import { ReceiveWindow, SendWindow, WINDOW_BYTES } from './window.js'
 import type { Right } from '../../access/rights.js'
 import type { Channel } from './channel.js'
 import type { Gate } from './gate.js'
@@ -47,6 +47,8 @@ interface Answers<Request, Event> {
   readonly encodeEvent: (event: Event) => Uint8Array[]
   /** size of the event's frames, which is what credit counts */
   readonly bytesOf: (event: Event) => number
+  /** returns the credit that a request begins with, if it asks for less than the whole window */
+  readonly windowOf?: (request: Request) => number | undefined
   /** encodes an additional last message, if events don't say themselves which one is the last */
   readonly encodeEnd?: () => Uint8Array
   readonly decodeAnswer: (bytes: Uint8Array) => StreamAnswer<Event>
@@ -119,7 +121,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
     onStop: (stop: () => void) => void
   ): Promise<void> {
     const request = definition.decodeRequest(message)
-    const window = new SendWindow()
+    const window = new SendWindow(windowFor(definition, request))
     const stop = new AbortController()
     // keeps the single listener at the signal for all waits of this run
     onAbort(stop.signal, () => {
@@ -189,6 +191,10 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
   }
 }
 
+function windowFor<Request> ({ windowOf }: Pick<Answers<Request, never>, 'windowOf'>, request: Request): number {
+  return Math.min(WINDOW_BYTES, windowOf?.(request) ?? WINDOW_BYTES)
+}
+
 function queuedBytes (channels: ReadonlySet<Channel>): number {
   let bytes = 0
   for (const channel of channels) {
@@ -218,6 +224,7 @@ export async function* callStreaming<Request, Event, ClientMessage = never> (
   const resting = 'encodeCredit' in definition ? streams.take(peer, definition.protocol) : undefined
   let channel = resting ?? await open()
   const window = new ReceiveWindow()
+  const grantBytes = windowFor(definition, request) / 4
   let whole = false
   // keeps the single listener at the signal between answers
   const forget = onAbort(signal, () => {})
@@ -252,7 +259,7 @@ export async function* callStreaming<Request, Event, ClientMessage = never> (
       if (last) {
         return
       }
-      const credit = window.used(event === undefined ? 0 : definition.bytesOf(event))
+      const credit = window.used(event === undefined ? 0 : definition.bytesOf(event), grantBytes)
       if (credit > 0 && 'encodeCredit' in definition) {
         sendOn(channel, definition.encodeCredit(credit))
       }

@@ -1,6 +1,6 @@
 /**
  * Replaces the modules that append, consume and recover in the console's build, whose connector rejects all that
- * anyway.
+ * anyway. The page reads each partition of a stream separately.
  */
 import { InvalidArgumentError } from '../../../base/errors.js'
 
@@ -9,4 +9,12 @@ function leftOut (): never {
   throw new InvalidArgumentError('The console is read-only, so it changes nothing. Use the command line')
 }
 
+/** @throws {InvalidArgumentError} always */
+function singlePartitions (): never {
+  throw new InvalidArgumentError(
+    "The console's client reads single partitions: use openStream with a name such as orders/0"
+  )
+}
+
+export { singlePartitions as PartitionedStream }
 export { leftOut as dialAppend, leftOut as Member, leftOut as Recoverer }

@@ -1,0 +1,577 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+/**
+ * Routes records to the writers of the partitions.
+ *
+ * Records are numbered across all partitions, and each is written with its own sequence. When a partition rejects a
+ * frame because partitions were added, the writer holds all new records back until every frame is answered and every
+ * partition is sealed. Then it routes the rejected records and the new ones by the new count, in their order. They have
+ * lower sequences than their new partitions may have seen, so each count has a producer of its own.
+ */
+import { AnySignal, onAbort, unlessAborted } from '../../base/abort.js'
+import {
+  AckTimeoutError,
+  BusyError,
+  ClosedError,
+  InvalidArgumentError,
+  PartitionsChangedError,
+  TooLargeError
+} from '../../base/errors.js'
+import { Options, shown, whole } from '../../base/options.js'
+import { BlockCursor, frameBytesMax, fromText, keyOfRecord, PARTITIONS_MAX } from '../../chain/index.js'
+import { PRODUCER_NAME_MAX } from '../../chain/pb/options.pb.js'
+import { closeLimit } from '../closing.js'
+import { CALL_OPTIONS } from '../options.js'
+import { bytesFor } from '../write/block-data.js'
+import { blockBytesMax } from '../write/frame-size.js'
+import { FLUSH_OPTIONS, resolveWriterOptions } from '../write/write-options.js'
+import { sinkInto } from '../write/writer.js'
+import { partitionOfKey, partitionOfSequence } from './partitioner.js'
+import { namePartition } from './partitions.js'
+import { needsPartition } from './position.js'
+import type { Sequence } from '../../chain/index.js'
+import type { CloseOptions } from '../closing.js'
+import type { CallOptions } from '../options.js'
+import type { AckedFrame, AppendResult } from '../write/acked-frame.js'
+import type { PendingAppend } from '../write/append-queue.js'
+import type { BlockData, ToBytes } from '../write/block-data.js'
+import type { WriterOptions } from '../write/write-options.js'
+import type { BlockSource, FrameOptions, Writer } from '../write/writer.js'
+import type { Partitions } from './partitions.js'
+
+export interface PartitionedWriterOptions extends Omit<WriterOptions, 'onAck'> {
+  /** called for every acknowledged frame, in the order of its partition; must not throw */
+  readonly onAck?: ((acked: AckedFrame, partition: number) => void) | undefined
+}
+
+export interface RouteOptions {
+  /** the partition to write to @default that of the record's key; without a key, the partitions take turns */
+  readonly partition?: number | undefined
+}
+
+/** The position of a block that was appended to a stream with partitions. */
+export interface PartitionedAppendResult extends AppendResult {
+  readonly partition: number
+}
+
+export const partitionNumber = whole(0, PARTITIONS_MAX - 1)
+const ROUTE_OPTIONS = new Options('write', { partition: partitionNumber })
+
+/** a producer's name ends with the count */
+const NAME_LENGTH_MAX = PRODUCER_NAME_MAX - `/${PARTITIONS_MAX}`.length
+/** about the memory of a record that is held back, besides its data */
+const HELD_BYTES = 64
+
+/** What a caller has asked for one record. Most records have none. */
+interface Wishes extends FrameOptions, RouteOptions {
+  readonly result?: PromiseWithResolvers<PartitionedAppendResult>
+}
+
+/** The writer of one partition under one count. */
+interface Lane {
+  readonly partition: number
+  readonly writer: Writer
+  /** its unacknowledged frames, in order */
+  readonly frames: PendingAppend[]
+  /** its part of the pending bytes */
+  bytes: number
+}
+
+/** The lanes of one count. */
+interface Routes {
+  readonly count: number
+  readonly lanes: Array<Lane | undefined>
+}
+
+/** The lanes of a former count. */
+interface FormerRoutes extends Routes {
+  /** the last sequence that each partition has under this count, and the highest of them */
+  readonly written: readonly Sequence[]
+  readonly last: Sequence
+}
+
+/**
+ * Writes blocks to the partitions of a stream, like a {@link Writer}. Records with the same key keep their order, also
+ * while partitions are added. A failure in one partition ends the writer.
+ */
+export class PartitionedWriter {
+  /** the producer's name */
+  readonly name: string
+  readonly #partitions: Partitions
+  readonly #options: ReturnType<typeof resolveWriterOptions>
+  readonly #onAck: PartitionedWriterOptions['onAck']
+  readonly #toBytes: ToBytes
+  readonly #hasKeys: boolean
+  readonly #blockBytesMax: number
+  /** the first partition for records without a key */
+  readonly #first: number
+  /** aborts with the error that ends the writer */
+  readonly #ending: AnySignal
+  #sequence: Sequence
+  /** undefined while records are held back */
+  #routes: Routes | undefined
+  /** former counts, under which an earlier writer of this name has written records that this one will send again */
+  #former: readonly FormerRoutes[] = []
+  readonly #lanes = new Set<Lane>()
+  #held: Array<{ readonly sequence: Sequence, readonly data: Uint8Array }> = []
+  readonly #wishes = new Map<Sequence, Wishes>()
+  #bytes = 0
+  /** resolves when the records that are held back are routed, or the writer has failed */
+  #rerouting: Promise<void> | undefined
+  /** the highest count that a partition has reported */
+  #reportedCount = 0
+  #missing: AckTimeoutError | undefined
+  #changed: PromiseWithResolvers<void> | undefined
+  #closing: Promise<void> | undefined
+  /** a caller has received the failure */
+  #isReported = false
+  #failure: Error | undefined
+
+  /** @internal */
+  constructor (partitions: Partitions, options: PartitionedWriterOptions | undefined) {
+    this.#options = resolveWriterOptions(options as WriterOptions)
+    const { name, lastSequence = 0 } = this.#options
+    if (name != null && name.length > NAME_LENGTH_MAX) {
+      throw new InvalidArgumentError(`writer: name is ${shown(name)}, not text of 1 to ${NAME_LENGTH_MAX} characters`)
+    }
+    const { context: { calls, options: { clock } }, first: { settings }, count } = partitions
+    calls.checkOpen()
+    this.name = name ?? clock.randomHex(16)
+    this.#partitions = partitions
+    this.#onAck = options?.onAck
+    this.#toBytes = bytesFor(settings.content)
+    this.#hasKeys = settings.content === 'records'
+    this.#blockBytesMax = blockBytesMax(frameBytesMax({ capacity: settings.segmentBytes, settings }))
+    this.#first = partitionOfKey(fromText(this.name), PARTITIONS_MAX)
+    this.#ending = new AnySignal()
+    this.#sequence = lastSequence
+    if (partitions.isSealed(count) && (name == null || partitions.counts.length === 1)) {
+      this.#routes = { count, lanes: [] }
+    }
+  }
+
+  /** sequence of the last accepted block, which may not be written yet */
+  get lastSequence (): Sequence {
+    return this.#sequence
+  }
+
+  /**
+   * Sequence up to which all blocks are acknowledged. Pass it as `lastSequence` to a writer of the same name in the
+   * program's next run, which must write the same blocks after it. Partitions may be added in between.
+   */
+  get ackedSequence (): Sequence {
+    let next = this.#held[0]?.sequence ?? this.#sequence + 1
+    for (const { frames, writer } of this.#lanes) {
+      next = Math.min(next, frames[0]?.frame.sequence ?? writer.openSequence ?? next)
+    }
+
+    return next - 1
+  }
+
+  /** the error that ended the writer, if any */
+  get failure (): Error | undefined {
+    return this.#failure
+  }
+
+  /** true if the writer has ended, and its caller knows why */
+  get isOver (): boolean {
+    return this.#ending.signal.aborted && (this.#failure == null || this.#isReported)
+  }
+
+  /** bytes accepted and not yet acknowledged, in all partitions */
+  get pendingBytes (): number {
+    return this.#bytes
+  }
+
+  /**
+   * Accepts one block and copies its data. Returns false when the limit of unacknowledged bytes is reached: wait for
+   * `drained()` before writing more.
+   *
+   * @throws as `Writer.write` does; {@link InvalidArgumentError} if the stream doesn't have the partition
+   */
+  write (data: BlockData, options?: RouteOptions): boolean {
+    this.#take(data, options === undefined ? undefined : ROUTE_OPTIONS.of(options))
+
+    return this.#bytes < this.#options.inFlightBytes
+  }
+
+  /** Writes one block and waits for its acknowledgement. */
+  async append (data: BlockData, options?: RouteOptions): Promise<PartitionedAppendResult> {
+    return await this.add(data, ROUTE_OPTIONS.of(options))
+  }
+
+  /** Like `append`, with options for the block's frame. @internal */
+  async add (data: BlockData, options: FrameOptions & RouteOptions): Promise<PartitionedAppendResult> {
+    const result = Promise.withResolvers<PartitionedAppendResult>()
+    this.#take(data, { ...options, result })
+    try {
+      return await result.promise
+    } finally {
+      this.#isReported ||= this.#failure != null
+    }
+  }
+
+  /** Resolves when the writer accepts more blocks. @throws the error that ended the writer; {@link ClosedError} */
+  async drained (options?: CallOptions): Promise<void> {
+    const { signal } = CALL_OPTIONS.drained.of(options)
+    signal?.throwIfAborted()
+    for (this.#checkOpen(); this.#bytes >= this.#options.inFlightBytes; this.#checkOpen()) {
+      await unlessAborted(this.#change(), signal)
+    }
+  }
+
+  /**
+   * Sends all accepted blocks and resolves when they are acknowledged.
+   *
+   * @throws {AckTimeoutError} if frames didn't reach every shard in time; the writer remains usable
+   * @throws the error that ended the writer
+   */
+  async flush (options?: CallOptions): Promise<void> {
+    const { proof, signal } = FLUSH_OPTIONS.of(options)
+    if (proof) {
+      throw needsPartition('flush: a receipt')
+    }
+    signal?.throwIfAborted()
+    const last = this.#sequence
+    this.#send()
+    while (this.#failure == null && this.ackedSequence < last) {
+      await unlessAborted(this.#change(), signal)
+    }
+    this.#checkFailure()
+    const missing = this.#missing
+    this.#missing = undefined
+    if (missing != null) {
+      throw missing
+    }
+  }
+
+  /**
+   * Flushes and ends the writer. Blocks that aren't acknowledged within the timeout, or when the signal aborts, are
+   * given up; they may have been written.
+   *
+   * @throws {ClosedError} if blocks were given up; also the errors of `flush`
+   */
+  async close (options?: CloseOptions): Promise<void> {
+    const limit = closeLimit(this.#partitions.context.options.clock, options)
+    const isFirst = this.#closing == null
+    this.#closing ??= this.#close()
+    this.#notify()
+    const stop = onAbort(limit.signal, () => {
+      if (this.ackedSequence < this.#sequence) {
+        this.#stop(
+          new ClosedError('closed before all blocks were acknowledged: they may have been written', {
+            cause: limit.signal.reason
+          })
+        )
+      }
+    })
+    try {
+      await (isFirst ? this.#closing : this.#closing.catch(() => {/* the first call reports it */}))
+    } finally {
+      stop()
+      limit.release()
+    }
+  }
+
+  /** Like `close`, but rejects only with errors that no caller has received. */
+  async end (options?: CloseOptions): Promise<void> {
+    const wasReported = this.#isReported
+    await this.close(options).catch((err: unknown) => {
+      if (!wasReported) {
+        throw err
+      }
+    })
+  }
+
+  /** Gives up all unacknowledged blocks immediately. */
+  abort (reason: Error = new ClosedError('the writer is closed', { retryable: false })): void {
+    this.#stop(reason)
+    this.#isReported = true
+  }
+
+  async [Symbol.asyncDispose] (): Promise<void> {
+    await this.end()
+  }
+
+  /** Writes an iterable of blocks, or of lists of blocks, and flushes, as `Writer.sink` does. */
+  readonly sink = async (source: BlockSource): Promise<void> => {
+    try {
+      await sinkInto(this, source, this.#ending.signal, this.#partitions.context.options.clock)
+    } catch (err) {
+      this.#isReported ||= err === this.#failure
+      throw err
+    }
+  }
+
+  async #close (): Promise<void> {
+    try {
+      await this.flush()
+    } finally {
+      // after a failure, the other partitions may still acknowledge what they have got
+      await this.#answered()
+      const closed = new ClosedError('the writer is closed', { retryable: false })
+      this.#ending.abort(closed)
+      this.#lanes.forEach(({ writer }) => {
+        writer.abort(closed)
+      })
+    }
+  }
+
+  #checkFailure (): void {
+    if (this.#failure != null) {
+      this.#isReported = true
+      throw this.#failure
+    }
+  }
+
+  #checkOpen (): void {
+    this.#checkFailure()
+    if (this.#closing != null) {
+      throw new ClosedError('the writer is closed', { retryable: false })
+    }
+  }
+
+  #take (given: BlockData, wishes: Wishes | undefined): void {
+    const data = this.#toBytes(given)
+    this.#checkOpen()
+    if (data.length > this.#blockBytesMax) {
+      throw new TooLargeError('A block', data.length, this.#blockBytesMax)
+    }
+    const most = 2 * this.#options.inFlightBytes + this.#blockBytesMax
+    if (this.#bytes > most) {
+      throw new BusyError(
+        `${this.#bytes} bytes are not acknowledged yet, and the maximum is ${most}: wait for drained()`
+      )
+    }
+    if (wishes?.partition != null) {
+      this.#partitions.at(wishes.partition)
+    }
+
+    const sequence = ++this.#sequence
+    if (wishes != null) {
+      this.#wishes.set(sequence, wishes)
+    }
+    if (!this.#route(data, sequence, wishes)) {
+      this.#hold(Uint8Array.from(data), sequence)
+      this.#reroute()
+    }
+  }
+
+  /** Passes a record to its partition's writer. Returns false if it has to wait for the routes of a new count. */
+  #route (data: Uint8Array, sequence: Sequence, wishes: Wishes | undefined): boolean {
+    let routes = this.#routes
+    if (routes == null || (wishes?.partition ?? 0) >= routes.count) {
+      return false
+    }
+    for (const former of this.#former) {
+      const { last, written, count } = former
+      if (sequence <= last && sequence <= (written[this.#partitionOf(data, sequence, wishes, count)] ?? 0)) {
+        routes = former // the partition acknowledges it as a repeat
+        break
+      }
+    }
+    const partition = this.#partitionOf(data, sequence, wishes, routes.count)
+    const lane = routes.lanes[partition] ??= this.#openLane(partition, routes.count)
+    try {
+      lane.writer.writeNumbered(data, sequence, wishes)
+    } catch (err) {
+      // the partition's frames are smaller than those of partition 0: the record has its sequence and can't be left out
+      this.#hold(data, sequence)
+      this.#fail(namePartition(err as Error, this.#partitions.at(partition)))
+    }
+    this.#count(lane)
+
+    return true
+  }
+
+  #partitionOf (data: Uint8Array, sequence: Sequence, wishes: Wishes | undefined, count: number): number {
+    const key = this.#hasKeys ? keyOfRecord(data) : undefined
+
+    return wishes?.partition ??
+      (key == null ? partitionOfSequence(sequence - 1, this.#first, count) : partitionOfKey(key, count))
+  }
+
+  #hold (data: Uint8Array, sequence: Sequence): void {
+    this.#held.push({ sequence, data })
+    this.#bytes += data.length + HELD_BYTES
+  }
+
+  #openLane (partition: number, count: number): Lane {
+    const stream = this.#partitions.at(partition)
+    const writer = stream.partitionWriter(
+      { ...this.#options, name: this.#producerOf(count), onAck: undefined },
+      {
+        partitions: count,
+        isNew: this.#options.name == null,
+        onFrame: pending => {
+          lane.frames.push(pending)
+          pending.acked.then(() => {
+            this.#onAnswer(lane, pending)
+          }, (err: Error) => {
+            this.#onAnswer(lane, pending, err)
+          })
+        },
+        onFailure: err => {
+          if (err instanceof PartitionsChangedError) {
+            this.#reportedCount = Math.max(this.#reportedCount, err.partitions)
+            this.#reroute()
+          } else if (!this.#ending.signal.aborted) {
+            this.#fail(namePartition(err, stream))
+          }
+        }
+      }
+    )
+    const lane: Lane = { partition, writer, frames: [], bytes: 0 }
+    this.#lanes.add(lane)
+
+    return lane
+  }
+
+  /** A stream's first partition continues the producer of a plain `Writer`. */
+  #producerOf (count: number): string {
+    return count === 1 ? this.name : `${this.name}/${count}`
+  }
+
+  /** Handles the outcome of a frame. A frame that failed stays in its lane, where `ackedSequence` stops at it. */
+  #onAnswer (lane: Lane, pending: PendingAppend, err?: Error): void {
+    const { partition, frames } = lane
+    if (err == null || err instanceof AckTimeoutError) {
+      this.#missing ??= err
+      frames.splice(frames.indexOf(pending), 1)
+    }
+    for (const part of pending.parts) {
+      this.#onAck?.(part, partition)
+      if (this.#wishes.size > 0) {
+        part.sequences().forEach((sequence, index) => {
+          this.#takeWishes(sequence)?.result?.resolve({ ...part.result(index), partition })
+        })
+      }
+    }
+    if (err != null && !(err instanceof PartitionsChangedError)) {
+      for (const cursor = new BlockCursor(pending.frame); this.#wishes.size > 0 && cursor.next();) {
+        this.#takeWishes(cursor.sequence)?.result?.reject(err)
+      }
+    }
+    this.#count(lane)
+    this.#notify()
+  }
+
+  #takeWishes (sequence: Sequence): Wishes | undefined {
+    const wishes = this.#wishes.get(sequence)
+    this.#wishes.delete(sequence)
+
+    return wishes
+  }
+
+  #count (lane: Lane): void {
+    const { pendingBytes, failure } = lane.writer
+    // rejected frames stay in memory until they are routed again
+    if (failure == null) {
+      this.#bytes += pendingBytes - lane.bytes
+      lane.bytes = pendingBytes
+    }
+  }
+
+  /** Finishes all open frames. */
+  #send (): void {
+    this.#lanes.forEach(({ writer }) => {
+      writer.send()
+    })
+  }
+
+  /** Resolves when every frame that the lanes have got is acknowledged or rejected. */
+  async #answered (): Promise<void> {
+    this.#send()
+    await Promise.allSettled([...this.#lanes].flatMap(({ frames }) => frames.map(async ({ acked }) => await acked)))
+  }
+
+  /** Holds new records back until they can be routed by the current count. */
+  #reroute (): void {
+    this.#routes = undefined
+    this.#rerouting ??= this.#changeRoutes().catch((err: Error) => {
+      this.#fail(err)
+    })
+  }
+
+  async #changeRoutes (): Promise<void> {
+    const partitions = this.#partitions
+    const { signal } = this.#ending
+    await Promise.resolve() // a lane that reports its failure is still rejecting its frames
+    await this.#answered()
+    signal.throwIfAborted()
+    this.#holdRejected()
+    if (partitions.count < this.#reportedCount) {
+      await partitions.refresh(signal, this.#reportedCount)
+    }
+    const { count, counts } = partitions
+    await partitions.sealed(count, this.#options.deadlineMs, signal)
+    // sealed partitions accept nothing new under former counts, so these answers are final
+    const former: FormerRoutes[] = []
+    for (const earlier of this.#options.name == null ? [] : counts.filter(earlier => earlier < count)) {
+      const written = await partitions.each(async (stream, partition) =>
+        partition < earlier ? await stream.lastSequenceOf(this.#producerOf(earlier), signal) : 0
+      )
+      former.push({ count: earlier, lanes: [], written, last: Math.max(...written) })
+    }
+    signal.throwIfAborted()
+
+    const held = this.#held
+    this.#former = former
+    this.#routes = { count, lanes: [] }
+    this.#rerouting = undefined
+    this.#held = []
+    this.#bytes = 0
+    for (const { data, sequence } of held) {
+      if (this.#failure != null || !this.#route(data, sequence, this.#wishes.get(sequence))) {
+        this.#hold(data, sequence)
+        this.#reroute()
+      }
+    }
+    this.#send()
+    this.#notify()
+  }
+
+  /** Closes the lanes, and holds back the records that they couldn't write. */
+  #holdRejected (): void {
+    for (const { frames, writer } of this.#lanes) {
+      for (const { frame } of frames) {
+        for (const cursor = new BlockCursor(frame); cursor.next();) {
+          this.#held.push({ sequence: cursor.sequence, data: cursor.data })
+        }
+      }
+      writer.abort(new PartitionsChangedError(this.#partitions.first.id, this.#reportedCount))
+    }
+    this.#lanes.clear()
+    this.#held.sort((a, b) => a.sequence - b.sequence)
+  }
+
+  /** Ends the writer. Frames that other partitions have got may still be acknowledged. */
+  #fail (err: Error): void {
+    if (this.#failure != null || this.#ending.signal.aborted) {
+      return
+    }
+    this.#failure = err
+    this.#ending.abort(err)
+    void this.#answered().then(() => {
+      this.#wishes.forEach(({ result }) => result?.reject(err))
+      this.#wishes.clear()
+    })
+    this.#notify()
+  }
+
+  /** Ends the writer, and gives up the frames in flight. */
+  #stop (reason: Error): void {
+    this.#fail(reason)
+    this.#lanes.forEach(({ writer }) => {
+      writer.abort(reason)
+    })
+  }
+
+  async #change (): Promise<void> {
+    await (this.#changed ??= Promise.withResolvers()).promise
+  }
+
+  #notify (): void {
+    this.#changed?.resolve()
+    this.#changed = undefined
+  }
+}

@@ -1,0 +1,35 @@
+/** Records whose values count up for each key, so that a test can see whether a key is in order. */
+import type { RecordData, StreamBlock } from '../../src/client/index.js'
+
+export const KEYS = 20
+
+/** Returns the records with the numbers `[from, to)`. */
+export function records (from: number, to: number): RecordData[] {
+  return Array.from({ length: to - from }, (_, index) => ({
+    key: `key-${(from + index) % KEYS}`,
+    value: `${from + index}`
+  }))
+}
+
+/** Returns the values of each key in the order of the records. */
+export function byKey (all: ReadonlyArray<RecordData | StreamBlock>): Record<string, string[]> {
+  const values: Record<string, string[]> = {}
+  for (const one of all) {
+    const { key, value } = 'record' in one ? one.record() : one
+    const list = values[Buffer.from(key as Uint8Array).toString()] ??= []
+    list.push(Buffer.from(value as Uint8Array).toString())
+  }
+
+  return values
+}
+
+export async function collect<T> (source: AsyncIterable<T>, most = Infinity): Promise<T[]> {
+  const all: T[] = []
+  for await (const item of source) {
+    if (all.push(item) >= most) {
+      break
+    }
+  }
+
+  return all
+}

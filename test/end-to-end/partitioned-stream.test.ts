@@ -1,0 +1,500 @@
+import { expect } from 'chai'
+import {
+  BlockNotFoundError,
+  HasPartitionsError,
+  InvalidArgumentError,
+  PartitionsChangedError,
+  StreamLockedError,
+  StreamUnavailableError,
+  TailMismatchError
+} from '../../src/base/errors.js'
+import { verifyProof } from '../../src/chain/index.js'
+import { partitionOfKey } from '../../src/client/index.js'
+import { verifySignature } from '../../src/transport/signatures.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { byKey, collect, records } from '../cluster/keyed-records.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import type { Client, Delivery, PartitionedStream, StreamBlock, StreamSettings } from '../../src/client/index.js'
+
+describe('a stream with partitions', () => {
+  let cluster: LocalCluster
+  let client: Client
+  let admin: Client
+  let made = 0
+
+  before(async () => {
+    cluster = await LocalCluster.start(3)
+    ;[client, admin] = await Promise.all([cluster.operator(), cluster.operator()])
+  })
+  after(async () => {
+    await cluster.stop()
+  })
+
+  const create = async (partitions: number, settings: StreamSettings = {}): Promise<PartitionedStream> =>
+    await client.createStream(`orders-${made++}`, {
+      content: 'records',
+      segmentBytes: 1 << 20,
+      partitions,
+      ...settings
+    })
+  const write = async (stream: PartitionedStream, from: number, to: number): Promise<void> => {
+    await using writer = stream.writer()
+    await writer.sink(records(from, to))
+  }
+  /** Adds partitions through another client, so that `client` has to find that out. */
+  const grow = async ({ name }: PartitionedStream, partitions: number): Promise<void> => {
+    await (await admin.openPartitioned(name)).alter({ partitions })
+  }
+  const asksForPartition = async (call: () => unknown): Promise<void> => {
+    const err = await failureOf((async () => await call())())
+    expect(err).to.be.instanceOf(InvalidArgumentError)
+    expect(err.message).to.contain('belongs to one partition')
+  }
+
+  describe('when it is opened', () => {
+    it('is never mistaken for its first partition', async () => {
+      const orders = await create(3)
+      const { name, partitions } = orders
+
+      expect(await failureOf(client.openStream(name))).to.be.instanceOf(HasPartitionsError).and.include({
+        partitions: 3
+      })
+      expect(await client.openPartitioned(orders.id)).to.equal(orders)
+      expect(await client.openStream(`${name}/0`)).to.equal(partitions[0])
+      expect(await client.openStream(`${name}/2`)).to.equal(partitions[2])
+      for (const one of [`${name}/0`, `${name}/1`, partitions[1]!.id]) {
+        expect(await failureOf(client.openPartitioned(one)), one).to.be.instanceOf(InvalidArgumentError)
+      }
+    })
+
+    it('may be an ordinary stream', async () => {
+      const plain = await client.createStream('plain')
+      await plain.append('one')
+      const whole = await client.openPartitioned('plain')
+
+      expect(await whole.append('two')).to.include({ partition: 0, height: 1 })
+      expect((await collect(whole.stream())).map(block => block.text())).to.deep.equal(['one', 'two'])
+    })
+
+    it('is removed and restored as a whole', async () => {
+      const orders = await create(2)
+      await write(orders, 0, 40)
+      for (const partition of orders.partitions) {
+        expect((await failureOf(partition.remove())).message).to.contain(orders.name)
+      }
+      await orders.remove()
+      const restored = await client.restoreStream(orders.name)
+
+      expect(await failureOf(collect(restored.stream()))).to.be.instanceOf(PartitionsChangedError)
+      expect(await eventually('all are back', async () => await collect(orders.stream()).catch(() => undefined)))
+        .to.have.length(40)
+    })
+  })
+
+  describe('when it is written and read', () => {
+    it('routes each record by its key, and returns each key in order', async () => {
+      const orders = await create(4)
+      await write(orders, 0, 500)
+      const blocks = await collect(orders.stream())
+
+      expect(byKey(blocks)).to.deep.equal(byKey(records(0, 500)))
+      expect(blocks.map(({ partition }) => partition)).to.deep.equal(
+        blocks.map(block => partitionOfKey(block.record().key!, 4))
+      )
+    })
+
+    it('moves records without a key to the next partition after every 1,024', async () => {
+      const orders = await create(3, { content: 'bytes' })
+      await using writer = orders.writer()
+      await writer.sink(Array.from({ length: 2 * 1024 + 5 }, String))
+
+      expect((await orders.tail()).partitions.map(({ end }) => end)).to.have.members([1024, 1024, 5])
+    })
+
+    it('appends to a chosen partition, and finds a block by its token', async () => {
+      const orders = await create(3)
+      const appended = await orders.append({ key: 'a', value: 'one' }, { partition: 2, proof: true })
+      const { token } = appended
+
+      expect(await orders.fetch(token)).to.include({ partition: 2, height: 0 })
+      for (const proof of [await orders.prove(token), await orders.prove(appended)]) {
+        await verifyProof(proof, verifySignature, { stream: orders.partitions[2]!.id })
+      }
+      expect(await failureOf((await create(2)).fetch(token))).to.be.instanceOf(BlockNotFoundError)
+      expect(await failureOf(orders.append({ value: 'two' }, { partition: 2, expectTail: 'empty' })))
+        .to.be.instanceOf(TailMismatchError)
+      expect(await orders.append({ value: 'two' }, { partition: 2, expectTail: token })).to.include({ height: 1 })
+    })
+
+    it('resumes a read at its position, also within a frame', async () => {
+      const orders = await create(12)
+      await write(orders, 0, 300)
+      const first = orders.stream()
+      const blocks = await collect(first, 70)
+      const second = orders.stream({ from: first.position, limit: 100 })
+      blocks.push(...await collect(second))
+      expect(blocks).to.have.length(170)
+      const { position } = await orders.tail()
+      await write(orders, 300, 400)
+      blocks.push(...await collect(orders.stream({ from: second.position, until: position })))
+
+      expect(byKey(blocks)).to.deep.equal(byKey(records(0, 300)))
+    })
+
+    it('follows all partitions from the end, until all are locked', async () => {
+      const orders = await create(12)
+      await write(orders, 0, 50)
+      const read = orders.stream({ from: 'end', follow: true })
+      const reading = collect(read)
+      await eventually('the read has begun', () => read.position)
+      await write(orders, 50, 100)
+      await orders.lock()
+
+      expect(byKey(await reading)).to.deep.equal(byKey(records(50, 100)))
+    })
+
+    it('writes nothing twice when a writer is resumed', async () => {
+      const orders = await create(3)
+      const first = orders.writer({ name: 'shipper' })
+      await first.sink(records(0, 60))
+      expect(first.ackedSequence).to.equal(60)
+      await first.close()
+      for (const [from, to] of [[25, 90], [90, 120]] as const) {
+        await using next = orders.writer({ name: 'shipper', lastSequence: from })
+        await next.sink(records(from, to))
+      }
+
+      expect(byKey(await collect(orders.stream()))).to.deep.equal(byKey(records(0, 120)))
+    })
+
+    it('shares one limit of bytes in flight among the partitions', async () => {
+      await using writer = (await create(4)).writer({ inFlightBytes: 4000 })
+      const accepted = [0, 1, 2, 3].map(partition => writer.write({ value: new Uint8Array(1000) }, { partition }))
+
+      expect(accepted).to.deep.equal([true, true, true, false])
+      await writer.drained()
+      await writer.flush()
+      expect(writer.pendingBytes).to.equal(0)
+    })
+
+    it('ends a writer when one partition fails, and names it', async () => {
+      const orders = await create(3)
+      await orders.partitions[1]!.lock()
+      const writer = orders.writer()
+      ;[0, 1, 2].forEach(partition => writer.write({ value: 'x' }, { partition }))
+      const err = await failureOf(writer.close())
+
+      expect(err).to.be.instanceOf(StreamLockedError)
+      expect(err.message).to.match(/^Partition 1: /)
+      expect(writer.ackedSequence).to.equal(1)
+      expect(() => writer.write({ value: 'x' }, { partition: 0 })).to.throw(StreamLockedError)
+    })
+
+    it('asks for a partition where a height or a token is given', async () => {
+      const orders = await create(2)
+      const { token } = await orders.append({ value: 'x' })
+      const calls: Array<() => unknown> = [
+        () => orders.stream({ from: 3 as never }),
+        () => orders.stream({ from: token }),
+        () => orders.stream({ after: token } as never),
+        () => orders.frames({ last: 1 } as never),
+        async () => orders.append({ value: 'x' }, { expectTail: token }),
+        async () => orders.trim({ before: 1 as never }),
+        async () => orders.erase([0 as never]),
+        async () => orders.prove({ height: 0 } as never),
+        async () => orders.writer().flush({ proof: true } as never),
+        () => orders.group('billing', { from: 0 as never }),
+        async () => orders.group('billing').retry([0 as never])
+      ]
+      for (const call of calls) {
+        await asksForPartition(call)
+      }
+    })
+
+    it('rejects counts and partitions that are out of range', async () => {
+      const orders = await create(2)
+      const calls: Array<() => Promise<unknown>> = [
+        async () => create(0),
+        async () => create(1025),
+        async () => client.createStream('x'.repeat(254), { partitions: 2 }),
+        async () => orders.alter({ partitions: 1 }),
+        async () => orders.append({ value: 'x' }, { partition: 2 }),
+        async () => collect(orders.stream({ from: '2:0' }))
+      ]
+      for (const call of calls) {
+        expect(await failureOf(call()), String(call)).to.be.instanceOf(InvalidArgumentError)
+      }
+      expect(await orders.alter({ partitions: 2 })).to.include({ partitions: 2 })
+    })
+  })
+
+  describe('when it is changed', () => {
+    it('changes the settings of every partition, and names those that failed', async () => {
+      const orders = await create(4)
+      await orders.alter({ replication: 2, readers: ['*'] })
+
+      expect(orders.partitions.map(({ settings }) => settings.replication)).to.deep.equal([2, 2, 2, 2])
+      expect(orders.settings.readers).to.deep.equal(['*'])
+
+      await Promise.all([1, 3].map(async partition => orders.partitions[partition]!.lock()))
+      const err = await failureOf(orders.alter({ replication: 3 }))
+      expect(err).to.be.instanceOf(StreamLockedError)
+      expect(err.message).to.match(/^Partition 1: .* also failed for the partitions 3$/)
+      expect(orders.partitions[2]!.settings.replication).to.equal(3)
+    })
+
+    it('requests one erasure in each partition that has any of the blocks', async () => {
+      const orders = await create(3)
+      const blocks = await Promise.all(
+        [2, 0, 2, 1].map(async partition => orders.append({ value: 'x' }, { partition }))
+      )
+      const erasures = await orders.erase([blocks[0]!, blocks[1]!.token, blocks[2]!.token])
+
+      expect(erasures.map(({ partition, blocks }) => [partition, blocks])).to.deep.equal([[0, 1], [2, 2]])
+    })
+  })
+
+  describe('when partitions are added', () => {
+    it('reroutes what a writer had routed by the former count, and keeps each key in order', async () => {
+      const orders = await create(3)
+      const following = collect(orders.stream({ follow: true }), 900)
+      await using writer = orders.writer()
+      await writer.sink(records(0, 300))
+      await grow(orders, 5)
+      const appended = await Promise.all(records(300, 600).map(async record => writer.append(record)))
+      await grow(orders, 6)
+      await grow(orders, 8)
+      await writer.sink(records(600, 900))
+
+      expect(appended.map(({ partition }) => partition))
+        .to.deep.equal(records(300, 600).map(({ key }) => partitionOfKey(Buffer.from(key as string), 5)))
+      expect(byKey(await following)).to.deep.equal(byKey(records(0, 900)))
+      expect(byKey(await collect(orders.stream()))).to.deep.equal(byKey(records(0, 900)))
+    })
+
+    it('resumes a writer that had written under several counts', async () => {
+      const plain = await client.createStream(`orders-${made++}`, { content: 'records' })
+      await using first = plain.writer({ name: 'shipper' })
+      await first.sink(records(0, 40))
+      const orders = await client.openPartitioned(plain.name)
+      for (const [partitions, to] of [[3, 80], [5, 120]] as const) {
+        await grow(orders, partitions)
+        await using next = orders.writer({ name: 'shipper', lastSequence: 10 })
+        // one by one, so that it learns of the new count before it has sent the other repeats
+        for (const record of records(10, to)) {
+          await next.append(record)
+        }
+      }
+
+      expect(byKey(await collect(orders.stream()))).to.deep.equal(byKey(records(0, 120)))
+    })
+
+    it('fails a handle that stands for a stream without partitions', async () => {
+      const plain = await client.createStream(`orders-${made++}`)
+      await plain.append('one')
+      const read = plain.stream({ follow: true })
+      await read.next()
+      await grow(await client.openPartitioned(plain.name), 2)
+
+      expect(await failureOf(plain.append('two'))).to.be.instanceOf(PartitionsChangedError).and.include({
+        partitions: 2
+      })
+      expect(await failureOf(read.next())).to.be.instanceOf(PartitionsChangedError)
+    })
+
+    it('passes a fence that was trimmed', async () => {
+      const orders = await create(2)
+      await write(orders, 0, 100)
+      await grow(orders, 3)
+      await orders.trim({ before: 'end' })
+      await write(orders, 100, 200)
+
+      expect(byKey(await collect(orders.stream()))).to.deep.equal(byKey(records(100, 200)))
+    })
+
+    it('reads a partition again that was at its end before the fence', async () => {
+      const orders = await create(2)
+      await orders.append({ key: 'a', value: '0' }, { partition: 0 })
+      const read = orders.stream()
+      const blocks = [(await read.next()).value!] // partition 1 is empty, and its read has ended or soon will
+      await write(orders, 1, 100)
+      await grow(orders, 3)
+      await write(orders, 100, 200)
+      blocks.push(...await collect(read))
+      blocks.push(...await collect(orders.stream({ from: read.position })))
+
+      expect(byKey(blocks.slice(1))).to.deep.equal(byKey(records(1, 200)))
+    })
+  })
+
+  describe('with a group', () => {
+    /** Consumes until the function returned is called. */
+    const consume = (
+      stream: PartitionedStream,
+      handle: (delivery: Delivery) => unknown,
+      concurrency = 4
+    ): () => Promise<void> => {
+      const stop = new AbortController()
+      const running = stream.group('billing').consume(handle, { concurrency, signal: stop.signal })
+      return async () => {
+        stop.abort()
+        await running
+      }
+    }
+
+    it('shares the concurrency among the partitions, and ends when all are locked', async () => {
+      const orders = await create(4)
+      await write(orders, 0, 200)
+      await orders.lock()
+      const handled: StreamBlock[] = []
+      let [running, most] = [0, 0]
+      await orders.group('billing', { order: 'key', from: 'start' }).consume(async ({ block }) => {
+        most = Math.max(most, ++running)
+        await new Promise(resolve => setImmediate(resolve))
+        handled.push(block)
+        running--
+      }, { concurrency: 2 })
+
+      expect(byKey(handled)).to.deep.equal(byKey(records(0, 200)))
+      expect(most).to.equal(2)
+      expect(await orders.group('billing').info()).to.include({ lagBlocks: 0, floor: (await orders.tail()).position })
+    })
+
+    it('divides the partitions among its consumers, and takes over those of one that leaves', async () => {
+      const orders = await create(5)
+      const group = orders.group('billing', { order: 'key' })
+      await group.create()
+      const handled: StreamBlock[] = []
+      const stops = [orders, await admin.openPartitioned(orders.name)].map(
+        stream => consume(stream, ({ block }) => handled.push(block))
+      )
+      await eventually('each serves its share', async () => {
+        return (await group.info()).partitions.map(({ members }) => members).join() === '2,1,1,1,1'
+      })
+      await write(orders, 0, 100)
+      await stops[0]!()
+      await write(orders, 100, 200)
+      await eventually('all is handled', () => handled.length >= 200)
+      await stops[1]!()
+
+      expect(byKey(handled)).to.deep.equal(byKey(records(0, 200)))
+    })
+
+    it('begins at the start of added partitions, and keeps each key in order', async () => {
+      const orders = await create(2)
+      await write(orders, 0, 20)
+      await orders.group('billing', { order: 'key', from: 'end' }).create()
+      await write(orders, 20, 200)
+      await grow(orders, 5)
+      await write(orders, 200, 400)
+      const handled: StreamBlock[] = []
+      const stop = consume(orders, ({ block }) => handled.push(block))
+      await eventually('all is handled', () => handled.length >= 380)
+      await stop()
+
+      expect(byKey(handled)).to.deep.equal(byKey(records(20, 400)))
+    })
+
+    it('delivers batches of several partitions, and keeps dead letters by partition', async () => {
+      const orders = await create(3)
+      await Promise.all([0, 1, 2].map(async partition => orders.append({ value: `${partition}` }, { partition })))
+      await orders.lock()
+      const group = orders.group('billing', { from: 'start', maxDeliveries: 1 })
+      const sizes: number[] = []
+      await group.consumeBatch(batch => {
+        sizes.push(batch.length)
+        if (batch.some(({ block }) => block.partition === 1)) {
+          throw new Error('poisoned')
+        }
+      }, { size: 3, waitMs: 30_000, onError: () => {} })
+
+      expect(sizes[0]).to.equal(3)
+      expect((await group.deadLetters()).map(({ partition, height, reason }) => [partition, height, reason]))
+        .to.deep.equal([[1, 0, 'poisoned']])
+      await group.skip()
+      expect(await group.info()).to.include({ deadLetters: 0 })
+    })
+
+    it('begins at a position, is moved to another one, and serves fetches', async () => {
+      const orders = await create(2)
+      await Promise.all([0, 0, 1, 1].map(async partition => orders.append({ value: 'x' }, { partition })))
+      const group = orders.group('billing', { from: '0:2,1:1' })
+      const first = (await group.next())!
+      await first.ack()
+      expect(first.block).to.include({ partition: 1, height: 1 })
+
+      expect(await group.moveTo('0:1,1:2')).to.equal('0:1,1:2')
+      expect((await group.next())!.block).to.include({ partition: 0, height: 1 })
+      await group.close()
+      await group.delete()
+    })
+  })
+
+  describe('with a pipeline', () => {
+    it('copies each partition into the same one', async () => {
+      const [source, target] = [await create(3), await create(3)]
+      await source.append(
+        { key: 'a', value: 'misplaced' },
+        { partition: (partitionOfKey(Buffer.from('a'), 3) + 1) % 3 }
+      )
+      await write(source, 0, 100)
+      await source.lock()
+      await source.pipe(target, { name: 'copy' })
+      const placed = async (stream: PartitionedStream): Promise<string[]> =>
+        (await collect(stream.stream())).map(block => `${block.partition}:${block.height} ${block.text()}`)
+
+      expect(await placed(target)).to.have.members(await placed(source))
+      expect(await target.pipelines()).to.deep.equal(['copy'])
+      expect((await target.pipeline('copy').info()).map(pair => [pair.sourcePartition, pair.targetPartition]))
+        .to.deep.equal([[0, 0], [1, 1], [2, 2]])
+    })
+
+    it('routes the results by key, once each and in order, while its source grows', async () => {
+      const [source, target] = [await create(2), await create(2)]
+      const map = async (block: StreamBlock): Promise<{ key: Uint8Array, value: string }> => {
+        if (block.partition === 0) {
+          await new Promise(resolve => setImmediate(resolve)) // the others would overtake it
+        }
+        return { key: block.record().key!, value: block.text() }
+      }
+      await write(source, 0, 300)
+      const piping = source.pipe(target, { name: 'mapped', map })
+      await grow(source, 3)
+      await write(source, 300, 400)
+      await source.lock()
+      await piping
+
+      expect(byKey(await collect(target.stream()))).to.deep.equal(byKey(records(0, 400)))
+      expect(await target.pipeline('mapped').verify({ map })).to.include({ blocks: 400, isMapChecked: true })
+      expect(await failureOf(grow(target, 3))).to.be.instanceOf(InvalidArgumentError)
+      await target.pipeline('mapped').delete()
+      await grow(target, 3)
+    })
+
+    it('rejects more than 256 pairs', async () => {
+      const [source, target] = [await create(17, { replication: 1 }), await create(16, { replication: 1 })]
+
+      expect((await failureOf(source.pipe(target, { name: 'wide' }))).message).to.contain('272 pipelines')
+    })
+  })
+
+  // last, because it stops a node
+  it('delays only an unavailable partition, until the deadline names it', async () => {
+    const orders = await create(3, { replication: 1 })
+    await Promise.all([0, 1, 2].map(async partition => orders.append({ value: 'x' }, { partition })))
+    const nodes = (await orders.info()).partitions.map(({ segments }) => segments[0]!.shards[0]!.peerId)
+    expect(new Set(nodes).size).to.equal(3)
+    await cluster.stopNode(cluster.indexOf(nodes[1]!))
+    const impatient = await cluster.connect(undefined, { deadlineMs: 4000 })
+    const partitions: number[] = []
+    const err = await failureOf((async () => {
+      for await (const { partition } of (await impatient.openPartitioned(orders.name)).stream()) {
+        partitions.push(partition)
+      }
+    })())
+
+    expect(partitions).to.have.members([0, 2])
+    expect(err).to.be.instanceOf(StreamUnavailableError)
+    expect(err.message).to.match(/^Partition 1: /)
+  })
+})

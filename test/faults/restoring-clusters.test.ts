@@ -109,6 +109,27 @@ describe('a restore of a whole cluster', () => {
     expect(await Promise.all(streams.map(blocksOf))).to.deep.equal(kept)
   })
 
+  it('is rehearsed with a new key, which leaves the backup as it is', async () => {
+    const orders = await client.createStream('orders', SETTINGS)
+    await write(orders, 12)
+    const kept = await blocksOf(orders)
+    await backup(client, folder)
+    const drill = await LocalCluster.restore(folder, 1)
+    try {
+      const operator = await drill.operator()
+      expect(await restore(operator, folder)).to.deep.include({ skipped: [] }).and.have.nested.property(
+        'backup.omitted'
+      )
+      const restored = await operator.openStream('orders')
+      expect(await blocksOf(restored)).to.deep.equal(kept)
+      await restored.append('a test')
+    } finally {
+      await drill.stop()
+    }
+
+    expect((await backup(client, folder)).run).to.equal(2)
+  })
+
   it('takes older cuts but the newest erasures, and uses no height again after a second disaster', async () => {
     const orders = await client.createStream('orders', SETTINGS)
     await write(orders, 3)

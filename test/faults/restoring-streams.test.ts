@@ -16,7 +16,7 @@ import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import type { RestorePlan } from '../../src/backup/index.js'
-import type { Client, Stream, StreamSettings } from '../../src/client/index.js'
+import type { Client, PartitionedStream, Stream, StreamSettings } from '../../src/client/index.js'
 
 const SEGMENT_BYTES = 64 * 1024
 
@@ -40,7 +40,7 @@ describe('a restore in a living cluster', () => {
     return stream
   }
 
-  async function purge (...streams: Stream[]): Promise<void> {
+  async function purge (...streams: Array<Stream | PartitionedStream>): Promise<void> {
     for (const stream of streams) {
       await stream.remove({ graceMs: 0 })
     }
@@ -123,6 +123,47 @@ describe('a restore in a living cluster', () => {
 
     expect(heights[1]).to.be.greaterThan(heights[0]!)
     expect(await blocksOf(await client.openStream(twice.id))).to.have.length(3)
+  })
+
+  it('brings back and copies all partitions of a stream that has grown, with their groups', async () => {
+    const wide = await client.createStream('wide', { content: 'records', partitions: 2, segmentBytes: SEGMENT_BYTES })
+    const append = async (to: PartitionedStream, from: number): Promise<void> => {
+      for (let key = from; key < from + 30; key++) {
+        await to.append({ key: String(key % 30), value: String(key) })
+      }
+    }
+    const valuesOf = async ({ partitions }: PartitionedStream): Promise<string[][]> =>
+      await Promise.all(
+        partitions.map(async one => (await one.poll()).map(block => String(Buffer.from(block.record().value!))))
+      )
+    await append(wide, 0)
+    await wide.alter({ partitions: 11 })
+    await append(wide, 30)
+    await wide.group('billing', { from: 'start' }).create()
+    const kept = await valuesOf(wide)
+    await backup(client, folder)
+    await purge(wide)
+
+    expect((await restore(client, folder, { streams: ['wide'] })).streams).to.have.length(22)
+    const restored = await (await cluster.operator()).openPartitioned('wide')
+    expect(restored.partitions.map(({ id }) => id)).to.deep.equal(wide.partitions.map(({ id }) => id))
+    expect(await valuesOf(restored)).to.deep.equal(kept)
+    for (let round = 0; round < 2; round++) {
+      await restore(client, folder, { streams: ['wide'], prefix: 'old/', run: 1 })
+    }
+    expect(await valuesOf(await client.openPartitioned('old/wide'))).to.deep.equal(kept)
+    expect((await failureOf(restore(client, folder, { streams: ['wide/1'], prefix: 'one/' }))).message)
+      .to.equal('wide/1 is a partition: copy wide instead')
+
+    await append(restored, 60)
+    const stop = new AbortController()
+    const billed: number[] = []
+    await restored.group('billing', { order: 'any' }).consume(({ block }) => {
+      if (billed.push(Number(String(Buffer.from(block.record().value!)))) === 90) {
+        stop.abort()
+      }
+    }, { signal: stop.signal })
+    expect(billed.sort((a, b) => a - b)).to.deep.equal([...Array(90).keys()])
   })
 
   it('brings back a locked stream without a recovery', async () => {

@@ -4,9 +4,13 @@ import {
   BlockKind,
   bytesEqual,
   decodeGenesis,
+  fromBase64,
   isInternalStreamName,
+  partitionCountOf,
+  partitionName,
   pipelineProducerId,
-  pipelineProducerName
+  pipelineProducerName,
+  wholeNameOf
 } from '../../chain/index.js'
 import { isIn, joined } from '../../chain/heights.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
@@ -19,7 +23,7 @@ import type { Height, HeightRange, StreamId } from '../../chain/index.js'
 import type { Client, Stream } from '../../client/index.js'
 import type { CatalogState } from '../../cluster/state/catalog-state.js'
 import type { BackedUpStream, Manifest } from '../manifest.js'
-import type { Found } from './runs.js'
+import type { Found, Runs } from './runs.js'
 import type { RestoreReport, Restoring } from './types.js'
 
 const STREAMS_AT_ONCE = 4
@@ -43,23 +47,33 @@ export async function copyStreams (
     throw new InvalidArgumentError(`${internal} is the state of a group or a pipeline, which can't be copied`)
   }
   const isCopied = (name: string): boolean => !isInternalStreamName(name)
-  const chosen = await inParallel(
-    [...new Set(options.streams ?? all.map(({ name }) => name).filter(isCopied))],
+  const names = options.streams ?? all.filter(({ name, settings }) => isCopied(name) && settings.partition == null)
+    .map(({ name }) => name)
+  const wholes = await inParallel(
+    [...new Set(names)],
     1,
-    async name => await runs.named(name)
+    async name => await partitionsOf(runs, await runs.named(name))
   )
+  const chosen = wholes.flat()
   const targets = await findTargets(client, chosen, prefix, signal)
   const state = cluster === runs.folder.cluster
     ? await currentCatalog(client, cluster, signal)
     : await backedUpCatalog(runs.folder, signal)
 
+  const created = await inParallel(wholes, STREAMS_AT_ONCE, async partitions => {
+    const streams = await targetsOf(
+      client,
+      partitions,
+      { prefix, exists: targets.has(partitions[0]!.backedUp.id) },
+      signal
+    )
+    return partitions.map((found, index) => ({ ...found, target: streams[index]! }))
+  })
+  const copies = created.flat()
   let done = 0
-  const copies = await inParallel(chosen, STREAMS_AT_ONCE, async found => {
-    const { backedUp } = found
-    const target = targets.get(backedUp.id) ?? await createTarget(client, backedUp, prefix, signal)
-    await copyBlocks(restoring, found, target, erasedOf(backedUp, state))
-    onDone(++done, chosen.length)
-    return { ...found, target }
+  await inParallel(copies, STREAMS_AT_ONCE, async ({ target, ...found }) => {
+    await copyBlocks(restoring, found, target, erasedOf(found.backedUp, state))
+    onDone(++done, copies.length)
   })
   // last, so that others write only to complete streams
   for (const { manifest, backedUp, target } of copies) {
@@ -82,16 +96,55 @@ function erasedOf ({ id, erased }: BackedUpStream, state: CatalogState): HeightR
   return joined([...requested, ...erased.map(([from, to]) => ({ from, to }))].sort((a, b) => a.from - b.from))
 }
 
-async function createTarget (
-  client: Client,
-  { name, settings }: BackedUpStream,
-  prefix: string,
-  signal: AbortSignal
-): Promise<Stream> {
-  const { content = 'bytes', erasable = false, retention, ...others } = settings
-  const own = { content, erasable, ...retention == null ? {} : { retention }, writers: [], readers: [], admins: [] }
+/** Returns all partitions of a stream. @throws {InvalidArgumentError} for a later partition, or if one is in no run */
+async function partitionsOf (runs: Runs, first: Found): Promise<Found[]> {
+  const { name, settings } = first.backedUp
+  if (settings.partition != null) {
+    throw new InvalidArgumentError(`${name} is a partition: copy ${wholeNameOf({ name, ...settings })} instead`)
+  }
+  const isOwn = ({ genesis }: BackedUpStream): boolean =>
+    decodeGenesis(fromBase64(genesis)).partitionOf === first.backedUp.id
+  // a partition that was being added may be ahead of the first one's settings
+  const count = Math.max(
+    partitionCountOf(settings),
+    1 + first.manifest.streams.filter(({ settings }) => settings.partition != null).filter(isOwn).length
+  )
+  const partitions = [first]
+  while (partitions.length < count) {
+    const next = partitionName(name, partitions.length)
+    const found = await runs.named(next)
+    if (!isOwn(found.backedUp)) {
+      throw new InvalidArgumentError(`No run of the backup has the partition ${next}, and nothing was restored`)
+    }
+    partitions.push(found)
+  }
 
-  return await client.createStream(prefix + name, { ...others, ...own }, { signal })
+  return partitions
+}
+
+/** Returns the copy's partitions. @param exists - an interrupted restore has created it */
+async function targetsOf (
+  client: Client,
+  partitions: readonly Found[],
+  { prefix, exists }: { readonly prefix: string, readonly exists: boolean },
+  signal: AbortSignal
+): Promise<readonly Stream[]> {
+  const { name, settings: { content = 'bytes', erasable = false, retention, ...others } } = partitions[0]!.backedUp
+  const settings = {
+    ...others,
+    ...retention == null ? {} : { retention },
+    content,
+    erasable,
+    partitions: partitions.length,
+    writers: [],
+    readers: [],
+    admins: []
+  }
+  const whole = exists
+    ? await client.openPartitioned(prefix + name, { signal })
+    : await client.createStream(prefix + name, settings, { signal })
+
+  return whole.partitions
 }
 
 async function copyBlocks (
@@ -136,19 +189,22 @@ function copierOf ({ moment }: Manifest): string {
 }
 
 /**
- * Returns the streams that an interrupted restore of the same run has created. @throws {InvalidArgumentError} if other
- * streams have the names, or others have written to these
+ * Returns the ids of the streams whose copies an interrupted restore of the same run has created. @throws
+ * {InvalidArgumentError} if other streams have the names, or others have written to these
  */
 async function findTargets (
   client: Client,
   streams: readonly Found[],
   prefix: string,
   signal: AbortSignal
-): Promise<ReadonlyMap<StreamId, Stream>> {
-  const targets = new Map<StreamId, Stream>()
+): Promise<ReadonlySet<StreamId>> {
+  const targets = new Set<StreamId>()
   const taken: string[] = []
-  await inParallel(streams, STREAMS_AT_ONCE, async ({ manifest, backedUp: { id, name } }) => {
-    const found = await client.openStream(prefix + name, { signal }).catch((err: unknown) => {
+  await inParallel(streams, STREAMS_AT_ONCE, async ({ manifest, backedUp: { id, name, settings } }) => {
+    const opening = settings.partition == null
+      ? client.openPartitioned(prefix + name, { signal }).then(({ partitions }) => partitions[0])
+      : client.openStream(prefix + name, { signal })
+    const found = await opening.catch((err: unknown) => {
       if (err instanceof StreamNotFoundError) {
         return undefined
       }
@@ -161,7 +217,7 @@ async function findTargets (
       ? 'foreign'
       : await stateOf(found, pipelineProducerId(pipelineProducerName(copierOf(manifest), id)), signal)
     if (state === 'restored') {
-      targets.set(id, found)
+      targets.add(id)
     } else {
       taken.push(state === 'used' ? `${found.name} (restored before, and written to by others since)` : found.name)
     }

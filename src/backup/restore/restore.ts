@@ -46,7 +46,7 @@ const RESTORE_OPTIONS = new Options(
 export async function restore (client: Client, directory: string, given: RestoreOptions = {}): Promise<RestoreReport> {
   const options = RESTORE_OPTIONS.of(given)
   const { run: chosen, prefix, bytesPerSecond, onPlan, onProgress, signal = new AbortController().signal } = options
-  const runs = await Runs.open(await BackupFolder.open(directory, client.recoverer.trustKeys), chosen)
+  const runs = await Runs.open(await BackupFolder.open(directory, client.trustKeys), chosen)
   const cluster = await clusterWithRights(client, ['operate'], 'restore a backup to', signal)
   const known = { run: runs.chosen.run, moment: new Date(runs.chosen.moment) }
 
@@ -96,9 +96,6 @@ async function backUpAgain (
   { client, signal }: Restoring,
   directory: string
 ): Promise<NonNullable<RestoreReport['backup']>> {
-  if (client.recoverer.trustKeys.length > 0) {
-    return { omitted: 'a cluster with a new recovery key needs a backup directory of its own' }
-  }
   try {
     const { run } = await backup(client, directory, { keep: Number.MAX_SAFE_INTEGER, signal })
     return { run }

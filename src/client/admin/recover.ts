@@ -99,11 +99,6 @@ export class Recoverer {
     this.#catalog = catalog
   }
 
-  /** the keys whose recoveries the client accepts although no chain names them, as in a drill */
-  get trustKeys (): readonly string[] {
-    return this.#context.options.trustKeys ?? []
-  }
-
   /** the client's time, in µs since 1970 */
   get nowMicros (): number {
     return this.#context.options.clock.nowMicros()
@@ -289,7 +284,8 @@ export class Recoverer {
   }
 
   #signing (options: SigningOptions): { readonly signer: Signer, readonly isNewKey: boolean } {
-    const { signer = this.#context.connector.signer, isNewKey = this.trustKeys.includes(signer.peerId) } = options
+    const { connector, options: { trustKeys = [] } } = this.#context
+    const { signer = connector.signer, isNewKey = trustKeys.includes(signer.peerId) } = options
 
     return { signer, isNewKey }
   }

@@ -40,6 +40,8 @@ const LIBRARY = {
 const LEFT_OUT_OF_CONSOLE = [
   'dist/src/client/admin/recover.js',
   'dist/src/protocols/append/dialer.js',
+  'dist/src/client/write/append-queue.js',
+  'dist/src/client/groups/dead-letters.js',
   'dist/src/client/groups/member.js',
   'dist/src/client/partitions/partitioned-stream.js'
 ]
@@ -207,7 +209,7 @@ async function writeConsole () {
       name: 'compiled',
       setup (build) {
         build.onResolve(
-          { filter: /\/(dialer|member|partitioned-stream|recover)\.js$/ },
+          { filter: /\/(append-queue|dead-letters|dialer|member|partitioned-stream|recover)\.js$/ },
           ({ path, resolveDir }) =>
             LEFT_OUT_OF_CONSOLE.includes(withSlashes(relative(root, join(resolveDir, path))))
               ? { path: join(consolePage, 'worker/left-out.ts') }

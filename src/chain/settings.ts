@@ -97,6 +97,13 @@ export function wholeNameOf ({ name, partition = 0 }: Pick<Settings, 'name' | 'p
   return partition === 0 ? name : name.slice(0, name.lastIndexOf('/'))
 }
 
+/** Returns the name that means this stream alone: `orders/0` for the first of several partitions. */
+export function ownNameOf (
+  { name, partition, partitions = 1 }: Pick<Settings, 'name' | 'partition' | 'partitions'>
+): string {
+  return partition == null && partitions > 1 ? `${name}/0` : name
+}
+
 /** Returns why a stream with this name can't have so many partitions; undefined if it can. */
 export function whyNotPartitions (name: string, count: number): string | undefined {
   if (!Number.isSafeInteger(count) || count < 1 || count > PARTITIONS_MAX) {

@@ -1,6 +1,6 @@
 /** Opens the stream that a command names, which may have partitions, or be one. */
 import { HasPartitionsError, InvalidArgumentError } from '../base/errors.js'
-import { partitionCountOf, PARTITIONS_MAX, wholeNameOf } from '../chain/index.js'
+import { ownNameOf, partitionCountOf, PARTITIONS_MAX, wholeNameOf } from '../chain/index.js'
 import { PartitionedStream } from '../client/index.js'
 import { numberOption } from './arguments.js'
 import type { Client, Stream } from '../client/index.js'
@@ -77,9 +77,7 @@ export function partitionsOf (stream: AnyStream): readonly Stream[] {
 
 /** Returns the name that opens the stream again: `orders/0` for the first of several partitions. */
 export function nameOf (stream: AnyStream): string {
-  return stream instanceof PartitionedStream || !isPartition(stream)
-    ? stream.name
-    : `${wholeNameOf(stream.settings)}/${stream.settings.partition ?? 0}`
+  return stream instanceof PartitionedStream ? stream.name : ownNameOf(stream.settings)
 }
 
 /** Returns true for one of several partitions. */

@@ -555,6 +555,36 @@ describe('the console', () => {
     }
   })
 
+  it('shows a stream with partitions as one row that expands (requires Chromium)', async function () {
+    if (browser == null) {
+      return this.skip()
+    }
+    const operator = await cluster.operator()
+    const clicks = await operator.createStream('clicks', { partitions: 3, segmentBytes: 1 << 20 })
+    await clicks.group('counting').create()
+    await Promise.all(
+      [0, 0, 0, 2].map(async partition => clicks.append(`in ${partition}`.padEnd(20_000), { partition }))
+    )
+    const own = await startConsole(operator)
+
+    try {
+      await browser.open(own.link)
+      await browser.textWith('3 nodes')
+      await browser.run("location.hash = '#/streams'")
+      expect(await browser.textWith(/clicks 3 partitions[^\n]*\s4\s[^\n]*largest 7\d %[^]*counting lag 4/))
+        .to.not.contain('clicks/')
+      await browser.run("document.querySelector('tbody button').click()")
+      await browser.textWith(/clicks\/0[^]*counting lag 3[^]*clicks\/1[^]*clicks\/2[^]*counting lag 1/)
+      expect(await browser.violations()).to.deep.equal([])
+      await browser.run("location.hash = '#/stream/clicks'")
+      await browser.textWith(/clicks\/0[^]*counting[^]*in 0/)
+    } finally {
+      await browser.open('about:blank')
+      await own.stop()
+      await clicks.remove({ graceMs: 0 })
+    }
+  })
+
   it('shows the page that was chosen before its worker had started (requires Chromium)', async function () {
     if (browser == null) {
       return this.skip()

@@ -63,7 +63,8 @@ export function ClusterPage (
     <main>
       <h1>
         {counted(nodes.length, 'node')}
-        {zones.size < 2 ? '' : ` in ${counted(zones.size, 'zone')}`}, {counted(streams.length, 'stream')}{' '}
+        {zones.size < 2 ? '' : ` in ${counted(zones.size, 'zone')}`},{' '}
+        {counted(new Set(streams.map(({ id, whole = id }) => whole)).size, 'stream')}{' '}
         <span class='quiet'>
           {known.length === 0
             ? ''

@@ -106,7 +106,12 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
       <Summary text={`${counted(end, 'block')}, ${count(blocksPerSecond ?? 0)} per second`} />
       {place.hasAccess !== true
         ? ''
-        : <Permissions name={name} entries={access?.stream === place.name ? access.entries : undefined} />}
+        : (
+          <Permissions
+            name={cluster?.streams.find(({ id }) => id === stream.id)?.whole ?? name}
+            entries={access?.stream === place.name ? access.entries : undefined}
+          />
+        )}
       {kind !== 'bad' ? '' : (
         <div class='banner bad' role='alert'>
           <span>

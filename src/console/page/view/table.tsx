@@ -16,6 +16,8 @@ interface TableProps<Row> {
   readonly columns: ReadonlyArray<Column<Row>>
   readonly rows: readonly Row[]
   readonly keyOf: (row: Row) => string
+  /** returns the rows that follow a row, however the table is sorted @default none */
+  readonly childrenOf?: (row: Row) => readonly Row[]
   /** shown instead of an empty table */
   readonly empty: ComponentChildren
 }
@@ -24,7 +26,7 @@ interface TableProps<Row> {
 const ROWS_SHOWN = 100
 
 /** A table that is sorted by a click on a column's title. The first column names the row. */
-export function Table<Row> ({ labelledBy, columns, rows, keyOf, empty }: TableProps<Row>): JSX.Element {
+export function Table<Row> ({ labelledBy, columns, rows, keyOf, childrenOf, empty }: TableProps<Row>): JSX.Element {
   const [sorting, setSorting] = useState({ column: -1, isDown: false })
   const [shown, setShown] = useState(ROWS_SHOWN)
   const value = columns[sorting.column]?.value
@@ -70,7 +72,7 @@ export function Table<Row> ({ labelledBy, columns, rows, keyOf, empty }: TablePr
             </tr>
           </thead>
           <tbody onKeyDown={moveFocus('ArrowUp', 'ArrowDown', 'th a')}>
-            {sorted.slice(0, shown).map(row => (
+            {sorted.slice(0, shown).flatMap(row => [row, ...childrenOf?.(row) ?? []]).map(row => (
               <tr key={keyOf(row)}>
                 {columns.map(({ title, isNumber, cell }, at) => {
                   const kind = isNumber === true ? 'number' : ''

@@ -1,5 +1,5 @@
 /** Reads what a majority vouches for. Without a majority, takes the word of one node, and the page says so. */
-import { NotKnownYetError, UnconfirmedError } from '../../../base/errors.js'
+import { HasPartitionsError, NotKnownYetError, UnconfirmedError } from '../../../base/errors.js'
 import type { Client, ReadOptions, Stream, Trust, VerifiedBatch } from '../../../client/index.js'
 import type { Mark } from '../messages.js'
 
@@ -17,9 +17,15 @@ export async function confirmedOrLinked<T> (call: (trust: Trust) => Promise<T>):
   })
 }
 
+/** Opens a stream, or the first of its partitions. */
 export async function openStream (client: Client, name: string, signal?: AbortSignal): Promise<OpenedStream> {
   return await confirmedOrLinked(async trust => ({
-    stream: await client.openStream(name, { trust, signal }),
+    stream: await client.openStream(name, { trust, signal }).catch(async (err: unknown) => {
+      if (!(err instanceof HasPartitionsError)) {
+        throw err
+      }
+      return await client.openStream(`${name}/0`, { trust, signal })
+    }),
     isNameConfirmed: trust === 'majority'
   }))
 }

@@ -39,6 +39,8 @@ export interface StreamRow {
   /** how many copies there should be */
   readonly wanted: number | undefined
   readonly isForked: boolean
+  /** the name of the whole stream, if this is one of its partitions */
+  readonly whole?: string | undefined
 }
 
 /** How far a stream was at a time. */
@@ -54,7 +56,7 @@ interface Sample {
 export interface Overview {
   readonly nodes: readonly NodeRow[]
   readonly streams: readonly StreamRow[]
-  /** names of all streams by id, including those of groups and pipelines */
+  /** names of all streams by id, including those of groups and pipelines. A first partition is `orders/0` */
   readonly names: ReadonlyMap<string, string>
   /** height after the catalog's last block */
   readonly catalogEnd: number
@@ -109,14 +111,22 @@ export function overviewOf (
 
   const now = new Map<string, Sample>()
   const copies = new Map<string, Record<string, CopyState>>()
-  const names = new Map(summaries.map(({ stream, name }) => [stream, name]))
+  const firsts = new Map(
+    summaries.flatMap(({ stream, name, partitions }) => partitions == null ? [] : [[stream, name]])
+  )
+  const wholeNames = new Set(firsts.values())
+  const wholes = new Map(summaries.map(({ stream, partitionOf = stream }) => [stream, firsts.get(partitionOf)]))
+  const names = new Map(summaries.map(({ stream, name }) => {
+    const [owner = name] = name.split(/\/(?:groups|pipelines)\//, 1)
+    return [stream, wholeNames.has(owner) ? `${owner}/0${name.slice(owner.length)}` : name]
+  }))
   for (const { peerId, shards, nowMicros = 0 } of statuses) {
     const atMs = nowMicros / 1000
     for (const { stream, name, number, commitEnd, bytes, state, role } of shards) {
       if (state === 'sealed' || !isShown(name)) {
         continue
       }
-      names.set(stream, name)
+      names.set(stream, names.get(stream) ?? name)
       const known = now.get(stream)
       if (known == null || commitEnd > known.end || (commitEnd === known.end && atMs > known.atMs)) {
         now.set(stream, { atMs, end: commitEnd, number, bytes })
@@ -147,7 +157,8 @@ export function overviewOf (
       ...ratesOf(samples.get(id)!, last.get(id)),
       copies: { ...Object.fromEntries(unreachable), ...copies.get(id) },
       wanted: wanted.get(id),
-      isForked: forked.has(id)
+      isForked: forked.has(id),
+      whole: wholes.get(id)
     }
   }).sort((a, b) => a.name < b.name ? -1 : 1)
 

@@ -97,8 +97,10 @@ export class Pages {
         return [
           [ASIDE_MS, sizes],
           this.#erasuresOf(place.name),
-          [MAIN_MS, async ({ names }, signal) => {
-            const stream = names.get(place.name) ?? place.name
+          [MAIN_MS, async ({ names, streams }, signal) => {
+            const first = `${place.name}/0`
+            const stream = names.get(place.name) ??
+              (streams.some(({ name, whole }) => name === first && whole != null) ? first : place.name)
             const own = [...names.values()].filter(name => sourceOfGroupStream(name) === stream)
             return { type: 'groups', of: stream, ...await readGroups(client, own, signal) }
           }]
@@ -173,7 +175,10 @@ export class Pages {
       readAsOf = catalogEnd
       // nodes tell the user's permissions to a page with another key only if it may observe the cluster
       const entries = [...userAccess, ...await client.access.list({ peer: user, signal })]
-      return { type: 'permissions', permissions: permissionsOf(entries, streams.map(({ name }) => name)) }
+      return {
+        type: 'permissions',
+        permissions: permissionsOf(entries, streams.map(({ name, whole = name }) => whole))
+      }
     }]
   }
 

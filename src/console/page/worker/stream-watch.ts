@@ -2,7 +2,7 @@
 import { systemClock } from '../../../base/clock.js'
 import { withTimeout } from '../../../base/deadline.js'
 import { LostBlocksError, StreamUnavailableError, TrimmedError, UnconfirmedError } from '../../../base/errors.js'
-import { countWithoutGaps, decodeSeal, parseFrame, rangeBelow, SealReason } from '../../../chain/index.js'
+import { countWithoutGaps, decodeSeal, parseFrame, rangeBelow, SealReason, ownNameOf } from '../../../chain/index.js'
 import { batchesOf, endOf, markOf, openStream, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import { blocksOf, matcher, rowOf } from './rows.js'
 import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
@@ -304,12 +304,12 @@ export class StreamWatch {
     })
   }
 
-  #view ({ name, stream, settings, locked, master, segments }: StreamInfo): StreamView {
+  #view ({ stream, settings, locked, master, segments }: StreamInfo): StreamView {
     const shown = this.#options.search == null ? this.#sample.next(this.#kept) : this.#kept
     const rows = shown.map(({ block, mark }) => rowOf(block, this.#isRecord, mark))
 
     return {
-      name,
+      name: ownNameOf(settings),
       id: stream,
       isNameConfirmed: this.#isNameConfirmed,
       settings,

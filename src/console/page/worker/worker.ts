@@ -3,7 +3,7 @@ import '../../../base/polyfill.js'
 import { AnySignal } from '../../../base/abort.js'
 import { CatenaryError, HistoryMismatchError, NotAllowedError } from '../../../base/errors.js'
 import { systemClock } from '../../../base/clock.js'
-import { decodeRecord, encodeProof, verifyProofFiles } from '../../../chain/index.js'
+import { decodeRecord, encodeProof, verifyProofFiles, ownNameOf, wholeNameOf } from '../../../chain/index.js'
 import { isInvalidData } from '../../../client/read/invalid-data.js'
 import { verifySignature } from '../../../transport/signatures.js'
 import { preview } from '../value.js'
@@ -161,7 +161,12 @@ async function readStream (
   signal: AbortSignal
 ): Promise<void> {
   if (hasAccess === true) {
-    postToPage({ type: 'access', stream: name, entries: await client.access.list({ pattern: name, signal }) })
+    // the partitions of a stream share its permissions
+    const pattern = await openStream(client, name, signal).then(
+      ({ stream }) => wholeNameOf(stream.settings),
+      () => name
+    )
+    postToPage({ type: 'access', stream: name, entries: await client.access.list({ pattern, signal }) })
   }
   await StreamWatch.run({
     client,
@@ -237,7 +242,7 @@ async function checkAll (name: string): Promise<void> {
   postToPage({ type: 'check', check })
   try {
     const { client } = await connected
-    const { to } = await (await client.openStream(name, { signal })).verify({
+    const { to } = await (await openStream(client, name, signal)).stream.verify({
       signal,
       onProgress: ({ height, end }) => {
         check = { ...check, height, end }
@@ -305,7 +310,7 @@ async function verifyFile (name: string, file: Uint8Array): Promise<void> {
 async function find (token: string): Promise<void> {
   try {
     const { client } = await connected
-    postToPage({ type: 'found', name: (await client.openStreamOf(token)).name, token })
+    postToPage({ type: 'found', name: ownNameOf((await client.openStreamOf(token)).settings), token })
   } catch (err) {
     await fail('page', token, err)
   }

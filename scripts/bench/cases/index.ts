@@ -17,6 +17,7 @@ import { limits } from './limits.js'
 import { backups, erase } from './maintenance.js'
 import { many } from './many.js'
 import { memory, memoryLarge } from './memory.js'
+import { partitions } from './partitions.js'
 import { pipelines } from './pipelines.js'
 import { publisher } from './publisher.js'
 import { read } from './read.js'
@@ -36,6 +37,7 @@ export const CASES: readonly BenchCase[] = [
   confirmed,
   groups,
   pipelines,
+  partitions,
   publisher,
   kafka,
   roll,

@@ -181,5 +181,5 @@ export function moved (state: State, place: Place): State {
 }
 
 function isNamed ({ name, id }: StreamView, given: string): boolean {
-  return name === given || id === given
+  return name === given || name === `${given}/0` || id === given
 }

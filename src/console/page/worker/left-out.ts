@@ -17,4 +17,10 @@ function singlePartitions (): never {
 }
 
 export { singlePartitions as PartitionedStream }
-export { leftOut as AppendQueue, leftOut as DeadLetters, leftOut as dialAppend, leftOut as Member, leftOut as Recoverer }
+export {
+  leftOut as AppendQueue,
+  leftOut as DeadLetters,
+  leftOut as dialAppend,
+  leftOut as Member,
+  leftOut as Recoverer
+}

@@ -1,0 +1,181 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { ClosedError } from '../../src/base/errors.js'
+import { eventually } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { runCommand, Sink } from '../cluster/run-command.js'
+import { snippetsOf } from '../docs/snippets.js'
+import type { CommandOptions } from '../cluster/run-command.js'
+
+/** With three partitions, `a` is in partition 1, `b` and `d` in 2, and `g` in 0. */
+const INPUT = 'a:1\nb:2\ng:3\na:4\nd:5\n'
+
+describe('the commands, for a stream with partitions', () => {
+  let cluster: LocalCluster
+
+  before(async () => {
+    cluster = await LocalCluster.start(1)
+  })
+  after(async () => {
+    await cluster.stop()
+  })
+
+  const run = async (line: string, options?: CommandOptions): ReturnType<typeof runCommand> =>
+    await runCommand(cluster, line.match(/'[^']*'|\S+/g)!.map(word => word.replaceAll("'", '')), options)
+  const catenary = async (line: string, input = ''): Promise<string> => {
+    const { code, stdout, stderr } = await run(line, { input })
+    expect(code, `${line}: ${stderr}`).to.equal(0)
+    return stdout
+  }
+  const linesOf = async (line: string): Promise<string[]> => (await catenary(line)).split('\n').slice(0, -1).sort()
+  /** Returns the tokens of the input's records. */
+  const fill = async (name: string): Promise<string[]> => {
+    await catenary(`stream create ${name} --partitions 3 --content records --segment-size 1MiB`)
+    return (await catenary(`append ${name} --key-separator : --tokens`, INPUT)).trim().split('\n')
+  }
+
+  it('work as the page about scaling shows them, whose program is the example', async () => {
+    let output = ''
+    for (const line of snippetsOf('docs/scale.md', 'sh')[0]!.trim().split('\n')) {
+      const [, input = '', command] = /^(?:printf '(.*)' \| )?catenary (.*)$/.exec(line)!
+      output = await catenary(command!, input.replaceAll('\\n', '\n'))
+    }
+
+    expect(output.replace('two\n', '')).to.equal('one\nthree\n')
+    const example = await readFile(join(import.meta.dirname, '../../../examples/partitions.js'), 'utf8')
+    expect(example.slice(example.indexOf('\n') + 1)).to.equal(snippetsOf('docs/scale.md', 'js')[0])
+  })
+
+  it('append by key, print tokens in the order of the input, and read all partitions or one', async () => {
+    const tokens = await fill('clicks')
+    const { stream: id } = JSON.parse(await catenary('stream info clicks --json')) as { stream: string }
+
+    expect(await linesOf("read clicks --format '%p:%h %k %v'"))
+      .to.deep.equal(['0:0 g 3', '1:0 a 1', '1:1 a 4', '2:0 b 2', '2:1 d 5'])
+    expect(await linesOf("read clicks --format '%v %t'")).to.deep.equal(tokens.map((token, at) => `${at + 1} ${token}`))
+    expect(await linesOf(`read ${id}`)).to.have.length(5)
+    expect(await linesOf('read clicks --partition 2')).to.deep.equal(['2', '5'])
+    expect(await linesOf('read clicks/0')).to.deep.equal(['3'])
+    expect(await linesOf('read clicks --from 1:1,2:2 --until 1:2,2:2')).to.deep.equal(['4'])
+    expect(JSON.parse(await catenary(`fetch ${tokens[1]} --json`))).to.include({ partition: 2, height: 0 })
+
+    const { stdout, stderr } = await run('read clicks --limit 2')
+    const rest = await catenary(`read clicks --from ${/use --from (\S+)/.exec(stderr)![1]}`)
+    expect((stdout + rest).trim().split('\n')).to.have.members([...'12345'])
+  })
+
+  it('list it as one row, show its partitions, and verify, prove, trim and lock all of them', async () => {
+    const tokens = await fill('visits')
+
+    expect((await catenary('stream list')).match(/^visits.*? \d+ +\w+ +\d+/gm)!.map(row => row.split(/ +/)))
+      .to.deep.equal([['visits', '3', 'open', '5']])
+    expect(await catenary('stream info visits')).to.match(
+      /partitions +3\s[^]*\n0 +\S+.* open +1 [^]*\n2 +\S+.* open +2 /
+    )
+    expect((await catenary('stream verify visits')).match(/^verified \S+ \d+/gm))
+      .to.deep.equal(['verified visits/0: 1', 'verified visits/1: 2', 'verified visits/2: 2'])
+    await writeFile(join(cluster.dir, 'proof.json'), await catenary(`prove visits ${tokens[4]}`))
+    expect(await catenary('verify-proof proof.json')).to.contain('visits/2')
+    expect((await run(`stream erase visits ${tokens[0]} ${tokens[1]}`)).stderr.match(/1 block of \S+/g))
+      .to.deep.equal(['1 block of visits/1', '1 block of visits/2'])
+
+    await catenary('stream alter visits --retention 3d')
+    expect(await catenary('stream settings visits/2')).to.match(/retention +3d/)
+    await catenary('stream trim visits --before end')
+    expect(await catenary('read visits')).to.equal('')
+    await catenary('stream lock visits')
+    expect(JSON.parse(await catenary('stream info visits --json'))).to.include({ locked: true })
+    await catenary('stream remove visits')
+    await catenary('stream restore visits')
+  })
+
+  it('ask for a partition, or for the whole stream', async () => {
+    const [token] = await fill('carts')
+    await catenary('group create carts billing')
+    const forOne = [
+      'read carts --from 1',
+      `read carts --from ${token}`,
+      `read carts --after ${token}`,
+      'follow carts --last 1',
+      'append carts --proof proof.json',
+      'prove carts 0',
+      'publish carts log --origin example.com/carts --once',
+      'stream trim carts --before 1',
+      'stream erase carts 0',
+      'stream recover carts --accept-loss',
+      'group skip carts billing 0',
+      'group reset carts billing --to 0'
+    ]
+    const forWhole = [
+      'stream remove carts/0',
+      'stream remove carts/1',
+      'stream settings carts/0 --readers *',
+      'stream settings carts/1 --partitions 4',
+      'group delete carts/0 billing'
+    ]
+    for (const [lines, words] of [[forOne, /to one partition/], [forWhole, /Name the whole stream, carts/]] as const) {
+      for (const line of lines) {
+        const { code, stderr } = await run(line)
+        expect([code, stderr.match(words)?.length], `${line}: ${stderr}`).to.deep.equal([1, 1])
+      }
+    }
+    expect((await run('read carts --partition 3')).stderr).to.contain('its partitions are 0 to 2')
+    expect((await run('stream settings carts --partitions 2')).code).to.equal(1)
+    expect((await run('stream create wide --partitions 1025')).code).to.equal(2)
+  })
+
+  it('consume it as a group, and manage dead letters by partition', async () => {
+    await fill('jobs')
+    const script = 'read value; [ "$value" != 4 ] || { echo bad in $CATENARY_PARTITION >&2; exit 1; }'
+    const stop = new AbortController()
+    const consuming = run(`consume jobs --group workers --from start --max-deliveries 1 --exec '${script}'`, {
+      interrupt: stop.signal
+    })
+    await eventually('all is handled', async () => /lag +0 blocks/.test((await run('group info jobs workers')).stdout))
+    stop.abort(new ClosedError('interrupted'))
+    await consuming
+
+    expect(await catenary('group dead-letters jobs workers')).to.match(/^1:1 \d \S+ bad in 1\n$/)
+    await catenary('group retry jobs workers 1:1')
+    expect(await catenary('consume jobs --group workers --limit 1')).to.equal('4\n')
+    await catenary('group reset jobs workers --to 0:1,1:2,2:1')
+    expect(JSON.parse(await catenary('group info jobs workers --json'))).to.include({ floor: '0:1,1:2,2:1' })
+    expect(await catenary('group list jobs')).to.equal('workers\n')
+    await catenary('group delete jobs workers')
+  })
+
+  it('pipe it into a stream without partitions', async () => {
+    await fill('sales')
+    await catenary('stream lock sales')
+    await catenary('stream create ledger --content records')
+
+    expect((await run('pipe sales ledger --name all')).stderr).to.match(/below position 0:\d+,1:\d+,2:\d+ processed/)
+    expect(await linesOf('read ledger')).to.deep.equal([...'12345'])
+    expect((await catenary('pipeline list ledger')).match(/^all +\d +0 +stopped/gm)).to.have.length(3)
+    expect(await catenary('pipeline verify ledger all')).to.contain('verified 5 blocks')
+    await catenary('pipeline delete ledger all')
+    expect(await catenary('pipeline list ledger')).to.contain('no pipelines')
+  })
+
+  it('ship a log file, and follow it while the stream grows', async () => {
+    await fill('logs')
+    const stop = new AbortController()
+    const [stdout, stderr] = [new Sink(), new Sink()]
+    await writeFile(join(cluster.dir, 'app.log'), 'a:6\n')
+    const running = [
+      run('follow logs --from 0:1,1:2,2:2', { interrupt: stop.signal, stdout, stderr }),
+      run('append logs --follow app.log --state app.state --key-separator : --key operator.key', {
+        interrupt: stop.signal
+      })
+    ]
+    await eventually('the first line is read', () => stdout.text === '6\n')
+    await catenary('stream settings logs --partitions 7')
+    await writeFile(join(cluster.dir, 'app.log'), 'a:7\n', { flag: 'a' })
+    await eventually('the second line is read', () => stdout.text === '6\n7\n')
+    stop.abort(new ClosedError('interrupted'))
+
+    expect((await Promise.all(running)).map(({ code }) => code)).to.deep.equal([0, 0])
+    expect(stderr.text).to.contain('to continue, use --from 0:')
+  })
+})

@@ -383,7 +383,8 @@ export class Recoverer {
       const failures = new Map<string, unknown>()
       for (const peer of await metadata.holders(stream, segment, shards, signal)) {
         try {
-          const ask = async (_: unknown, signal: AbortSignal) => await connector.openProof(peer, { segment }, signal)
+          const ask = async (_: unknown, signal: AbortSignal) =>
+            await connector.openProof(peer, { stream, segment }, signal)
           const { producersFrames, lastData, lastDataSegment } = await router.ask(peer, ask, signal)
           const openProof = { sealFrame: frameBytes, certificate, producersFrames, lastData, lastDataSegment }
           verifyProducers(openProof)

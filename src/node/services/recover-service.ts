@@ -96,9 +96,9 @@ export class NodeRecoverService implements RecoverService {
     }
   }
 
-  async openProof ({ segment }: OpenProofRequest): Promise<OpenProof> {
+  async openProof ({ stream, segment }: OpenProofRequest): Promise<OpenProof> {
     const record = await this.#options.storage.shard(segment)
-    if (record == null) {
+    if (record?.stream !== stream) {
       throw new UnknownSegmentError(segment)
     }
 

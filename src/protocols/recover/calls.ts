@@ -18,7 +18,7 @@ export const RECOVER = defineCalls('/catenary/recover/1', {
   readShard: { right: 'maintain' },
   proposeShards: { right: 'maintain' },
   offerSegments: { right: 'maintain' },
-  openProof: { right: 'read', need: ({ segment }) => ({ right: 'read', segment }) }
+  openProof: { right: 'read', need: ({ stream }) => ({ right: 'read', stream }) }
 })
 
 export type RecoverService = ServiceOf<typeof RECOVER>

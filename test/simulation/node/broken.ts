@@ -32,7 +32,8 @@ export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'no-gap': 0,
   'trusted-checkpoint': 0,
   'old-fences': 3,
-  'unlisted-recovery': 0
+  'unlisted-recovery': 0,
+  'catalog-first': 0
 }
 
 export const BROKEN_NODES = Object.keys(SOONEST) as BrokenNode[]

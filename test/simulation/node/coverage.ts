@@ -70,6 +70,7 @@ export const EVENTS = [
   'blocks piped',
   'blocks consumed',
   'blocks erased',
+  'erased blocks backed up',
   'streams recovered',
   'recoveries interrupted',
   'blocks lost in recoveries'

@@ -1,8 +1,10 @@
 /**
  * Mistakes in recoveries: a successor that uses the heights of lost blocks again, a pipeline that trusts a checkpoint
- * from before its target's recovery, a group that keeps its fences, and nodes that don't ask their catalog.
+ * from before its target's recovery, a group that keeps its fences, nodes that don't ask their catalog, and a backup
+ * that cuts the catalog first.
  */
 import { GroupCoordinator } from '../../../src/actors/groups/coordinator.js'
+import { inCutOrder } from '../../../src/backup/cut-order.js'
 import {
   BlockKind,
   decodeSeal,
@@ -24,8 +26,16 @@ export const RECOVERY_MISTAKES: readonly BrokenNode[] = [
   'no-gap',
   'trusted-checkpoint',
   'old-fences',
-  'unlisted-recovery'
+  'unlisted-recovery',
+  'catalog-first'
 ]
+
+/** Like `inCutOrder`, but cuts the catalog before all other streams. */
+export const catalogFirst: typeof inCutOrder = async (named, steps) => {
+  const catalog = await steps.catalog()
+
+  return await inCutOrder(named, { ...steps, catalog: async () => catalog })
+}
 
 /** Makes these mistakes, until the returned function is called. */
 export function misrecover (mistakes: readonly BrokenNode[]): () => void {

@@ -3,6 +3,7 @@
  * has lost its majority is recovered, by operators that die and compete, while nodes crash. A writer, a group and a
  * pipeline work before and after, and the streams of all three are cut at different times.
  */
+import { inCutOrder } from '../../../src/backup/cut-order.js'
 import { CatenaryError } from '../../../src/base/errors.js'
 import { recoveredSource } from '../../../src/client/admin/recover.js'
 import { CHECKPOINT_EVERY_MS } from '../../../src/client/pipelines/pipeline-lock.js'
@@ -11,7 +12,8 @@ import { CalmCluster } from './calm-cluster.js'
 import { OPERATOR, peerIdOf } from './keys.js'
 import { valueOf } from './losses.js'
 import { oneOf } from './machine.js'
-import { misrecover } from './misrecover.js'
+import { catalogFirst, misrecover } from './misrecover.js'
+import { backUp } from './sim-backup.js'
 import { TraceHash } from './trace-hash.js'
 import { must, Violation } from './violation.js'
 import type { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
@@ -30,6 +32,8 @@ const PAUSE_MS = 100
 const APART_MS_MAX = 1_000
 /** how long the group, the pipeline and the erasers may take after the last fault */
 const HEAL_MS = 40_000
+/** one in this many seeds backs the cluster up before the loss */
+const BACKUPS_EVERY = 3
 
 /** Whose nodes are lost. `whole target` has only two shards, so that nothing is left of it. */
 const VICTIMS = [
@@ -43,6 +47,7 @@ const VICTIMS = [
 type Victim = typeof VICTIMS[number]
 const NOTICED_WITH: Partial<Record<BrokenNode, Victim>> = {
   'no-gap': 'source',
+  'catalog-first': 'source',
   'trusted-checkpoint': 'whole target',
   'old-fences': 'source/groups/counted'
 }
@@ -101,6 +106,9 @@ export class RecoverySimulation extends CalmCluster {
     await (victim === 'whole target'
       ? this.pass(CHECKPOINT_EVERY_MS)
       : this.#erase(source, random(this.random) < 0.5 ? 0 : 3_000))
+    if (victim !== 'whole target' && (this.#seed % BACKUPS_EVERY === 1 || this.#mistakes.includes('catalog-first'))) {
+      await this.#backUp(source)
+    }
     await this.#eventually(
       'the catalog has a shard on each node',
       () => this.#mastersOf(this.cluster.cluster)[0]?.descriptor.shards.length === MACHINES
@@ -196,6 +204,20 @@ export class RecoverySimulation extends CalmCluster {
     const [height, value] = [...this.#acknowledged].at(-1)!
     await this.until(source.erase([height], { delayMs }))
     this.#erased.push(value)
+  }
+
+  /** Erases a block while a backup runs, at a random one of its steps. */
+  async #backUp (source: Stream): Promise<void> {
+    const { client, process } = this.start(OPERATOR)
+    const order = this.#mistakes.includes('catalog-first') ? catalogFirst : inCutOrder
+    const [height, value] = [...this.#acknowledged].findLast(([, value]) => !this.#erased.includes(value))!
+    const pause = async (): Promise<void> => await process.delay(5 * PAUSE_MS * random(this.random))
+    const [erased] = await this.until(Promise.all([
+      backUp(client, order, pause),
+      pause().then(async () => await source.erase([height], { delayMs: 0 }))
+    ]))
+    this.#erased.push(value)
+    this.coverage.count('erased blocks backed up', erased)
   }
 
   #mastersOf (stream?: StreamId): SegmentOwner[] {

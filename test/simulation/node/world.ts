@@ -96,7 +96,8 @@ export type BrokenNode =
   'no-gap' |
   'trusted-checkpoint' |
   'old-fences' |
-  'unlisted-recovery'
+  'unlisted-recovery' |
+  'catalog-first'
 
 /** Blocks that no node still has, although they were decided. */
 export interface Lost {

@@ -1,5 +1,8 @@
-import { execFileSync, spawnSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { parseAllDocuments, parse as parseYaml } from 'yaml'
@@ -74,6 +77,7 @@ async function nodeOptionsOf ({ command, args, env }: Fields): Promise<Fields> {
 
   let given: Fields = {}
   await (await parse(line)).command.run({
+    options: {},
     backend: {
       runNode: async (options: Fields) => {
         given = options
@@ -195,6 +199,7 @@ describe('the chart (where Helm is installed)', () => {
       [{ replicas: 0 }, /replicas/],
       [{ external: { kafka: true } }, /without kafka.enabled/],
       [{ console: { host: 'console.example' } }, /without console.enabled/],
+      [{ restore: { enabled: true } }, /Set client.enabled/],
       [{ etcd: { secretName: 'etcd' } }, /without etcd.url/],
       [{ external: { native: true }, announce: 'a.example:4001' }, /Use only one of them/],
       [{ external: { native: true, type: 'LoadBalancer' } }, /needs a name of its own/],
@@ -372,6 +377,55 @@ describe('the chart (where Helm is installed)', () => {
     expect(tls).to.deep.equal([{ hosts: ['console.example'], secretName: 'tls' }])
     expect(rule).to.deep.include({ host: 'console.example' })
     expect(rule.http.paths[0].backend.service).to.deep.equal({ name, port: { name: 'http' } })
+  })
+
+  it('backs up regularly with a key of its own, by a valid command line, but not during a restore', async () => {
+    const backup = { enabled: true, schedule: '30 2 * * *', claimName: 'vault', extraArgs: ['--keep', 48] }
+    const { metadata, spec } = manifestsOf({ backup }, 'a'.repeat(52)).get('CronJob')!
+    const { containers: [container], volumes } = spec['jobTemplate'].spec.template.spec
+
+    expect(metadata.name).to.have.length(52)
+    expect(spec).to.include({ schedule: '30 2 * * *', suspend: false, concurrencyPolicy: 'Forbid' })
+    expect(container.args).to.deep.equal(['backup', '/backup/catenary', '--keep', '48'])
+    expect((await parse(container.args)).command.needs).to.deep.equal({ isBackground: true })
+    expect(container.volumeMounts.map(({ name }: Fields) => name))
+      .to.have.members(volumes.map(({ name }: Fields) => name))
+    expect(container.volumeMounts).to.deep.include({ name: 'backup', mountPath: '/backup' })
+    expect(volumes).to.deep.include({ name: 'backup', persistentVolumeClaim: { claimName: 'vault' } })
+    expect(volumes[0].secret.secretName).to.equal('catenary-backup')
+
+    const restoring = manifestsOf({ backup, restore: { enabled: true }, client: { enabled: true } })
+    const client = restoring.get('Deployment')!.spec['template'].spec
+    expect(restoring.get('CronJob')!.spec).to.include({ suspend: true })
+    expect(client.containers[0].volumeMounts.map(({ name }: Fields) => name))
+      .to.have.members(client.volumes.map(({ name }: Fields) => name)).and.include.members(['backup', 'join'])
+  })
+
+  it('lets only the first pod wait for a restored directory, and only until it has a cluster', async () => {
+    const values = { restore: { enabled: true }, client: { enabled: true } }
+    const { initContainers, containers: [container] } = manifestsOf(values).get('StatefulSet')!.spec['template'].spec
+    const [shell, ...args] = initContainers[0].command as [string, ...string[]]
+    const root = mkdtempSync(join(tmpdir(), 'catenary-chart-'))
+    const [data, restored] = [join(root, 'data'), join(root, 'restored')]
+    const envOf = (pod: string): NodeJS.ProcessEnv => ({ ...process.env, DATA: data, POD_NAME: pod })
+    mkdirSync(data)
+    mkdirSync(join(restored, 'node-1'), { recursive: true })
+    writeFileSync(join(restored, 'cluster.json'), '')
+    writeFileSync(join(restored, 'node-1', 'key'), '')
+    execFileSync('tar', ['-cf', join(root, 'part'), '-C', restored, '.'])
+    try {
+      expect(await nodeOptionsOf(container)).to.include({ name: ENV['POD_NAME'] })
+      execFileSync(shell, args, { env: envOf('orders-10') })
+      const first = spawn(shell, args, { env: envOf('orders-0') })
+      expect(String(await once(first.stdout, 'data'))).to.include('waiting for')
+      renameSync(join(root, 'part'), join(data, 'restored.tar'))
+
+      expect(await once(first, 'exit')).to.deep.equal([0, null])
+      expect(readdirSync(data, { recursive: true })).to.have.members(['node', 'node/cluster.json', 'node/key'])
+      expect(execFileSync(shell, args, { env: envOf('orders-0') })).to.have.length(0)
+    } finally {
+      rmSync(root, { recursive: true })
+    }
   })
 
   it('leaves out what its values leave out', () => {

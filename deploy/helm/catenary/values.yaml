@@ -67,6 +67,22 @@ client:
   # commands in the pod has this key's permissions.
   secretName: catenary-client
 
+# Backs the cluster up regularly, to the directory `catenary` of a volume.
+backup:
+  enabled: false
+  schedule: "0 * * * *"
+  # An existing PersistentVolumeClaim. The chart doesn't create it, so that `helm uninstall` can't delete it.
+  claimName: catenary-backup
+  # An existing secret whose entry `key` is a private key with the permissions `observe` and `read` on all streams.
+  secretName: catenary-backup
+  # Further options of `catenary backup`, such as --keep=48.
+  extraArgs: []
+
+# Continues the cluster in `backup.claimName` instead of founding a new one: pod 0 waits for a restored directory, and
+# the other pods join it. The client pod gets the backup's volume, and regular backups pause.
+restore:
+  enabled: false
+
 # Lets `helm upgrade` fail before it changes anything, if a pod is unready or if a pod that would be dropped is still a
 # member. To upgrade anyway, for instance to repair a pod that can't start, pass --no-hooks.
 upgradeCheck:
@@ -123,7 +139,7 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# These values apply to all pods: the nodes, the client, the upgrade check and the test.
+# These values apply to all pods: the nodes, the client, backups, the upgrade check and the test.
 nodeSelector: {}
 tolerations: []
 # No pod uses the Kubernetes API, so none gets the account's token.

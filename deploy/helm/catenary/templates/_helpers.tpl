@@ -95,15 +95,22 @@ volumeMounts:
 install -m 600 /secret/key /private/key
 {{- end }}
 
+{{/* Its argument is the name of the secret with the key. */}}
 {{- define "catenary.clientVolumes" -}}
 - name: secret
   secret:
-    secretName: {{ .Values.client.secretName }}
+    secretName: {{ . }}
     defaultMode: 288 # 0440
     items:
       - { key: key, path: key }
 - { name: private, emptyDir: { medium: Memory, sizeLimit: 1Mi } }
 - { name: tmp, emptyDir: {} }
+{{- end }}
+
+{{- define "catenary.backupVolume" -}}
+- name: backup
+  persistentVolumeClaim:
+    claimName: {{ .Values.backup.claimName }}
 {{- end }}
 
 {{/* Fails for combinations of values that can't work. */}}
@@ -121,6 +128,9 @@ install -m 600 /secret/key /private/key
 {{- end }}
 {{- if and .Values.etcd.secretName (not .Values.etcd.url) }}
 {{- fail "etcd.secretName has no effect without etcd.url. Set it, too" }}
+{{- end }}
+{{- if and .Values.restore.enabled (not .Values.client.enabled) }}
+{{- fail "A restore runs in the client pod. Set client.enabled, too" }}
 {{- end }}
 {{- if and $external.native .Values.announce }}
 {{- fail "external.native and announce both set the address that nodes announce. Use only one of them" }}

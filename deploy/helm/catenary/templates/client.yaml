@@ -22,6 +22,19 @@ spec:
         - name: client
           command: [sh, -c, "{{ include "catenary.copyKey" . }} && exec sleep infinity"]
           {{- include "catenary.clientContainer" . | nindent 10 }}
+            {{- if .Values.restore.enabled }}
+            - { name: backup, mountPath: /backup }
+            - { name: join, mountPath: /join, readOnly: true }
+            {{- end }}
       volumes:
-        {{- include "catenary.clientVolumes" . | nindent 8 }}
+        {{- include "catenary.clientVolumes" .Values.client.secretName | nindent 8 }}
+        {{- if .Values.restore.enabled }}
+        {{- include "catenary.backupVolume" . | nindent 8 }}
+        - name: join
+          secret:
+            secretName: {{ .Values.secretName }}
+            defaultMode: 288 # 0440
+            items:
+              - { key: join-secret, path: join-secret }
+        {{- end }}
 {{- end }}

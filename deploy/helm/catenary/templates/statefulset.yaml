@@ -57,6 +57,24 @@ spec:
             matchLabels:
               {{- include "catenary.labels" . | nindent 14 }}
         {{- end }}
+      {{- if .Values.restore.enabled }}
+      initContainers:
+        - name: restore
+          {{- include "catenary.toolContainer" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - |
+              {{- .Files.Get "files/wait-for-restore.sh" | trim | nindent 14 }}
+          env:
+            - { name: DATA, value: /data }
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+          volumeMounts:
+            - { name: data, mountPath: /data }
+      {{- end }}
       containers:
         - name: catenary
           {{- include "catenary.container" . | nindent 10 }}
@@ -119,6 +137,10 @@ spec:
             - --etcd-ca=/etcd/ca.crt
             - --etcd-cert=/etcd/tls.crt
             - --etcd-key=/etcd/tls.key
+            {{- end }}
+            {{- if .Values.restore.enabled }}
+            # The restored node is called node-1 until it takes its pod's name.
+            - --name=$(POD_NAME)
             {{- end }}
             - --zone=$(ZONE)
             - --log={{ .Values.log.format }}

@@ -39,5 +39,5 @@ spec:
           test "$$(catenary read "$stream")" = hello
       {{- include "catenary.clientContainer" . | nindent 6 }}
   volumes:
-    {{- include "catenary.clientVolumes" . | nindent 4 }}
+    {{- include "catenary.clientVolumes" .Values.client.secretName | nindent 4 }}
 {{- end }}

@@ -14,7 +14,7 @@ import {
 import { CatenaryError, InvalidBackupError } from '../base/errors.js'
 import { isIn } from '../chain/heights.js'
 import { damaged, framesIn } from './frame-file.js'
-import { timelineOf } from './manifest.js'
+import { lastBlockOf, timelineOf } from './manifest.js'
 import type { BlockCursor, DescribedSegment, Frame, Height, HeightRange } from '../chain/index.js'
 import type { BackupFolder, SegmentFile } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
@@ -34,29 +34,34 @@ export interface BackedUpSegment extends DescribedSegment {
  */
 export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream): Promise<BackedUpSegment[]> {
   const { name, id, end } = stream
-  if (stream.receipt == null) {
-    return []
-  }
   try {
+    const last = lastBlockOf(stream)
+    if (last == null) {
+      return []
+    }
     let at: DescribedSegment | undefined = firstSegment(fromBase64(stream.genesis))
-    const receipt = decodeCertificate(fromBase64(stream.receipt))
-    if (at.stream !== id || receipt.stream !== id || receipt.end !== end) {
+    const receipt = stream.receipt == null ? undefined : decodeCertificate(fromBase64(stream.receipt))
+    const isOwn = receipt == null ||
+      (receipt.stream === id && receipt.segment === last.segment && (receipt.end === end || stream.unsigned != null))
+    if (at.stream !== id || !isOwn) {
       throw new InvalidBackupError('its genesis or its receipt belongs to another stream')
     }
     const segments: BackedUpSegment[] = []
     for (const seal of await folder.seals(id, timelineOf(stream))) {
-      if (at == null || at.segment === receipt.segment) {
+      if (at == null || at.segment === last.segment) {
         break // later seals belong to later runs
       }
       const { end, hash } = seal.certificate
       segments.push({ ...at, end, endHash: hash })
       at = await verifySeal(at, seal, folder.verify)
     }
-    if (at?.segment !== receipt.segment) {
-      throw new InvalidBackupError(`its seals don't lead to segment ${receipt.segment}`)
+    if (at?.segment !== last.segment) {
+      throw new InvalidBackupError(`its seals don't lead to segment ${last.segment}`)
     }
-    await verifyCertificate(receipt, at.descriptor, folder.verify)
-    segments.push({ ...at, end, endHash: receipt.hash })
+    if (receipt != null) {
+      await verifyCertificate(receipt, at.descriptor, folder.verify)
+    }
+    segments.push({ ...at, end, endHash: last.hash })
 
     return segments.slice(stream.firstSegment)
   } catch (err) {

@@ -17,6 +17,7 @@ import { inCutOrder } from './cut-order.js'
 import { dueErasures, eraseDue, savedState } from './due-erasures.js'
 import { lockFolder } from './folder-lock.js'
 import { BACKUP_VERSION, countsOf } from './manifest.js'
+import { newestStreams } from './newest-streams.js'
 import { Pace } from './pace.js'
 import { runsWithBlocksBelow } from './trimmed-records.js'
 import type { OptionTable } from '../base/options.js'
@@ -239,19 +240,6 @@ async function trimmedBeforeErasure (
 
 function erasedIn (stream: BackedUpStream | undefined): HeightRange[] {
   return (stream?.erased ?? []).map(([from, to]) => ({ from, to }))
-}
-
-/** Returns each stream as of the newest run that has it, from the last complete run and those after it. */
-async function newestStreams (folder: BackupFolder): Promise<Map<StreamId, BackedUpStream>> {
-  const manifests: Manifest[] = []
-  for (const run of (await folder.runs()).reverse()) {
-    manifests.unshift(await folder.manifest(run))
-    if (manifests[0]!.missing == null) {
-      break
-    }
-  }
-
-  return new Map(manifests.flatMap(({ catalog, streams }) => [catalog, ...streams]).map(stream => [stream.id, stream]))
 }
 
 function isOutage (err: unknown): err is Error {

@@ -19,7 +19,7 @@ import { WITHOUT_GAP_BLOCKS } from '../client/stream.js'
 import { encodeOpenProof } from '../protocols/open/codec.js'
 import { findEnd } from './backup-folder.js'
 import { lostBlocks } from './lost-blocks.js'
-import { timelineOf } from './manifest.js'
+import { lastBlockOf, timelineOf } from './manifest.js'
 import type { StreamLists } from '../access/rules.js'
 import type { CertifiedSeal, Descriptor, Height, Receipt, Recovery, Settings } from '../chain/index.js'
 import type { Stream, VerifiedBatch } from '../client/index.js'
@@ -100,7 +100,7 @@ export async function cutStream (
     if (before != null && before.end > start.from && !await hasLastBlock(stream, before, signal)) {
       throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`)
     }
-    const isUnchanged = before?.receipt != null && before.end === end
+    const isUnchanged = before?.receipt != null && before.unsigned == null && before.end === end
     const receipt = isUnchanged
       ? decodeCertificate(fromBase64(before.receipt))
       : (await stream.prove({ height: end - 1, producer: NOBODY, signal })).receipt
@@ -125,15 +125,12 @@ function isRecoveredSince (before: BackedUpStream, { recoveries }: Pick<StreamCu
 /** Returns true if a stream has the last block that a run has of it, or if the run has none. */
 export async function hasLastBlock (
   stream: Stream,
-  { receipt }: BackedUpStream,
+  before: BackedUpStream,
   signal: AbortSignal
 ): Promise<boolean> {
-  if (receipt == null) {
-    return true
-  }
-  const { end, hash } = decodeCertificate(fromBase64(receipt))
+  const last = lastBlockOf(before)
 
-  return bytesEqual(await hashAt(stream, end - 1, signal) ?? new Uint8Array(0), hash)
+  return last == null || bytesEqual(await hashAt(stream, before.end - 1, signal) ?? new Uint8Array(0), last.hash)
 }
 
 /** Returns the height after the last block, which is before the gap if nothing was written since a recovery. */
@@ -165,7 +162,7 @@ function startIn ({ firstKept, settings }: Descriptor): StreamStart {
   return { firstSegment: firstKept?.number ?? 0, from: firstKept?.height ?? 0, settings: segmentSettingsOf(settings) }
 }
 
-function segmentSettingsOf (settings: BackedUpStream['settings'] & Partial<Settings>): SegmentSettings {
+export function segmentSettingsOf (settings: BackedUpStream['settings'] & Partial<Settings>): SegmentSettings {
   const { name: _name, writers: _writers, readers: _readers, admins: _admins, ...others } = settings
 
   return others
@@ -312,8 +309,9 @@ async function copyMissing (
 
 /** Finds the end of the newest file, by the previous manifest if that file hasn't changed since. */
 async function endOf (file: SegmentFile, before: BackedUpStream | undefined, stream: Stream): Promise<FileEnd> {
-  if (before?.receipt != null && before.end === file.end) {
-    return { file, bytes: before.lastBytes, hash: decodeCertificate(fromBase64(before.receipt)).hash }
+  const last = before?.end === file.end ? lastBlockOf(before) : undefined
+  if (last != null) {
+    return { file, bytes: before!.lastBytes, hash: last.hash }
   }
   const { bytes, hash } = await findEnd(file)
   if (bytes === 0) {

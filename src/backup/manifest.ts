@@ -1,7 +1,17 @@
 /** The manifest of a run of `backup`: everything that a reader needs besides the frames (`docs/formats.md`). */
-import { fromText, isGroupStreamName, isInternalStreamName, sha256, toHex, toText } from '../chain/index.js'
+import {
+  decodeCertificate,
+  fromBase64,
+  fromText,
+  idToHash,
+  isGroupStreamName,
+  isInternalStreamName,
+  sha256,
+  toHex,
+  toText
+} from '../chain/index.js'
 import { InvalidBackupError } from '../base/errors.js'
-import type { Height, Recovery, Settings, StreamId } from '../chain/index.js'
+import type { HashId, Height, Recovery, SegmentId, Settings, StreamId } from '../chain/index.js'
 
 /** version of the directory's layout and of manifests */
 export const BACKUP_VERSION = 2
@@ -20,8 +30,10 @@ export interface BackedUpStream {
   readonly lastBytes: number
   /** the encoded genesis, in base64 */
   readonly genesis: string
-  /** the encoded receipt for `end`, in base64; absent if there are no blocks */
+  /** the encoded receipt of its last segment, in base64. It is for `end`, unless `unsigned` is set */
   readonly receipt?: string
+  /** the last block's segment and hash if no receipt covers it, because it is from the files of a stopped node */
+  readonly unsigned?: { readonly segment: SegmentId, readonly hash: HashId }
   /** the encoded open proof of the first segment, in base64; absent if the genesis opens it */
   readonly openProof?: string
   /** the recoveries in its chain, the oldest first; absent if there are none */
@@ -52,6 +64,17 @@ export interface Manifest {
  */
 export function timelineOf ({ recoveries }: Pick<BackedUpStream, 'recoveries'>, number = Infinity): string | undefined {
   return recoveries?.findLast(recovery => recovery.number <= number)?.id
+}
+
+/** Returns the segment and the hash of a stream's last block in a run; undefined if the run has none. */
+export function lastBlockOf (
+  { receipt, unsigned }: BackedUpStream
+): { readonly segment: SegmentId, readonly hash: Uint8Array } | undefined {
+  if (unsigned != null) {
+    return { segment: unsigned.segment, hash: idToHash(unsigned.hash) }
+  }
+
+  return receipt == null ? undefined : decodeCertificate(fromBase64(receipt))
 }
 
 /** Counts a run's streams without the internal ones, and its groups. */

@@ -57,6 +57,21 @@ describe('erasing data in the files of a backup', () => {
     expect((await findEnd(files[1])).bytes).to.equal(frameAt(5).length)
   })
 
+  it('includes the copy of a recovered segment, and the history that its recovery has cut off', async () => {
+    const writer = await folder.writeSegment(STREAM, { number: 0, timeline: STREAM })
+    await writer.write([frameAt(0)])
+    await writer.finish(1)
+    expect(await found(0)).to.have.length(2)
+
+    await erase(0)
+    expect(await found(0)).to.deep.equal([])
+    expect((await folder.segments(STREAM)).map(({ timeline }) => timeline)).to.deep.equal([
+      undefined,
+      undefined,
+      STREAM
+    ])
+  })
+
   it('names a damaged file, or deletes it if no run can copy it again', async () => {
     const bytes = await readFile(files[1].path)
     await writeFile(files[1].path, bytes.fill(0, 0, 1))

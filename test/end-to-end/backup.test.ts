@@ -24,10 +24,11 @@ import { chooseCut } from '../../src/client/admin/choose-cut.js'
 import { encodeOpenProof } from '../../src/protocols/open/codec.js'
 import { addOffsets } from '../../src/kafka/groups/offsets.js'
 import { openStreamOfGroup } from '../../src/kafka/groups/group-streams.js'
-import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { makeKey, OPERATOR_KEY_FILE, peerIdOf } from '../../src/transport/keys.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { runCommand } from '../cluster/run-command.js'
 import type { StreamCut } from '../../src/backup/copy-stream.js'
 import type { Client, Stream, StreamInfo } from '../../src/client/index.js'
 
@@ -174,6 +175,7 @@ describe('a backup of a cluster', () => {
       return stream
     })) as [Stream, Stream]
     await partly.trim({ before: (await partly.info()).segments[1]!.baseHeight })
+    await wholly.append('a record') // so that its first segment is open, and empty
     await wholly.trim({ before: 'end' })
     const reader = await cluster.connect()
     await client.access.grant({ subject: reader.peerId, rights: ['observe', 'read'], streams: '*' })
@@ -202,6 +204,49 @@ describe('a backup of a cluster', () => {
     }
     expect((await (await backupSource(opened, catalog)).segment(catalog.id, SIGNAL))!.end).to.equal(catalog.end)
     await Promise.all([partly.remove(), wholly.remove()])
+  })
+
+  it('cuts a stream again that is trimmed beyond its cut before it is copied', async () => {
+    const stream = await client.createStream('brisk', { segmentBytes: SEGMENT_BYTES })
+    await stream.append('an old snapshot')
+    const cut = await cutStream(stream, undefined, SIGNAL)
+    const from = await stream.trim({ before: 'end' })
+    const { height } = await stream.append('a new snapshot')
+    const path = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
+    try {
+      const copied = await copyStream(cut, undefined, {
+        folder: await BackupFolder.claim(path, stream.id),
+        pace: new Pace(undefined),
+        onRead: () => {},
+        openProofAfter: async (seal, signal) => await client.recoverer.openProofAfter(seal, signal),
+        signal: SIGNAL
+      })
+      expect(copied).to.include({ from, end: height + 1 })
+    } finally {
+      await rm(path, { recursive: true })
+      await stream.remove()
+    }
+  })
+
+  it('names its recovery keys at the first run and streams with other ones, and tests a key', async () => {
+    const directory = join(cluster.dir, 'keyed')
+    const first = await runCommand(cluster, ['backup', directory])
+    expect(first.stderr).to.include(`A restore needs one of these recovery keys: ${client.peerId}`)
+    expect((await runCommand(cluster, ['backup', directory])).stderr).not.to.include('recovery key')
+
+    const other = peerIdOf(await makeKey(join(cluster.dir, 'other.key')))
+    const own = await runCommand(cluster, ['backup', 'verify', directory, '--key', OPERATOR_KEY_FILE])
+    const wrong = await runCommand(cluster, ['backup', 'verify', directory, '--key', 'other.key'])
+    expect([own.code, wrong.code]).to.deep.equal([0, 1])
+    expect(wrong.stderr).to.include(`key ${other} can't restore orders`).and.include(client.peerId)
+
+    // a master seals its segment within a second after a change of the keys, unless it is malicious
+    const descriptor = await orders.provenDescriptor(SIGNAL)
+    orders.provenDescriptor = async () => ({ ...descriptor, recoveryKeys: [other] })
+    const { outdated } = await backup(client, directory).finally(() =>
+      Reflect.deleteProperty(orders, 'provenDescriptor')
+    )
+    expect(outdated).to.deep.equal([{ name: 'orders', recoveryKeys: [other] }])
   })
 
   it('believes no trim, lock, setting, end or block that only one node reports', async () => {
@@ -286,7 +331,9 @@ describe('a backup of a cluster', () => {
         ? brief.remove().then(async () => Promise.reject(new StreamNotFoundError('brief')))
         : client.openStream(...parameters)
 
-    expect((await backup({ peerId, access, cluster, openStream } as Client, folder)).removed).to.deep.equal(['brief'])
+    expect((await backup({ peerId, access, cluster, openStream } as Client, folder)).removed).to.deep.equal([
+      'brief'
+    ])
   })
 
   it('names the file for which the disk is full, keeps earlier runs valid, and continues (on Linux)', async function () {

@@ -4,10 +4,18 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { BackupFolder } from '../../src/backup/backup-folder.js'
 import { backedUpCatalog } from '../../src/backup/backup-source.js'
+import { backupFromData } from '../../src/backup/from-data.js'
 import { backup, verifyBackup } from '../../src/backup/index.js'
-import { HistoryMismatchError, InvalidArgumentError, InvalidBackupError } from '../../src/base/errors.js'
+import {
+  HistoryMismatchError,
+  InvalidArgumentError,
+  InvalidBackupError,
+  InvalidCertificateError
+} from '../../src/base/errors.js'
+import { systemClock } from '../../src/base/clock.js'
 import { JoinSecret } from '../../src/bootstrap/join-secret.js'
 import { accessAt } from '../../src/cli/access-before.js'
+import { CatalogActor } from '../../src/cluster/catalog.js'
 import { partOf } from '../../src/cluster/state/catalog-state.js'
 import { members } from '../../src/cluster/state/members.js'
 import { nodeFolder } from '../../src/node/cluster-file.js'
@@ -15,10 +23,13 @@ import { startTogether } from '../../src/node/first-start.js'
 import { joinCluster } from '../../src/node/join.js'
 import { createNode } from '../../src/node/node.js'
 import { restoreCluster } from '../../src/node/restore-cluster.js'
+import { partLogger } from '../../src/observe/log.js'
 import { loadKey, makeKey, OPERATOR_KEY_FILE, peerIdOf, signerOf } from '../../src/transport/keys.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import type { Checkpoint } from '../../src/chain/index.js'
 import type { CatalogPlace, Client } from '../../src/client/index.js'
+import type { CatalogActorOptions } from '../../src/cluster/catalog.js'
 
 const SIGNAL = new AbortController().signal
 
@@ -112,12 +123,17 @@ describe('a cluster that is restored from a backup', () => {
     expect(await client.cluster.recoveryKeys()).to.deep.equal([client.peerId])
 
     const unaware = await drill.connect(undefined, { keyFile, trustKeys: [], deadlineMs: 1_000 })
-    await failureOf(unaware.openStream(old.file.cluster).then(async catalog => await catalog.poll({ fresh: true })))
+    const reading = unaware.openStream(old.file.cluster).then(async catalog => await catalog.poll({ fresh: true }))
+    expect((await failureOf(reading)).message).to.include(client.peerId)
 
     expect(await failureOf(backup(client, folder))).to.be.instanceOf(InvalidArgumentError).with.property('message')
       .that.includes('restored with the new key')
     expect((await verifyBackup(folder)).run).to.equal(1)
-    const own = join(folder, '..', 'of-the-drill')
+    await drill.stopNode(0)
+    expect((await failureOf(backupFromData(folder, [drill.data(0)], { ...drill.file, signal: SIGNAL }))).message)
+      .to.include('restored with the new key')
+    await drill.startNode(0)
+    const own = join(root, 'of-the-drill')
     await backup(client, own)
     await backup(client, own)
     expect((await verifyBackup(own, { trustKeys: drill.file.trustKeys })).errors).to.deep.equal([])
@@ -191,6 +207,30 @@ describe('a cluster that is restored from a backup', () => {
     expect(await (await client.openStream(old.file.cluster)).recoveries()).to.have.length(2)
     expect(await backup(client, folder, { keep: 1 })).to.include({ run: 4 })
     expect((await verifyBackup(folder)).errors).to.deep.equal([])
+  })
+
+  it("accepts the catalog's recovery only on nodes whose cluster file has a later checkpoint", async () => {
+    const cluster = await restored(1)
+    const catalog = await (await cluster.operator()).openStream(old.file.cluster)
+    const { number } = cluster.file.checkpoint!
+    const [seal] = await catalog.seals(number - 1, number, SIGNAL)
+    const check = (checkpoint: Checkpoint | undefined) => (): void => {
+      const options = { clusterFile: { ...cluster.file, checkpoint }, clock: systemClock, logger: partLogger }
+      new CatalogActor(options as unknown as CatalogActorOptions).checkSeal(seal!.certificate, number - 1)
+    }
+
+    expect(check(cluster.file.checkpoint)).not.to.throw()
+    expect(check({ number: number - 1, segment: seal!.certificate.segment })).to.throw(InvalidCertificateError)
+    expect(check(undefined)).to.throw(InvalidCertificateError)
+  })
+
+  it('leaves no files if its catalog is damaged', async () => {
+    const [file] = await (await BackupFolder.open(folder)).segments(old.file.cluster)
+    await writeFile(file!.path, 'damaged')
+
+    expect(await failureOf(restoreCluster(join(root, 'damaged'), { backup: folder, nodes: 1, recoveryKey: 'new' })))
+      .to.be.instanceOf(InvalidBackupError).with.property('message').that.includes(file!.path)
+    expect(await readdir(root)).not.to.include('damaged')
   })
 
   it('admits the founders of its first life with a new join secret', async () => {

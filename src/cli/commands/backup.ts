@@ -7,6 +7,8 @@ import { keyOf } from '../files.js'
 import { Progress } from '../progress.js'
 import { formatCount, formatSize } from '../sizes.js'
 import { makeTable } from '../table.js'
+import { UsageError } from '../usage-error.js'
+import type { LocalContext } from '../command.js'
 import type { Syntax } from '../syntax.js'
 
 const RATE_MAX = 2 ** 40
@@ -84,6 +86,11 @@ export const command = defineCommand(
     ],
     options: cli =>
       directoryArgument(cli)
+        .option('from-data', {
+          type: 'string',
+          array: true,
+          describe: "read a stopped node's data directory instead of a running cluster; repeat it for each node"
+        })
         .option('rate', rateOption('bytes to read per second at most [default: 16MiB]'))
         .option(
           'keep',
@@ -92,6 +99,12 @@ export const command = defineCommand(
             'number of runs to keep, each of which can be restored [default: 30]'
           )
         ),
+    runLocally: ({ directory, fromData, rate, keep }) => {
+      if (fromData != null && (rate != null || keep != null)) {
+        throw new UsageError("--from-data can't be combined with --rate or --keep: it deletes no earlier run")
+      }
+      return fromData == null ? undefined : async context => await backUpData(directory, fromData, context)
+    },
     needs: () => ({ isBackground: true }),
     run: ({ directory, rate: bytesPerSecond, keep }) => async ({ client, terminal, output }) => {
       const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
@@ -136,3 +149,29 @@ export const command = defineCommand(
     }
   }
 )
+
+/** Adds a run from the data directories of stopped nodes, and says what it lacks. */
+async function backUpData (
+  directory: string,
+  data: readonly string[],
+  { options: { trustKey: trustKeys }, terminal: { cwd, interrupt: signal }, output }: LocalContext
+): Promise<void> {
+  const { backupFromData } = await import('../../backup/from-data.js')
+  const report = await backupFromData(resolve(cwd, directory), data.map(path => resolve(cwd, path)), {
+    trustKeys,
+    signal
+  })
+  const { run, moment, streams, groups, bytes, missing, incomplete, isCatalogBehind } = report
+  await output.summary(report, [
+    ...missing.map(({ name, reason }) => `${name} isn't in this run: ${reason}`),
+    ...incomplete.map(name => `${name} lacks older segments in this run, because these nodes don't have them`),
+    ...isCatalogBehind
+      ? [
+        'the catalog had later entries than these nodes store. If another node is left, add its directory and repeat this'
+      ]
+      : [],
+    `backed up ${formatCount(streams, 'stream')} and ${
+      formatCount(groups, 'group')
+    } with blocks up to ${moment.toISOString()}: run ${run}, ${formatSize(bytes)} were new`
+  ])
+}

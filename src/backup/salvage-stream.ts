@@ -1,0 +1,231 @@
+/** Adds what is left of a stream on stopped nodes to what a backup has of it. */
+import { systemClock } from '../base/clock.js'
+import { InvalidBackupError } from '../base/errors.js'
+import {
+  bytesEqual,
+  encodeCertificate,
+  firstKeptBy,
+  firstSegment,
+  hashToId,
+  idToHash,
+  namedBySeal,
+  recoveryOf,
+  restOfFrame,
+  toBase64,
+  verifyFrame,
+  verifySeal
+} from '../chain/index.js'
+import { chooseCut } from '../client/admin/choose-cut.js'
+import { encodeOpenProof } from '../protocols/open/codec.js'
+import { findEnd } from './backup-folder.js'
+import { backupSource } from './backup-source.js'
+import { checkRecoveries } from './check-history.js'
+import { segmentSettingsOf } from './copy-stream.js'
+import { lostBlocks } from './lost-blocks.js'
+import { timelineOf } from './manifest.js'
+import type { CertifiedSeal, DescribedSegment, Height, Timestamp } from '../chain/index.js'
+import type { Cut } from '../client/admin/choose-cut.js'
+import type { RecoverySource, SourceSegment } from '../client/admin/recovery-source.js'
+import type { BackupFolder, SegmentFile } from './backup-folder.js'
+import type { CopiedStream } from './copy-stream.js'
+import type { BackedUpStream } from './manifest.js'
+
+export interface SalvageContext {
+  readonly folder: BackupFolder
+  /** called for each frame that is added to the backup */
+  readonly onCopied: (bytes: number, timestamp: Timestamp) => void
+  readonly signal: AbortSignal
+}
+
+export interface SalvagedStream {
+  readonly stream: CopiedStream
+  /** true if older segments are left out, because no source has one of them */
+  readonly isIncomplete: boolean
+}
+
+/** The end of a segment's file. */
+interface FileEnd {
+  readonly bytes: number
+  readonly hash: Uint8Array
+}
+
+/**
+ * Chooses the cut as a recovery would, and copies the blocks below it that the backup lacks.
+ *
+ * @param before - the stream in the previous run
+ * @throws {InvalidBackupError} if the nodes have other blocks than the backup; and as `chooseCut`
+ */
+export async function salvageStream (
+  genesisBytes: Uint8Array,
+  nodes: readonly RecoverySource[],
+  before: BackedUpStream | undefined,
+  context: SalvageContext
+): Promise<SalvagedStream> {
+  const { folder, signal } = context
+  const sources = before == null ? nodes : [await backupSource(folder, before), ...nodes]
+  const cut = await chooseCut({ genesisBytes, sources, verify: folder.verify, clock: systemClock }, signal)
+  const seals = await sealsBefore(cut, sources, signal)
+  const segments = [firstSegment(genesisBytes)]
+  for (const seal of seals) {
+    segments.push((await verifySeal(segments.at(-1)!, seal, folder.verify))!)
+  }
+  const { stream: id, descriptor } = cut.segment
+  const lock = cut.isLocked ? cut.copy!.certificate : undefined
+  const all = seals.flatMap(seal => recoveryOf(seal) ?? [])
+  if (id === folder.cluster && before != null) {
+    await checkRecoveries(all, before, async number => segments[number]!)
+  }
+  const recoveries = all.map(({ id, number }) => ({ id, number }))
+  const timeline = timelineOf({ recoveries })
+  if (seals.length > (await folder.seals(id, timeline).catch(() => [])).length) {
+    await checkExtends(folder, before, timeline, segments, descriptor.settings.name)
+    await folder.writeSeals(id, timeline, seals)
+  }
+
+  // from the newest one back, as far as the segments are complete
+  const kept = firstKeptBy(descriptor, cut.segment.segment)?.number ?? 0
+  const copies = new Map([[descriptor.number, cut.copy]])
+  for (let number = descriptor.number - 1; number >= kept; number--) {
+    const copy = await completeCopy(sources, segments[number]!, seals[number]!, signal)
+    if (copy == null) {
+      break
+    }
+    copies.set(number, copy)
+  }
+  const first = Math.min(...copies.keys())
+  const files = await folder.segments(id)
+  const isEmpty = cut.height === descriptor.baseHeight
+  const last = descriptor.number - Number(isEmpty)
+  const endOf = (number: number): Height => seals[number]?.certificate.end ?? cut.height
+  let fileEnd: FileEnd | undefined
+  for (let number = first; number <= last; number++) {
+    const place = { number, timeline: timelineOf({ recoveries }, number) }
+    const file = files.find(file => file.number === number && file.timeline === place.timeline)
+    if (number === last || file?.end !== endOf(number)) {
+      fileEnd = await copySegment(
+        segments[number]!,
+        copies.get(number)!,
+        { ...place, end: endOf(number), file },
+        context
+      )
+    }
+  }
+
+  const receipt = fileEnd == null ? undefined : lock ?? (isEmpty ? seals[last]!.certificate : cut.receipt)
+  const end = fileEnd == null ? descriptor.baseHeight : endOf(last)
+  const { openProof } = copies.get(first) ?? cut
+
+  return {
+    isIncomplete: first > kept,
+    stream: {
+      id,
+      settings: segmentSettingsOf(descriptor.settings),
+      isLocked: cut.isLocked,
+      firstSegment: first,
+      from: segments[first]!.descriptor.baseHeight,
+      end,
+      lastBytes: fileEnd?.bytes ?? 0,
+      genesis: toBase64(genesisBytes),
+      ...receipt == null ? {} : { receipt: toBase64(encodeCertificate(receipt)) },
+      ...fileEnd == null || receipt?.end === end
+        ? {}
+        : { unsigned: { segment: cut.segment.segment, hash: hashToId(fileEnd.hash) } },
+      ...first === 0 ? {} : { openProof: toBase64(encodeOpenProof(openProof)) },
+      ...recoveries.length === 0 ? {} : { recoveries }
+    }
+  }
+}
+
+/** Returns the seals that lead to the cut's segment. Their hashes identify them: a source may have another history. */
+async function sealsBefore (
+  { segment: last }: Cut,
+  sources: readonly RecoverySource[],
+  signal: AbortSignal
+): Promise<CertifiedSeal[]> {
+  const seals: CertifiedSeal[] = []
+  for (let [number, next] = [last.descriptor.number - 1, last.segment]; number >= 0; number--) {
+    let found: CertifiedSeal | undefined
+    for (const source of sources) {
+      found ??= (await source.seals(number, 1, signal)).find(({ certificate }) => hashToId(certificate.hash) === next)
+    }
+    if (found == null) {
+      throw new InvalidBackupError(`no directory has the seal of segment ${number}. Add that of another node`)
+    }
+    seals.push(found)
+    next = namedBySeal(last.stream, found.frameBytes)!.descriptor.predecessor!
+  }
+
+  return seals.reverse()
+}
+
+/** @throws {InvalidBackupError} if these segments would replace other ones of the same timeline */
+async function checkExtends (
+  folder: BackupFolder,
+  before: BackedUpStream | undefined,
+  timeline: string | undefined,
+  segments: readonly DescribedSegment[],
+  name: string
+): Promise<void> {
+  const stored = before == null ? [] : await folder.seals(before.id, timeline)
+  const number = stored.findIndex(({ certificate }, index) =>
+    hashToId(certificate.hash) !== segments[index + 1]!.segment
+  )
+  if (number >= 0) {
+    throw lostBlocks(name, `its segment ${number} has another seal than in the backup`)
+  }
+}
+
+async function completeCopy (
+  sources: readonly RecoverySource[],
+  { segment }: DescribedSegment,
+  { certificate }: CertifiedSeal,
+  signal: AbortSignal
+): Promise<SourceSegment | undefined> {
+  for (const source of sources) {
+    const copy = await source.segment(segment, signal)
+    if (copy?.certificate != null && bytesEqual(copy.certificate.hash, certificate.hash)) {
+      return copy
+    }
+  }
+
+  return undefined
+}
+
+/** Continues a segment's file up to a height, and returns where that is in the file. */
+async function copySegment (
+  { stream, segment, descriptor }: DescribedSegment,
+  copy: SourceSegment,
+  { file, end, ...place }: Omit<SegmentFile, 'path'> & { readonly file: SegmentFile | undefined },
+  { folder, onCopied, signal }: SalvageContext
+): Promise<FileEnd> {
+  // an interrupted run may have copied more
+  const known = file == null ? undefined : await findEnd({ ...file, end: Math.min(file.end, end) })
+  let [at, hash] = [file?.end ?? descriptor.baseHeight, known?.hash ?? idToHash(segment)]
+  if (at >= end) {
+    return known!
+  }
+  const writer = await folder.writeSegment(stream, place, file == null ? undefined : { file, bytes: known!.bytes })
+  try {
+    for await (const whole of copy.frames(at, signal)) {
+      if (whole.height >= end) {
+        break // a seal without a certificate
+      }
+      const frame = whole.height < at ? restOfFrame(whole, at) : whole
+      if (!verifyFrame(frame) || !bytesEqual(frame.prevHash, hash)) {
+        throw lostBlocks(
+          descriptor.settings.name,
+          `its block at height ${at} is damaged, or doesn't follow the backup's`
+        )
+      }
+      await writer.write([frame])
+      onCopied(frame.length, frame.timestamp)
+      ;[at, hash] = [frame.end, Uint8Array.from(frame.lastHash)]
+    }
+  } catch (err) {
+    await writer.abandon()
+    throw err
+  }
+  await writer.finish(at)
+
+  return { bytes: writer.bytes, hash }
+}

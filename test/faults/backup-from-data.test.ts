@@ -1,0 +1,124 @@
+import { copyFile, mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { BackupFolder } from '../../src/backup/backup-folder.js'
+import { backupFromData } from '../../src/backup/from-data.js'
+import { backup, restore, verifyBackup } from '../../src/backup/index.js'
+import { DirectoryLockedError, WrongDirectoryError } from '../../src/base/errors.js'
+import { verifyProof } from '../../src/chain/index.js'
+import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { verifySignature } from '../../src/transport/signatures.js'
+import { filesWith } from '../cluster/data-files.js'
+import { failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import type { Client } from '../../src/client/index.js'
+
+const signal = new AbortController().signal
+
+async function textsOf (client: Client, name: string): Promise<string[]> {
+  return (await (await client.openStream(name)).poll({ fresh: true })).map(block => block.text())
+}
+
+describe('a backup from the files of stopped nodes', () => {
+  let root: string
+  let folder: string
+  const clusters: LocalCluster[] = []
+
+  beforeEach(async () => {
+    root = await mkdtemp(join(tmpdir(), 'catenary-from-data-'))
+    folder = join(root, 'backup')
+  })
+  afterEach(async () => {
+    await Promise.all(clusters.splice(0).map(async cluster => await cluster.stop()))
+    await rm(root, { recursive: true })
+  })
+
+  async function stopAll (cluster: LocalCluster): Promise<void> {
+    await Promise.all(cluster.file.nodes.map(async (_, index) => await cluster.stopNode(index)))
+  }
+
+  async function restored (old: LocalCluster): Promise<Client> {
+    const keyFile = join(root, OPERATOR_KEY_FILE)
+    await copyFile(join(old.dir, OPERATOR_KEY_FILE), keyFile)
+    const cluster = await LocalCluster.restore(folder, 1, { keyFile })
+    clusters.push(cluster)
+    const client = await cluster.operator()
+    await restore(client, folder)
+
+    return client
+  }
+
+  it('continues the last run with what one node has, and the cluster is restored from it', async () => {
+    const old = await LocalCluster.start(1)
+    clusters.push(old)
+    const client = await old.operator()
+    const names = ['open', 'sealed', 'locked', 'trimmed', 'unchanged']
+    const [open, sealed, locked, trimmed] = await Promise.all(names.map(async name => {
+      const stream = await client.createStream(name)
+      await stream.append('backed up')
+      return stream
+    }))
+    const { token } = await sealed!.append('a secret')
+    await backup(client, folder)
+    await open!.append('later')
+    await sealed!.erase([token], { delayMs: 0 })
+    await sealed!.alter({ erasable: false })
+    await sealed!.append('later')
+    await locked!.lock()
+    await trimmed!.trim({ before: 'end' })
+    await (await client.createStream('new')).append('later')
+
+    expect(await failureOf(backupFromData(folder, [old.data(0)], { signal }))).to.be.instanceOf(DirectoryLockedError)
+    expect(await failureOf(backupFromData(folder, [root], { signal }))).to.be.instanceOf(WrongDirectoryError)
+    await stopAll(old)
+    expect(await backupFromData(folder, [old.data(0)], { signal }))
+      .to.deep.include({ run: 2, streams: 6, missing: [], incomplete: [], isCatalogBehind: false })
+    expect(await backupFromData(folder, [old.data(0)], { signal })).to.include({ run: 3, bytes: 0 })
+    for (const run of [1, 3]) {
+      expect((await verifyBackup(folder, { run })).errors).to.deep.equal([])
+    }
+    expect(await filesWith(folder, 'a secret')).to.deep.equal([])
+    const { streams } = await (await BackupFolder.open(folder)).manifest()
+    expect(streams.filter(({ unsigned }) => unsigned != null).map(({ name }) => name))
+      .to.include.members(['open', 'new']).and.not.include.members(['unchanged'])
+
+    const again = await restored(old)
+    expect(await Promise.all([...names, 'new'].map(async name => await textsOf(again, name)))).to.deep.equal([
+      ['backed up', 'later'],
+      ['backed up', 'later'],
+      ['backed up'],
+      [],
+      ['backed up'],
+      ['later']
+    ])
+    // only the block without a receipt rests on the recovery
+    const stream = await again.openStream('open')
+    await verifyProof(await stream.prove({ height: 0 }), verifySignature)
+    expect((await failureOf(verifyProof(await stream.prove({ height: 1 }), verifySignature))).name)
+      .to.equal('RecoveryNotAcceptedError')
+  })
+
+  it('names the streams that the nodes lack, combines several nodes, and is continued by a running cluster', async () => {
+    const old = await LocalCluster.start(3)
+    clusters.push(old)
+    const client = await old.operator()
+    await (await client.createStream('everywhere')).append('a record', { ack: 'all' })
+    const single = await client.createStream('single', { replication: 1 })
+    await single.append('a record')
+    const holder = old.indexOf((await single.info()).segments[0]!.shards[0]!.peerId)
+    await client.close()
+    await stopAll(old)
+
+    const { missing } = await backupFromData(folder, [old.data((holder + 1) % 3)], { signal })
+    expect(missing.filter(({ name }) => name !== 'single')).to.deep.equal([])
+    expect(await backupFromData(folder, [0, 1, 2].map(index => old.data(index)), { signal }))
+      .to.deep.include({ run: 2, streams: 2, missing: [], isCatalogBehind: false })
+
+    await Promise.all([0, 1, 2].map(async index => await old.startNode(index)))
+    await backup(await old.operator(), folder)
+    expect(await verifyBackup(folder)).to.deep.include({ run: 3, streams: 2, errors: [] })
+    expect((await (await BackupFolder.open(folder)).manifest()).streams.map(({ unsigned }) => unsigned))
+      .to.deep.equal([undefined, undefined])
+  })
+})

@@ -57,6 +57,7 @@ export type {
   RemovedStream,
   ScrubProgress,
   ShardStatus,
+  KafkaDefaults,
   StreamSummary,
   TicketSeen
 } from './protocols/admin/service.js'

@@ -1,3 +1,4 @@
+import type { KafkaDefaultsOptions } from '../client/admin/cluster.js'
 import type { CatalogPlace, Client, Trust } from '../client/index.js'
 import type { NodeArguments } from '../node/options.js'
 import type { ClusterInitArguments } from './layout.js'
@@ -14,6 +15,8 @@ export interface TestnetArguments {
   readonly console: boolean
   /** serve Kafka clients, too */
   readonly kafka: boolean
+  /** changes the cluster's defaults for topics */
+  readonly kafkaDefaults?: KafkaDefaultsOptions
 }
 
 /** The operations that a command line runs on. */

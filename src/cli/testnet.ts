@@ -11,6 +11,8 @@ import { portsFrom } from '../node/free-ports.js'
 import { NodeProcess } from './node-process.js'
 import { operatorKeyOf, TESTNET_FILE, TESTNET_FOLDER } from '../find-cluster.js'
 import { renameFile } from '../storage/disk/portable-files.js'
+import type { Client } from '../client/index.js'
+import type { KafkaDefaultsOptions } from '../client/admin/cluster.js'
 import type { ProcessMark } from '../base/process-mark.js'
 import type { Output, Terminal } from './terminal.js'
 
@@ -312,10 +314,17 @@ async function checkFree (data: string, count: number): Promise<void> {
  * Runs a testnet until it is interrupted. Reports nodes that exit or are killed.
  *
  * @param options.kafka - also serve Kafka clients
+ * @param options.kafkaDefaults - changes the cluster's defaults for topics
  * @param options.console - also serve the console
  */
 export async function runTestnet (
-  options: { readonly nodes?: number, readonly data?: string, readonly kafka?: boolean, readonly console?: boolean },
+  options: {
+    readonly nodes?: number,
+    readonly data?: string,
+    readonly kafka?: boolean,
+    readonly kafkaDefaults?: KafkaDefaultsOptions,
+    readonly console?: boolean
+  },
   terminal: Terminal,
   output: Output
 ): Promise<void> {
@@ -325,7 +334,19 @@ export async function runTestnet (
   const kafka = testnet.kafkaServers.length === 0 ? undefined : testnet.kafkaServers.join()
   let stopConsole = async (): Promise<void> => {}
 
+  const connectOperator = async (): Promise<Client> => {
+    const { connect } = await import('../connect.js')
+
+    return await connect({ peers: testnet.peers, keyFile: await operatorKeyOf(data, terminal.cwd) })
+  }
+
   try {
+    if (options.kafkaDefaults != null) {
+      const client = await connectOperator()
+      await client.cluster.setKafkaDefaults(options.kafkaDefaults).finally(async () => {
+        await client.close()
+      })
+    }
     await output.result(
       { event: 'serving', cluster: testnet.cluster, data, peers: testnet.peers, kafka },
       testnet.peers.join('\n')
@@ -340,9 +361,8 @@ export async function runTestnet (
     }
     output.note(`cluster ${testnet.cluster} serves clients. To stop it, press Ctrl-C`)
     if (options.console === true) {
-      const { connect } = await import('../connect.js')
       const { serveConsole } = await import('./serve-console.js')
-      const client = await connect({ peers: testnet.peers, keyFile: await operatorKeyOf(data, terminal.cwd) })
+      const client = await connectOperator()
       stopConsole = async () => {
         await client.close()
       }

@@ -59,6 +59,7 @@ export type { NodeReport, ScrubReport } from './admin/node-reports.js'
 export type {
   Holdings,
   NeededSegment,
+  KafkaDefaultsOptions,
   RemoveOptions,
   StopOptions,
   ReplaceOptions,

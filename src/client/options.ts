@@ -465,6 +465,12 @@ export const CLUSTER_OPTIONS = {
   }),
   recoveryKeys: new Options('cluster.recoveryKeys', CALL_TABLE),
   setRecoveryKeys: new Options('cluster.setRecoveryKeys', CALL_TABLE),
+  kafkaDefaults: new Options('cluster.kafkaDefaults', CALL_TABLE),
+  setKafkaDefaults: new Options('cluster.setKafkaDefaults', {
+    ...CALL_TABLE,
+    partitions: whole(1, PARTITIONS_MAX),
+    autoCreateTopics: flag
+  }),
   tickets: new Options('cluster.tickets', CALL_TABLE),
   withdraw: new Options('cluster.withdraw', CALL_TABLE),
   replace: new Options('cluster.replace', {

@@ -15,6 +15,7 @@ import { access } from './state/access.js'
 import { backups } from './state/backups.js'
 import { applyBlock, onceKey, partOf } from './state/catalog-state.js'
 import { countBold, dueSince, erasures, erasuresOf, isPending } from './state/erasures.js'
+import { kafkaDefaults } from './state/kafka-defaults.js'
 import { members } from './state/members.js'
 import { byNameOrAlias, namedPartitionsOf, partitionCount } from './state/partitions.js'
 import { quotaOwnerOf, streams } from './state/streams.js'
@@ -35,6 +36,7 @@ import type {
 } from '../chain/index.js'
 import type { Reply } from '../actors/runtime/actor.js'
 import type { Logger } from '../base/log.js'
+import type { KafkaDefaults } from '../protocols/admin/service.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { FollowedBlock } from './catalog-store.js'
 import type { MemberRecord } from './state/members.js'
@@ -272,6 +274,11 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
 
   dueErasures (stream: StreamId, since = 0): readonly HeightRange[] | undefined {
     return dueSince(partOf(this.state, erasures), stream, since)
+  }
+
+  /** the defaults for the topics of Kafka clients */
+  get kafkaDefaults (): KafkaDefaults {
+    return partOf(this.state, kafkaDefaults)
   }
 
   /** when the last complete backup began; 0 if there was none */

@@ -1,5 +1,6 @@
 /** The APIs of Kafka that the gateway serves, and the types of their requests and responses. */
 import { ApiVersionsApi } from './messages/api-versions.js'
+import { CreatePartitionsApi } from './messages/create-partitions.js'
 import { CreateTopicsApi } from './messages/create-topics.js'
 import { DeleteGroupsApi } from './messages/delete-groups.js'
 import { DeleteTopicsApi } from './messages/delete-topics.js'
@@ -43,6 +44,7 @@ const ALL = [
   InitProducerIdApi,
   DescribeConfigsApi,
   SaslAuthenticateApi,
+  CreatePartitionsApi,
   DeleteGroupsApi
 ]
 

@@ -125,6 +125,7 @@ export function readCode (err: unknown): number {
   return codeOf(err, READ) ?? KAFKA.kafkaStorageError
 }
 
-function codeOf (err: unknown, codes: typeof BOTH): number | undefined {
+/** Returns a `KafkaError`'s own code, or that of the first class in the list that the error has. */
+export function codeOf (err: unknown, codes: typeof BOTH): number | undefined {
   return err instanceof KafkaError ? err.code : codes.find(([Class]) => err instanceof Class)?.[1]
 }

@@ -4,7 +4,7 @@ import { addWithin } from '../base/add-within.js'
 import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'
 import { splitAddress } from './listener.js'
-import { isTopicName, partitionName, partitionsOf, topicId, topicNames, topicsById } from './topics.js'
+import { allTopics, isTopicName, partitionsOf, topicId, topicsById } from './topics.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { ItemOf } from './schema.js'
@@ -97,9 +97,10 @@ export class Metadata {
     const isAll = topics == null || (topics.length === 0 && session.version === 0)
     const nodes = this.nodes(session.listener)
     const listed = isAll
-      ? [...topicNames(catalog)].filter(name =>
-        partitionsOf(catalog, name).some(({ stream }) => access.may(session.peer, 'find', { stream }))
-      ).map(name => ({ topicId: '', name }))
+      ? allTopics(catalog).filter(({ stream }) => access.may(session.peer, 'find', { stream })).map(({ name }) => ({
+        topicId: '',
+        name
+      }))
       : distinct(topics, ({ topicId, name }) => name ?? topicId)
     const nameOf = topicsById(catalog)
     let lookups = LOOKUPS_MAX
@@ -108,7 +109,11 @@ export class Metadata {
       if (topic == null) {
         return { errorCode: KAFKA.unknownTopicId, topicId: id }
       }
-      const partitions = await this.#partitionsFor(topic, allowAutoTopicCreation && !isAll, session)
+      const partitions = await this.#partitionsFor(
+        topic,
+        allowAutoTopicCreation && !isAll && catalog.kafkaDefaults.autoCreateTopics,
+        session
+      )
       if (typeof partitions === 'number') {
         return { errorCode: partitions, name: topic, topicId: id }
       }
@@ -138,20 +143,21 @@ export class Metadata {
     if (!isTopicName(topic)) {
       return KAFKA.invalidTopic
     }
-    const partitions = partitionsOf(catalog, topic)
-    if (partitions[0]?.name === topic && catalog.byName(partitionName(topic, 0)) != null) {
-      this.#logOnce(`Kafka clients see only the stream ${topic} as a topic, not ${topic}/0. Remove one of them`)
+    const whole = catalog.byName(topic)
+    if (whole != null && !access.may(session.peer, 'find', { stream: whole.stream })) {
+      return KAFKA.topicAuthorizationFailed
     }
-    if (partitions.length > 0) {
-      return partitions.some(({ stream }) => access.may(session.peer, 'find', { stream }))
-        ? partitions
-        : KAFKA.topicAuthorizationFailed
+    const existing = (): readonly NamedStream[] | number => {
+      const partitions = partitionsOf(catalog, topic)
+      return partitions.length > 0 ? partitions : KAFKA.leaderNotAvailable
+    }
+    if (whole != null) {
+      return existing()
     }
     const isAllowed = isStreamName(topic) && access.may(session.peer, 'create', { name: topic })
     if (mayCreate && isAllowed) {
       await this.#options.create(topic, session).catch(() => {}) // clients ask again while the topic is unknown
-      const created = partitionsOf(catalog, topic)
-      return created.length > 0 ? created : KAFKA.leaderNotAvailable
+      return existing()
     }
 
     // clients that may not use a topic don't learn whether it exists

@@ -14,6 +14,7 @@ import type { CatalogActor } from '../cluster/catalog.js'
 import type { Directory } from '../directory/directory.js'
 import type { CommittedPosition } from '../groups/types.js'
 import type { AdminService } from '../protocols/admin/calls.js'
+import type { AddPartitionsRequest } from '../protocols/admin/service.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { ReadService } from '../protocols/read/service.js'
@@ -25,7 +26,14 @@ export interface GatewayRuntime {
   readonly cluster: StreamId
   readonly members: Members
   readonly access: Access
-  readonly catalog: Pick<CatalogActor, 'streams' | 'byName' | 'byStream' | 'member'>
+  readonly catalog: Pick<
+    CatalogActor,
+    'streams' | 'byName' | 'byStream' | 'partitionCount' | 'partitionsOf' | 'member' | 'kafkaDefaults'
+  >
+  readonly catalogStream: {
+    /** Reads the catalog up to the entries that were committed before the call. */
+    catchUp(): Promise<void>
+  }
   readonly shards: Pick<ShardManager, 'tail' | 'isLocked'>
   readonly segments: Pick<SegmentList, 'firstKept'>
   readonly directory: Pick<Directory, 'masterOf'>
@@ -39,8 +47,14 @@ export interface GatewayRuntime {
        */
       place(request: AppendRequest, peer: string): Promise<ShardAppendResult>
     },
-    readonly read: ReadService,
-    readonly admin: Pick<AdminService, 'createStream'>
+    readonly read: ReadService
+  }
+  /** creates streams and partitions on behalf of a peer, whose permission the caller has checked */
+  readonly creator: {
+    create: AdminService['createStream'],
+    addPartitions: AdminService['addPartitions'],
+    /** Checks a request like `addPartitions`, and changes nothing. */
+    checkAddPartitions(request: AddPartitionsRequest, peer: string): Promise<void>
   }
   /** the streams to the other nodes */
   readonly hub: {

@@ -1,45 +1,48 @@
-/** Creates, describes and removes topics for clients. */
+/** Creates, extends, describes and removes topics for clients. */
 import { withDeadline } from '../base/deadline.js'
 import {
   BusyError,
+  CatalogFullError,
   InvalidArgumentError,
   InvalidDescriptorError,
+  NoRoomError,
   NotAllowedError,
   QuotaError,
-  StreamExistsError
+  StreamExistsError,
+  StreamLockedError,
+  StreamNotFoundError,
+  StreamRemovedError
 } from '../base/errors.js'
-import { SHARDS_MAX } from '../chain/index.js'
+import { SHARDS_MAX, whyNotPartitions } from '../chain/index.js'
 import { resolveSettings } from '../client/options.js'
 import { ANONYMOUS } from './anonymous.js'
 import { distinct } from './distinct.js'
-import { KAFKA, KafkaError, readCode } from './errors.js'
-import { configsOf, nodeConfigs, settingsFor } from './topic-configs.js'
-import { isTopicName, partitionName, partitionOf, partitionsOf, topicId, topicsById } from './topics.js'
+import { codeOf, KAFKA, KafkaError, readCode } from './errors.js'
+import { configsOf, nodeConfigs, REPLICATION_DEFAULT, settingsFor } from './topic-configs.js'
+import { isTopicName, partitionOf, partitionsOf, topicId, topicsById } from './topics.js'
 import type { StreamSettings } from '../client/options.js'
+import type { NamedStream } from '../cluster/catalog.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
 
-/** segments of topics that a client has only named, in bytes: there may be many by mistake */
-const SMALL_SEGMENT_BYTES = 16 * 1024 * 1024
 /** how long a client that has only named a topic waits for it, in ms */
 const NAMED_TIMEOUT_MS = 2_000
 const NONCE_BYTES = 16
-const REPLICATION_DEFAULT = 3
-export const PARTITIONS_MAX = 1_024
 /** kinds of resources that have configurations */
 const [TOPIC, NODE] = [2, 4] as const
 
-type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'client' | 'clock' | 'services' | 'shards'>
+type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'client' | 'clock' | 'creator' | 'shards'>
 
 type CreatedTopic = ItemOf<ResponseOf<'CreateTopics'>['topics']>
 type DeletedTopic = ItemOf<ResponseOf<'DeleteTopics'>['responses']>
 type DescribedResource = ItemOf<ResponseOf<'DescribeConfigs'>['results']>
 
 export class TopicAdmin {
-  readonly handlers: Handlers<'CreateTopics' | 'DeleteTopics' | 'DescribeConfigs'> = {
+  readonly handlers: Handlers<'CreateTopics' | 'CreatePartitions' | 'DeleteTopics' | 'DescribeConfigs'> = {
     CreateTopics: async (request, session) => await this.#createTopics(request, session),
+    CreatePartitions: async (request, session) => await this.#createPartitions(request, session),
     DeleteTopics: async (request, session) => await this.#deleteTopics(request, session),
     DescribeConfigs: (request, session) => this.#describeConfigs(request, session)
   }
@@ -54,7 +57,7 @@ export class TopicAdmin {
   async createNamed (topic: string, session: Session): Promise<void> {
     const late = (): Error => new BusyError(`Topic ${topic} is being created`)
     await withDeadline(this.#runtime.clock, NAMED_TIMEOUT_MS, { late }, async () => {
-      await this.#create(topic, { segmentBytes: SMALL_SEGMENT_BYTES }, session)
+      await this.#create(topic, {}, this.#runtime.catalog.kafkaDefaults.partitions, session)
     })
   }
 
@@ -68,7 +71,11 @@ export class TopicAdmin {
           try {
             return { name: topic.name, ...await this.#createTopic(topic, validateOnly, session) }
           } catch (err) {
-            return { name: topic.name, errorCode: creationCode(err), errorMessage: (err as Error).message }
+            return {
+              name: topic.name,
+              errorCode: creationCode(err, KAFKA.invalidConfig),
+              errorMessage: (err as Error).message
+            }
           }
         })
       )
@@ -81,7 +88,7 @@ export class TopicAdmin {
     session: Session
   ): Promise<CreatedTopic> {
     const { access, catalog } = this.#runtime
-    const count = numPartitions === -1 ? 1 : numPartitions
+    const count = numPartitions === -1 ? catalog.kafkaDefaults.partitions : numPartitions
     const copies = replicationFactor === -1 ? REPLICATION_DEFAULT : replicationFactor
     if (!isTopicName(name)) {
       throw new KafkaError(
@@ -90,13 +97,11 @@ export class TopicAdmin {
       )
     }
     if (assignments.length > 0) {
-      throw new KafkaError(
-        KAFKA.invalidReplicaAssignment,
-        'Replicas are placed by the cluster: leave out the assignment'
-      )
+      throw assignmentError()
     }
-    if (count < 1 || count > PARTITIONS_MAX) {
-      throw new KafkaError(KAFKA.invalidPartitions, `A topic has 1 to ${PARTITIONS_MAX} partitions`)
+    const reason = whyNotPartitions(name, count)
+    if (reason != null) {
+      throw new KafkaError(KAFKA.invalidPartitions, `Can't create ${name}: ${reason}`)
     }
     if (copies < 1 || copies > SHARDS_MAX) {
       throw new KafkaError(KAFKA.invalidReplicationFactor, `A topic has 1 to ${SHARDS_MAX} replicas`)
@@ -104,28 +109,13 @@ export class TopicAdmin {
     const settings = settingsFor(configs, copies)
     await access.check(session.peer, 'create', { name })
     if (partitionsOf(catalog, name).length > 0) {
+      await this.#runtime.catalogStream.catchUp() // another node may just have removed it
+    }
+    if (partitionsOf(catalog, name).length > 0) {
       throw new KafkaError(KAFKA.topicAlreadyExists, `Topic ${name} exists`)
     }
-    const names = count === 1 ? [name] : Array.from({ length: count }, (_, index) => partitionName(name, index))
-    const surplus = [...catalog.streams].filter(stream =>
-      stream.name.startsWith(`${name}/`) && /^\d+$/.test(stream.name.slice(name.length + 1)) &&
-      !names.includes(stream.name)
-    )
-    if (surplus.length > 0) {
-      throw new KafkaError(
-        KAFKA.invalidPartitions,
-        `These streams are in the way: ${
-          surplus.map(({ name }) => name).join(', ')
-        }. Remove them, or create the topic with as many partitions`
-      )
-    }
     if (!validateOnly) {
-      // the first partition comes last, so that the topic exists either completely or not at all
-      for (const stream of names.reverse()) {
-        if (catalog.byName(stream) == null) {
-          await this.#create(stream, settings, session)
-        }
-      }
+      await this.#create(name, settings, count, session)
     }
     const described = configsOf(resolveSettings(name, { ...settings, content: 'records' }, session.peer))
 
@@ -138,15 +128,79 @@ export class TopicAdmin {
   }
 
   /** Creates a stream on behalf of the client, which becomes its admin. Everyone has the key of anonymous clients. */
-  async #create (name: string, settings: StreamSettings, { peer }: Session): Promise<void> {
-    const { access, services, clock } = this.#runtime
+  async #create (name: string, settings: StreamSettings, count: number, { peer }: Session): Promise<void> {
+    const { access, creator, clock } = this.#runtime
     await access.check(peer, 'create', { name })
     const resolved = resolveSettings(name, {
       ...settings,
       content: 'records',
       ...peer === ANONYMOUS ? { admins: [] } : {}
     }, peer)
-    await services.admin.createStream({ settings: resolved, nonce: clock.randomHex(NONCE_BYTES) }, peer)
+    await creator.create({
+      settings: { ...resolved, ...count > 1 ? { partitions: count } : {} },
+      nonce: clock.randomHex(NONCE_BYTES)
+    }, peer)
+  }
+
+  async #createPartitions (
+    { topics, validateOnly }: RequestOf<'CreatePartitions'>,
+    session: Session
+  ): Promise<ResponseOf<'CreatePartitions'>> {
+    const repeated = new Set<string>()
+    const seen = new Set<string>()
+    for (const { name } of topics) {
+      ;(seen.has(name) ? repeated : seen).add(name)
+    }
+
+    return {
+      results: await Promise.all(
+        distinct(topics, ({ name }) => name).map(async topic => {
+          const { name } = topic
+          try {
+            if (repeated.has(name)) {
+              throw new KafkaError(KAFKA.invalidRequest, `The request names ${name} more than once`)
+            }
+            await this.#addPartitions(topic, validateOnly, session)
+            return { name }
+          } catch (err) {
+            return { name, errorCode: creationCode(err, KAFKA.invalidPartitions), errorMessage: (err as Error).message }
+          }
+        })
+      )
+    }
+  }
+
+  async #addPartitions (
+    { name, count, assignments }: ItemOf<RequestOf<'CreatePartitions'>['topics']>,
+    validateOnly: boolean,
+    { peer }: Session
+  ): Promise<void> {
+    const { access, catalog, creator } = this.#runtime
+    const { stream } = await this.#find(name, peer)
+    await access.check(peer, 'alter', { stream })
+    if (count === catalog.partitionCount(stream)) {
+      throw new KafkaError(KAFKA.invalidPartitions, `Topic ${name} already has ${count} partitions`)
+    }
+    await creator.checkAddPartitions({ stream, partitions: count }, peer)
+    if (assignments != null) {
+      throw assignmentError()
+    }
+    if (!validateOnly) {
+      await creator.addPartitions({ stream, partitions: count }, peer)
+    }
+  }
+
+  /** Returns partition 0 of a topic, which another node may just have created. */
+  async #find (topic: string, peer: string): Promise<NamedStream> {
+    const { access, catalog, catalogStream } = this.#runtime
+    await access.check(peer, 'describe') // a client without permissions doesn't learn whether the topic exists
+    await catalogStream.catchUp()
+    const whole = isTopicName(topic) ? catalog.byName(topic) : undefined
+    if (whole == null) {
+      throw new KafkaError(KAFKA.unknownTopicOrPartition, `Topic ${topic} does not exist`)
+    }
+
+    return whole
   }
 
   async #deleteTopics (
@@ -178,26 +232,21 @@ export class TopicAdmin {
 
   /** Removes a topic with the node's own key, since the gateway doesn't have the client's. */
   async #delete (topic: string, { peer }: Session): Promise<void> {
-    const { access, catalog, client } = this.#runtime
-    await access.check(peer, 'describe') // a client without permissions doesn't learn whether the topic exists
-    const partitions = partitionsOf(catalog, topic)
-    if (partitions.length === 0) {
-      throw new KafkaError(KAFKA.unknownTopicOrPartition, `Topic ${topic} does not exist`)
-    }
-    for (const { stream, name } of partitions) {
-      try {
-        await access.check(peer, 'trim', { stream }) // requires an admin grant by name, as removal does
-        await (await client.openStream(stream)).remove()
-      } catch (err) {
-        if (err instanceof NotAllowedError) {
-          throw new KafkaError(
-            KAFKA.topicDeletionDisabled,
-            `${topic} can't be deleted through Kafka: ${err.message}. An admin can remove it with catenary stream remove ${name}`
-          )
-        }
-        throw err
+    const { access, catalogStream, client } = this.#runtime
+    const { stream } = await this.#find(topic, peer)
+    try {
+      await access.check(peer, 'trim', { stream }) // requires an admin grant by name, as removal does
+      await (await client.openStream(stream)).remove()
+    } catch (err) {
+      if (err instanceof NotAllowedError) {
+        throw new KafkaError(
+          KAFKA.topicDeletionDisabled,
+          `${topic} can't be deleted through Kafka: ${err.message}. An admin can remove it with catenary stream remove ${topic}`
+        )
       }
+      throw err
     }
+    await catalogStream.catchUp() // another node may have taken the command
   }
 
   #describeConfigs (
@@ -230,7 +279,7 @@ export class TopicAdmin {
       return { resourceType, resourceName, errorCode, errorMessage }
     }
     const configs = first == null
-      ? nodeConfigs()
+      ? nodeConfigs(catalog.kafkaDefaults)
       : configsOf((shards.tail(first.stream) ?? first.genesis).descriptor.settings)
 
     return {
@@ -241,18 +290,22 @@ export class TopicAdmin {
   }
 }
 
-function creationCode (err: unknown): number {
-  if (err instanceof KafkaError) {
-    return err.code
-  }
+function assignmentError (): KafkaError {
+  return new KafkaError(KAFKA.invalidReplicaAssignment, 'Replicas are placed by the cluster: leave out the assignment')
+}
 
-  return err instanceof NotAllowedError
-    ? KAFKA.topicAuthorizationFailed
-    : err instanceof StreamExistsError
-    ? KAFKA.topicAlreadyExists
-    : err instanceof QuotaError
-    ? KAFKA.policyViolation
-    : err instanceof InvalidArgumentError || err instanceof InvalidDescriptorError
-    ? KAFKA.invalidConfig
-    : KAFKA.requestTimedOut
+/** Returns the code for a failed creation of a topic or of partitions. @param invalid - the code for invalid input */
+function creationCode (err: unknown, invalid: number): number {
+  return codeOf(err, [
+    [NotAllowedError, KAFKA.topicAuthorizationFailed],
+    [StreamExistsError, KAFKA.topicAlreadyExists],
+    [StreamNotFoundError, KAFKA.unknownTopicOrPartition],
+    [StreamRemovedError, KAFKA.unknownTopicOrPartition],
+    [StreamLockedError, KAFKA.policyViolation],
+    [QuotaError, KAFKA.policyViolation],
+    [CatalogFullError, KAFKA.policyViolation],
+    [NoRoomError, KAFKA.kafkaStorageError],
+    [InvalidArgumentError, invalid],
+    [InvalidDescriptorError, invalid]
+  ]) ?? KAFKA.requestTimedOut
 }

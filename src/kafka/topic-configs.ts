@@ -8,6 +8,7 @@ import {
 } from '../chain/index.js'
 import { KAFKA, KafkaError } from './errors.js'
 import type { StreamSettings } from '../client/options.js'
+import type { KafkaDefaults } from '../protocols/admin/service.js'
 import type { Settings } from '../chain/index.js'
 
 /** these only tune how Kafka works with its files, or turn off what doesn't exist here */
@@ -34,6 +35,7 @@ const IGNORED = new Set([
   'segment.jitter.ms',
   'segment.ms'
 ])
+export const REPLICATION_DEFAULT = 3
 const POLICIES = ['delete', 'compact']
 
 export interface Config {
@@ -45,8 +47,8 @@ export interface Config {
 export interface DescribedConfig extends Config {
   readonly readOnly: boolean
   readonly isDefault: boolean
-  /** 1: set for this topic, 5: a default */
-  readonly configSource: 1 | 5
+  /** 1: set for this topic, 3: set for all nodes, 5: a default */
+  readonly configSource: 1 | 3 | 5
   /** 1: bool, 2: text, 3: int, 5: long, 7: list */
   readonly configType: number
 }
@@ -130,17 +132,28 @@ export function configsOf (
 }
 
 /** Returns the configurations of a node, from which administration tools decide what to offer. */
-export function nodeConfigs (): DescribedConfig[] {
+export function nodeConfigs ({ partitions, autoCreateTopics }: KafkaDefaults): DescribedConfig[] {
+  const config = (
+    name: string,
+    value: string | number | boolean,
+    configType: number,
+    isDefault = true
+  ): DescribedConfig => ({
+    name,
+    value: `${value}`,
+    configType,
+    isDefault,
+    readOnly: true,
+    configSource: isDefault ? 5 : 3
+  })
+
   return [
-    { name: 'delete.topic.enable', value: 'true', configType: 1, isDefault: true, readOnly: true, configSource: 5 },
-    {
-      name: 'inter.broker.protocol.version',
-      value: '4.0',
-      configType: 2,
-      isDefault: true,
-      readOnly: true,
-      configSource: 5
-    }
+    config('auto.create.topics.enable', autoCreateTopics, 1, autoCreateTopics),
+    config('default.replication.factor', REPLICATION_DEFAULT, 3),
+    config('delete.topic.enable', true, 1),
+    config('inter.broker.protocol.version', '4.0', 2),
+    config('message.max.bytes', FRAME_BYTES_MAX, 3),
+    config('num.partitions', partitions, 3, partitions === 1)
   ]
 }
 

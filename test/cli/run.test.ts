@@ -50,6 +50,8 @@ describe('the command line', () => {
         ['node --data d --kafka-cert c --kafka-key k', '--kafka-cert requires --kafka'],
         ['node --data d --etcd-key k', '--etcd-key requires --etcd-cert'],
         ['node --data d --console-host h', '--console-host requires --console'],
+        ['testnet --num-partitions 2', 'require --kafka'],
+        ['kafka defaults --num-partitions 1025', '--num-partitions: invalid value 1025'],
         ['node drain x', 'catenary node list'],
         ['node remove', 'catenary node remove <id>'],
         ['node list --cluster c', 'option --cluster'],
@@ -657,6 +659,7 @@ describe('the command line', () => {
 
   it('passes cluster and node commands to the code that runs them', async () => {
     await shell.run('testnet --nodes 5 --data d --demo --input f')
+    await shell.run('testnet --kafka --num-partitions 6 --no-auto-create-topics')
     const defaults = Object.fromEntries(Object.entries(withDefaults()).filter(([, value]) => value !== undefined))
     await shell.run('cluster init --nodes 4 dir')
     await shell.run('node --cluster c --data d --listen /tcp/1 --listen /tcp/2')
@@ -666,7 +669,16 @@ describe('the command line', () => {
     )
 
     expect(shell.calls).to.deep.equal([
-      { nodes: 5, data: 'd', demo: true, input: 'f', console: false, kafka: false },
+      { nodes: 5, data: 'd', demo: true, input: 'f', console: false, kafka: false, kafkaDefaults: undefined },
+      {
+        nodes: undefined,
+        data: undefined,
+        demo: false,
+        input: undefined,
+        console: false,
+        kafka: true,
+        kafkaDefaults: { partitions: 6, autoCreateTopics: false }
+      },
       { folder: 'dir', nodes: 4, hosts: undefined, port: undefined, zones: undefined },
       {
         ...defaults,

@@ -827,6 +827,10 @@ export class FakeConnector implements NodeConnector {
     return { pipelines: [], unread: 0 }
   }
 
+  async kafkaDefaults (): Promise<never> {
+    throw new Error('the fake nodes serve no Kafka clients')
+  }
+
   async recoveryKeys (): Promise<readonly string[]> {
     return [RECOVERY_KEY]
   }

@@ -20,6 +20,7 @@ interface KafkaJs {
       connect(): Promise<void>,
       disconnect(): Promise<void>,
       createTopics(options: object): Promise<boolean>,
+      createPartitions(options: object): Promise<boolean>,
       deleteTopics(options: object): Promise<void>,
       describeConfigs(
         options: object
@@ -297,10 +298,12 @@ describe('Kafka clients', function () {
       this.skip()
     }
     const client = await cluster.connect()
-    // a topic with two partitions
-    const streams = await Promise.all(
-      [0, 1].map(async index => await client.createStream(`jobs/${index}`, { content: 'records' }))
-    )
+    const admin = new module.Kafka(kafkaJsOptions()).admin()
+    await admin.connect()
+    await admin.createTopics({ topics: [{ topic: 'jobs', numPartitions: 2 }] }).finally(async () => {
+      await admin.disconnect()
+    })
+    const streams = await Promise.all([0, 1].map(async index => await client.openStream(`jobs/${index}`)))
     const write = async (from: number): Promise<void> => {
       await Promise.all(streams.map(async (stream, index) => await stream.append({ value: `${from + index}` })))
     }
@@ -363,6 +366,46 @@ describe('Kafka clients', function () {
       expect(await admin.listTopics()).to.include('wide').and.not.include('other')
     } finally {
       await admin.disconnect()
+    }
+  })
+
+  it("add partitions, and get the cluster's defaults for new topics (where kafkajs is installed)", async function () {
+    const module = kafkaJs()
+    if (module == null) {
+      this.skip()
+    }
+    const { cluster: operated } = await cluster.operator()
+    const kafka = new module.Kafka({ ...kafkaJsOptions(), retry: { retries: 0 } })
+    const [admin, producer] = [kafka.admin(), kafka.producer({})]
+    const send = async (): Promise<unknown> =>
+      await producer.send({ topic: 'named', messages: [{ value: 'a' }] })
+        .then(
+          () => 'ok',
+          (err: { readonly type?: string, readonly cause?: { readonly type?: string } }) => err.cause?.type ?? err.type
+        )
+    const countOf = async (topic: string): Promise<number | undefined> =>
+      (await admin.fetchTopicMetadata({ topics: [topic] }).catch(() => undefined))?.topics[0]?.partitions.length
+    const grow = async (count: number): Promise<unknown> =>
+      await admin.createPartitions({ topicPartitions: [{ topic: 'grown', count }] })
+        .then(() => 'ok', (err: { readonly type?: string }) => err.type)
+    await Promise.all([admin.connect(), producer.connect()])
+    try {
+      await operated.setKafkaDefaults({ partitions: 2, autoCreateTopics: false })
+      for (const index of cluster.file.nodes.keys()) {
+        expect(await (await cluster.connect([index])).cluster.kafkaDefaults())
+          .to.deep.equal({ partitions: 2, autoCreateTopics: false })
+      }
+      await admin.createTopics({ topics: [{ topic: 'grown' }] })
+      expect([await grow(2), await grow(1), await grow(1025), await grow(3)])
+        .to.deep.equal([...Array<string>(3).fill('INVALID_PARTITIONS'), 'ok'])
+      await eventually('it has three partitions', async () => await countOf('grown') === 3)
+
+      expect(await send()).to.equal('UNKNOWN_TOPIC_OR_PARTITION')
+      await operated.setKafkaDefaults({ autoCreateTopics: true })
+      await eventually('it is created', async () => await send() === 'ok' && await countOf('named') === 2)
+    } finally {
+      await operated.setKafkaDefaults({ partitions: 1, autoCreateTopics: true })
+      await Promise.all([admin.disconnect(), producer.disconnect()])
     }
   })
 

@@ -21,7 +21,7 @@ import type { GatewayRuntime } from '../../src/kafka/runtime.js'
 import type { Handlers, Session } from '../../src/kafka/session.js'
 import type { SomeOf } from './ask.js'
 
-const NAMES = ['single', 'orders/0', 'orders/1', 'orders/01', 'headless/1', 'both', 'both/0']
+const NAMES = ['single', 'orders', 'orders/1', 'orders/01', 'headless/0', 'single/1']
 /** an ApiVersions request with its length */
 const API_VERSIONS = Buffer.from('0000000a0012000000000001ffff', 'hex')
 
@@ -29,8 +29,10 @@ describe('the Kafka gateway', () => {
   const streams = NAMES.map((name, index) => ({
     name,
     stream: someId(index + 1),
-    genesis: { descriptor: { settings: {} } }
+    genesis: { descriptor: { settings: { name, ...name === 'orders/1' ? { partition: 1 } : {} } } }
   }))
+  const partitionsOf = (id: string): typeof streams =>
+    id === streams[1]!.stream ? streams.slice(1, 3) : streams.filter(({ stream }) => stream === id)
   const session = { peer: 'client', version: 6, listener: 0, signal: new AbortController().signal } as Session
   let isAllowed: boolean
   let scans: number
@@ -63,8 +65,12 @@ describe('the Kafka gateway', () => {
           return streams
         },
         byName: (name: string) => streams.find(named => named.name === name),
-        byStream: (stream: string) => streams.find(named => named.stream === stream)
-      }
+        byStream: (stream: string) => streams.find(named => named.stream === stream),
+        partitionsOf,
+        partitionCount: (stream: string) => partitionsOf(stream).length,
+        kafkaDefaults: { partitions: 1, autoCreateTopics: true }
+      },
+      catalogStream: { catchUp: async () => {} }
     } as unknown as GatewayRuntime
     const counter = { add: () => {} }
     handlers = {
@@ -83,9 +89,9 @@ describe('the Kafka gateway', () => {
     const found = (topic: string, index: number): string | undefined => partitionOf(runtime.catalog, topic, index)?.name
 
     expect([found('single', 0), found('orders', 1)]).to.deep.equal(['single', 'orders/1'])
-    expect([found('single', 1), found('orders', 2), found('headless', 1)]).to.deep.equal(Array(3).fill(undefined))
+    expect([found('single', 1), found('orders', 2), found('headless', 0)]).to.deep.equal(Array(3).fill(undefined))
     expect(streams.map(({ stream }) => topicOf(runtime.catalog, stream)?.partition)).to.deep.equal(
-      [0, 0, 1, undefined, undefined, 0, undefined]
+      [0, 0, 1, undefined, undefined, undefined]
     )
   })
 
@@ -100,6 +106,7 @@ describe('the Kafka gateway', () => {
     ListOffsets: async name =>
       await ask('ListOffsets', { topics: [{ name, partitions: [{ partitionIndex: 0, timestamp: -1 }] }] }),
     DeleteTopics: async name => await ask('DeleteTopics', { topics: [{ name, topicId: '' }] }),
+    CreatePartitions: async name => await ask('CreatePartitions', { topics: [{ name, count: 3, assignments: null }] }),
     DescribeConfigs: async resourceName =>
       await ask('DescribeConfigs', { resources: [{ resourceType: 2, resourceName, configurationKeys: null }] })
   })) {
@@ -130,21 +137,19 @@ describe('the Kafka gateway', () => {
     expect(await answer).to.include({ throttleTimeMs: 300 })
   })
 
-  it('logs once that a stream hides partitions, and that a master that is up has no listener', async () => {
+  it('logs once that a master that is up has no listener', async () => {
     isAllowed = true
     let isUp = false
     Object.assign(runtime, {
       hub: { isUp: () => isUp },
       shards: { isLocked: () => false, tail: () => ({ master: 'plain-node', descriptor: { shards: [] } }) }
     })
-    for (const name of ['orders', 'both', 'both']) {
-      await ask('Metadata', { topics: [{ name }] })
-    }
-    expect(log.lines).to.have.lengthOf(1).and.to.match(/both\/0/)
+    await ask('Metadata', { topics: [{ name: 'orders' }] })
+    expect(log.lines).to.deep.equal([])
 
     isUp = true
     await ask('Metadata', { topics: [{ name: 'orders' }] })
-    expect(log.lines.slice(1)).to.have.lengthOf(1).and.to.match(/plain-node/)
+    expect(log.lines).to.have.lengthOf(1).and.to.match(/plain-node/)
   })
 
   it('answers once for what a request repeats', async () => {

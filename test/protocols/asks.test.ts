@@ -391,6 +391,7 @@ describe('unary calls', () => {
       introduce: async nodes => nodes.length,
       recoveryKeys: async () => [],
       addPartitions: async () => [],
+      kafkaDefaults: async () => ({ partitions: 1, autoCreateTopics: true }),
       listErasures: async () => [],
       stateErased: async ({ nonce }) => Buffer.from(nonce),
       findCopies: async () => ({ pipelines: [], unread: 0 }),

@@ -49,6 +49,24 @@ export function storageContract (make: (clock: Clock) => Promise<Bench>): void {
     return await bench.storage.open(header.segment)
   }
 
+  it('gives back the unwritten space of an open segment, and takes it again with the next write', async () => {
+    const large = segmentHeader({ capacity: ROOM_BYTES })
+    const store = await bench.storage.create(large)
+    append(store, 'a')
+    await store.sync()
+
+    await store.shrink()
+    expect([bench.storage.roomBytes, texts(store)]).to.deep.equal([ROOM_BYTES - 256 * 1024, ['a']])
+    const blocks = Array.from({ length: 4 }, (_, index) => `${index}`.repeat(100_000))
+    blocks.forEach(block => append(store, block))
+    await Promise.all([store.sync(), store.shrink()])
+    expect([bench.storage.roomBytes, texts(store)]).to.deep.equal([0, ['a', ...blocks]])
+
+    await store.shrink()
+    bench = await bench.reopen()
+    expect(texts(await bench.storage.open(large.segment))).to.deep.equal(['a', ...blocks])
+  })
+
   describe('a segment', () => {
     let store: SegmentStore
 

@@ -1,10 +1,24 @@
+import { PARTITIONS_MAX } from '../../chain/index.js'
 import { makePassword, PASSWORD_MS_MAX } from '../../kafka/login.js'
 import { loadKey, signerOf } from '../../transport/keys.js'
-import { untilOption } from '../arguments.js'
+import { numberOption, untilOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { UsageError } from '../usage-error.js'
+import { followContext } from '../contexts.js'
 
-export const command = defineCommand('kafka', 'log Kafka clients in', {
+/** the options that change the cluster's defaults for topics */
+export const KAFKA_DEFAULTS_OPTIONS = {
+  numPartitions: numberOption(
+    { min: 1, max: PARTITIONS_MAX, whole: true },
+    "Kafka's num.partitions: partitions of a topic for which the client names no number [at first: 1]"
+  ),
+  autoCreateTopics: {
+    type: 'boolean',
+    describe: "Kafka's auto.create.topics.enable: create a topic when a client first names it [at first: on]"
+  }
+} as const
+
+export const command = defineCommand('kafka', 'log Kafka clients in, and set the defaults of their topics', {
   commands: [
     defineCommand('login', "print a Kafka client's user name and password, which have the permissions of your key", {
       required: '--until <time>',
@@ -33,6 +47,26 @@ export const command = defineCommand('kafka', 'log Kafka clients in', {
           )
           output.note('to be used with security.protocol=SASL_SSL and sasl.mechanism=PLAIN. Keep the password secret')
         }
+      }
+    }),
+    defineCommand('defaults', "show or change the cluster's defaults for topics", {
+      options: cli =>
+        cli
+          .option('num-partitions', KAFKA_DEFAULTS_OPTIONS.numPartitions)
+          .option('auto-create-topics', KAFKA_DEFAULTS_OPTIONS.autoCreateTopics)
+          .example('$0 kafka defaults --num-partitions 6', 'give new topics six partitions')
+          .example('$0 kafka defaults --no-auto-create-topics', 'create topics only on request'),
+      run: ({ numPartitions: partitions, autoCreateTopics }) => async context => {
+        await followContext(context)
+        const { client: { cluster }, terminal: { interrupt: signal }, output } = context
+        if (partitions != null || autoCreateTopics != null) {
+          await cluster.setKafkaDefaults({ partitions, autoCreateTopics, signal })
+        }
+        const defaults = await cluster.kafkaDefaults({ signal })
+        await output.result(
+          defaults,
+          `num.partitions=${defaults.partitions}\nauto.create.topics.enable=${defaults.autoCreateTopics}`
+        )
       }
     })
   ]

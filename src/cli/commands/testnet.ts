@@ -2,6 +2,7 @@ import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { NODES_MAX } from '../layout.js'
 import { UsageError } from '../usage-error.js'
+import { KAFKA_DEFAULTS_OPTIONS } from './kafka.js'
 
 export const command = defineCommand('testnet', 'run a cluster on this machine until Ctrl-C', {
   options: cli =>
@@ -24,6 +25,8 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
         default: false,
         describe: 'also serve Kafka clients, at the ports from 9092 on if they are free'
       })
+      .option('num-partitions', KAFKA_DEFAULTS_OPTIONS.numPartitions)
+      .option('auto-create-topics', KAFKA_DEFAULTS_OPTIONS.autoCreateTopics)
       .option('input', textOption('file whose lines the demo appends'))
       .option('console', {
         type: 'boolean',
@@ -31,7 +34,7 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
         describe: 'also serve a web page that shows the cluster and verifies its streams'
       })
       .example('$0 testnet --demo', 'show that a killed node loses nothing'),
-  runLocally: ({ nodes, data, demo, input, kafka, console }) => {
+  runLocally: ({ nodes, data, demo, input, kafka, numPartitions: partitions, autoCreateTopics, console }) => {
     if (input != null && !demo) {
       throw new UsageError('--input requires --demo')
     }
@@ -41,8 +44,12 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
     if (kafka && demo) {
       throw new UsageError("--kafka and --demo can't be combined")
     }
+    const kafkaDefaults = partitions == null && autoCreateTopics == null ? undefined : { partitions, autoCreateTopics }
+    if (kafkaDefaults != null && !kafka) {
+      throw new UsageError('--num-partitions and --auto-create-topics require --kafka')
+    }
     return async ({ backend, terminal, output }) => {
-      await backend.testnet({ nodes, data, demo, input, kafka, console }, terminal, output)
+      await backend.testnet({ nodes, data, demo, input, kafka, kafkaDefaults, console }, terminal, output)
     }
   }
 })

@@ -5,7 +5,14 @@ import { makeTicket, readTicket, SEED_BYTES } from './ticket.js'
 import { CLUSTER_OPTIONS } from '../options.js'
 import { STATED_MAX } from '../../chain/pb/options.pb.js'
 import type { SegmentId, Statement, StreamId, Timestamp } from '../../chain/index.js'
-import type { HeldSegment, NodeSeen, NodeStatus, StopObstacle, TicketSeen } from '../../protocols/admin/service.js'
+import type {
+  HeldSegment,
+  KafkaDefaults,
+  NodeSeen,
+  NodeStatus,
+  StopObstacle,
+  TicketSeen
+} from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { CallOptions, CatalogPlace } from '../options.js'
@@ -40,6 +47,14 @@ export interface RemoveOptions extends CallOptions {
   readonly force?: boolean | undefined
   /** remove the node even if data is lost with it @default false */
   readonly acceptLoss?: boolean | undefined
+}
+
+/** New defaults for the topics of Kafka clients. Those that are left out stay as they are. */
+export interface KafkaDefaultsOptions extends CallOptions {
+  /** Kafka's `num.partitions`: partitions of a topic for which the client names no number, 1 to 1,024; at first 1 */
+  readonly partitions?: number | undefined
+  /** Kafka's `auto.create.topics.enable`: whether a topic is created when a client first names it; at first true */
+  readonly autoCreateTopics?: boolean | undefined
 }
 
 export interface StopOptions extends CallOptions {
@@ -180,6 +195,31 @@ export class Cluster {
       throw new InvalidArgumentError(`The recovery keys can't be set: ${reason}`)
     }
     await this.#catalog.command({ recoveryKeysSet: { keys: [...keys] } }, signal)
+  }
+
+  /** Returns the cluster's defaults for the topics of Kafka clients. */
+  async kafkaDefaults (options: CallOptions = {}): Promise<KafkaDefaults> {
+    const { calls, connector, router } = this.#context
+
+    return await calls.run(
+      CLUSTER_OPTIONS.kafkaDefaults.of(options).signal,
+      async signal =>
+        await router.call(
+          { anyNodeTo: 'get the Kafka defaults' },
+          async (peer, signal) => await connector.kafkaDefaults(peer, signal),
+          { signal }
+        )
+    )
+  }
+
+  /**
+   * Changes the defaults for the topics of Kafka clients on all nodes. Existing topics stay as they are.
+   *
+   * @throws {InvalidArgumentError} {@link NotAllowedError}
+   */
+  async setKafkaDefaults (options: KafkaDefaultsOptions): Promise<void> {
+    const { signal, ...kafkaDefaultsSet } = CLUSTER_OPTIONS.setKafkaDefaults.of(options)
+    await this.#catalog.command({ kafkaDefaultsSet }, signal)
   }
 
   /** Creates a ticket: a text that lets nodes join. It contains a secret. @throws {NotAllowedError} */

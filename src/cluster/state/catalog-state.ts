@@ -10,6 +10,7 @@ import { isOperator } from '../../access/rules.js'
 import { access, restoreAccess } from './access.js'
 import { backups } from './backups.js'
 import { erasures } from './erasures.js'
+import { kafkaDefaults } from './kafka-defaults.js'
 import { sorted } from './catalog-module.js'
 import { hasTicket, members, replaceMembers } from './members.js'
 import { recoveries } from './recoveries.js'
@@ -35,7 +36,8 @@ const MODULES: ReadonlyArray<CatalogModule<any>> = [
   erasures,
   streams,
   recoveries,
-  backups
+  backups,
+  kafkaDefaults
 ]
 
 /**

@@ -40,6 +40,7 @@ import type {
   Erasure,
   FindCopiesRequest,
   HeldSegment,
+  KafkaDefaults,
   ListErasuresRequest,
   ListPage,
   NodeStatus,
@@ -132,6 +133,12 @@ export class NodeAdminService implements AdminService {
     await this.#catalogRead()
 
     return this.#options.catalog.recoveryKeys
+  }
+
+  async kafkaDefaults (): Promise<KafkaDefaults> {
+    await this.#options.catalogStream.catchUp()
+
+    return { ...this.#options.catalog.kafkaDefaults }
   }
 
   async listRemoved ({ after }: ListPage, caller: string): Promise<RemovedStream[]> {

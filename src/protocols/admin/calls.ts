@@ -33,6 +33,7 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   command: { right: 'command' },
   present: { right: 'command' },
   recoveryKeys: { right: 'describe' },
+  kafkaDefaults: { right: 'describe' },
   askAccess: { right: 'describe' },
   askHeld: { right: 'maintain' },
   askObstacles: { right: 'maintain' },

@@ -104,8 +104,12 @@ export function ownNameOf (
   return partition == null && partitions > 1 ? `${name}/0` : name
 }
 
-/** Returns why a stream with this name can't have so many partitions; undefined if it can. */
-export function whyNotPartitions (name: string, count: number): string | undefined {
+/**
+ * Returns why a stream with this name can't have so many partitions; undefined if it can.
+ *
+ * @param withGroups - its name must also leave space for those of its groups. A Kafka topic's name needn't
+ */
+export function whyNotPartitions (name: string, count: number, { withGroups = true } = {}): string | undefined {
   if (!Number.isSafeInteger(count) || count < 1 || count > PARTITIONS_MAX) {
     return `a stream has 1 to ${PARTITIONS_MAX} partitions, not ${count}`
   }
@@ -116,7 +120,7 @@ export function whyNotPartitions (name: string, count: number): string | undefin
   if (name === CATALOG_NAME || isInternalStreamName(last)) {
     return `${name} can't have partitions, because their names are reserved for the catalog, groups and pipelines`
   }
-  const excess = groupStreamName(last, 'g').length - STREAM_NAME_BYTES_MAX
+  const excess = (withGroups ? groupStreamName(last, 'g') : last).length - STREAM_NAME_BYTES_MAX
 
   return excess > 0
     ? `the name of a stream with partitions has at most ${name.length - excess} characters, not ${name.length}`
@@ -162,7 +166,7 @@ export function checkSettings (settings: Settings): void {
 function checkPartition (settings: Settings): void {
   const { name, partition = 0 } = settings
   const count = partitionCountOf(settings)
-  const reason = whyNotPartitions(wholeNameOf(settings), count)
+  const reason = whyNotPartitions(wholeNameOf(settings), count, { withGroups: false })
   if (reason != null) {
     throw new InvalidDescriptorError(reason)
   }

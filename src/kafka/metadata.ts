@@ -167,7 +167,7 @@ export class Metadata {
   }
 
   async #partition (
-    { stream }: NamedStream,
+    { stream, genesis }: NamedStream,
     partitionIndex: number,
     nodes: ReadonlyMap<string, Broker>,
     session: Session | undefined
@@ -179,10 +179,10 @@ export class Metadata {
         `Kafka clients can't use the streams that ${master} masters. Start it with the same number of --kafka options`
       )
     }
-    const shards = this.#runtime.shards.tail(stream)?.descriptor.shards.flatMap(({ peerId }) =>
-      nodes.get(peerId)?.nodeId ?? []
-    )
-    const replicas = shards ?? (leader == null ? [] : [leader])
+    const { shards } = this.#runtime.shards.tail(stream)?.descriptor ??
+      this.#runtime.directory.local({ key: { stream }, limit: 1 })?.tail ?? genesis.descriptor
+    const known = shards.flatMap(({ peerId }) => nodes.get(peerId)?.nodeId ?? [])
+    const replicas = leader == null || known.includes(leader) ? known : [leader] // the shards have changed
 
     return {
       errorCode: leader == null ? KAFKA.leaderNotAvailable : KAFKA.none,

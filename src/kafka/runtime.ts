@@ -36,7 +36,7 @@ export interface GatewayRuntime {
   }
   readonly shards: Pick<ShardManager, 'tail' | 'isLocked'>
   readonly segments: Pick<SegmentList, 'firstKept'>
-  readonly directory: Pick<Directory, 'masterOf'>
+  readonly directory: Pick<Directory, 'masterOf' | 'local'>
   /** the node's own client */
   readonly client: Client
   readonly services: {

@@ -99,7 +99,7 @@ export class TopicAdmin {
     if (assignments.length > 0) {
       throw assignmentError()
     }
-    const reason = whyNotPartitions(name, count)
+    const reason = whyNotPartitions(name, count, { withGroups: false })
     if (reason != null) {
       throw new KafkaError(KAFKA.invalidPartitions, `Can't create ${name}: ${reason}`)
     }
@@ -177,7 +177,7 @@ export class TopicAdmin {
   ): Promise<void> {
     const { access, catalog, creator } = this.#runtime
     const { stream } = await this.#find(name, peer)
-    await access.check(peer, 'alter', { stream })
+    await access.check(peer, 'find', { stream }) // the catalog decides who may add partitions
     if (count === catalog.partitionCount(stream)) {
       throw new KafkaError(KAFKA.invalidPartitions, `Topic ${name} already has ${count} partitions`)
     }

@@ -121,7 +121,7 @@ export function configsOf (
   })
 
   return [
-    config('cleanup.policy', isCompact ? 'compact' : 'delete', 7, isCompact),
+    config('cleanup.policy', isCompact ? 'compact' : 'delete', 7, true),
     config('max.message.bytes', frameBytesMax, 3, true),
     config('message.timestamp.type', 'CreateTime', 2, true),
     config('min.insync.replicas', majority(replication), 3, true),

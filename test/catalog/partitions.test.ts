@@ -21,6 +21,7 @@ import {
   grant,
   NODE,
   OPERATOR,
+  revoke,
   signed,
   START,
   streamGenesis,
@@ -101,6 +102,30 @@ describe('partitions in the catalog', () => {
     apply(state, streamNamed(ALICE, 'a/1/pipelines/copy'))
     expect(results(entry(3, [2]))[0]).to.include('it is the target of the pipeline a/1/pipelines/copy')
     expect(count()).to.equal(2)
+  })
+
+  it('may be added by the creator of a stream without admins, as long as it may create the stream', () => {
+    apply(state, entry(1, [0]))
+    const admins = (...peers: string[]): CatalogCommand =>
+      signed(OPERATOR, { streamListed: { streamId: streamId('a'), admins: { peers } } })
+    const errors = apply(
+      state,
+      admins(BOB),
+      entry(2, [1]),
+      admins(),
+      entry(2, [1]),
+      revoke(OPERATOR, ALICE, '*'),
+      entry(3, [2])
+    )
+
+    expect(errors.map(err => err?.name)).to.deep.equal([
+      undefined,
+      'NotAllowedError',
+      undefined,
+      undefined,
+      undefined,
+      'NotAllowedError'
+    ])
   })
 
   it('share no name with an ordinary stream', () => {
@@ -186,7 +211,7 @@ describe('partitions in the catalog', () => {
     state = closedCatalog()
     apply(state, signed(OPERATOR, { granted: { subject: ALICE, rights: ['create'], pattern: 'a', quota } }))
 
-    expect(results(entry(5, [0]))[0]).to.match(/at most 4 streams\. 5 partitions need 5, and 4 are left$/)
+    expect(results(entry(5, [0]))[0]).to.match(/at most 4 .*\. 5 partitions need 5, and 4 are left$/)
     apply(state, entry(3, [0, 1, 2]), grant(OPERATOR, BOB, 'admin', 'a'))
     expect(results(entry(5, [3, 4], BOB))[0]).to.match(/2 partitions need 2, and 1 are left$/)
     expect(results(entry(4, [3], BOB))).to.deep.equal(['ok'])

@@ -29,7 +29,7 @@ describe('the Kafka gateway', () => {
   const streams = NAMES.map((name, index) => ({
     name,
     stream: someId(index + 1),
-    genesis: { descriptor: { settings: { name, ...name === 'orders/1' ? { partition: 1 } : {} } } }
+    genesis: { descriptor: { shards: [], settings: { name, ...name === 'orders/1' ? { partition: 1 } : {} } } }
   }))
   const partitionsOf = (id: string): typeof streams =>
     id === streams[1]!.stream ? streams.slice(1, 3) : streams.filter(({ stream }) => stream === id)
@@ -47,6 +47,7 @@ describe('the Kafka gateway', () => {
       logger: () => log,
       meter: { gauge: () => {}, total: () => {} },
       members: { all: () => [] },
+      directory: { local: () => undefined },
       positions: new Set(),
       events: new Events(),
       shards: { isLocked: () => true, tail: () => undefined },

@@ -5,6 +5,7 @@
 import { InvalidArgumentError, NotAllowedError, StreamNotFoundError, StreamRemovedError } from '../../base/errors.js'
 import {
   decodeGenesis,
+  nextCapacity,
   encodeCertificate,
   majority,
   namedBySeal,
@@ -324,12 +325,14 @@ export class Recoverer {
       )
     }
 
+    const log = logOf(cut, signal)
+    const capacity = nextCapacity(log.segment.descriptor, settings, false)
     const { recovery, seal, frames } = await sealByRecovery({
-      ...logOf(cut, signal),
+      ...log,
       createdAt: decodeGenesis(genesisBytes).createdAt,
       receipt: cut.receipt,
       epoch: Math.max(0, ...[...cut.copies.values()].map(copy => copy?.shard?.epoch ?? 0)),
-      successor: { shards, master, capacity: settings.segmentBytes, settings, recoveryKeys },
+      successor: { shards, master, capacity, settings, recoveryKeys },
       skip,
       now,
       ...this.#signing(options)

@@ -448,10 +448,14 @@ function checkMayCreate (
   const rules = partOf(access)
   const whole = firstPartitionOf(part, named)
   if (whole !== named) {
-    const isCreating = whole.genesis.creator === creator && partitionCount(part, whole) === 0
+    // a topic of an anonymous Kafka client has no admins
+    const isOwn = whole.genesis.creator === creator &&
+      (partitionCount(part, whole) === 0 || rules.lists.get(whole.stream)!.admins.length === 0)
+    const object = { pattern: whole.name, stream: whole.stream }
 
-    return isCreating ||
-        findGrant(rules, creator, 'admin', { pattern: whole.name, stream: whole.stream }, { at }) != null
+    return (isOwn ? ['create', 'admin'] as const : ['admin'] as const).some(right =>
+        findGrant(rules, creator, right, object, { at }) != null
+      )
       ? undefined
       : new NotAllowedError(creator, 'add partitions to', whole.name, 'admin')
   }

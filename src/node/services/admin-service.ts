@@ -1,6 +1,8 @@
 import {
   hashToId,
   HASH_BYTES,
+  partitionCountOf,
+  whyNotPartitions,
   readCommand,
   readCredential,
   SealReason,
@@ -105,10 +107,14 @@ export class NodeAdminService implements AdminService {
   }
 
   async createStream (request: CreateStreamRequest, peer: string): Promise<StreamCreated> {
+    checkPartitions(request.settings.name, partitionCountOf(request.settings))
+
     return await this.#options.creator.create(request, peer)
   }
 
   async addPartitions (request: AddPartitionsRequest, peer: string): Promise<StreamId[]> {
+    checkPartitions(this.#options.catalog.nameOf(request.stream) ?? '', request.partitions)
+
     return await this.#options.creator.addPartitions(request, peer)
   }
 
@@ -403,5 +409,13 @@ export class NodeAdminService implements AdminService {
     }
 
     return owner
+  }
+}
+
+/** @throws {InvalidArgumentError} */
+function checkPartitions (name: string, count: number): void {
+  const reason = whyNotPartitions(name, count)
+  if (reason != null) {
+    throw new InvalidArgumentError(`${name} can't have ${count} partitions: ${reason}`)
   }
 }

@@ -119,6 +119,9 @@ export class NodeGroupService implements GroupService {
   async createGroup (request: CreateGroupRequest, peer: string): Promise<GroupReport> {
     const { access, catalog, catalogStream, client } = this.#options
     const { source: id, name, order } = request
+    if (catalog.byStream(id) == null) {
+      await catalogStream.catchUp() // the caller may have learned of a new partition from another node
+    }
     const source = await client.openStream(id)
     // a stream that the caller may not find looks missing
     await access.check(peer, 'find', { stream: source.id }).catch((err: unknown) => {

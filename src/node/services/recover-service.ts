@@ -1,5 +1,5 @@
 import { BusyError, StreamNotFoundError, UnknownSegmentError } from '../../base/errors.js'
-import { decodeDescriptor, isHashId, NONCE_BYTES } from '../../chain/index.js'
+import { decodeDescriptor, nextCapacity, isHashId, NONCE_BYTES } from '../../chain/index.js'
 import { successorOpenProof } from '../../actors/lifecycle/open-proof.js'
 import { readLog } from '../../actors/lifecycle/read-log.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
@@ -107,10 +107,10 @@ export class NodeRecoverService implements RecoverService {
 
   async proposeShards ({ stream, descriptorBytes }: ProposeShardsRequest): Promise<ProposedShards> {
     const { placement, clock } = this.#options
-    const { number, settings, shards: present } = decodeDescriptor(descriptorBytes)
+    const { number, capacity, settings, shards: present } = decodeDescriptor(descriptorBytes)
     const { shards, promised } = await placement.reserve({
       key: { stream, number: number + 1, nonce: clock.randomHex(NONCE_BYTES) },
-      capacity: settings.segmentBytes,
+      capacity: nextCapacity({ capacity }, settings, false),
       settings,
       present,
       lost: new Set()

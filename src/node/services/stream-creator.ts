@@ -186,7 +186,7 @@ export class StreamCreator {
   #checkRequest ({ settings, creator }: Draft): void {
     const { name } = settings
     const reason = (settings.partition ?? 0) === 0
-      ? whyNotPartitions(name, partitionCountOf(settings))
+      ? whyNotPartitions(name, partitionCountOf(settings), { withGroups: false })
       : 'a partition is only created with its stream'
     if (reason != null) {
       throw new InvalidArgumentError(`Can't create ${name}: ${reason}`)
@@ -213,7 +213,7 @@ export class StreamCreator {
     const unfinished = unfinishedCount(catalog.allStreams, whole) ?? partitions
     const reason = whole.genesis.partitionOf != null
       ? `it is itself a partition of ${firstPartitionOf(catalog.allStreams, whole).name}`
-      : whyNotPartitions(whole.name, partitions) ?? (partitions < count
+      : whyNotPartitions(whole.name, partitions, { withGroups: false }) ?? (partitions < count
         ? `it has ${count}, and partitions can't be removed`
         : partitions !== count && partitions !== unfinished
         ? `it is still getting ${unfinished}. Finish that first, by requesting ${unfinished} again`

@@ -33,7 +33,11 @@ export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'trusted-checkpoint': 0,
   'old-fences': 3,
   'unlisted-recovery': 0,
-  'catalog-first': 0
+  'catalog-first': 0,
+  'open-fence': 0,
+  'hasty-writer': 1,
+  'hasty-reader': 0,
+  'hasty-group': 0
 }
 
 export const BROKEN_NODES = Object.keys(SOONEST) as BrokenNode[]

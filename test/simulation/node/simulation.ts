@@ -31,6 +31,8 @@ import { SimClient, valuesOf } from './sim-client.js'
 import { SimErasures } from './sim-erasures.js'
 import { SimFlows } from './sim-flows.js'
 import { misjudge } from './misjudge.js'
+import { GrowthSimulation } from './growth-simulation.js'
+import { GROWTH_MISTAKES } from './misgrow.js'
 import { RECOVERY_MISTAKES } from './misrecover.js'
 import { RecoverySimulation } from './recovery-simulation.js'
 import { SimOperator } from './operator.js'
@@ -66,6 +68,8 @@ const ALONE_MS = 1_000
 
 /** In one of so many seeds, streams lose their majority and are recovered. */
 const RECOVERIES_EVERY = 20
+/** one of so many seeds adds partitions to a stream */
+const GROWTH_EVERY = 20
 
 const BRIEF_MOVES = { ...MOVES, machines: 4, faultMs: 4_000 }
 
@@ -742,6 +746,13 @@ export async function simulateNodes (
   trace?: (line: string) => void,
   broken?: readonly BrokenNode[]
 ): Promise<NodeOutcome> {
+  if (
+    broken == null || broken.length === 0
+      ? seed % GROWTH_EVERY === GROWTH_EVERY - 3
+      : broken.some(mistake => GROWTH_MISTAKES.includes(mistake))
+  ) {
+    return await new GrowthSimulation(seed, trace, broken).run()
+  }
   const isOfRecoveries = broken == null || broken.length === 0
     ? seed % RECOVERIES_EVERY === RECOVERIES_EVERY - 2
     : broken.some(mistake => RECOVERY_MISTAKES.includes(mistake))

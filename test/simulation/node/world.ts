@@ -97,7 +97,11 @@ export type BrokenNode =
   'trusted-checkpoint' |
   'old-fences' |
   'unlisted-recovery' |
-  'catalog-first'
+  'catalog-first' |
+  'open-fence' |
+  'hasty-writer' |
+  'hasty-reader' |
+  'hasty-group'
 
 /** Blocks that no node still has, although they were decided. */
 export interface Lost {

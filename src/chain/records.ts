@@ -107,6 +107,14 @@ export function keyOfRecord (bytes: Uint8Array): Uint8Array | undefined {
   return new RecordCursor(bytes).optional('the key')
 }
 
+/** Returns where the key of a record is, if it has one: that is faster than a view. @throws as `keyOfRecord` */
+export function keyRangeOfRecord (bytes: Uint8Array): { readonly from: number, readonly to: number } | undefined {
+  const cursor = new RecordCursor(bytes)
+  const from = cursor.skipOptional('the key')
+
+  return from === ABSENT ? undefined : { from, to: cursor.at }
+}
+
 /** Returns only the time of a record that was checked, if it has one. */
 export function timeOfRecord (bytes: Uint8Array): number | undefined {
   if ((bytes[0]! & HAS_TIME) === 0) {
@@ -150,6 +158,11 @@ class RecordCursor {
     if ((attributes & HAS_TIME) !== 0) {
       this.#skip(TIME_BYTES, 'the time')
     }
+  }
+
+  /** offset of the next field */
+  get at (): number {
+    return this.#at
   }
 
   headers (): number {

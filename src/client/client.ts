@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import PQueue from 'p-queue'
-import { onAbort } from '../base/abort.js'
+import { onAbort, unlessAborted } from '../base/abort.js'
 import {
   bytesEqual,
   decodeGenesis,
@@ -576,7 +576,9 @@ export class Client {
     asPartition = false
   ): Promise<Stream> {
     const { metadata } = this.#context
-    const answer = await this.#opening.add(async () => {
+    // the queue would add a listener to the signal for each of many partitions
+    const opening = this.#opening.add(async () => {
+      signal.throwIfAborted()
       const found = await metadata.lookup({ key, limit: 1 }, signal, async (answer, signal) => {
         if ('segment' in key && trust === 'majority' && !await this.#isSegmentOf(key.segment, answer, signal)) {
           throw new ProtocolError(`segment ${key.segment} is not part of stream ${answer.stream}`, { retryable: true })
@@ -588,7 +590,8 @@ export class Client {
       }
 
       return stream === found.stream ? found : await metadata.lookup({ key: { stream }, limit: 1 }, signal)
-    }, { signal })
+    })
+    const answer = await unlessAborted(opening, signal)
     const { stream } = answer
 
     const offered = answer.genesisBytes

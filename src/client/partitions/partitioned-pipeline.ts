@@ -6,19 +6,12 @@ import { AnySignal } from '../../base/abort.js'
 import { pause } from '../../base/deadline.js'
 import { InvalidArgumentError, StreamNotFoundError } from '../../base/errors.js'
 import { abortSignal, callback, objectWith, Options, text } from '../../base/options.js'
-import {
-  decodeGenesis,
-  decodeSeal,
-  keyOfRecord,
-  parseFrame,
-  partitionCountOf,
-  pipelineStreamName
-} from '../../chain/index.js'
+import { decodeGenesis, decodeSeal, parseFrame, partitionCountOf, pipelineStreamName } from '../../chain/index.js'
 import { CALL_OPTIONS } from '../options.js'
 import { checkMapped, copyBetween } from '../pipelines/copied-data.js'
 import { isRetryable } from '../routing/attempts.js'
 import { bytesFor } from '../write/block-data.js'
-import { partitionOfKey, partitionOfSequence } from './partitioner.js'
+import { partitionOfRecord, partitionOfSequence } from './partitioner.js'
 import { firstCountOf } from './partitions.js'
 import { formatHeights, position } from './position.js'
 import type { OptionTable } from '../../base/options.js'
@@ -91,8 +84,8 @@ function mapInto (
     }
     checkMapped(data, block, source, target)
     const bytes = toBytes(data)
-    const key = content === 'records' ? keyOfRecord(bytes) : undefined
-    const chosen = key == null ? partitionOfSequence(block.height, block.partition, count) : partitionOfKey(key, count)
+    const chosen = (content === 'records' ? partitionOfRecord(bytes, count) : undefined) ??
+      partitionOfSequence(block.height, block.partition, count)
 
     return chosen === partition ? bytes : undefined
   }

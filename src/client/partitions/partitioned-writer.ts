@@ -17,7 +17,7 @@ import {
   TooLargeError
 } from '../../base/errors.js'
 import { Options, shown, whole } from '../../base/options.js'
-import { BlockCursor, frameBytesMax, fromText, keyOfRecord, PARTITIONS_MAX } from '../../chain/index.js'
+import { BlockCursor, frameBytesMax, fromText, PARTITIONS_MAX } from '../../chain/index.js'
 import { PRODUCER_NAME_MAX } from '../../chain/pb/options.pb.js'
 import { closeLimit } from '../closing.js'
 import { CALL_OPTIONS } from '../options.js'
@@ -25,7 +25,7 @@ import { bytesFor } from '../write/block-data.js'
 import { blockBytesMax } from '../write/frame-size.js'
 import { FLUSH_OPTIONS, resolveWriterOptions } from '../write/write-options.js'
 import { sinkInto } from '../write/writer.js'
-import { partitionOfKey, partitionOfSequence } from './partitioner.js'
+import { partitionOfKey, partitionOfRecord, partitionOfSequence } from './partitioner.js'
 import { namePartition } from './partitions.js'
 import { needsPartition } from './position.js'
 import type { Sequence } from '../../chain/index.js'
@@ -384,10 +384,8 @@ export class PartitionedWriter {
   }
 
   #partitionOf (data: Uint8Array, sequence: Sequence, wishes: Wishes | undefined, count: number): number {
-    const key = this.#hasKeys ? keyOfRecord(data) : undefined
-
-    return wishes?.partition ??
-      (key == null ? partitionOfSequence(sequence - 1, this.#first, count) : partitionOfKey(key, count))
+    return wishes?.partition ?? (this.#hasKeys ? partitionOfRecord(data, count) : undefined) ??
+      partitionOfSequence(sequence - 1, this.#first, count)
   }
 
   #hold (data: Uint8Array, sequence: Sequence): void {
@@ -402,6 +400,7 @@ export class PartitionedWriter {
       {
         partitions: count,
         isNew: this.#options.name == null,
+        pendingBytes: () => this.#bytes,
         onFrame: pending => {
           lane.frames.push(pending)
           pending.acked.then(() => {

@@ -1,4 +1,5 @@
 /** Chooses the partition of a record. */
+import { keyRangeOfRecord } from '../../chain/index.js'
 
 /** number of consecutive records without a key that go to one partition, so that they share frames */
 const STICKY_RECORDS = 1024
@@ -9,7 +10,14 @@ const MULTIPLIER = 0x5bd1e995
 
 /** Returns the partition of a key among `count`, as Kafka's Java client chooses it. */
 export function partitionOfKey (key: Uint8Array, count: number): number {
-  return (murmur2(key) & 0x7fffffff) % count
+  return murmur2(key, 0, key.length) % count
+}
+
+/** Returns the partition of an encoded record's key; undefined if it has none. */
+export function partitionOfRecord (record: Uint8Array, count: number): number | undefined {
+  const key = keyRangeOfRecord(record)
+
+  return key == null ? undefined : murmur2(record, key.from, key.to) % count
 }
 
 /**
@@ -22,21 +30,21 @@ export function partitionOfSequence (sequence: number, first: number, count: num
   return (first + Math.floor(sequence / STICKY_RECORDS)) % count
 }
 
-function murmur2 (bytes: Uint8Array): number {
-  const { length } = bytes
-  let hash = SEED ^ length
-  let at = 0
-  for (; at + 4 <= length; at += 4) {
+/** Returns the lower 31 bits of the hash of the bytes in `[from, to)`. */
+function murmur2 (bytes: Uint8Array, from: number, to: number): number {
+  let hash = SEED ^ (to - from)
+  let at = from
+  for (; at + 4 <= to; at += 4) {
     const word = Math.imul(bytes[at]! | bytes[at + 1]! << 8 | bytes[at + 2]! << 16 | bytes[at + 3]! << 24, MULTIPLIER)
     hash = Math.imul(hash, MULTIPLIER) ^ Math.imul(word ^ word >>> 24, MULTIPLIER)
   }
-  if (at < length) {
-    for (let shift = 0; at < length; at++, shift += 8) {
+  if (at < to) {
+    for (let shift = 0; at < to; at++, shift += 8) {
       hash ^= bytes[at]! << shift
     }
     hash = Math.imul(hash, MULTIPLIER)
   }
   hash = Math.imul(hash ^ hash >>> 13, MULTIPLIER)
 
-  return hash ^ hash >>> 15
+  return (hash ^ hash >>> 15) & 0x7fffffff
 }

@@ -54,6 +54,8 @@ export interface Routing {
   readonly partitions: number
   /** no earlier writer has had the producer's name */
   readonly isNew: boolean
+  /** returns the unacknowledged bytes of all partitions, which share the windows of their nodes */
+  readonly pendingBytes: () => number
   readonly onFrame: (pending: PendingAppend) => void
   /** called as soon as the writer has failed */
   readonly onFailure: (err: Error) => void
@@ -487,7 +489,10 @@ export class Writer {
   }
 
   get #isBacklogged (): boolean {
-    return this.#queue.bytes >= BACKLOG_BYTES
+    const { bytes } = this.#queue
+
+    // with nothing of its own in flight, no answer would finish the open frame
+    return bytes > 0 && (this.#routing?.pendingBytes() ?? bytes) >= BACKLOG_BYTES
   }
 
   /** Finishes the open frame, which has waited long enough, now or as soon as the writer isn't backlogged. */

@@ -36,9 +36,12 @@ export async function lostErasures (
       `the backup is of cluster ${cluster}, not of ${own}: restore has applied its erasures already`
     )
   }
+  const listed = name == null ? [] : await client.listStreams({ signal })
+  const whole = listed.find(stream => stream.name === name || stream.stream === name)?.stream
+  const partitions = listed.flatMap(({ stream, partitionOf }) => whole != null && partitionOf === whole ? stream : [])
   const lost: LostErasures[] = []
   for (const backedUp of streams) {
-    const isChosen = name == null || name === backedUp.name || name === backedUp.id
+    const isChosen = name == null || [backedUp.name, backedUp.id].includes(name) || partitions.includes(backedUp.id)
     if (!isChosen || backedUp.erased.length === 0) {
       continue
     }

@@ -133,6 +133,18 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     await waiting
   })
 
+  it('need only one permission on a stream for all its partitions, also for added ones', async () => {
+    const parcels = await operator.createStream('parcels', { content: 'records', segmentBytes: 65_536, partitions: 2 })
+    await parcels.group('couriers', { order: 'key' }).create()
+    const [sender, courier] = [await keyWith(['append'], 'parcels'), await keyWith(['consume'], 'parcels')]
+    await parcels.alter({ partitions: 3 })
+
+    const appended = await catenary('append parcels --key-separator :', { ...sender, input: 'a:1\nb:1\ng:1\n' })
+    expect(appended.code, appended.stderr).to.equal(0)
+    const { stdout, stderr } = await catenary('consume parcels --group couriers --limit 3 --format %p', courier)
+    expect(stdout.trim().split('\n'), stderr).to.have.members(['0', '1', '2'])
+  })
+
   it('let that key wait for a topic, and write a statement that shows every change', async () => {
     const mail = await operator.createStream('mail', { content: 'records', segmentBytes: 65_536, partitions: 2 })
     for (const [partition, key] of [[0, 'ada'], [0, 'alan'], [0, 'ada'], [1, 'ada']] as const) {

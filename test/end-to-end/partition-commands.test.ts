@@ -90,6 +90,16 @@ describe('the commands, for a stream with partitions', () => {
     await catenary('stream restore visits')
   })
 
+  it('fail an erasure by key that reaches only some partitions, and report each of the others', async () => {
+    await fill('people')
+    await catenary('stream settings people/2 --no-erasable')
+    await catenary('append people --partition 2 --key-separator :', 'a:misplaced\n')
+    const { code, stderr } = await run('stream erase people --record-key a')
+
+    expect(code).to.equal(1)
+    expect(stderr).to.match(/stream erase people\/1 --cancel \d+\n[^]*incomplete\. people\/2 can't be erased/)
+  })
+
   it('ask for a partition, or for the whole stream', async () => {
     const [token] = await fill('carts')
     await catenary('group create carts billing')

@@ -27,7 +27,7 @@ import { LocalCluster } from '../cluster/local-cluster.js'
 import { giveUpSignal } from '../patience.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { RecoveryPlan } from '../../src/client/admin/recover.js'
-import type { NodeConnector, RecoveredStream, Stream } from '../../src/client/index.js'
+import type { NodeConnector, PartitionedStream, RecoveredStream, Stream } from '../../src/client/index.js'
 
 const CATENARY = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
 const SEGMENT_BYTES = 64 * 1024
@@ -47,6 +47,8 @@ describe('a stream that has permanently lost its majority', () => {
   let operator: Client
   let host: Awaited<ReturnType<typeof createClientHost>>
   const written = new Map<string, Written>()
+  let parcels: PartitionedStream
+  let lostPartitions: number[]
   const refusals = new Map<string, Error>()
 
   /** Creates a stream with a shard on each lost node, and writes blocks of a tenth of a segment. */
@@ -115,6 +117,12 @@ describe('a stream that has permanently lost its majority', () => {
       await write(title, 3, 3)
     }
     await write('gone', 2, 3)
+    parcels = await operator.createStream('parcels', { replication: 1, segmentBytes: SEGMENT_BYTES, partitions: 10 })
+    await Promise.all(parcels.partitions.map(async partition => partition.append('before')))
+    const nodes = (await parcels.info()).partitions.map(({ segments }) =>
+      cluster.indexOf(segments[0]!.shards[0]!.peerId)
+    )
+    lostPartitions = [...nodes.keys()].filter(partition => LOST.includes(nodes[partition]!))
 
     const { name } = written.get('refused')!.stream
     refusals.set('healthy', await failureOf(operator.recoverStream(name, { acceptLoss: true })))
@@ -292,6 +300,21 @@ describe('a stream that has permanently lost its majority', () => {
       isNew: false,
       missing: []
     })
+  })
+
+  it('is recovered alone if it is a partition, and keeps its place in its stream', async () => {
+    expect(lostPartitions).to.not.be.empty
+    expect(await failureOf(operator.recoverStream('parcels', { acceptLoss: true }))).to.be.instanceOf(
+      InvalidArgumentError
+    )
+    for (const partition of lostPartitions) {
+      await operator.recoverStream(`parcels/${partition}`, { acceptLoss: true })
+    }
+    const whole = await operator.openPartitioned('parcels')
+    await Promise.all(whole.partitions.map(async (_, partition) => whole.append('after', { partition })))
+
+    expect(whole.partitions.map(({ id }) => id)).to.deep.equal(parcels.partitions.map(({ id }) => id))
+    expect(await collect(whole.stream())).to.have.length(20 - lostPartitions.length)
   })
 
   it('erases blocks from before the recovery', async () => {

@@ -221,6 +221,19 @@ describe('read/1', () => {
     await until(() => endless.returned)
   })
 
+  it('sends less ahead of a reader that asks for a smaller window', async () => {
+    const endless = new Endless()
+    const { read } = await serve(endless)
+    const reader = read({ windowBytes: 64 * KiB })[Symbol.asyncIterator]()
+    for (let count = 0; count < 3; count++) {
+      await reader.next()
+    }
+    await settle(200)
+
+    expect(endless.pieces, 'those that were read, and one that waits for credit').to.equal(4)
+    await reader.return?.()
+  })
+
   it('ends at the node when the reader stops early', async () => {
     const log = new MemoryLog()
     await fill(log, 3)

@@ -99,9 +99,6 @@ func compare(names []string, results []chan []string, recorded, accepted map[str
 		}
 		note := ""
 		switch reason := accepted[name]; {
-		case len(ours) > 0 && strings.HasSuffix(ours[len(ours)-1], notOffered):
-			missing++
-			note = " (missing)"
 		case len(reason) > 1 && reason[0] == clip(onlyIn(ours, theirs)):
 			note = " (" + strings.Join(reason[1:], " ") + ")"
 			if strings.HasPrefix(reason[1], "deliberate:") {
@@ -109,6 +106,9 @@ func compare(names []string, results []chan []string, recorded, accepted map[str
 			} else {
 				harmless++
 			}
+		case len(ours) > 0 && strings.HasSuffix(ours[len(ours)-1], notOffered):
+			missing++
+			note = " (missing)"
 		default:
 			other++
 		}

@@ -15,6 +15,8 @@ export type Right =
   | 'read'
   /** take part in the groups of a stream, including decisions that affect all their members */
   | 'consume'
+  /** use the Kafka group with this name */
+  | 'join'
   /** list a stream's erasures, and request the nodes' statements about them */
   | 'audit'
   /** learn which streams have copies of a stream's blocks, in order to erase them */
@@ -56,6 +58,7 @@ export const NEEDED: Record<
   append: { words: 'append to', granted: ['append'] },
   read: { words: 'read', granted: ['read'] },
   consume: { words: 'take part in the groups of', granted: ['consume'] },
+  join: { words: 'use the Kafka group', granted: ['join'] },
   audit: { words: 'list the erasures of', granted: ['read', 'erase'] },
   // irreversible operations
   erase: { words: 'erase blocks of', granted: ['erase'], byName: true },

@@ -8,9 +8,19 @@ import type { Height, Quota, StreamId, Timestamp } from '../chain/index.js'
 /**
  * The rights that can be granted. `consume` includes `read`; `admin` of a stream includes `append`, `consume` and,
  * for peers that have it by name, `erase`; `operate` includes everything. `observe` is for the state of the cluster and
- * of streams, without their blocks.
+ * of streams, without their blocks. `join` is for the groups of Kafka clients, and its pattern matches their names.
  */
-export const GRANTED_RIGHTS = ['create', 'append', 'read', 'consume', 'erase', 'observe', 'admin', 'operate'] as const
+export const GRANTED_RIGHTS = [
+  'create',
+  'append',
+  'read',
+  'consume',
+  'join',
+  'erase',
+  'observe',
+  'admin',
+  'operate'
+] as const
 export type GrantedRight = typeof GRANTED_RIGHTS[number]
 
 /** everyone, as a subject; all streams, as a pattern */
@@ -81,6 +91,7 @@ export const INCLUDED_IN: Record<GrantedRight, readonly GrantedRight[]> = {
   append: ['append', 'admin', 'operate'],
   read: ['read', 'consume', 'admin', 'operate'],
   consume: ['consume', 'admin', 'operate'],
+  join: ['join', 'operate'],
   erase: ['erase', 'admin', 'operate'],
   observe: ['observe', 'operate'],
   admin: ['admin', 'operate'],
@@ -92,6 +103,7 @@ const LISTS = {
   consume: ['admins'],
   erase: ['admins'],
   admin: ['admins'],
+  join: [],
   observe: [],
   create: [],
   operate: []

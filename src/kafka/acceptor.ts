@@ -24,8 +24,6 @@ export interface AcceptorOptions {
   readonly certificate: CertificateFiles | undefined
   /** @param isPrivate - no third party can read what is sent */
   readonly onConnection: (socket: Socket, isPrivate: boolean) => void
-  /** returns false if there are too many connections */
-  readonly mayConnect: () => boolean
   readonly clock: Clock
   readonly log: Logger
 }
@@ -112,11 +110,7 @@ export class Acceptor {
   }
 
   #accept (socket: Socket): void {
-    const { certificate, log, mayConnect } = this.#options
-    if (!mayConnect()) {
-      socket.destroy()
-      return
-    }
+    const { certificate, log } = this.#options
     const endpoint = endpointOf(socket)
     this.#sockets.add(socket)
     this.#opening.add(socket)

@@ -16,6 +16,7 @@ import { ListGroupsApi } from './messages/list-groups.js'
 import { ListOffsetsApi } from './messages/list-offsets.js'
 import { MetadataApi } from './messages/metadata.js'
 import { OffsetCommitApi } from './messages/offset-commit.js'
+import { OffsetDeleteApi } from './messages/offset-delete.js'
 import { OffsetFetchApi } from './messages/offset-fetch.js'
 import { ProduceApi } from './messages/produce.js'
 import { SaslAuthenticateApi } from './messages/sasl-authenticate.js'
@@ -45,7 +46,8 @@ const ALL = [
   DescribeConfigsApi,
   SaslAuthenticateApi,
   CreatePartitionsApi,
-  DeleteGroupsApi
+  DeleteGroupsApi,
+  OffsetDeleteApi
 ]
 
 type Declared = typeof ALL[number]

@@ -30,6 +30,8 @@ const REQUESTS_MAX = 32
 export const IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024
 /** requests that are begun before everything else on the node gets its turn: thousands of small ones can be buffered */
 const REQUESTS_A_TURN = 8
+/** requests that never wait for memory: all connections together have 16 MiB of them at most */
+const SMALL_BYTES_MAX = 4 * 1024
 const FIRST_REQUEST_MS = 10_000
 const IDLE_MS = 10 * 60_000
 /** how long a client may take to send the rest of a request, whose memory is reserved meanwhile */
@@ -57,6 +59,7 @@ export interface ConnectionOptions {
   readonly delaysMs: { readonly [Name in ApiName]?: (request: RequestOf<Name>, session: Session) => number }
   /** returns true if the peer has any permission */
   readonly hasAnyRight: (peer: string) => boolean
+  readonly onLogin?: (peer: string) => void
   readonly memory: RequestMemory
   readonly budget: RequestBudget
   readonly onResponse: (api: string, errors: readonly number[]) => void
@@ -140,6 +143,7 @@ export class Connection {
   #logIn (peer: string, lifetimeMs: number): void {
     const { clock, socket } = this.#options
     this.#peer = peer
+    this.#options.onLogin?.(peer)
     this.#endLogin()
     this.#endLogin = clock.after(lifetimeMs, () => {
       socket.destroy()
@@ -186,7 +190,7 @@ export class Connection {
   /** Counts the memory of the next request, once. Returns false if the request has to wait for it. */
   #reserve (size: number): boolean {
     const { memory } = this.#options
-    const isSmall = size <= LENGTH_BYTES + STRANGER_BYTES_MAX
+    const isSmall = size <= SMALL_BYTES_MAX
     // every connection may have one small request, so that heartbeats and logins continue
     if (this.#releaseFirst != null || (isSmall && this.#inFlight === 0) || memory.admits(this.#peer, size)) {
       this.#releaseFirst ??= memory.take(this.#peer, size)
@@ -339,7 +343,12 @@ export class Connection {
       if (message != null) {
         const { parts, errors } = encodeResponse(api, version, correlation, message)
         const bytes = parts.reduce((sum, part) => sum + part.length, size)
-        budget.answered({ peer: this.#peer, host: this.#host }, api.name, bytes, errors.length > 0 || this.isStranger)
+        budget.answered(
+          { peer: this.#peer, host: this.#host },
+          api.name,
+          bytes,
+          errors.length + Number(this.isStranger)
+        )
         onResponse(api.name, errors)
         await this.#write(parts)
       }

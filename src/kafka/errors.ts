@@ -42,6 +42,7 @@ export const KAFKA = {
   unknownMemberId: 25,
   invalidSessionTimeout: 26,
   rebalanceInProgress: 27,
+  invalidCommitOffsetSize: 28,
   topicAuthorizationFailed: 29,
   groupAuthorizationFailed: 30,
   clusterAuthorizationFailed: 31,
@@ -69,6 +70,7 @@ export const KAFKA = {
   memberIdRequired: 79,
   groupMaxSizeReached: 81,
   fencedInstanceId: 82,
+  groupSubscribedToTopic: 86,
   invalidRecord: 87,
   unknownTopicId: 100
 } as const

@@ -24,7 +24,10 @@ import type { Listener } from './listener.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { Handlers } from './session.js'
 
-/** beyond this, new connections are closed: a client has one to each node, and one to its group's coordinator */
+/**
+ * beyond this, the login with the most connections loses its oldest; anonymous clients count by address. A client has
+ * one to each node, and one to its group's coordinator
+ */
 export const CONNECTIONS_MAX = 4_000
 /** connections that may be without a permission; beyond this, the oldest of them is closed */
 export const STRANGERS_MAX = 512
@@ -65,7 +68,7 @@ export class KafkaGateway {
   readonly #options: GatewayOptions
   readonly #log: Logger
   readonly #acceptors: Acceptor[] = []
-  readonly #connections = new Set<Connection>()
+  readonly #connections = new FairBoundedSet<Connection>(CONNECTIONS_MAX, 'oldest')
   /** the newest connections that had no permission when they were opened, the oldest first */
   readonly #strangers = new FairBoundedSet<Connection>(STRANGERS_MAX, 'newest')
   readonly #handlers: Handlers
@@ -150,7 +153,6 @@ export class KafkaGateway {
         onConnection: (socket, isPrivate) => {
           this.#connected(socket, index, isPrivate)
         },
-        mayConnect: () => this.#connections.size < CONNECTIONS_MAX,
         clock: this.#runtime.clock,
         log: this.#log
       })
@@ -178,7 +180,7 @@ export class KafkaGateway {
 
   #connected (socket: Socket, listener: number, isPrivate: boolean): void {
     const { access, clock } = this.#runtime
-    const connection = new Connection({
+    const connection: Connection = new Connection({
       socket,
       listener,
       isPrivate,
@@ -186,6 +188,12 @@ export class KafkaGateway {
       handlers: this.#handlers,
       delaysMs: { Produce: (request, session) => this.#produce.delayMs(request, session) },
       hasAnyRight: peer => access.may(peer, 'describe'),
+      onLogin: peer => {
+        if (this.#connections.groupOf(connection) != null) {
+          this.#connections.delete(connection)
+          this.#connections.add(connection, peer)
+        }
+      },
       memory: this.#memory,
       budget: this.#budget,
       onResponse: (api, errors) => {
@@ -194,13 +202,14 @@ export class KafkaGateway {
       clock,
       log: this.#log
     })
-    this.#connections.add(connection)
+    const address = addressGroupOf(socket.remoteAddress)
+    void this.#connections.add(connection, address)?.close()
     socket.once('close', () => {
       this.#connections.delete(connection)
       this.#strangers.delete(connection)
     })
     const oldest = connection.isStranger
-      ? this.#strangers.add(connection, addressGroupOf(socket.remoteAddress))
+      ? this.#strangers.add(connection, address)
       : undefined
     if (oldest?.isStranger === true) {
       void oldest.close()

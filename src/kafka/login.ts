@@ -4,7 +4,6 @@
  */
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { concat, fromBase64Url, fromText, idToHash, isPeerId } from '../chain/index.js'
-import { RateLimiter } from '../base/rate-limiter.js'
 import { KAFKA } from './errors.js'
 import type { Signer, StreamId, VerifySignature } from '../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
@@ -16,10 +15,11 @@ export const PASSWORD_MS_MAX = 366 * 24 * 60 * 60_000
 
 const DOMAIN = 'catenary/kafka/1'
 const MECHANISM = 'PLAIN'
-/** a wrong password costs a signature check: the client waits for its answer, and an address has few attempts */
+/**
+ * how long the client waits for the answer to a wrong password. Passwords can't be guessed, so attempts are only
+ * limited like all requests: a stricter limit would lock out the correct clients at the same address
+ */
 const WRONG_MS = 1_000
-const ATTEMPTS = 5
-const ATTEMPTS_PER_SECOND = 0.1
 const SIGNATURE_BYTES = 64
 
 /**
@@ -62,11 +62,9 @@ export class Login {
   }
 
   readonly #runtime: Pick<GatewayRuntime, 'cluster' | 'verify' | 'clock' | 'logger'>
-  readonly #attempts: RateLimiter
 
   constructor (runtime: Pick<GatewayRuntime, 'cluster' | 'verify' | 'clock' | 'logger'>) {
     this.#runtime = runtime
-    this.#attempts = new RateLimiter({ clock: runtime.clock, perSecond: ATTEMPTS_PER_SECOND, most: ATTEMPTS - 1 })
   }
 
   #handshake (
@@ -90,23 +88,18 @@ export class Login {
 
   async #authenticate (
     { authBytes }: RequestOf<'SaslAuthenticate'>,
-    { isPrivate, host, logIn, signal }: Session
+    { isPrivate, logIn, signal }: Session
   ): Promise<ResponseOf<'SaslAuthenticate'>> {
     const { cluster, verify, clock } = this.#runtime
     const [, user = '', password = ''] = bytesToString(authBytes).split('\0')
-    const mayTry = this.#attempts.backInMs(host) === 0
-    this.#attempts.use(host)
-    const leftMs = isPrivate && mayTry
+    const leftMs = isPrivate
       ? await checkPassword(user, password, { cluster, verify, nowMs: clock.nowMicros() / 1000 })
       : undefined
     if (leftMs == null) {
       await clock.delay(WRONG_MS, signal)
-      const errorMessage = mayTry
-        ? 'The user name or password is wrong, or has expired. catenary kafka login prints new ones'
-        : 'There were too many wrong passwords from this address. Try again in a minute'
+      const errorMessage = 'The user name or password is wrong, or has expired. catenary kafka login prints new ones'
       return { errorCode: KAFKA.saslAuthenticationFailed, errorMessage }
     }
-    this.#attempts.use(host, -1)
     logIn(user, leftMs)
 
     return { sessionLifetimeMs: Math.floor(leftMs) }

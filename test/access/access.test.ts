@@ -41,6 +41,7 @@ describe('permissions', () => {
     append: ['writer', 'admin', 'keeper', 'granted'],
     read: ['node', 'reader', 'admin', 'keeper', 'consumer'],
     consume: ['node', 'admin', 'keeper', 'consumer'],
+    join: ['keeper'],
     audit: ['node', 'reader', 'admin', 'keeper', 'consumer', 'officer'],
     erase: ['admin', 'keeper', 'officer'],
     lock: ['admin', 'keeper'],
@@ -55,7 +56,7 @@ describe('permissions', () => {
   for (const [right, peers] of Object.entries(MAY) as Array<[Right, readonly string[]]>) {
     it(`${right} a stream: ${peers.join(', ')}`, () => {
       const access = accessTo(rules, { isNode })
-      const asked = right === 'create' ? { name: 'orders' } : { stream: ORDERS }
+      const asked = right === 'create' || right === 'join' ? { name: 'orders' } : { stream: ORDERS }
 
       expect(ALL.filter(peer => access.may(peer, right, asked))).to.have.members(
         right === 'describe' ? [...peers, 'creator'] : peers

@@ -52,7 +52,6 @@ describe('a port for Kafka clients', () => {
       listener: { host: '127.0.0.1', port, advertised: `127.0.0.1:${port}` },
       certificate: undefined,
       onConnection: echo,
-      mayConnect: () => true,
       clock,
       log,
       ...options

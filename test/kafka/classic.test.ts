@@ -104,6 +104,48 @@ describe('a classic Kafka group', () => {
     expect(script.answers.get(script.join(memberId!))!.errorCode).to.equal(KAFKA.unknownMemberId)
   })
 
+  it('waits for a member that has been given its id, until that id ends', () => {
+    const { script, leader, follower } = Script.stable()
+    script.join('')
+    const requests = [script.join(leader), script.join(follower)]
+    script.pass(SESSION_MS - 1)
+    expect(requests.map(request => script.answers.has(request))).to.deep.equal([false, false])
+    script.pass(1)
+    expect(requests.map(request => script.answers.get(request)?.generationId)).to.deep.equal([2, 2])
+  })
+
+  it('removes a member that sends heartbeats, but never asks for its assignment', () => {
+    const script = new Script()
+    const [leader, follower] = [script.enter().id, script.enter().id]
+    script.pass(300)
+    script.sync(leader, { [leader]: 'p0', [follower]: 'p1' })
+    for (let ms = 0; ms < REBALANCE_MS; ms += SESSION_MS / 2) {
+      expect([script.heartbeat(leader), script.heartbeat(follower)]).to.deep.equal([KAFKA.none, KAFKA.none])
+      script.pass(SESSION_MS / 2)
+    }
+
+    expect([script.heartbeat(leader), script.heartbeat(follower)])
+      .to.deep.equal([KAFKA.rebalanceInProgress, KAFKA.unknownMemberId])
+  })
+
+  it('lets a restarted member keep its assignment although its metadata differs, but not while one is computed', () => {
+    const script = new Script()
+    const restart = (owned: string): Answer | undefined =>
+      script.answers.get(
+        script.join('', { instance: 'b', protocols: [{ name: 'range', metadata: Buffer.from(owned) }] })
+      )
+    const first = script.join('', { instance: 'a' })
+    restart('nothing')
+    script.pass(300)
+    const leader = script.answers.get(first)!.memberId!
+    script.sync(leader)
+    expect(restart('p1')).to.include({ generationId: 1 })
+
+    script.join(leader, { instance: 'a' })
+    expect([restart('p1')?.generationId, script.group.phase]).to.deep.equal([2, 'syncing'])
+    expect([restart('p1'), script.group.phase]).to.deep.equal([undefined, 'joining'])
+  })
+
   it('waits a moment for further members, and only tells the leader who they are', () => {
     const script = new Script()
     const [one, two] = [script.enter(), script.enter()]

@@ -1,9 +1,10 @@
 import { expect } from 'chai'
 import { KAFKA } from '../../src/kafka/errors.js'
-import { GROUP_BYTES_MAX, GROUPS_MAX } from '../../src/kafka/groups/coordinator.js'
+import { GROUP_BYTES_MAX } from '../../src/kafka/groups/coordinator.js'
 import { Groups } from '../../src/kafka/groups/groups.js'
 import { KeyedLog } from '../../src/kafka/groups/keyed-log.js'
 import { KafkaGroup } from '../../src/kafka/groups/pb/kafka-group.pb.js'
+import { SHARED_BYTES } from '../../src/kafka/groups/state-shares.js'
 import { ManualClock } from '../manual-clock.js'
 import { askHandler } from './ask.js'
 import { MemoryStream } from './memory-stream.js'
@@ -26,18 +27,24 @@ describe('groups of Kafka clients', () => {
   const session = { peer: 'p', clientId: 'c', host: 'h', version: 8, signal: new AbortController().signal } as Session
   let clock: ManualClock
   let groups: Groups
+  /** how far the time of day has jumped */
+  let aheadMs: number
 
   /** The group `team` has one member. */
   beforeEach(async () => {
     clock = new ManualClock()
+    aheadMs = 0
+    const nowMicros = clock.nowMicros.bind(clock)
+    clock.nowMicros = () => nowMicros() + aheadMs * 1000
     const stream = new MemoryStream()
     const before = await KeyedLog.load(stream, clock, session.signal)
     const state = { generation: 1, type: 'consumer', protocol: 'range', leader: MEMBER.id, members: [MEMBER] }
-    await before.write([['team', KafkaGroup.encode(state)]])
+    await before.write([['team', KafkaGroup.encode({ ...state, emptySinceMs: 0, payer: '' })]])
 
+    const named = { stream: 'groups', name: 'orders', genesis: { descriptor: { settings: { name: 'orders' } } } }
     const runtime = {
       access: { may: () => true },
-      catalog: { byName: () => ({ stream: 'groups', genesis: {} }), byStream: () => undefined },
+      catalog: { byName: () => named, byStream: () => named, partitionCount: () => 1 },
       client: { openStream: async () => stream },
       clock,
       logger: () => () => {},
@@ -99,9 +106,10 @@ describe('groups of Kafka clients', () => {
       errorCode: KAFKA.unknownMemberId
     })
 
-    expect(await ask('DescribeGroups', { groups: ['other', 'third'] })).to.deep.equal({
-      groups: [{ groupId: 'other', groupState: 'Dead' }, { groupId: 'third', groupState: 'Dead' }]
-    })
+    expect(await join('fourth', { sessionTimeoutMs: 1 })).to.include({ errorCode: KAFKA.invalidSessionTimeout })
+
+    const { groups } = await ask('DescribeGroups', { groups: ['other', 'third', 'fourth'] })
+    expect(groups!.map(({ groupState }) => groupState)).to.deep.equal(['Dead', 'Dead', 'Dead'])
   })
 
   it('are limited in the size of their names, members and assignments', async () => {
@@ -116,12 +124,44 @@ describe('groups of Kafka clients', () => {
     })
   })
 
-  it('are limited in number', async () => {
-    for (let count = 1; count < GROUPS_MAX; count++) {
-      await join(`${count}`)
+  it('of one login leave room for those of others, and can always commit again', async () => {
+    const errorOf = async (peer: string, groupId: string): Promise<number | undefined> => {
+      const partitions = [{ partitionIndex: 0, committedOffset: 1, committedMetadata: 'x'.repeat(4_000) }]
+      const request = { groupId, generationIdOrMemberEpoch: -1, memberId: '', topics: [{ name: 'orders', partitions }] }
+      const { topics } = await askHandler(groups.handlers, 'OffsetCommit', request, { ...session, peer })
+      return topics![0]!.partitions![0]!.errorCode
+    }
+    let count = 0
+    while (await errorOf('greedy', `${count}`) === KAFKA.none) {
+      count++
     }
 
-    expect(await join('one more')).to.include({ errorCode: KAFKA.coordinatorNotAvailable })
-    expect(await join('team')).to.include({ errorCode: KAFKA.memberIdRequired })
+    expect(count).to.be.closeTo(SHARED_BYTES / 2 / (4_000 + 1_024 + 64), 10)
+    // the next coordinator knows whose they are
+    groups.stop()
+    expect(await errorOf('greedy', 'one more')).to.equal(KAFKA.invalidCommitOffsetSize)
+    expect([await errorOf('greedy', '0'), await errorOf('modest', 'new')]).to.deep.equal([KAFKA.none, KAFKA.none])
+  })
+
+  it('keep their offsets for seven days after their last member has left, however old the commit is', async () => {
+    const offset = async (): Promise<unknown> =>
+      (await ask('OffsetFetch', { groups: [{ groupId: 'team', topics: [{ name: 'orders', partitionIndexes: [0] }] }] }))
+        .groups![0]!.topics![0]!.partitions![0]!.committedOffset
+    const member = { groupId: 'team', memberId: 'a' }
+    const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: -2 }] }]
+    await ask('OffsetCommit', { ...member, generationIdOrMemberEpoch: 1, topics })
+    const passed = async (days: number): Promise<unknown> => {
+      aheadMs += days * 86_400_000
+      for (let times = 0; times < 4; times++) {
+        await clock.advance(20_000)
+        await ask('Heartbeat', { ...member, generationId: 1 })
+      }
+      return await offset()
+    }
+
+    expect(await passed(8)).to.equal(-2)
+    await ask('LeaveGroup', { groupId: 'team', members: [member] })
+    groups.stop()
+    expect([await offset(), await passed(6), await passed(1)]).to.deep.equal([-2, -2, -1])
   })
 })

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { KeyedLog } from '../../src/kafka/groups/keyed-log.js'
+import { KeyedBlock } from '../../src/kafka/groups/pb/kafka-group.pb.js'
 import { MemoryStream } from './memory-stream.js'
 import type { LogStream } from '../../src/kafka/groups/keyed-log.js'
 
@@ -54,6 +55,24 @@ describe('a log of keys and values', () => {
     })
     expect(stream.bytes).to.be.greaterThan(2_500_000)
     expect(read.reduce((sum, bytes) => sum + bytes, 0)).to.be.lessThan(2 * log.liveBytes + 1024 * 1024 + 512 * 1024)
+  })
+
+  it('needs a bounded part of its stream, in blocks that fit, if one large value changes again and again', async () => {
+    const stream = new MemoryStream()
+    const log = await load(stream)
+    await log.write(Array.from({ length: 500 }, (_, n) => [`small ${n}`, Buffer.alloc(4_000)]))
+    await log.write([['large and quiet', Buffer.alloc(850_000)]])
+    let most = 0
+    for (let n = 0; n < 40; n++) {
+      await log.write([['large', Buffer.alloc(850_000, n)]])
+      const blocks = [...stream.blocks]
+      const { from } = KeyedBlock.decode(blocks.at(-1)![1])
+      most = Math.max(most, blocks.reduce((sum, [at, data]) => sum + (at >= from ? data.length : 0), 0))
+    }
+
+    expect(most).to.be.lessThan(3.5 * log.liveBytes + 3 * 1024 * 1024)
+    expect(Math.max(...Array.from(stream.blocks.values(), data => data.length))).to.be.lessThan(900_000)
+    expect([...(await load(stream)).entries()]).to.have.length(502)
   })
 
   it('writes what arrives during a write in one block', async () => {

@@ -26,7 +26,7 @@ describe('the password of a Kafka client', () => {
       .equal(undefined)
   })
 
-  it('can be tried a few times, and is only accepted where no third party can read it', async () => {
+  it('is accepted after wrong ones from the same address, but only accepted where no third party can read it', async () => {
     const clock = new ManualClock()
     const { handlers } = new Login({ cluster, verify, clock, logger: () => log })
     let peer = 'nobody'
@@ -53,14 +53,12 @@ describe('the password of a Kafka client', () => {
     }
     const right = await makePassword(signer, cluster, clock.nowMicros() / 1000 + HOUR_MS)
     expect(await logIn(right, { isPrivate: false })).to.equal(58)
-    for (let times = 0; times < 4; times++) {
+    for (let times = 0; times < 20; times++) {
       expect(await logIn('wrong')).to.equal(58)
     }
-    expect(await logIn(right)).to.equal(58)
-    expect(await logIn(right, { host: '192.0.2.2' })).to.equal(0)
-    expect(peer).to.equal(signer.peerId)
-    await clock.advance(60_000)
+    expect(peer).to.equal('nobody')
     expect(await logIn(right)).to.equal(0)
+    expect(peer).to.equal(signer.peerId)
 
     expect(await handlers.SaslHandshake({ mechanism: 'PLAIN' }, session)).to.include({ errorCode: 0 })
     expect(await handlers.SaslHandshake({ mechanism: 'SCRAM-SHA-256' }, session)).to.deep.equal({

@@ -280,6 +280,13 @@ function checkGranted (
       "erase can't be granted to everyone, because its effect is permanent: name the keys"
     )
   }
+  // a Kafka group has nothing to do with the stream that has the same name
+  if (
+    rights.includes('join') &&
+    !isByRule(part, pattern.endsWith(ALL) ? pattern : pattern + ALL, standing, until ?? Infinity)
+  ) {
+    return new NotAllowedError(author, 'let others use the Kafka groups', pattern, 'admin')
+  }
   const stream = holderOf(pattern, standing)
   // only peers that may grant permissions may learn which groups exist
   const refused = checkMayGrant(part, { pattern, stream }, standing) ?? missing ??

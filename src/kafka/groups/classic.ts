@@ -44,6 +44,8 @@ export interface Member {
   joinVersion: number
   /** request that waits for the leader's assignment */
   syncing?: number
+  /** it has yet to ask for its assignment in this generation */
+  isSyncDue?: boolean
   /** when the member last sent a request */
   heardMs: number
 }
@@ -63,7 +65,7 @@ export interface ClassicGroup {
   readonly members: Map<string, Member>
   /** ids that new members must use until a time, in ms */
   readonly invited: Map<string, number>
-  /** end of the present phase */
+  /** end of the present phase; in a stable group, of the time in which all members must ask for their assignments */
   deadlineMs: number
   /** the group was empty: the join phase lasts until its deadline */
   isFirst: boolean
@@ -162,8 +164,8 @@ export function step (group: ClassicGroup, event: GroupEvent, nowMs: number): Gr
 }
 
 /** Returns when the group needs the next `tick`, in ms; Infinity if it doesn't. */
-export function nextTickMs ({ phase, deadlineMs, members, invited }: ClassicGroup): number {
-  let next = phase === 'joining' || phase === 'syncing' ? deadlineMs : Infinity
+export function nextTickMs ({ deadlineMs, members, invited }: ClassicGroup): number {
+  let next = deadlineMs
   for (const member of members.values()) {
     next = isWaiting(member) ? next : Math.min(next, member.heardMs + member.sessionMs)
   }
@@ -176,8 +178,8 @@ export function nextTickMs ({ phase, deadlineMs, members, invited }: ClassicGrou
 
 /** Returns the error for a request of a member; 0 if it may commit offsets. */
 export function commitError (group: ClassicGroup, { generation, member, instance }: Sender, nowMs: number): number {
-  if (generation < 0 && member === '') {
-    return group.phase === 'empty' ? KAFKA.none : KAFKA.unknownMemberId
+  if (generation < 0 && group.phase === 'empty') {
+    return KAFKA.none
   }
   const found = memberOf(group, { generation, member, instance })
   if (typeof found === 'number') {
@@ -237,13 +239,14 @@ class Run {
     const isSame = before != null && sameProtocols(before.protocols, event.protocols)
     const member = before == null || id === '' ? this.#admit(event, before) : before
     member.heardMs = this.#nowMs
-    const { phase, leader } = this.#group
+    const { phase, leader, protocol } = this.#group
     const isReturn = before != null && member !== before
-    const isLeader = leader === member.id
-    // a leader that joins again wants another assignment, and one that has restarted no longer computes the present one
-    if (
-      isSame && ((phase === 'stable' && (isReturn || !isLeader)) || (phase === 'syncing' && !(isReturn && isLeader)))
-    ) {
+    // A restarted member may subscribe differently, and keeps its assignment as long as the protocol stays. A leader
+    // that joins again wants another assignment, and one that is being computed has the id of the member's last run.
+    const isSettled = isReturn
+      ? phase === 'stable' && electProtocol([...members.values()]) === protocol
+      : isSame && (phase === 'syncing' || (phase === 'stable' && leader !== member.id))
+    if (isSettled) {
       this.#answer(request, this.#joined(member, version, isReturn))
       return
     }
@@ -271,6 +274,7 @@ class Run {
     }
     member.heardMs = this.#nowMs
     member.syncing = request
+    member.isSyncDue = false
     if (group.phase === 'syncing' && member.id === group.leader) {
       const parts = new Map(assignments.map(({ member, assignment }) => [member, assignment]))
       for (const one of group.members.values()) {
@@ -282,6 +286,9 @@ class Run {
     if (group.phase === 'stable') {
       for (const one of group.members.values()) {
         this.#answerSync(one, { protocolType: group.type, protocolName: group.protocol, assignment: one.assignment })
+      }
+      if (![...group.members.values()].some(({ isSyncDue }) => isSyncDue === true)) {
+        group.deadlineMs = Infinity
       }
     }
   }
@@ -314,6 +321,7 @@ class Run {
       return { memberId: member, groupInstanceId: instance, errorCode: KAFKA.none }
     })
     this.#answer(request, { members: results })
+    this.#endJoinIfComplete() // it may have waited for an invited member
   }
 
   abandoned ({ request }: GroupEvent & { type: 'abandoned' }): void {
@@ -340,14 +348,18 @@ class Run {
     if (silent.length > 0) {
       this.#remove(silent)
     }
+    this.#endJoinIfComplete()
     if (this.#group.deadlineMs > this.#nowMs) {
       return
     }
     if (this.#group.phase === 'joining') {
       this.#endJoin()
-    } else if (this.#group.phase === 'syncing') {
-      const leader = members.get(this.#group.leader)
-      this.#remove(leader == null ? [] : [leader])
+      return
+    }
+    const late = [...members.values()].filter(({ isSyncDue }) => isSyncDue === true)
+    this.#group.deadlineMs = Infinity
+    if (late.length > 0) {
+      this.#remove(late)
     }
   }
 
@@ -439,8 +451,10 @@ class Run {
   }
 
   #endJoinIfComplete (): void {
-    const { phase, isFirst, members } = this.#group
-    if (phase === 'joining' && !isFirst && [...members.values()].every(({ joining }) => joining != null)) {
+    const { phase, isFirst, members, invited } = this.#group
+    const haveJoined = (): boolean =>
+      invited.size === 0 && [...members.values()].every(({ joining }) => joining != null)
+    if (phase === 'joining' && !isFirst && haveJoined()) {
       this.#endJoin()
     }
   }
@@ -465,6 +479,9 @@ class Run {
     // a member that keeps its place while it restarts can't assign anything
     const joined = members.filter(({ joining }) => joining != null)
     group.leader = joined.some(({ id }) => id === group.leader) ? group.leader : (joined[0] ?? members[0]!).id
+    for (const member of members) {
+      member.isSyncDue = true
+    }
     for (const member of joined) {
       const request = member.joining!
       member.joining = undefined

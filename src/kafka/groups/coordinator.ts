@@ -4,6 +4,8 @@ import { KAFKA, KafkaError } from '../errors.js'
 import { commitError, emptyGroup, nextTickMs, step } from './classic.js'
 import { decodeOffset, encodeOffset, SEPARATOR } from './offset-codec.js'
 import { KafkaGroup } from './pb/kafka-group.pb.js'
+import { payerOf, StateShares } from './state-shares.js'
+import { subscribedTopics } from './subscriptions.js'
 import type { Clock } from '../../base/clock.js'
 import type { StreamId } from '../../chain/index.js'
 import type { CommittedPosition } from '../../groups/types.js'
@@ -11,13 +13,13 @@ import type { Answer, ClassicGroup, GroupEvent, Member, Sender } from './classic
 import type { Change, KeyedLog } from './keyed-log.js'
 import type { Offset } from './offset-codec.js'
 
-/** most bytes of all groups in one stream: the next master has to read about twice as much */
-const STATE_BYTES_MAX = 15 * 1024 * 1024
-/** most groups in one stream, including those that aren't stored yet */
-export const GROUPS_MAX = 10_000
+/** what a group is charged besides its members, so that one stream has at most 15,360 of them */
+const GROUP_COST_BYTES = 1024
+/** what a member or an offset is charged besides its texts */
+const ENTRY_COST_BYTES = 64
 /** most bytes of a group's members with their assignments, which must fit into a block */
 export const GROUP_BYTES_MAX = 896 * 1024
-/** how long a group without members keeps its offsets, in ms */
+/** how long an offset is kept after its commit, and after the group's last member has left, in ms */
 const OFFSETS_KEPT_MS = 7 * 24 * 60 * 60_000
 const CLEAN_EVERY_MS = 60_000
 
@@ -29,13 +31,18 @@ export type Request = {
 interface Entry {
   readonly state: ClassicGroup
   readonly offsets: Map<StreamId, Offset>
+  /** when its last member left, in ms since 1970; 0 if it has members or had none */
+  emptySinceMs: number
+  /** see `payerOf` */
+  payer: string
   stopTimer: () => void
 }
 
 export class Coordinator {
   readonly #log: KeyedLog
   readonly #clock: Clock
-  readonly #isGone: (stream: StreamId) => boolean
+  readonly #topicOf: (stream: StreamId) => string | undefined
+  readonly #shares = new StateShares()
   readonly #groups = new Map<string, Entry>()
   /** how to answer the requests that wait, by their numbers */
   readonly #waiting = new Map<number, (answer: Answer) => void>()
@@ -43,17 +50,20 @@ export class Coordinator {
   #requests = 0
   #isStopped = false
 
-  /** @param isGone - returns true for a stream that was removed: its offsets are deleted */
-  constructor (log: KeyedLog, clock: Clock, isGone: (stream: StreamId) => boolean) {
+  /** @param topicOf - returns undefined for a stream that no longer exists: its offsets are deleted */
+  constructor (log: KeyedLog, clock: Clock, topicOf: (stream: StreamId) => string | undefined) {
     this.#log = log
     this.#clock = clock
-    this.#isGone = isGone
+    this.#topicOf = topicOf
     for (const [key, value] of log.entries()) {
       const [name = '', stream] = key.split(SEPARATOR)
       if (stream == null) {
-        this.#groups.set(name, { ...this.#entry(name), state: decodeGroup(value, clock.nowMs()) })
+        this.#groups.set(name, { ...this.#entry(name, ''), ...decodeGroup(value, clock.nowMs()) })
+        this.#charge(name)
       } else {
-        this.#entry(name).offsets.set(stream, decodeOffset(value))
+        const offset = decodeOffset(value)
+        this.#entry(name, offset.payer).offsets.set(stream, offset)
+        this.#shares.set(key, offset.payer, offsetBytes(key, offset))
       }
     }
     for (const name of this.#groups.keys()) {
@@ -94,24 +104,26 @@ export class Coordinator {
   /**
    * Handles a request of a member. Resolves with the fields of its response, possibly after other members' requests.
    */
-  async request (group: string, event: Request, signal: AbortSignal): Promise<Answer> {
+  async request (group: string, event: Request, peer: string, signal: AbortSignal): Promise<Answer> {
     if (this.#isStopped) {
       throw new KafkaError(KAFKA.notCoordinator, 'Another node coordinates the group')
     }
-    const members = this.#groups.get(group)?.state.members
-    if (event.type === 'join') {
-      const all = [...members?.values() ?? []]
-      const others = all.filter(({ id, instance }) =>
-        id !== event.member && (instance == null || instance !== event.instance)
-      )
-      const added = bytesOf({ ...event, id: event.newId, instance: event.instance ?? undefined })
-      checkGroupSize(group, others, all, added)
-      this.#checkSpace(group, added)
-    } else if (members == null) {
-      // the error of an empty group, without keeping one
-      return step(emptyGroup(), { ...event, request: 0 }, this.#clock.nowMs()).answers[0]!
-    } else if (event.type === 'sync' && event.assignments.length > 0) {
-      checkGroupSize(group, [...members.values()], event.assignments)
+    const entry = this.#groups.get(group)
+    if (entry == null) {
+      // a request that an empty group refuses doesn't create one
+      const state = emptyGroup()
+      const { answers } = step(state, { ...event, request: 0 }, this.#clock.nowMs())
+      if (state.members.size + state.invited.size === 0) {
+        return answers[0]!
+      }
+    }
+    const bytes = bytesAfter(entry?.state ?? emptyGroup(), event)
+    if (bytes != null) {
+      const payer = payerOf(peer)
+      if (bytes > GROUP_BYTES_MAX || !this.#shares.admits(payer, [[group, GROUP_COST_BYTES + bytes]])) {
+        throw new KafkaError(KAFKA.groupMaxSizeReached, `Group ${group} is too large, or the login has too many groups`)
+      }
+      this.#entry(group, payer).payer = payer
     }
     const request = ++this.#requests
     const { promise, resolve } = Promise.withResolvers<Answer>()
@@ -130,29 +142,57 @@ export class Coordinator {
     }
   }
 
-  /** Stores offsets of a group. Returns the error code if the sender isn't a member. */
+  /** Stores offsets of a group. Returns the error code if the sender isn't a member, or has used up its space. */
   async commit (
     group: string,
-    sender: Sender,
-    offsets: ReadonlyMap<StreamId, Omit<Offset, 'committedMs'>>
+    sender: Sender & { readonly peer: string },
+    offsets: ReadonlyMap<StreamId, Pick<Offset, 'offset' | 'metadata'>>
   ): Promise<number> {
-    const error = commitError(this.#groups.get(group)?.state ?? emptyGroup(), sender, this.#clock.nowMs())
+    const known = this.#groups.get(group)
+    const error = commitError(known?.state ?? emptyGroup(), sender, this.#clock.nowMs())
     if (error !== KAFKA.none || offsets.size === 0) {
       return error
     }
-    this.#checkSpace(group, 0)
-    const entry = this.#entry(group)
-    const committedMs = Math.floor(this.#clock.nowMicros() / 1000)
-    const changes = Array.from(offsets, ([stream, offset]): Change => {
-      entry.offsets.set(stream, { ...offset, committedMs })
-      return [
-        group + SEPARATOR + stream,
-        encodeOffset({ ...offset, committedMs })
-      ]
+    const payer = payerOf(sender.peer)
+    const sizes = Array.from(offsets, ([stream, offset]) => {
+      const key = group + SEPARATOR + stream
+      return [key, offsetBytes(key, offset)] as const
     })
-    await this.#write(changes)
+    if (!this.#shares.admits(payer, known == null ? [...sizes, [group, GROUP_COST_BYTES]] : sizes)) {
+      return KAFKA.invalidCommitOffsetSize
+    }
+    const entry = this.#entry(group, payer)
+    const committedMs = this.#wallMs()
+    await this.#write(Array.from(offsets, ([stream, given], index): Change => {
+      const [key, bytes] = sizes[index]!
+      const offset = { ...given, committedMs, payer }
+      entry.offsets.set(stream, offset)
+      this.#shares.set(key, payer, bytes)
+      return [key, encodeOffset(offset)]
+    }))
 
     return KAFKA.none
+  }
+
+  /**
+   * Deletes a group's offsets in streams, unless its members subscribe to their topics. Returns the streams for which
+   * they do.
+   *
+   * @throws {KafkaError} if the group doesn't exist, or has members that aren't consumers
+   */
+  async deleteOffsets (group: string, streams: readonly StreamId[]): Promise<ReadonlySet<StreamId>> {
+    const entry = this.#groups.get(group)
+    if (entry == null) {
+      throw new KafkaError(KAFKA.groupIdNotFound, `There is no group ${group}`)
+    }
+    if (entry.state.members.size > 0 && entry.state.type !== 'consumer') {
+      throw new KafkaError(KAFKA.nonEmptyGroup, `Group ${group} has members`)
+    }
+    const subscribed = subscribedTopics(entry.state)
+    const kept = new Set(streams.filter(stream => subscribed?.has(this.#topicOf(stream) ?? '') ?? true))
+    await this.#write(this.#dropOffsets(group, streams.filter(stream => !kept.has(stream))))
+
+    return kept
   }
 
   offsetsOf (group: string): ReadonlyMap<StreamId, Offset> {
@@ -163,7 +203,9 @@ export class Coordinator {
   *positions (): Generator<CommittedPosition, void, undefined> {
     for (const [group, { offsets }] of this.#groups) {
       for (const [stream, { offset }] of offsets) {
-        yield { group, stream, height: offset }
+        if (offset >= 0) {
+          yield { group, stream, height: offset }
+        }
       }
     }
   }
@@ -174,41 +216,59 @@ export class Coordinator {
     if (entry == null || entry.state.members.size > 0) {
       return entry == null ? KAFKA.groupIdNotFound : KAFKA.nonEmptyGroup
     }
-    entry.stopTimer()
-    this.#groups.delete(group)
-    await this.#write([
-      [group, undefined],
-      ...Array.from(entry.offsets.keys(), (stream): Change => [group + SEPARATOR + stream, undefined])
-    ])
+    await this.#write([...this.#dropOffsets(group, [...entry.offsets.keys()]), this.#dropGroup(group)])
 
     return KAFKA.none
   }
 
-  #entry (group: string): Entry {
-    const known = this.#groups.get(group)
-    if (known != null) {
-      return known
+  /** Returns a group, and creates it at the payer's expense if it is new. */
+  #entry (group: string, payer: string): Entry {
+    if (!this.#groups.has(group)) {
+      this.#groups.set(group, { state: emptyGroup(), offsets: new Map(), emptySinceMs: 0, payer, stopTimer: () => {} })
+      this.#charge(group)
     }
-    const entry = { state: emptyGroup(), offsets: new Map(), stopTimer: () => {} }
-    this.#groups.set(group, entry)
 
-    return entry
+    return this.#groups.get(group)!
   }
 
-  #checkSpace (group: string, added: number): void {
-    if (
-      this.#log.liveBytes + added > STATE_BYTES_MAX || (this.#groups.size >= GROUPS_MAX && !this.#groups.has(group))
-    ) {
-      throw new KafkaError(
-        KAFKA.coordinatorNotAvailable,
-        'The groups of this coordinator are too many or too large. Delete some of them'
-      )
-    }
+  #charge (group: string): void {
+    const { state, payer } = this.#groups.get(group)!
+    const members = [...state.members.values()]
+    this.#shares.set(group, payer, GROUP_COST_BYTES + groupBytes(members, members, state.invited.size))
+  }
+
+  #dropOffsets (group: string, streams: readonly StreamId[]): Change[] {
+    const { offsets } = this.#groups.get(group)!
+
+    return streams.filter(stream => offsets.delete(stream)).map(stream => {
+      this.#shares.delete(group + SEPARATOR + stream)
+      return [group + SEPARATOR + stream, undefined]
+    })
+  }
+
+  #dropGroup (group: string): Change {
+    this.#groups.get(group)!.stopTimer()
+    this.#groups.delete(group)
+    this.#shares.delete(group)
+
+    return [group, undefined]
+  }
+
+  /** Returns the time in ms since 1970. */
+  #wallMs (): number {
+    return Math.floor(this.#clock.nowMicros() / 1000)
   }
 
   #step (group: string, event: GroupEvent): void {
-    const { state } = this.#entry(group)
+    const entry = this.#groups.get(group)
+    if (entry == null) {
+      return // it was deleted, and no request waits in it
+    }
+    const { state } = entry
     const { answers, isChanged } = step(state, event, this.#clock.nowMs())
+    if (event.type !== 'heartbeat') {
+      this.#charge(group)
+    }
     this.#arm(group)
     const send = (): void => {
       for (const answer of answers) {
@@ -220,7 +280,8 @@ export class Coordinator {
       send()
       return
     }
-    this.#write([[group, encodeGroup(state)]]).then(send, () => {
+    entry.emptySinceMs = state.members.size === 0 ? this.#wallMs() : 0
+    this.#write([[group, encodeGroup(entry)]]).then(send, () => {
       this.stop()
     })
   }
@@ -236,7 +297,7 @@ export class Coordinator {
 
   /** Sets the timer for a group's next deadline. */
   #arm (group: string): void {
-    const entry = this.#entry(group)
+    const entry = this.#groups.get(group)!
     entry.stopTimer()
     const atMs = nextTickMs(entry.state)
     entry.stopTimer = atMs === Infinity || this.#isStopped
@@ -248,19 +309,22 @@ export class Coordinator {
 
   /** Deletes offsets that are no longer needed, and groups that have neither members nor offsets. */
   #clean (): void {
-    const nowMs = this.#clock.nowMicros() / 1000
+    const oldestMs = this.#wallMs() - OFFSETS_KEPT_MS
     const changes: Change[] = []
-    for (const [group, { state, offsets, stopTimer }] of this.#groups) {
-      for (const [stream, { committedMs }] of offsets) {
-        if (this.#isGone(stream) || (state.phase === 'empty' && committedMs + OFFSETS_KEPT_MS < nowMs)) {
-          offsets.delete(stream)
-          changes.push([group + SEPARATOR + stream, undefined])
-        }
+    for (const [group, { state, offsets, emptySinceMs }] of this.#groups) {
+      const isOld = (committedMs: number): boolean => Math.max(committedMs, emptySinceMs) < oldestMs
+      const isAtRest = state.phase === 'empty' || state.phase === 'stable'
+      const hasOld = [...offsets.values()].some(({ committedMs }) => isOld(committedMs))
+      const subscribed = isAtRest && hasOld ? subscribedTopics(state) : undefined
+      const unneeded = [...offsets].filter(([stream, { committedMs }]) => {
+        const topic = this.#topicOf(stream)
+        return topic == null || (isOld(committedMs) && subscribed?.has(topic) === false)
+      })
+      for (const change of this.#dropOffsets(group, unneeded.map(([stream]) => stream))) {
+        changes.push(change)
       }
       if (offsets.size === 0 && state.phase === 'empty' && state.invited.size === 0) {
-        stopTimer()
-        this.#groups.delete(group)
-        changes.push([group, undefined])
+        changes.push(this.#dropGroup(group))
       }
     }
     if (changes.length > 0) {
@@ -274,25 +338,45 @@ function bytesOf (
   { id, instance = '', client, host, protocols }: Pick<Member, 'id' | 'instance' | 'client' | 'host' | 'protocols'>
 ): number {
   return protocols.reduce(
-    (sum, { name, metadata }) => sum + Buffer.byteLength(name) + metadata.length,
-    Buffer.byteLength(id + instance + client + host)
+    (sum, { name, metadata }) => sum + ENTRY_COST_BYTES / 4 + Buffer.byteLength(name) + metadata.length,
+    ENTRY_COST_BYTES + Buffer.byteLength(id + instance + client + host)
   )
 }
 
-function checkGroupSize (
-  group: string,
-  members: readonly Member[],
+function groupBytes (
+  members: ReadonlyArray<Parameters<typeof bytesOf>[0]>,
   assignments: ReadonlyArray<Pick<Member, 'assignment'>>,
-  added = 0
-): void {
-  const membersBytes = members.reduce((sum, member) => sum + bytesOf(member), added)
-  if (assignments.reduce((sum, { assignment }) => sum + assignment.length, membersBytes) > GROUP_BYTES_MAX) {
-    throw new KafkaError(KAFKA.groupMaxSizeReached, `Group ${group} is too large`)
-  }
+  invited: number
+): number {
+  return members.reduce((sum, member) => sum + bytesOf(member), invited * ENTRY_COST_BYTES) +
+    assignments.reduce((sum, { assignment }) => sum + assignment.length, 0)
 }
 
-function encodeGroup ({ generation, type, protocol, leader, members }: ClassicGroup): Uint8Array {
+/** Returns the size of a group's members and assignments if a request succeeds; undefined if it adds nothing. */
+function bytesAfter ({ members, invited }: ClassicGroup, event: Request): number | undefined {
+  const all = event.type === 'heartbeat' ? [] : [...members.values()]
+  if (event.type === 'join') {
+    const { member, instance, newId } = event
+    const before = all.find(one => one.id === member || (instance != null && one.instance === instance))
+    const joining = { ...event, id: member === '' ? newId : member, instance: instance ?? undefined }
+    return groupBytes([...all.filter(one => one !== before), joining], all, invited.size - Number(invited.has(member)))
+  }
+
+  return event.type === 'sync' && event.assignments.length > 0
+    ? groupBytes(all, event.assignments, invited.size)
+    : undefined
+}
+
+function offsetBytes (key: string, { metadata = '' }: Pick<Offset, 'metadata'>): number {
+  return ENTRY_COST_BYTES + Buffer.byteLength(key + metadata)
+}
+
+function encodeGroup ({ state, emptySinceMs, payer }: Entry): Uint8Array {
+  const { generation, type, protocol, leader, members } = state
+
   return KafkaGroup.encode({
+    emptySinceMs,
+    payer,
     generation,
     type,
     protocol,
@@ -304,13 +388,14 @@ function encodeGroup ({ generation, type, protocol, leader, members }: ClassicGr
 /**
  * After a change of the coordinator, no member has to join again, and each has its whole session to send a heartbeat.
  */
-function decodeGroup (bytes: Uint8Array, nowMs: number): ClassicGroup {
-  const { members, ...group } = KafkaGroup.decode(bytes)
-
-  return {
+function decodeGroup (bytes: Uint8Array, nowMs: number): Pick<Entry, 'state' | 'emptySinceMs' | 'payer'> {
+  const { members, emptySinceMs, payer, ...group } = KafkaGroup.decode(bytes)
+  const state: ClassicGroup = {
     ...emptyGroup(),
     ...group,
     phase: members.length === 0 ? 'empty' : 'stable',
     members: new Map(members.map(member => [member.id, { ...member, joinVersion: 0, heardMs: nowMs }]))
   }
+
+  return { state, emptySinceMs, payer }
 }

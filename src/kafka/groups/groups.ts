@@ -1,11 +1,13 @@
 /**
  * Serves consumer groups. A group's state is in one of 16 streams, and the master of that stream is its coordinator. To
- * use a group, a client needs the right `consume` on the group's name, as if it were the name of a stream.
+ * use a group, a client needs the right `join` on the group's name, or `consume` on all streams.
  */
+import { ALL } from '../../access/rules.js'
 import { withDeadline, withTimeout } from '../../base/deadline.js'
 import { distinct, distinctPartitions } from '../distinct.js'
 import { KAFKA, KafkaError } from '../errors.js'
-import { partitionOf, topicOf } from '../topics.js'
+import { allowedPartition } from '../topic-access.js'
+import { topicOf } from '../topics.js'
 import { MEMBERS_MAX } from './classic.js'
 import { Coordinator } from './coordinator.js'
 import { GROUP_STREAMS, openStreamOfGroup, streamNameOfGroup } from './group-streams.js'
@@ -32,8 +34,12 @@ const METADATA_LENGTH_MAX = 4_096
 const NAME_LENGTH_MAX = 255
 const NEW_ID_BYTES = 16
 const TRANSACTION = 1
+/** how often a request looks whether this node has become the coordinator, in ms */
+const STARTING_EVERY_MS = 20
+/** bits of Kafka's operations READ, DELETE and DESCRIBE, all of which a client has that may use a group */
+const GROUP_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8
 
-type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'client' | 'clock' | 'logger' | 'shards'>
+type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'client' | 'clock' | 'logger' | 'self' | 'shards'>
 
 interface Loaded {
   /** the master's epoch, in which no other node can have written */
@@ -51,6 +57,7 @@ type GroupApi =
   | 'LeaveGroup'
   | 'OffsetCommit'
   | 'OffsetFetch'
+  | 'OffsetDelete'
   | 'ListGroups'
   | 'DescribeGroups'
   | 'DeleteGroups'
@@ -70,6 +77,7 @@ export class Groups {
     LeaveGroup: async (request, session) => await this.#leave(request, session),
     OffsetCommit: async (request, session) => await this.#commit(request, session),
     OffsetFetch: async (request, session) => await this.#fetch(request, session),
+    OffsetDelete: async (request, session) => await this.#deleteOffsets(request, session),
     ListGroups: async (request, session) => await this.#list(request, session),
     DescribeGroups: async (request, session) => await this.#describe(request, session),
     DeleteGroups: async (request, session) => await this.#delete(request, session)
@@ -201,9 +209,12 @@ export class Groups {
 
   /** Passes a member's request on. @param loading - error code while the coordinator loads the group */
   async #settle (group: string, event: Request, session: Session, loading: number): Promise<Omit<Answer, 'request'>> {
+    if (group === '') {
+      return { errorCode: KAFKA.invalidGroupId } // it can only have offsets
+    }
     try {
       const coordinator = await this.#coordinator(group, session)
-      const { request: _, ...answer } = await coordinator.request(group, event, session.signal)
+      const { request: _, ...answer } = await coordinator.request(group, event, session.peer, session.signal)
       return answer
     } catch (err) {
       const code = this.#codeOf(err)
@@ -213,24 +224,22 @@ export class Groups {
 
   async #commit (request: RequestOf<'OffsetCommit'>, session: Session): Promise<ResponseOf<'OffsetCommit'>> {
     const { groupId, topics } = request
-    const sender = senderOf({ ...request, generationId: request.generationIdOrMemberEpoch })
-    const { access, catalog } = this.#runtime
+    const { peer } = session
+    const sender = { ...senderOf({ ...request, generationId: request.generationIdOrMemberEpoch }), peer }
     const offsets = new Map<StreamId, { readonly offset: number, readonly metadata?: string }>()
     const errors = topics.map(({ name, partitions }) => {
       return partitions.map(({ partitionIndex, committedOffset: offset, committedMetadata: metadata }) => {
-        const stream = partitionOf(catalog, name, partitionIndex)?.stream
-        if (stream == null || !access.may(session.peer, 'read', { stream })) {
-          return stream == null && access.may(session.peer, 'describe')
-            ? KAFKA.unknownTopicOrPartition
-            : KAFKA.topicAuthorizationFailed
+        const named = allowedPartition(this.#runtime, peer, 'read', { topic: name, partition: partitionIndex })
+        if (typeof named === 'number') {
+          return named
         }
-        if (offset < 0 || !Number.isSafeInteger(offset)) {
+        if (!Number.isSafeInteger(offset)) {
           return KAFKA.offsetOutOfRange
         }
         if ((metadata?.length ?? 0) > METADATA_LENGTH_MAX) {
           return KAFKA.offsetMetadataTooLarge
         }
-        offsets.set(stream, { offset, metadata: metadata ?? undefined })
+        offsets.set(named.stream, { offset, metadata: metadata ?? undefined })
         return KAFKA.none
       })
     })
@@ -249,12 +258,41 @@ export class Groups {
     }
   }
 
+  async #deleteOffsets (
+    { groupId, topics }: RequestOf<'OffsetDelete'>,
+    session: Session
+  ): Promise<ResponseOf<'OffsetDelete'>> {
+    const found = topics.map(({ name: topic, partitions }) =>
+      partitions.map(({ partitionIndex: partition }) =>
+        allowedPartition(this.#runtime, session.peer, 'read', { topic, partition })
+      )
+    )
+    try {
+      const streams = found.flat().flatMap(named => typeof named === 'number' ? [] : [named.stream])
+      const kept = await (await this.#coordinator(groupId, session)).deleteOffsets(groupId, streams)
+      const errorOf = (named: NamedStream | number): number =>
+        typeof named === 'number' ? named : kept.has(named.stream) ? KAFKA.groupSubscribedToTopic : KAFKA.none
+
+      return {
+        topics: topics.map(({ name, partitions }, topic) => ({
+          name,
+          partitions: partitions.map(({ partitionIndex }, index) => ({
+            partitionIndex,
+            errorCode: errorOf(found[topic]![index]!)
+          }))
+        }))
+      }
+    } catch (err) {
+      return { errorCode: this.#codeOf(err) }
+    }
+  }
+
   async #fetch (request: RequestOf<'OffsetFetch'>, session: Session): Promise<ResponseOf<'OffsetFetch'>> {
     const asked = session.version >= 8 ? distinct(request.groups, ({ groupId }) => groupId) : [request]
     const groups = await Promise.all(asked.map(async ({ groupId, topics }): Promise<GroupOffsets> => {
       try {
         const offsets = (await this.#coordinator(groupId, session)).offsetsOf(groupId)
-        return { groupId, topics: this.#offsets(topics ?? this.#topicsWith(offsets), offsets, session) }
+        return { groupId, topics: this.#offsets(topics ?? this.#topicsWith(offsets, session), offsets, session) }
       } catch (err) {
         const errorCode = this.#codeOf(err)
         // version 1 has an error for each partition only
@@ -277,15 +315,14 @@ export class Groups {
     offsets: ReturnType<Coordinator['offsetsOf']>,
     { peer }: Session
   ): GroupOffsets['topics'] {
-    const { access, catalog } = this.#runtime
     const unseen = distinctPartitions<number>(index => index)
 
     return topics.map(({ name, partitionIndexes }) => ({
       name,
       partitions: unseen(name, partitionIndexes).map((partitionIndex): PartitionOffset => {
-        const named = partitionOf(catalog, name, partitionIndex)
-        if (named == null || !access.may(peer, 'read', { stream: named.stream })) {
-          const errorCode = named == null ? KAFKA.none : KAFKA.topicAuthorizationFailed
+        const named = allowedPartition(this.#runtime, peer, 'read', { topic: name, partition: partitionIndex })
+        if (typeof named === 'number') {
+          const errorCode = named === KAFKA.unknownTopicOrPartition ? KAFKA.none : named
           return { partitionIndex, committedOffset: -1, errorCode }
         }
         const { offset = -1, metadata = '' } = offsets.get(named.stream) ?? {}
@@ -294,12 +331,12 @@ export class Groups {
     }))
   }
 
-  /** Returns the partitions for which a group has offsets. */
-  #topicsWith (offsets: ReturnType<Coordinator['offsetsOf']>): OffsetsTopic[] {
+  /** Returns the partitions for which a group has offsets, and that the client may read. */
+  #topicsWith (offsets: ReturnType<Coordinator['offsetsOf']>, { peer }: Session): OffsetsTopic[] {
     const topics = new Map<string, number[]>()
     for (const stream of offsets.keys()) {
       const found = topicOf(this.#runtime.catalog, stream)
-      if (found != null) {
+      if (found != null && this.#runtime.access.may(peer, 'read', { stream })) {
         topics.set(found.topic, [...topics.get(found.topic) ?? [], found.partition])
       }
     }
@@ -307,7 +344,10 @@ export class Groups {
     return Array.from(topics, ([name, partitionIndexes]) => ({ name, partitionIndexes }))
   }
 
-  async #list ({ statesFilter }: RequestOf<'ListGroups'>, session: Session): Promise<ResponseOf<'ListGroups'>> {
+  async #list (
+    { statesFilter, typesFilter }: RequestOf<'ListGroups'>,
+    session: Session
+  ): Promise<ResponseOf<'ListGroups'>> {
     const here = await Promise.all(
       this.#streams().map(async named =>
         // other nodes list the others
@@ -320,18 +360,28 @@ export class Groups {
       groupState: PHASES[state.phase],
       groupType: 'classic'
     }))
-    const wanted = new Set(statesFilter.map(state => state.toLowerCase()))
+    const [states, types] = [statesFilter, typesFilter].map(all => new Set(all.map(one => one.toLowerCase())))
+    const isIn = (wanted: ReadonlySet<string>, one: string): boolean =>
+      wanted.size === 0 || wanted.has(one.toLowerCase())
 
-    return { groups: groups.filter(({ groupState }) => wanted.size === 0 || wanted.has(groupState.toLowerCase())) }
+    return {
+      groups: groups.filter(({ groupState, groupType }) => isIn(states!, groupState) && isIn(types!, groupType))
+    }
   }
 
-  async #describe ({ groups }: RequestOf<'DescribeGroups'>, session: Session): Promise<ResponseOf<'DescribeGroups'>> {
+  async #describe (
+    { groups, includeAuthorizedOperations }: RequestOf<'DescribeGroups'>,
+    session: Session
+  ): Promise<ResponseOf<'DescribeGroups'>> {
+    const allowed = includeAuthorizedOperations ? { authorizedOperations: GROUP_OPERATIONS } : {}
+
     return {
       groups: await Promise.all([...new Set(groups)].map(async (groupId): Promise<DescribedGroup> => {
         try {
           const found = (await this.#coordinator(groupId, session)).list().get(groupId)
           if (found == null) {
-            return { groupId, groupState: 'Dead' }
+            const error = { errorCode: KAFKA.groupIdNotFound, errorMessage: `There is no group ${groupId}` }
+            return { groupId, groupState: 'Dead', ...session.version >= 6 ? error : allowed }
           }
           const { phase, type, protocol, members } = found.state
           return {
@@ -339,6 +389,7 @@ export class Groups {
             groupState: PHASES[phase],
             protocolType: type,
             protocolData: protocol,
+            ...allowed,
             members: [...members.values()].map((member): ItemOf<DescribedGroup['members']> => ({
               memberId: member.id,
               groupInstanceId: member.instance,
@@ -357,7 +408,7 @@ export class Groups {
 
   async #delete ({ groupsNames }: RequestOf<'DeleteGroups'>, session: Session): Promise<ResponseOf<'DeleteGroups'>> {
     return {
-      results: await Promise.all(groupsNames.map(async groupId => {
+      results: await Promise.all([...new Set(groupsNames)].map(async groupId => {
         try {
           return { groupId, errorCode: await (await this.#coordinator(groupId, session)).delete(groupId) }
         } catch (err) {
@@ -368,17 +419,19 @@ export class Groups {
   }
 
   #may (group: string, { peer }: Session): boolean {
-    return this.#runtime.access.may(peer, 'consume', { name: group })
+    const { access } = this.#runtime
+
+    return access.may(peer, 'join', { name: group }) || access.may(peer, 'consume', { name: ALL })
   }
 
   #check (group: string, session: Session): void {
-    if (group === '' || group.length > NAME_LENGTH_MAX || group.includes('\0')) {
+    if (group.length > NAME_LENGTH_MAX || group.includes('\0')) {
       throw new KafkaError(KAFKA.invalidGroupId, 'The name of the group is invalid')
     }
     if (!this.#may(group, session)) {
       throw new KafkaError(
         KAFKA.groupAuthorizationFailed,
-        `${session.peer} may not use group ${group}. Grant it consume on this name`
+        `${session.peer} may not use group ${group}. Grant it join on this name`
       )
     }
   }
@@ -386,13 +439,33 @@ export class Groups {
   /** Returns the coordinator of a group. @throws {KafkaError} if it is another node, or the state isn't loaded yet */
   async #coordinator (group: string, session: Session): Promise<Coordinator> {
     this.#check(group, session)
+    const { clock } = this.#runtime
+    // another node may have named this one before it knows that itself
+    const untilMs = clock.nowMs() + LOAD_PATIENCE_MS
+    while (this.#mayBeStarting(group) && clock.nowMs() < untilMs && !session.signal.aborted) {
+      await clock.delay(STARTING_EVERY_MS, session.signal)
+    }
     const named = this.#streamOf(group)
     if (named == null) {
       throw new KafkaError(KAFKA.notCoordinator, 'The group has no coordinator yet')
     }
     const late = (): Error => new KafkaError(KAFKA.coordinatorLoadInProgress, 'The coordinator is loading its groups')
 
-    return await withDeadline(this.#runtime.clock, LOAD_PATIENCE_MS, { late }, async () => await this.#load(named))
+    return await withDeadline(clock, LOAD_PATIENCE_MS, { late }, async () => await this.#load(named))
+  }
+
+  /** Returns true if this node may be the group's coordinator in a moment. */
+  #mayBeStarting (group: string): boolean {
+    const { self, shards } = this.#runtime
+    const named = this.#streamOf(group)
+    const owner = named == null ? undefined : shards.tail(named.stream)
+    if (named == null || owner != null) {
+      return owner == null || (owner.role === 'master' && !owner.isServed)
+    }
+    const { descriptor, createdAt } = named.genesis
+    const isNew = this.#runtime.clock.nowMicros() - createdAt < LOAD_TIMEOUT_MS * 1000
+
+    return isNew && descriptor.shards[descriptor.master]?.peerId === self
   }
 
   async #load ({ stream }: NamedStream): Promise<Coordinator> {
@@ -422,7 +495,7 @@ export class Groups {
       if (this.#loaded.get(stream) === next) {
         this.#loaded.delete(stream)
       }
-      this.#runtime.logger('kafka')('could not load the groups of stream %s: %e', stream, err)
+      this.#runtime.logger('kafka').error('could not load the groups of stream %s: %e', stream, err)
       throw new KafkaError(KAFKA.notCoordinator, (err as Error).message)
     }
   }
@@ -436,7 +509,10 @@ export class Groups {
       }
       before?.stop()
       const log: LogStream = await client.openStream(stream, { signal })
-      return new Coordinator(await KeyedLog.load(log, clock, signal), clock, stream => catalog.byStream(stream) == null)
+      // a removed stream has no topic, but may be restored
+      const topicName = (stream: StreamId): string | undefined =>
+        topicOf(catalog, stream)?.topic ?? catalog.byStream(stream)?.name
+      return new Coordinator(await KeyedLog.load(log, clock, signal), clock, topicName)
     })
   }
 

@@ -1,7 +1,8 @@
 /**
  * Keys and values in a stream, without snapshots of all of them. Each block contains changes, and the height from which
  * the stream has to be read to get the whole state. While the part after it is much larger than the state, each block
- * also repeats some of the values that were written longest ago.
+ * also repeats some of the values that were written longest ago: twice as many bytes as are new. So that part stays
+ * below 3.5 times the largest state plus a few blocks, whatever is written, and retention can rely on that.
  */
 import { ClosedError, TailMismatchError } from '../../base/errors.js'
 import { KeyedBlock } from './pb/kafka-group.pb.js'
@@ -10,7 +11,7 @@ import type { Height } from '../../chain/index.js'
 
 /** most bytes of changes in one block, unless a single value is larger */
 const BLOCK_BYTES_MAX = 256 * 1024
-/** bytes of old values that a block repeats */
+/** least bytes of old values that a block repeats, if they fit */
 const REPEATED_BYTES = 64 * 1024
 /** the part of the stream to read may have this many bytes more than twice the state */
 const SLACK_BYTES = 1024 * 1024
@@ -47,6 +48,8 @@ export class KeyedLog {
   readonly #blocks: Array<{ readonly at: Height, readonly bytes: number }> = []
   #blocksBytes = 0
   #liveBytes = 0
+  /** bytes of old values that are still to be repeated for the new ones */
+  #owedBytes = 0
   #tail = 'empty'
   #next: Height = 0
   #waiting: Change[] = []
@@ -136,7 +139,7 @@ export class KeyedLog {
   async #flush (): Promise<void> {
     const changes = this.#waiting
     this.#waiting = []
-    for (let done = 0; done < changes.length;) {
+    for (let done = 0; done < changes.length || this.#owedBytes > BLOCK_BYTES_MAX;) {
       const { block, count } = this.#nextBlock(changes, done)
       try {
         const { token, height } = await this.#stream.append(block, {
@@ -175,15 +178,24 @@ export class KeyedLog {
     }
     this.#apply([...changes], this.#next)
 
+    this.#owedBytes += 2 * bytes
     let repeated = 0
     for (const [key, { value, at }] of this.#entries) {
-      if (at === this.#next || repeated >= REPEATED_BYTES || this.#blocksBytes <= 2 * this.#liveBytes + SLACK_BYTES) {
+      if (at === this.#next || this.#blocksBytes <= 2 * this.#liveBytes + SLACK_BYTES) {
+        this.#owedBytes = 0
+        break
+      }
+      const size = sizeOf(key, value)
+      const isEnough = repeated >= REPEATED_BYTES && this.#owedBytes === 0
+      if (isEnough || (changes.size > 0 && bytes + repeated + size > BLOCK_BYTES_MAX)) {
         break
       }
       changes.set(key, value)
       this.#apply([[key, value]], this.#next)
-      repeated += sizeOf(key, value)
+      repeated += size
+      this.#owedBytes = Math.max(0, this.#owedBytes - size)
     }
+    this.#owedBytes = this.#entries.size === 0 ? 0 : this.#owedBytes
     const [oldest] = this.#entries.values()
     const needed = oldest?.at ?? this.#next
     const block = KeyedBlock.encode({

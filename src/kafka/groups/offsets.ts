@@ -1,6 +1,6 @@
-/** Reads and writes the positions of groups without coordinating them, for backups and displays. */
+/** Reads the positions of groups without coordinating them, for displays. */
 import { systemClock } from '../../base/clock.js'
-import { decodeOffset, encodeOffset, SEPARATOR } from './offset-codec.js'
+import { decodeOffset, SEPARATOR } from './offset-codec.js'
 import { KeyedLog } from './keyed-log.js'
 import type { StreamId } from '../../chain/index.js'
 import type { Offset } from './offset-codec.js'
@@ -14,30 +14,12 @@ export async function readOffsets (
   const groups = new Map<string, Map<StreamId, Offset>>()
   for (const [key, value] of (await KeyedLog.load(stream, systemClock, signal)).entries()) {
     const [group = '', source] = key.split(SEPARATOR)
-    if (source != null) {
+    const offset = source == null ? undefined : decodeOffset(value)
+    if (offset != null && offset.offset >= 0) {
       const offsets = groups.get(group) ?? new Map<StreamId, Offset>()
-      groups.set(group, offsets.set(source, decodeOffset(value)))
+      groups.set(group, offsets.set(source!, offset))
     }
   }
 
   return groups
-}
-
-/**
- * Adds positions to one of the groups' streams. A position that a group already has stays. The stream's coordinator
- * notices the write, and loads the state again.
- */
-export async function addOffsets (
-  stream: LogStream,
-  groups: ReadonlyMap<string, ReadonlyMap<StreamId, Offset>>,
-  signal: AbortSignal
-): Promise<void> {
-  const log = await KeyedLog.load(stream, systemClock, signal)
-  const known = new Set(Array.from(log.entries(), ([key]) => key))
-  const changes = [...groups].flatMap(([group, offsets]) =>
-    Array.from(offsets, ([source, offset]) => [group + SEPARATOR + source, encodeOffset(offset)] as const)
-  ).filter(([key]) => !known.has(key))
-  if (changes.length > 0) {
-    await log.write(changes)
-  }
 }

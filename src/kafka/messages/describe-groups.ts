@@ -4,7 +4,7 @@ import { array, bool, bytes, defineApi, int16, int32, string, structs } from '..
 export const DescribeGroupsApi = defineApi({
   name: 'DescribeGroups',
   key: 15,
-  versions: '0-5',
+  versions: '0-6',
   flexible: '5+',
   request: {
     groups: array(string()),
@@ -14,6 +14,7 @@ export const DescribeGroupsApi = defineApi({
     throttleTimeMs: int32({ versions: '1+' }),
     groups: structs({
       errorCode: int16(),
+      errorMessage: string({ versions: '6+', nullable: '6+' }),
       groupId: string(),
       groupState: string(),
       protocolType: string(),

@@ -58,8 +58,9 @@ export function zonesApart<N extends { readonly zone: string }> (
 
 /**
  * Selects the shards of many new segments, as if each were placed after the previous one. Returns for each its nodes,
- * the master first; they are fewer than `shards` once too few nodes have space left. The node with the fewest
- * masterships becomes master, so that these differ by at most one as far as space allows.
+ * the master first; they are fewer than `shards` once too few nodes have space left. The nodes become master in
+ * turn, those with the fewest masterships first. So a stream's partitions spread over all nodes as far as space allows,
+ * even if one node has far fewer masterships than the others.
  *
  * @param keys - one for each segment, as in {@link Need}
  */
@@ -68,17 +69,18 @@ export function assignInTurn<C extends Candidate> (
   keys: readonly string[],
   { capacity, shards }: { readonly capacity: number, readonly shards: number }
 ): C[][] {
-  const nodes = candidates.map(node => ({ ...node as Candidate, node, assigned: 0 }))
+  const nodes = candidates.map(node => ({ ...node as Candidate, node, assigned: 0, led: 0 }))
 
   return keys.map(key => {
     const ranked = rank(nodes, { capacity, key })
-    const [master] = ranked.toSorted((a, b) => a.masterships - b.masterships)
+    const [master] = ranked.toSorted((a, b) => a.led - b.led || a.masterships - b.masterships)
     if (master == null) {
       return []
     }
     const others = ranked.filter(node => node !== master).sort((a, b) => a.assigned - b.assigned)
     const chosen = [master, ...zonesApart(others, [master.zone])].slice(0, shards)
     master.masterships++
+    master.led++
     for (const node of chosen) {
       node.roomBytes -= capacity
       node.assigned++

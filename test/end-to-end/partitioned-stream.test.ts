@@ -483,7 +483,7 @@ describe('a stream with partitions', () => {
     const orders = await create(3, { replication: 1 })
     await Promise.all([0, 1, 2].map(async partition => orders.append({ value: 'x' }, { partition })))
     const nodes = (await orders.info()).partitions.map(({ segments }) => segments[0]!.shards[0]!.peerId)
-    const isUp = (partition: number): boolean => nodes[partition] !== nodes[1]
+    expect(new Set(nodes).size).to.equal(3)
     await cluster.stopNode(cluster.indexOf(nodes[1]!))
     const impatient = await cluster.connect(undefined, { deadlineMs: 4000 })
     const partitions: number[] = []
@@ -493,8 +493,8 @@ describe('a stream with partitions', () => {
       }
     })())
 
-    expect(partitions).to.have.members([0, 2].filter(isUp)).and.not.be.empty
+    expect(partitions).to.have.members([0, 2])
     expect(err).to.be.instanceOf(StreamUnavailableError)
-    expect(isUp(Number(/^Partition (\d): /.exec(err.message)![1]))).to.equal(false)
+    expect(err.message).to.match(/^Partition 1: /)
   })
 })

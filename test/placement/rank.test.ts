@@ -14,11 +14,12 @@ const countsOf = (nodes: readonly Candidate[], chosen: readonly Candidate[]): nu
   nodes.map(one => chosen.filter(other => other === one).length)
 
 describe('the shards of many new streams', () => {
-  it('even out the masterships, and are spread over all nodes', () => {
+  it('get their masters in turn, the busiest node last, and are spread over all nodes', () => {
     const nodes = [node('a', { masterships: 5 }), node('b'), node('c', { roomBytes: 2 ** 30 }), node('d'), node('e')]
     const assigned = assignInTurn(nodes, keys(100), { capacity: 1, shards: 3 })
 
-    expect(countsOf(nodes, assigned.map(([master]) => master!))).to.deep.equal([16, 21, 21, 21, 21])
+    expect(countsOf(nodes, assigned.map(([master]) => master!))).to.deep.equal([20, 20, 20, 20, 20])
+    expect(assigned[4]![0]).to.equal(nodes[0])
     expect(countsOf(nodes, assigned.flat())).to.deep.equal([60, 60, 60, 60, 60])
   })
 

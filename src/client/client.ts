@@ -33,7 +33,7 @@ import { closeLimit } from './closing.js'
 import { ConfirmedNames } from './routing/confirmed-names.js'
 import { MajorityVotes } from './routing/majority-votes.js'
 import { currentSettingsOf, MetadataCache } from './routing/metadata-cache.js'
-import { CREATE_TIMEOUT_MS, Router } from './routing/router.js'
+import { createTimeoutMs, Router } from './routing/router.js'
 import { CALL_OPTIONS, RECOVER_OPTIONS, resolveOptions, resolveSettings, SCRUB_OPTIONS } from './options.js'
 import { PartitionedStream } from './partitions/partitioned-stream.js'
 import { ProvenSegments } from './read/proven-segments.js'
@@ -236,7 +236,7 @@ export class Client {
             await this.#checkNamed({ name, stream: created.stream }, signal)
             return created
           },
-          { ...limits, answerMs: CREATE_TIMEOUT_MS }
+          { ...limits, answerMs: createTimeoutMs(settings.partitions) }
         )
     )
     const genesis = decodeGenesis(genesisBytes)

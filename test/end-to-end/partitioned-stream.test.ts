@@ -480,10 +480,13 @@ describe('a stream with partitions', () => {
 
   // last, because it stops a node
   it('delays only an unavailable partition, until the deadline names it', async () => {
-    const orders = await create(3, { replication: 1 })
+    // nodes that have just started may not be connected yet
+    const { orders, nodes } = await eventually('each partition is on its own node', async () => {
+      const orders = await create(3, { replication: 1 })
+      const nodes = (await orders.info()).partitions.map(({ segments }) => segments[0]!.shards[0]!.peerId)
+      return new Set(nodes).size === 3 && { orders, nodes }
+    })
     await Promise.all([0, 1, 2].map(async partition => orders.append({ value: 'x' }, { partition })))
-    const nodes = (await orders.info()).partitions.map(({ segments }) => segments[0]!.shards[0]!.peerId)
-    expect(new Set(nodes).size).to.equal(3)
     await cluster.stopNode(cluster.indexOf(nodes[1]!))
     const impatient = await cluster.connect(undefined, { deadlineMs: 4000 })
     const partitions: number[] = []

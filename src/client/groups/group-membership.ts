@@ -1,7 +1,7 @@
 import { AnySignal, unlessAborted } from '../../base/abort.js'
 import { ClosedError, GroupDiffersError, InvalidArgumentError } from '../../base/errors.js'
 import { warn } from '../../base/warn.js'
-import { CREATE_TIMEOUT_MS } from '../routing/router.js'
+import { createTimeoutMs } from '../routing/router.js'
 import { DeadLetters } from './dead-letters.js'
 import { SESSION_TIMEOUT_MS } from './group-options.js'
 import { Member } from './member.js'
@@ -99,7 +99,7 @@ export class GroupMembership implements Membership {
     const report = await router.call(
       { anyNodeTo: `make group ${this.name}` },
       async (peer, signal) => await connector.createGroup(peer, request, signal),
-      { ...limits, answerMs: CREATE_TIMEOUT_MS }
+      { ...limits, answerMs: createTimeoutMs(this.#source.stream.settings.partitions) }
     )
     this.#checkMade(report)
 

@@ -5,7 +5,7 @@ import { PARTITIONS_MAX, parseToken, pipelineStreamName } from '../../chain/inde
 import { closeLimit } from '../closing.js'
 import { CALL_OPTIONS, resolveChange } from '../options.js'
 import { FETCH_BLOCK_OPTIONS, TAIL_OPTIONS } from '../read/read-options.js'
-import { CREATE_TIMEOUT_MS } from '../routing/router.js'
+import { createTimeoutMs } from '../routing/router.js'
 import { appendingOptions } from '../stream.js'
 import { blockToErase } from '../validators.js'
 import { APPEND_OPTIONS, checkProvable } from '../write/write-options.js'
@@ -375,7 +375,7 @@ export class PartitionedStream {
       router.call(
         { anyNodeTo: `add partitions to ${this.name}` },
         async (peer, signal) => connector.addPartitions(peer, request, signal),
-        { ...limits, answerMs: CREATE_TIMEOUT_MS }
+        { ...limits, answerMs: createTimeoutMs(partitions) }
       ))
     await calls.run(signal, async signal => {
       await this.#partitions.refresh(signal, partitions)

@@ -24,6 +24,13 @@ import type { Master, MetadataCache } from './metadata-cache.js'
  * majority
  */
 export const CREATE_TIMEOUT_MS = 10_000
+/** additional time for each further partition, in ms */
+const PARTITION_TIMEOUT_MS = 20
+
+/** Returns the limit for a node to create a stream or a group with this many partitions, in ms. */
+export function createTimeoutMs (partitions = 1): number {
+  return CREATE_TIMEOUT_MS + (partitions - 1) * PARTITION_TIMEOUT_MS
+}
 
 /** a silent node may use up this fraction of the remaining time, or an equal share if fewer nodes are left */
 const PARTS = 3

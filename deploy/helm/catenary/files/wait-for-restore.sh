@@ -8,10 +8,10 @@ echo "waiting for $DATA/restored.tar: see docs/operations/kubernetes.md"
 until [ -e restored.tar ]; do sleep 1; done
 rm -rf restored
 mkdir restored
-tar -xf restored.tar -C restored
-if [ -e restored/node-2 ] || [ ! -e restored/node-1 ]; then
+if ! tar -xf restored.tar -C restored || [ -e restored/node-2 ] || [ ! -e restored/node-1 ] ||
+  [ ! -e restored/cluster.json ]; then
   rm restored.tar
-  echo "restored.tar must contain a cluster of one node. Create it with --nodes 1, and send it again" >&2
+  echo "restored.tar must contain cluster.json and node-1 alone. Create it with --nodes 1, and send it again" >&2
   exit 1
 fi
 mv restored/cluster.json restored/node-1/

@@ -119,11 +119,12 @@ const backend: Backend = {
         import('../transport/keys.js'),
         import('./recoveries.js')
       ])
-      partLogger('first start', onLog)(
-        "The operator's key is %s. %s",
-        resolve(folder, OPERATOR_KEY_FILE),
-        KEEP_RECOVERY_KEY
-      )
+      const advice = `The operator's key is ${resolve(folder, OPERATOR_KEY_FILE)}. ${KEEP_RECOVERY_KEY}`
+      if (log === 'json') {
+        partLogger('first start', onLog)('%s', advice)
+      } else {
+        output.note(advice)
+      }
     }
     if (expect != null) {
       const [{ numberedFounders }, { startTogether }] = await Promise.all([

@@ -125,7 +125,9 @@ const LOOK_MS = 250
 function reportTroubles (client: Client, output: Output): () => void {
   let isReported = false
   const look = (): void => {
-    const { troubles, peers } = client
+    const { peers } = client
+    // after a restore, seals also name nodes that no longer exist
+    const troubles = new Map([...client.troubles].filter(([id]) => peers.some(({ peerId }) => peerId === id)))
     const isInTrouble = troubles.size > 0 && troubles.size * 2 >= peers.length
     if (isInTrouble && !isReported) {
       output.note(

@@ -3,11 +3,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { layoutOf } from '../../src/cli/layout.js'
+import { parse } from '../../src/cli/parse.js'
 import { connect } from '../../src/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { createNode, initCluster } from '../../src/node/index.js'
 import { freePorts } from '../../src/node/free-ports.js'
-import { eventually } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import type { ClusterInitArguments } from '../../src/cli/layout.js'
 
 /** Address and zone of each node. */
@@ -18,6 +19,15 @@ function places (options: Omit<ClusterInitArguments, 'folder'>): string[] {
 }
 
 describe('cluster init', () => {
+  it('takes the options of a restore only with a backup, and only one kind of key', async () => {
+    const refusal = async (...flags: string[]): Promise<string> =>
+      (await failureOf(parse(['cluster', 'init', 'new', ...flags]))).message
+
+    expect(await refusal('--new-key')).to.include('require --restore')
+    expect(await refusal('--join-secret', 'secret')).to.include('require --restore')
+    expect(await refusal('--restore', 'backup', '--new-key', '--recovery-key', 'key')).to.include("can't be combined")
+  })
+
   it('puts a node on each host, at one port, and treats each host as a zone', () => {
     expect(places({ hosts: ['a.example', '10.0.0.2', '::1'], port: 4000 })).to.deep.equal([
       '/dns/a.example/tcp/4000 a.example',

@@ -9,6 +9,7 @@ import { DirectoryLockedError, WrongDirectoryError } from '../../src/base/errors
 import { verifyProof } from '../../src/chain/index.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
+import { collect } from '../client/support.js'
 import { filesWith } from '../cluster/data-files.js'
 import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
@@ -99,6 +100,28 @@ describe('a backup from the files of stopped nodes', () => {
       .to.equal('RecoveryNotAcceptedError')
   })
 
+  it('keeps the segments after one that the nodes have lost, and names the stream', async () => {
+    const old = await LocalCluster.start(1)
+    clusters.push(old)
+    const stream = await (await old.operator()).createStream('orders')
+    for (const [text, erasable] of [['first', false], ['a lost record', true]] as const) {
+      await stream.append(text)
+      await stream.alter({ erasable })
+    }
+    const { height } = await stream.append('last')
+    await stopAll(old)
+    await Promise.all(
+      (await filesWith(join(old.data(0), 'streams'), 'a lost record')).map(async path => await rm(path))
+    )
+
+    expect(await backupFromData(folder, [old.data(0)], { signal })).to.deep.include({ incomplete: ['orders'] })
+    expect((await verifyBackup(folder)).errors).to.deep.equal([])
+    const again = await (await restored(old)).openStream('orders')
+    await again.append('new')
+    expect((await collect(again.stream({ from: height, fresh: true }))).map(block => block.text()))
+      .to.deep.equal(['last', 'new'])
+  })
+
   it('names the streams that the nodes lack, combines several nodes, and is continued by a running cluster', async () => {
     const old = await LocalCluster.start(3)
     clusters.push(old)
@@ -111,7 +134,7 @@ describe('a backup from the files of stopped nodes', () => {
     await stopAll(old)
 
     const { missing } = await backupFromData(folder, [old.data((holder + 1) % 3)], { signal })
-    expect(missing.filter(({ name }) => name !== 'single')).to.deep.equal([])
+    expect(missing).to.deep.include({ name: 'single', reason: 'these nodes have nothing of it' })
     expect(await backupFromData(folder, [0, 1, 2].map(index => old.data(index)), { signal }))
       .to.deep.include({ run: 2, streams: 2, missing: [], isCatalogBehind: false })
 

@@ -217,7 +217,8 @@ function noCatalog (part: string): InvalidArgumentError {
 async function verifyEnd (folder: BackupFolder, stream: BackedUpStream): Promise<void> {
   const files = await folder.segments(stream.id)
   for (const segment of (await segmentsOf(folder, stream)).slice(-1)) {
-    for await (const _ of framesOfSegment(files, segment, stream)) {
+    const frames = framesOfSegment(files, segment, stream)
+    while ((await frames.next()).done !== true) {
       // reading verifies
     }
   }

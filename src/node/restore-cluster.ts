@@ -7,6 +7,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { backedUpCatalog, backupSource } from '../backup/backup-source.js'
 import { BackupFolder } from '../backup/backup-folder.js'
 import { systemClock } from '../base/clock.js'
+import { TimeLimit } from '../base/deadline.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import { firstSegment, namedBySeal } from '../chain/index.js'
 import { chooseCut, logOf } from '../client/admin/choose-cut.js'
@@ -145,10 +146,10 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
 async function checkSilent (nodes: readonly MemberRecord[], signal: AbortSignal): Promise<void> {
   const host = await createClientHost({})
   await host.start()
+  const limit = new TimeLimit(systemClock, ANSWER_TIMEOUT_MS, signal)
   try {
-    const limited = AbortSignal.any([signal, AbortSignal.timeout(ANSWER_TIMEOUT_MS)])
     const answering = (await Promise.all(nodes.map(async ({ peerId, name, addresses }) => {
-      const connection = await host.libp2p.dial(addresses.map(address => multiaddr(address)), { signal: limited })
+      const connection = await host.libp2p.dial(addresses.map(address => multiaddr(address)), { signal: limit.signal })
         .catch(() => undefined)
       return connection?.remotePeer.toString() === peerId ? [`${name} (${peerId})`] : []
     }))).flat()
@@ -161,6 +162,7 @@ async function checkSilent (nodes: readonly MemberRecord[], signal: AbortSignal)
       )
     }
   } finally {
+    limit.release()
     await host.stop()
   }
 }

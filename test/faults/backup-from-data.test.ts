@@ -14,6 +14,7 @@ import { filesWith } from '../cluster/data-files.js'
 import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client } from '../../src/client/index.js'
+import type { ConnectOptions } from '../../src/connect.js'
 
 const signal = new AbortController().signal
 
@@ -39,12 +40,12 @@ describe('a backup from the files of stopped nodes', () => {
     await Promise.all(cluster.file.nodes.map(async (_, index) => await cluster.stopNode(index)))
   }
 
-  async function restored (old: LocalCluster): Promise<Client> {
+  async function restored (old: LocalCluster, options: Partial<ConnectOptions> = {}): Promise<Client> {
     const keyFile = join(root, OPERATOR_KEY_FILE)
     await copyFile(join(old.dir, OPERATOR_KEY_FILE), keyFile)
     const cluster = await LocalCluster.restore(folder, 1, { keyFile })
     clusters.push(cluster)
-    const client = await cluster.operator()
+    const client = await cluster.connect(undefined, { keyFile, ...options })
     await restore(client, folder)
 
     return client
@@ -116,7 +117,8 @@ describe('a backup from the files of stopped nodes', () => {
 
     expect(await backupFromData(folder, [old.data(0)], { signal })).to.deep.include({ incomplete: ['orders'] })
     expect((await verifyBackup(folder)).errors).to.deep.equal([])
-    const again = await (await restored(old)).openStream('orders')
+    // the backup at the end of the restore waits for the lost segment until this deadline
+    const again = await (await restored(old, { deadlineMs: 8_000 })).openStream('orders')
     await again.append('new')
     expect((await collect(again.stream({ from: height, fresh: true }))).map(block => block.text()))
       .to.deep.equal(['last', 'new'])

@@ -46,7 +46,7 @@ export interface PlannedStream {
   readonly run: number | undefined
   /** the height after its last remaining block */
   readonly cut: Height
-  /** size of the backed-up segments that its retention will trim at once, in bytes */
+  /** size of the backed-up segments that its retention will trim immediately, in bytes */
   readonly trimmedBytes: number
 }
 

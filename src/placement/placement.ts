@@ -28,6 +28,9 @@ const ROOM_TIMEOUT_MS = 1_000
 /** how many times to select the shards of a new stream again after nodes have refused */
 const NEW_TRIES_MAX = 3
 
+/** how long a node counts as master of a new stream that its reports may not include yet, in ms */
+const NEW_MASTER_MS = 2_000
+
 const FREE_SPACE = 'Free disk space on the nodes, add nodes, or use smaller segments'
 
 export interface PlacementOptions {
@@ -82,6 +85,8 @@ export interface PlacedShards {
 
 export class Placement {
   readonly #options: PlacementOptions
+  /** the masterships of each node that was recently chosen as a master, so that concurrent creations take turns */
+  readonly #expected = new Map<string, { readonly masterships: number, readonly untilMs: number }>()
 
   constructor (options: PlacementOptions) {
     this.#options = options
@@ -190,7 +195,7 @@ export class Placement {
     let failure: Error | undefined
 
     for (let tries = 0; tries < NEW_TRIES_MAX; tries++) {
-      const up = await this.#candidates(members)
+      const up = this.#withExpected(await this.#candidates(members))
       if (up.length < majority(wanted)) {
         throw new StreamUnavailableError(name, up.map(({ peerId }) => peerId))
       }
@@ -202,6 +207,7 @@ export class Placement {
 
       const fewest = Math.min(...willing.map(({ masterships }) => masterships))
       const master = willing.findIndex(({ masterships }) => masterships === fewest)
+      this.#expect(willing[master]!.peerId, fewest + 1)
       const shards = this.#completed(name, [...willing.splice(master, 1), ...willing], { members, up, wanted })
       const described = describe(shards)
       const { key } = described
@@ -246,7 +252,7 @@ export class Placement {
   ): Promise<Shard[][]> {
     const members = activeMembers(this.#options.peers.members())
     const wanted = Math.min(replication, members.length, SHARDS_MAX)
-    const up = await this.#candidates(members)
+    const up = this.#withExpected(await this.#candidates(members))
     if (up.length < majority(wanted)) {
       throw new StreamUnavailableError(names[0]!, up.map(({ peerId }) => peerId))
     }
@@ -260,8 +266,25 @@ export class Placement {
         `Only ${placed} of ${names.length} partitions fit, with ${shards} copies of ${capacity} bytes each. Free disk space, add nodes, or use fewer partitions`
       )
     }
+    for (const node of up) {
+      this.#expect(node.peerId, node.masterships + assigned.filter(([master]) => master === node).length)
+    }
 
     return assigned.map((nodes, index) => this.#completed(names[index]!, nodes, { members, up, wanted }))
+  }
+
+  #expect (peerId: string, masterships: number): void {
+    this.#expected.set(peerId, { masterships, untilMs: this.#options.clock.nowMs() + NEW_MASTER_MS })
+  }
+
+  /** Adds the masterships of streams that are being created to those that the nodes have reported. */
+  #withExpected<C extends Candidate> (candidates: readonly C[]): C[] {
+    const nowMs = this.#options.clock.nowMs()
+
+    return candidates.map(node => {
+      const { masterships = 0, untilMs = 0 } = this.#expected.get(node.peerId) ?? {}
+      return nowMs < untilMs && masterships > node.masterships ? { ...node, masterships } : node
+    })
   }
 
   /**

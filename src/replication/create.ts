@@ -11,6 +11,9 @@ import { newOutbox } from './shard-state.js'
 import type { ShardSettings, ShardState } from './shard-state.js'
 import type { Limits, ShardInit, Timing } from './types.js'
 
+/** how much longer a new partition's shards wait for their first message, in ms for each of the stream's partitions */
+const OPEN_PARTITION_MS = 30
+
 const TIMING: Timing = { heartbeatMs: 100, electionMinMs: 600, electionMaxMs: 1200, disconnectDelayMs: 50 }
 export const LIMITS: Limits = {
   appendBytes: 1024 * 1024,
@@ -141,12 +144,18 @@ function restoreMaster (state: ShardState, init: ShardInit, self: number): void 
     return
   }
 
+  // nodes open many partitions at different speeds, and elections would slow them down further and undo the balance
+  const patienceMs = descriptor.number === 0 ? (descriptor.settings.partitions ?? 0) * OPEN_PARTITION_MS : 0
   if (descriptor.master !== self) {
     state.master = descriptor.master
     // the master's first message may have come before this shard was open, and it waits longer after each one
     state.answerDue = true
+    state.electionMs += patienceMs
   } else if (state.hard.votedFor === self && state.hard.logEpoch === epoch) {
     becomeMaster(state)
+    for (const follower of state.progress.filter(progress => progress != null)) {
+      follower.heardMs += patienceMs
+    }
   }
 }
 

@@ -461,11 +461,12 @@ export class DiskStorage implements Storage, SegmentContext {
       const makingFolder = this.disk.makeFolder(folder)
       makingFolder.catch(() => {/* awaited below */})
       try {
-        files.writtenBytes = await (isReserved ? writeIntoReserved : writeNewSegment)(
-          file,
-          files.bytes,
-          encodeSegmentHeader(header)
-        )
+        const head = encodeSegmentHeader(header)
+        // partitions are created by the hundred, so zeros are only written once one is used
+        const isPartition = descriptor.number === 0 && descriptor.settings.partitions != null
+        files.writtenBytes = isReserved
+          ? await writeIntoReserved(file, files.bytes, head)
+          : await writeNewSegment(file, files.bytes, head, isPartition ? wholePages(head.length) : undefined)
       } finally {
         await file.close()
       }

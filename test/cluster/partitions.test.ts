@@ -3,7 +3,8 @@ import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { PartitionsChangedError } from '../../src/base/errors.js'
-import { FrameBuilder, producerIdOf } from '../../src/chain/index.js'
+import { decodeGenesis, FrameBuilder, producerIdOf } from '../../src/chain/index.js'
+import { CatalogCommand } from '../../src/chain/pb/catalog.pb.js'
 import { resolveSettings } from '../../src/client/options.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { dialAppend } from '../../src/protocols/append/dialer.js'
@@ -65,12 +66,16 @@ describe('partitions on nodes', () => {
     return await calls.confirmName(node, { name, stream }, giveUpSignal())
   }
 
-  /** Returns the number of entries that the catalog gets during the work. */
+  /** Returns the number of entries with new streams that the catalog gets during the work. */
   async function entriesOf (work: () => Promise<unknown>): Promise<number> {
-    const before = (await calls.status(node, giveUpSignal())).catalogEnd!
+    const catalog = await client.openStream(cluster.file.cluster)
+    const count = async (): Promise<number> =>
+      (await catalog.poll({ fresh: true })).filter(({ data }) => CatalogCommand.decode(data).streamsNamed != null)
+        .length
+    const before = await count()
     await work()
 
-    return (await calls.status(node, giveUpSignal())).catalogEnd! - before
+    return await count() - before
   }
 
   it('are created with one entry, and found by the name of their stream', async () => {
@@ -90,6 +95,23 @@ describe('partitions on nodes', () => {
       ['orders', 6, undefined],
       ...[1, 2, 3, 4, 5].map(partition => [`orders/${partition}`, undefined, ids[0]])
     ])
+  })
+
+  it('have their masters in turn, as streams do that are created concurrently', async () => {
+    const mastersOf = async (names: readonly string[]): Promise<number[]> => {
+      const masters = await Promise.all(names.map(async name => {
+        const { genesisBytes } = await calls.lookup(node, { key: { name }, limit: 1 }, giveUpSignal())
+        return decodeGenesis(genesisBytes).descriptor.shards[0]!.peerId
+      }))
+      return cluster.file.nodes.map(({ peerId }) => masters.filter(master => master === peerId).length)
+    }
+    await create('even', 4) // evens out the streams so far
+    await create('spread', 6)
+    const names = ['a', 'b', 'c', 'd', 'e', 'f']
+    await Promise.all(names.map(async name => await create(name, 1)))
+
+    expect(await mastersOf([0, 1, 2, 3, 4, 5].map(partition => `spread/${partition}`))).to.deep.equal([2, 2, 2])
+    expect(await mastersOf(names)).to.deep.equal([2, 2, 2])
   })
 
   it('get a group with one entry, which begins at the start of those that are added later', async () => {
@@ -201,8 +223,8 @@ describe('partitions on nodes', () => {
     await second.append('kept')
     await haveSizes(8, 8)
 
-    await (await client.openStream(ids[0]!)).remove()
-    await haveSizes(0.25, 0.25)
+    await (await client.openPartitioned('scratch')).remove()
+    await haveSizes(4 / 1024, 264 / 1024) // a header; and a frame with zeros after it
     await client.restoreStream(ids[0]!)
     await haveSizes(8, 8)
 
@@ -213,5 +235,17 @@ describe('partitions on nodes', () => {
     }
     await haveSizes(8, 64)
     expect((await second.poll({ limit: 1 }))[0]!.text()).to.equal('kept')
+  })
+
+  it('can be written and read as soon as they are created, though most are still being opened', async () => {
+    const { partitions } = await client.createStream('wide', { ...SMALL, partitions: 40 })
+    const last = partitions.at(-1)!
+    const [read, appended] = await Promise.all([partitions.at(-2)!.poll(), last.append('first')])
+
+    expect([read, appended.height, (await last.poll({ fresh: true })).map(block => block.text())]).to.deep.equal([
+      [],
+      0,
+      ['first']
+    ])
   })
 })

@@ -10,7 +10,11 @@ import type { LookupKey } from '../../src/protocols/directory/service.js'
 import type { NodeDirectoryServiceOptions } from '../../src/node/services/directory-service.js'
 import type { SegmentList } from '../../src/actors/archive/segment-list.js'
 
-const ORDERS = { genesis: {}, stream: 'the id of orders', name: 'orders' } as unknown as NamedStream
+const ORDERS = {
+  genesis: { descriptor: { settings: {} } },
+  stream: 'the id of orders',
+  name: 'orders'
+} as unknown as NamedStream
 
 describe('a node that gets a lookup for a stream without a shard on it', () => {
   let named: NamedStream[]

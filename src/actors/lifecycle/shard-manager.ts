@@ -3,6 +3,7 @@
  * failures. It doesn't depend on clients; messages from other nodes arrive through `ShardTraffic`.
  */
 import { setMaxListeners } from 'node:events'
+import PQueue from 'p-queue'
 import {
   BusyError,
   CommittedBlocksLostError,
@@ -65,6 +66,8 @@ import type { ShardTicker } from './shard-ticker.js'
 /** how long a reader at the end of a sealed segment waits until the next one is open, in ms */
 const NEXT_WAIT_MS = 1_000
 const NEXT_POLL_MS = 10
+/** how many shards of new streams are opened concurrently: more would keep the disk from the other streams */
+const NEW_SHARDS_MAX = 16
 
 /** Checks the growth of streams against quotas. All sizes are those of all copies together, in bytes. */
 export interface StorageQuota {
@@ -136,6 +139,7 @@ export class ShardManager {
   readonly #locked = new Set<StreamId>()
   readonly #recoveryQueue: RecoveryQueue
   readonly #bytes: StreamBytes
+  readonly #newShards = new PQueue({ concurrency: NEW_SHARDS_MAX })
   #masterships = 0
   readonly #stop = new AbortController()
   readonly #background: BackgroundWork
@@ -418,7 +422,12 @@ export class ShardManager {
         }
       )
     }
-    this.#background.addOrAgain(open(), open)
+    const inTurn = async (): Promise<void> => {
+      if (!this.#stop.signal.aborted) {
+        await open()
+      }
+    }
+    this.#background.addOrAgain(this.#newShards.add(inTurn), open)
   }
 
   /** shards that were open when the previous process ended, and that aren't opened yet */
@@ -607,6 +616,13 @@ export class ShardManager {
       if (incarnation != null) {
         owner.meet(peerId, incarnation)
       }
+    }
+    const { number, settings, shards, master } = owner.descriptor
+    if (
+      number === 0 && settings.partitions != null && master !== owner.self &&
+      !this.#options.peers.isUp(shards[master]!.peerId)
+    ) {
+      owner.post({ type: 'disconnected', from: master }) // a new partition would wait long for its first master
     }
     this.#options.ticker.wake(owner)
     this.#shards.add(owner)

@@ -40,6 +40,8 @@ const SEGMENTS_MAX = 1024
 const SEALS_BYTES_MAX = 1024 * 1024
 
 const LOOKUP_TIMEOUT_MS = 5_000
+/** so long after its creation, a partition's shards may not be open yet, in microseconds */
+const NEW_MICROS = 60_000_000
 
 export interface NodeDirectoryServiceOptions {
   readonly cluster: StreamId
@@ -54,7 +56,7 @@ export interface NodeDirectoryServiceOptions {
   }
   readonly members: Pick<Members, 'has' | 'all' | 'asOf'>
   readonly addressesOf: (peer: string) => readonly string[]
-  readonly clock: Pick<Clock, 'timeout'>
+  readonly clock: Pick<Clock, 'timeout' | 'nowMicros'>
   readonly existence: Pick<StreamExistenceCache, 'lookFor' | 'demand'>
   readonly directory: {
     /** returns cached information about streams without a shard on this node */
@@ -138,6 +140,11 @@ export class NodeDirectoryService implements DirectoryService {
     if (stream != null && segments.has(stream)) {
       return await this.#answer(stream, request)
     }
+    const isUnknown = stream != null && directory.local({ key: { stream }, limit: 1 }) == null
+    const first = isUnknown && request.fromNumber == null ? this.#newPartition(stream) : undefined
+    if (first != null) {
+      return first
+    }
     // another node, and also this one's own client, asks the remaining nodes itself
     if (members.has(peer)) {
       const answer = directory.local(request)
@@ -156,6 +163,35 @@ export class NodeDirectoryService implements DirectoryService {
       }
       return await this.#elsewhere(stream, request)
     })
+  }
+
+  /** Describes a partition that was just created from its genesis, because its shards may not be open yet. */
+  #newPartition (stream: StreamId): LookupAnswer | undefined {
+    const { catalog, addressesOf, clock } = this.#options
+    const named = catalog.byStream(stream)
+    if (
+      named?.genesis.descriptor.settings.partitions == null || clock.nowMicros() > named.genesis.createdAt + NEW_MICROS
+    ) {
+      return undefined
+    }
+    const { name, genesisBytes, genesis: { descriptorBytes, descriptor } } = named
+    const { number, baseHeight, baseTimestamp, shards, master, firstEpoch: epoch } = descriptor
+    const tail = { segment: stream, number, baseHeight, baseTimestamp, shards, sealed: false }
+    const peers = shards.map(({ peerId }) => ({ peerId, addresses: addressesOf(peerId) }))
+
+    return {
+      stream,
+      name,
+      genesisBytes,
+      segments: [tail],
+      tail,
+      descriptorBytes,
+      lists: catalog.listsOf(stream),
+      master: peers[master],
+      epoch,
+      locked: false,
+      peers
+    }
   }
 
   async #elsewhere (stream: StreamId | undefined, request: LookupRequest): Promise<LookupAnswer> {

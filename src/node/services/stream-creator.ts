@@ -57,6 +57,8 @@ const DESCRIPTOR_PART_OF_SEGMENT = 16
 const [ENTRY_BYTES, GENESIS_BYTES] = [32, 4]
 /** how many partitions are opened or checked concurrently */
 const CONCURRENCY = 32
+/** how many new partitions are open when a request is answered: all of a thousand could outlast the client's timeout */
+const AWAITED_MAX = 16
 
 export interface StreamCreatorOptions {
   /** peer id of this node */
@@ -112,7 +114,7 @@ export class StreamCreator {
     if (genesis.creator !== creator || genesis.nonce !== nonce) {
       throw new StreamExistsError(whole.name, stream)
     }
-    await this.#open(catalog.partitionsOf(stream))
+    await this.#open(catalog.partitionsOf(stream).slice(0, AWAITED_MAX))
 
     return { stream, genesisBytes }
   }
@@ -145,7 +147,7 @@ export class StreamCreator {
       this.#checkGrowth(request) // another admin may have asked for more
     }
     const all = catalog.partitionsOf(whole.stream)
-    await this.#open(all.slice(before.length))
+    await this.#open(all.slice(before.length, before.length + AWAITED_MAX))
 
     return all.map(({ stream }) => stream)
   }

@@ -52,13 +52,15 @@ export function startOf (header: SegmentHeader): LogEnd {
  * are actually written. Everything is durable when it resolves.
  *
  * @param head - the segment's header @default zeros, for a segment that doesn't exist yet
+ * @param firstBytes - how many bytes are written, including the header @default enough for the first frames
  */
 export async function writeNewSegment (
   file: DiskFile,
   bytes: number,
-  head: Uint8Array = new Uint8Array(0)
+  head: Uint8Array = new Uint8Array(0),
+  firstBytes = EXTENT_BYTES_MIN
 ): Promise<number> {
-  const writtenBytes = Math.min(EXTENT_BYTES_MIN, bytes)
+  const writtenBytes = Math.min(firstBytes, bytes)
   await file.write([head, ...zeroPieces(writtenBytes - head.length)], 0)
   await file.truncate(bytes)
   await file.sync()

@@ -109,7 +109,7 @@ export function StreamsPage ({ state }: { readonly state: State }): JSX.Element 
             {
               title: 'Keeps',
               value: entry => retentionOf(entry)?.ageMs || Infinity,
-              cell: entry => retentionOf(entry) == null ? '' : kept(retentionOf(entry)!)
+              cell: entry => retentionOf(entry) == null ? '' : kept(retentionOf(entry))
             },
             {
               title: 'Copies',

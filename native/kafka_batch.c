@@ -25,6 +25,7 @@
 #define TIME_SPAN_MAX INT32_MAX
 #define VARINT_BYTES_MAX 10
 #define RECORD_NO_VALUE 1
+/* a record with more is converted in JavaScript */
 #define RECORD_HEADERS_MAX 64
 /* times are below this, in ms since 1970 */
 #define TIME_END (INT64_C(1) << 48)

@@ -6,8 +6,6 @@ import { MalformedRecordError } from '../base/errors.js'
 import { concat, fromText, toText } from './bytes.js'
 import { sha256 } from './sha256.js'
 
-/** most headers of a record */
-export const RECORD_HEADERS_MAX = 64
 /** most bytes of a header's name, in UTF-8 */
 export const HEADER_NAME_BYTES_MAX = 255
 
@@ -48,9 +46,6 @@ export interface StreamRecord {
  * an invalid name, or if its time is out of range
  */
 export function encodeRecord ({ key, headers, value, time }: StreamRecord): Uint8Array {
-  if (headers.length > RECORD_HEADERS_MAX) {
-    throw new MalformedRecordError(tooManyHeaders(headers.length), 0)
-  }
   if (time != null && (!Number.isSafeInteger(time) || time < 0 || time >= TIME_END)) {
     throw new MalformedRecordError(`time ${time} is not in milliseconds since 1970`, 0)
   }
@@ -166,13 +161,7 @@ class RecordCursor {
   }
 
   headers (): number {
-    const at = this.#at
-    const count = this.#varint('number', 'headers')
-    if (count > RECORD_HEADERS_MAX) {
-      throw new MalformedRecordError(tooManyHeaders(count), at)
-    }
-
-    return count
+    return this.#varint('number', 'headers')
   }
 
   name (index: number): string {
@@ -292,10 +281,6 @@ function varint (value: number): Uint8Array {
   }
 
   return Uint8Array.of(...bytes, value)
-}
-
-function tooManyHeaders (count: number): string {
-  return `${count} headers, and ${RECORD_HEADERS_MAX} are the most`
 }
 
 function wrongName (index: number, length: number): string {

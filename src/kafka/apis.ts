@@ -6,6 +6,7 @@ import { DeleteGroupsApi } from './messages/delete-groups.js'
 import { DeleteTopicsApi } from './messages/delete-topics.js'
 import { DescribeConfigsApi } from './messages/describe-configs.js'
 import { DescribeGroupsApi } from './messages/describe-groups.js'
+import { DescribeProducersApi } from './messages/describe-producers.js'
 import { FetchApi } from './messages/fetch.js'
 import { FindCoordinatorApi } from './messages/find-coordinator.js'
 import { HeartbeatApi } from './messages/heartbeat.js'
@@ -47,7 +48,8 @@ const ALL = [
   SaslAuthenticateApi,
   CreatePartitionsApi,
   DeleteGroupsApi,
-  OffsetDeleteApi
+  OffsetDeleteApi,
+  DescribeProducersApi
 ]
 
 type Declared = typeof ALL[number]

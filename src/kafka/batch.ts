@@ -8,11 +8,11 @@ import { addon } from '../base/addon.js'
 import {
   allocate,
   BlockCursor,
+  encodeRecord,
   FRAME_BLOCKS_MAX,
   FRAME_HEADER_BYTES,
   FrameBuilder,
   NO_PRODUCER,
-  RECORD_HEADERS_MAX,
   timeOfRecord
 } from '../chain/index.js'
 import { unpack } from './compression.js'
@@ -73,7 +73,11 @@ const TIME_SPAN_MS_MAX = 2 ** 31 - 1
  */
 const GROWTH_MAX = 1.02
 /** most bytes that a record's own fields can need in a batch, besides those of its data */
-const RECORD_EXTRA_BYTES = 40 + 4 * RECORD_HEADERS_MAX
+const RECORD_EXTRA_BYTES = 48
+/** a header's name or value takes one more byte in a batch only if it has at least this many */
+const LONG_FIELD_BYTES = 64
+/** the key and the value of a control record that commits a transaction */
+const MARKER = { key: Uint8Array.of(0, 0, 0, 1), value: new Uint8Array(6), headers: [] }
 
 export interface BatchProducer {
   readonly id: number
@@ -116,16 +120,23 @@ export function parseBatch (bytes: Uint8Array): Batch {
       `A batch of ${count} records has ${view.getInt32(23)} as its last offset delta, or is a control batch`
     )
   }
-  const producer = { id: Number(view.getBigInt64(43)), epoch: view.getInt16(51), sequence: view.getInt32(53) }
 
   return {
     count,
-    // some clients send an epoch and a sequence without a producer
-    producer: producer.id < 0 ? undefined : producer,
+    producer: producerOf(bytes),
     codec: attributes & CODEC_BITS,
     baseTime: Number(view.getBigInt64(27)),
     records: bytes.subarray(HEADER_BYTES)
   }
+}
+
+/** Returns a batch's producer without checking the batch; undefined if it has none. */
+export function producerOf (bytes: Uint8Array): BatchProducer | undefined {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const id = bytes.length < HEADER_BYTES ? -1 : Number(view.getBigInt64(43))
+
+  // some clients send an epoch and a sequence without a producer
+  return id < 0 ? undefined : { id, epoch: view.getInt16(51), sequence: view.getInt32(53) }
 }
 
 export interface FramesOptions {
@@ -260,8 +271,8 @@ class RecordReader {
     this.valueFrom = this.field()
     this.valueTo = this.at
     this.headers = this.signed()
-    if (this.headers < 0 || this.headers > RECORD_HEADERS_MAX) {
-      throw malformed(`record ${index} has ${this.headers} headers, and ${RECORD_HEADERS_MAX} are allowed`)
+    if (this.headers < 0 || this.headers > this.#end - this.at) {
+      throw malformed(`record ${index} has ${this.headers} headers in ${this.#end - this.at} bytes`)
     }
   }
 
@@ -402,10 +413,11 @@ class Scratch {
 
 /**
  * Returns a frame of data as batches: one, unless its times are too far apart. The first offset is the frame's height.
- * Erased blocks are left out, and keep their offsets.
+ * Erased blocks are left out, and keep their offsets. If the last one is erased, a control record takes its place:
+ * librdkafka only commits a position after something that it has received.
  */
 export function toBatches (frame: Frame, content: Content): Uint8Array {
-  if (nativeBatches != null) {
+  if (nativeBatches != null && !frame.hasErased) {
     const batch = allocate(Math.ceil(frame.length * GROWTH_MAX) + HEADER_BYTES)
     const length = nativeBatches.toBatch(frame.bytes, content === 'records', batch)
     if (length > 0) {
@@ -423,8 +435,10 @@ export function convertEach (frame: Frame, content: Content): Uint8Array {
   const frameTime = Math.floor(frame.timestamp / 1000)
   let batch = { start: 0, offset: frame.height, count: 0, base: frameTime, earliest: frameTime, latest: frameTime }
   output.at = HEADER_BYTES
+  let isLastErased = false
   for (const cursor = new BlockCursor(frame); cursor.next();) {
-    if (cursor.isErased) {
+    isLastErased = cursor.isErased
+    if (isLastErased) {
       continue
     }
     const { data, height } = cursor
@@ -443,17 +457,34 @@ export function convertEach (frame: Frame, content: Content): Uint8Array {
     batch.latest = Math.max(batch.latest, time)
     addRecord(output, data, content, time - batch.base, height - batch.offset)
   }
-  endBatch(output, batch, frame.end)
+  if (isLastErased) {
+    if (batch.count > 0) {
+      endBatch(output, batch, frame.end - 1)
+      output.reserve(HEADER_BYTES)
+      output.at += HEADER_BYTES
+    }
+    const marker = {
+      start: output.at - HEADER_BYTES,
+      offset: frame.end - 1,
+      count: 1,
+      base: frameTime,
+      latest: frameTime
+    }
+    addRecord(output, encodeRecord(MARKER), 'records', 0, 0)
+    endBatch(output, marker, frame.end, CONTROL_BIT)
+  } else {
+    endBatch(output, batch, frame.end)
+  }
 
   return output.bytes.subarray(0, output.at)
 }
 
-/** Returns the time of each record of a frame, in ms: its own, or that of its block. */
+/** Returns the time of each record of a frame, in ms: its own, or that of its block; -1 if it is erased. */
 export function timesOf (frame: Frame, content: Content): number[] {
   const frameTime = Math.floor(frame.timestamp / 1000)
   const times: number[] = []
   for (const cursor = new BlockCursor(frame); cursor.next();) {
-    times.push(content === 'records' && !cursor.isErased ? timeOfRecord(cursor.data) ?? frameTime : frameTime)
+    times.push(cursor.isErased ? -1 : (content === 'records' ? timeOfRecord(cursor.data) : undefined) ?? frameTime)
   }
 
   return times
@@ -470,13 +501,18 @@ interface OpenBatch {
 }
 
 /** Writes the header of a batch that covers the offsets below `to`. */
-function endBatch ({ bytes, at }: Scratch, { start, offset, count, base, latest }: OpenBatch, to: number): void {
+function endBatch (
+  { bytes, at }: Scratch,
+  { start, offset, count, base, latest }: OpenBatch,
+  to: number,
+  attributes = 0
+): void {
   const view = new DataView(bytes.buffer, start, at - start)
   view.setBigInt64(0, BigInt(offset))
   view.setInt32(8, at - start - LENGTH_END)
   view.setInt32(12, -1) // leader epoch
   view.setInt8(16, MAGIC)
-  view.setInt16(CRC_END, 0)
+  view.setInt16(CRC_END, attributes)
   view.setInt32(23, to - offset - 1)
   view.setBigInt64(27, BigInt(base))
   view.setBigInt64(35, BigInt(latest))
@@ -488,7 +524,7 @@ function endBatch ({ bytes, at }: Scratch, { start, offset, count, base, latest 
 }
 
 function addRecord (output: Scratch, data: Uint8Array, content: Content, time: number, offset: number): void {
-  output.reserve(data.length + RECORD_EXTRA_BYTES)
+  output.reserve(data.length + Math.ceil(data.length / LONG_FIELD_BYTES) + RECORD_EXTRA_BYTES)
   const reader = new FieldReader(data)
   if (content === 'records') {
     const attributes = data[0]!

@@ -285,7 +285,6 @@ export class Connection {
     }
     const size = LENGTH_BYTES + bytes.length
     const request = decodeRequest(api, header.version, bytes)
-    const number = this.#requests + 1
     const session: Session = {
       peer: this.#peer,
       clientId: header.clientId,
@@ -297,7 +296,6 @@ export class Connection {
         this.#logIn(peer, lifetimeMs)
       },
       signal: this.#end.signal,
-      hasNext: () => this.#requests > number,
       onInterruption: call => {
         this.#interrupt = call
       }
@@ -312,9 +310,7 @@ export class Connection {
 
     this.#received.remove(size)
     this.#begun++
-    this.#requests = number
-    this.#interrupt()
-    if (number === 1) {
+    if (++this.#requests === 1) {
       this.#stopTimer()
       socket.setTimeout(IDLE_MS)
     }

@@ -11,6 +11,7 @@ import {
   ProducerForgottenError,
   QuotaError,
   SequenceGapError,
+  SequenceTakenError,
   StorageError,
   StreamLockedError,
   StreamNotFoundError,
@@ -62,7 +63,6 @@ export const KAFKA = {
   transactionalIdAuthorizationFailed: 53,
   kafkaStorageError: 56,
   saslAuthenticationFailed: 58,
-  unknownProducerId: 59,
   nonEmptyGroup: 68,
   groupIdNotFound: 69,
   topicDeletionDisabled: 73,
@@ -107,7 +107,8 @@ const PRODUCE: typeof BOTH = [
   [AckTimeoutError, KAFKA.requestTimedOut],
   [DeadlineError, KAFKA.requestTimedOut],
   [SequenceGapError, KAFKA.outOfOrderSequence],
-  [ProducerForgottenError, KAFKA.unknownProducerId]
+  [SequenceTakenError, KAFKA.outOfOrderSequence],
+  [ProducerForgottenError, KAFKA.outOfOrderSequence]
 ]
 
 const READ: typeof BOTH = [

@@ -3,35 +3,41 @@ import { LRUCache } from 'lru-cache'
 import { BlockKind, erasedRanges, headersOf } from '../chain/index.js'
 import { lruCache } from '../base/lru-cache.js'
 import { onAbort } from '../base/abort.js'
-import { ClosedError, NotAllowedError, NotMasterError, QuotaError } from '../base/errors.js'
+import { ClosedError, NotAllowedError, QuotaError } from '../base/errors.js'
 import { countOf } from '../chain/heights.js'
 import { timesOf, toBatches } from './batch.js'
 import { distinctPartitions } from './distinct.js'
-import { KAFKA, KafkaError, readCode } from './errors.js'
-import { FetchWaits } from './fetch-waits.js'
+import { KAFKA, readCode } from './errors.js'
 import { quotaWaitMs } from './quota-wait.js'
-import { partitionOf } from './topics.js'
+import { firstSince, withGreatestTime } from './time-search.js'
+import { allowedPartition, awaitGrants, startOf } from './topic-access.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Counter } from '../base/meter.js'
 import type { Content, Frame, Height, StreamId } from '../chain/index.js'
-import type { NamedStream } from '../cluster/catalog.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { NodeWatch } from './node-watch.js'
+import type { RequestBudget } from './request-budget.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
+import type { Searched } from './time-search.js'
 
 /** most bytes of records in a response, besides a first batch that is larger */
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024
 /** converted batches that are kept for other consumers at the same position */
 const CACHE_BYTES_MAX = 32 * 1024 * 1024
 const ENDS_MAX = 65_536
-/** bytes that are searched for the first record with a time */
-const SEARCHED_BYTES = 1024 * 1024
+/** searching this many bytes costs a client's budget as much as one byte of a request */
+const SEARCHED_BYTES_PER_BYTE = 16
+/** longest wait that a client can ask for, in ms */
+const WAIT_MS_MAX = 600_000
 
-const EARLIEST = -2
+/** what ListOffsets can ask for besides a time */
 const LATEST = -1
-const LAST_RECORD = -3
+const EARLIEST = -2
+const GREATEST_TIME = -3
+const EARLIEST_LOCAL = -4
+const LATEST_TIERED = -5
 
 type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'segments' | 'client' | 'clock'> & {
   readonly services: Pick<GatewayRuntime['services'], 'read'>
@@ -48,9 +54,24 @@ interface Found {
   readonly end: Height
   readonly batches: readonly Uint8Array[]
   readonly bytes: number
+  /** more records are there than fit */
+  readonly isFull?: boolean
+}
+
+/** A partition that this node serves to the client: it is the master, or the stream is locked and has none. */
+interface Served {
+  readonly stream: StreamId
+  readonly owner: SegmentOwner | undefined
+  readonly content: Content
 }
 
 const NOTHING: Found = { end: -1, batches: [], bytes: 0 }
+
+export interface FetchOptions {
+  readonly sent: Counter
+  readonly nodes: Pick<NodeWatch, 'lost'>
+  readonly budget: Pick<RequestBudget, 'charge'>
+}
 
 export class Fetch {
   readonly handlers: Handlers<'Fetch' | 'ListOffsets'> = {
@@ -61,6 +82,7 @@ export class Fetch {
   readonly #runtime: Runtime
   /** counts records that were sent */
   readonly #sent: Counter
+  readonly #budget: FetchOptions['budget']
   /** converted frames by stream and height */
   readonly #cache = new LRUCache<string, Uint8Array>({
     maxSize: CACHE_BYTES_MAX,
@@ -71,13 +93,9 @@ export class Fetch {
   readonly #nodes: Pick<NodeWatch, 'lost'>
   /** by connection: aborts when a node is lost, which the client doesn't know yet */
   readonly #lost = new WeakMap<AbortSignal, AbortSignal>()
-  /**
-   * by connection: how many partitions the last response has reached, so that the first ones don't starve the others
-   */
-  readonly #turns = new WeakMap<AbortSignal, number>()
-  readonly #waits = new FetchWaits()
 
-  constructor (runtime: Runtime, { sent, nodes }: { readonly sent: Counter, readonly nodes: Pick<NodeWatch, 'lost'> }) {
+  constructor (runtime: Runtime, { sent, nodes, budget }: FetchOptions) {
+    this.#budget = budget
     this.#runtime = runtime
     this.#sent = sent
     this.#nodes = nodes
@@ -90,54 +108,52 @@ export class Fetch {
 
   async #fetch (request: RequestOf<'Fetch'>, session: Session): Promise<ResponseOf<'Fetch'>> {
     const { maxWaitMs, minBytes, maxBytes } = request
-    const { clock, shards, catalog, access } = this.#runtime
+    const { clock, access } = this.#runtime
     const unseen = distinctPartitions<FetchPartition>(({ partition }) => partition)
     const topics = request.topics.map(({ topic, partitions }) => ({ topic, partitions: unseen(topic, partitions) }))
     const asked = topics.flatMap(({ topic, partitions }) =>
-      partitions.map(({ partition, fetchOffset, partitionMaxBytes }) => ({
-        named: partitionOf(catalog, topic, partition),
-        offset: fetchOffset,
-        maxBytes: partitionMaxBytes
+      partitions.map(({ partition, fetchOffset: offset, partitionMaxBytes: maxBytes }) => ({
+        topic,
+        partition,
+        offset,
+        maxBytes
       }))
     )
-    const found = new Map<object, Found>()
     const startedMs = clock.nowMs()
-    const quotaMs = quotaWaitMs(access.rates, session.peer, 'read', asked.flatMap(({ named }) => named?.stream ?? []))
-    const positions = asked.map(({ named, offset }) => `${named?.stream} ${offset}`).join()
-    const waitMs = this.#waits.of(session.signal, positions, maxWaitMs, startedMs)
-    const first = (this.#turns.get(session.signal) ?? 0) % Math.max(1, asked.length)
+    await awaitGrants(this.#runtime, session.peer, 'read', topics.map(({ topic }) => topic))
+    let found: Found[]
+    let quotaMs: number | undefined
     const lost = this.#lost.get(session.signal) ?? this.#nodes.lost
     this.#lost.set(session.signal, lost)
     while (true) {
       if (lost.aborted) {
         // makes the client ask for the cluster's nodes, and for its coordinator
         this.#lost.delete(session.signal)
-        asked.forEach(partition => found.set(partition, { ...NOTHING, error: KAFKA.notLeader }))
+        found = asked.map(() => ({ ...NOTHING, error: KAFKA.notLeader }))
         break
       }
+      const served = asked.map(partition => this.#served(partition, session))
+      const here = served.filter(one => typeof one !== 'number')
+      quotaMs ??= quotaWaitMs(access.rates, session.peer, 'read', here.map(({ stream }) => stream))
       // before reading, so that no change is missed
-      const owners = new Map(asked.flatMap(({ named }) => {
-        const owner = named == null ? undefined : shards.tail(named.stream)
-        return owner == null ? [] : [[owner, owner.changes] as const]
-      }))
-      let bytes = 0
-      for (const [index, partition] of [...asked.slice(first), ...asked.slice(0, first)].entries()) {
-        const left = Math.min(maxBytes, RESPONSE_BYTES_MAX) - bytes
-        const read = await this.#partition(partition, {
-          bytesMax: Math.min(left, partition.maxBytes),
-          isFirst: bytes === 0,
-          session
-        })
-        found.set(partition, read)
+      const owners = new Map(here.flatMap(({ owner }) => owner == null ? [] : [[owner, owner.changes] as const]))
+      // a partition with more records than fit counts with its limit
+      let [bytes, available] = [0, 0]
+      found = []
+      for (const [index, { offset, maxBytes: partitionMax }] of asked.entries()) {
+        const bytesMax = Math.min(partitionMax, Math.min(maxBytes, RESPONSE_BYTES_MAX) - bytes)
+        const one = served[index]!
+        const read = typeof one === 'number'
+          ? { ...NOTHING, error: one }
+          : await this.#partition(one, offset, { bytesMax, isFirst: bytes === 0, session })
+        found.push(read)
         bytes += read.bytes
-        if (read.bytes > 0) {
-          this.#turns.set(session.signal, first + index + 1)
-        }
+        available += read.isFull === true ? Math.max(read.bytes, partitionMax) : read.bytes
       }
-      const leftMs = startedMs + (session.hasNext() ? Math.min(waitMs, maxWaitMs) : waitMs) - clock.nowMs()
+      const leftMs = startedMs + Math.min(maxWaitMs, WAIT_MS_MAX) - clock.nowMs()
       if (
-        bytes >= minBytes || leftMs <= 0 || session.signal.aborted ||
-        [...found.values()].some(({ error }) => error != null)
+        available >= Math.min(minBytes, Math.max(1, maxBytes)) || leftMs <= 0 || session.signal.aborted ||
+        found.some(({ error }) => error != null)
       ) {
         break
       }
@@ -148,11 +164,11 @@ export class Fetch {
 
     let next = 0
     return {
-      throttleTimeMs: Math.ceil(Math.min(quotaMs, clock.nowMs() - startedMs)),
+      throttleTimeMs: Math.ceil(Math.min(quotaMs ?? 0, clock.nowMs() - startedMs)),
       responses: topics.map(({ topic, partitions }) => ({
         topic,
         partitions: partitions.map(({ partition }): FetchedPartition => {
-          const { error, end, start, batches } = found.get(asked[next++]!)!
+          const { error, end, start, batches } = found[next++]!
           return {
             partitionIndex: partition,
             errorCode: error,
@@ -206,18 +222,21 @@ export class Fetch {
   }
 
   async #partition (
-    { named, offset }: { readonly named: NamedStream | undefined, readonly offset: Height },
+    { stream, owner, content }: Served,
+    offset: Height,
     { bytesMax, isFirst, session }: { readonly bytesMax: number, readonly isFirst: boolean, readonly session: Session }
   ): Promise<Found> {
     try {
-      const { stream, owner, content } = await this.#served(named, session)
       const end = await this.#endOf(stream, owner)
-      const start = this.#runtime.segments.firstKept(stream)?.height ?? 0
+      const start = startOf(this.#runtime, stream)
+      if (offset < start) {
+        return { ...NOTHING, end, start, error: KAFKA.offsetOutOfRange }
+      }
       if (owner != null && offset > owner.commitEnd) {
         return { ...NOTHING, end, start, error: owner.endKnown ? KAFKA.offsetOutOfRange : KAFKA.offsetNotAvailable }
       }
       if (offset >= end || (bytesMax <= 0 && !isFirst)) {
-        return { ...NOTHING, end, start }
+        return { ...NOTHING, end, start, isFull: offset < end }
       }
 
       return { end, start, ...await this.#read(stream, { from: offset, to: end, content, bytesMax, isFirst, session }) }
@@ -236,21 +255,25 @@ export class Fetch {
       readonly isFirst: boolean,
       readonly session: Session
     }
-  ): Promise<Pick<Found, 'batches' | 'bytes'>> {
+  ): Promise<Pick<Found, 'batches' | 'bytes' | 'isFull'>> {
     const batches: Uint8Array[] = []
     let bytes = 0
+    // whatever the limits, a response has a record if there is one
+    let needsRecord = isFirst
     try {
       for await (const frame of this.#frames(stream, { from, to, session })) {
-        if (bytes > 0 && bytes + frame.length > bytesMax) {
+        if (!needsRecord && bytes > 0 && bytes + frame.length > bytesMax) {
           this.#convertAhead(stream, frame, content)
-          break
+          return { batches, bytes, isFull: true }
         }
         const batch = this.#converted(stream, frame, content)
-        if (bytes + batch.length > bytesMax && (bytes > 0 || !isFirst)) {
-          break
+        if (!needsRecord && bytes + batch.length > bytesMax) {
+          return { batches, bytes, isFull: true }
         }
         batches.push(batch)
         bytes += batch.length
+        needsRecord &&= bytes < RESPONSE_BYTES_MAX && frame.hasErased &&
+          erasedRanges(frame).some(erased => erased.from <= Math.max(from, frame.height) && erased.to === frame.end)
         this.#sent.add(frame.end - Math.max(frame.height, from))
       }
     } catch (err) {
@@ -263,31 +286,20 @@ export class Fetch {
     return { batches, bytes }
   }
 
-  /**
-   * Returns a stream that this node serves to the client: it is the master, or the stream is locked and has none.
-   *
-   * @throws the error for the client
-   */
-  async #served (
-    named: NamedStream | undefined,
-    { peer }: Session
-  ): Promise<{ readonly stream: StreamId, readonly owner: SegmentOwner | undefined, readonly content: Content }> {
-    const { access, shards } = this.#runtime
-    if (named == null) {
-      await access.check(peer, 'describe') // a client without permissions doesn't learn whether the topic exists
-      throw new KafkaError(KAFKA.unknownTopicOrPartition, 'The topic or partition does not exist')
+  /** Returns the partition, or the error code for the client. It throws nothing, which would cost much more. */
+  #served (partition: { readonly topic: string, readonly partition: number }, { peer }: Session): Served | number {
+    const { shards } = this.#runtime
+    const named = allowedPartition(this.#runtime, peer, 'read', partition)
+    if (typeof named === 'number') {
+      return named
     }
     const { stream, genesis } = named
-    if (!access.may(peer, 'read', { stream })) {
-      await access.check(peer, 'read', { stream })
-    }
     const owner = shards.tail(stream)
     const isLocked = shards.isLocked(stream)
-    if (!isLocked && owner?.role !== 'master') {
-      throw new NotMasterError(stream, owner?.master)
-    }
 
-    return { stream, owner: isLocked ? undefined : owner, content: genesis.descriptor.settings.content ?? 'bytes' }
+    return !isLocked && owner?.role !== 'master'
+      ? KAFKA.notLeader
+      : { stream, owner: isLocked ? undefined : owner, content: genesis.descriptor.settings.content ?? 'bytes' }
   }
 
   /** Returns the height after the last record. */
@@ -302,7 +314,7 @@ export class Fetch {
       return known
     }
     const { height } = await (await this.#runtime.client.openStream(stream)).tail({ fresh: false })
-    const found = height == null ? this.#runtime.segments.firstKept(stream)?.height ?? 0 : height + 1
+    const found = height == null ? startOf(this.#runtime, stream) : height + 1
     // a record may have been written meanwhile
     if (owner?.dataEnd == null) {
       this.#ends.set(key, found)
@@ -383,77 +395,50 @@ export class Fetch {
 
   async #list ({ topics }: RequestOf<'ListOffsets'>, session: Session): Promise<ResponseOf<'ListOffsets'>> {
     const unseen = distinctPartitions<ListPartition>(({ partitionIndex }) => partitionIndex)
-    const list = async (topic: string, { partitionIndex, timestamp }: ListPartition): Promise<ListedPartition> => {
-      try {
-        const named = partitionOf(this.#runtime.catalog, topic, partitionIndex)
-        return { partitionIndex, ...await this.#offsetAt(named, timestamp, session) }
-      } catch (err) {
-        return { partitionIndex, errorCode: readCode(err) }
+    await awaitGrants(this.#runtime, session.peer, 'read', topics.map(({ name }) => name))
+    const listed = []
+    // one after the other, because a search by time reads megabytes
+    for (const { name: topic, partitions } of topics) {
+      const offsets: ListedPartition[] = []
+      for (const { partitionIndex, timestamp } of unseen(topic, partitions)) {
+        const served = this.#served({ topic, partition: partitionIndex }, session)
+        offsets.push({
+          partitionIndex,
+          ...typeof served === 'number'
+            ? { errorCode: served }
+            : await this.#offsetAt(served, timestamp, session).catch((err: unknown) => ({ errorCode: readCode(err) }))
+        })
       }
+      listed.push({ name: topic, partitions: offsets })
     }
 
-    return {
-      topics: await Promise.all(topics.map(async ({ name, partitions }) => ({
-        name,
-        partitions: await Promise.all(unseen(name, partitions).map(async partition => await list(name, partition)))
-      })))
-    }
+    return { topics: listed }
   }
 
-  async #offsetAt (
-    named: NamedStream | undefined,
-    timestamp: number,
-    session: Session
-  ): Promise<{ readonly offset: Height, readonly timestamp?: number }> {
-    const { stream, owner, content } = await this.#served(named, session)
-    const start = this.#runtime.segments.firstKept(stream)?.height ?? 0
+  async #offsetAt ({ stream, owner, content }: Served, timestamp: number, session: Session): Promise<ListedPartition> {
+    const start = startOf(this.#runtime, stream)
     const end = await this.#endOf(stream, owner)
+    const partition: Searched = {
+      start,
+      end,
+      frames: from => this.#frames(stream, { from, to: end, session }),
+      timesOf: frame => {
+        this.#budget.charge(session, frame.length / SEARCHED_BYTES_PER_BYTE)
+        return timesOf(frame, content)
+      }
+    }
     switch (timestamp) {
       case EARLIEST:
+      case EARLIEST_LOCAL:
         return { offset: start }
       case LATEST:
-        return { offset: end }
-      case LAST_RECORD:
-        return { offset: end > start ? end - 1 : -1 }
+        return { offset: Math.max(start, end) }
+      case LATEST_TIERED:
+        return { offset: -1 }
+      case GREATEST_TIME:
+        return await withGreatestTime(partition)
+      default:
+        return timestamp < 0 ? { errorCode: KAFKA.unsupportedVersion } : await firstSince(partition, timestamp)
     }
-    if (timestamp < 0) {
-      throw new KafkaError(KAFKA.unsupportedVersion, `Offsets can't be looked up by ${timestamp}`)
-    }
-
-    const handle = await this.#runtime.client.openStream(stream)
-    const from = await handle.heightAt(timestamp * 1000)
-
-    return from >= end ? { offset: -1 } : await this.#firstSince(timestamp, stream, { from, to: end, content, session })
-  }
-
-  /**
-   * Returns the first record whose own time isn't before the one given. Records may be older than the blocks around
-   * them: after a while, the first block counts, because an offset that is too late would lose records.
-   */
-  async #firstSince (
-    timestamp: number,
-    stream: StreamId,
-    { from, to, content, session }: {
-      readonly from: Height,
-      readonly to: Height,
-      readonly content: Content,
-      readonly session: Session
-    }
-  ): Promise<{ readonly offset: Height, readonly timestamp?: number }> {
-    let bytes = 0
-    for await (const frame of this.#frames(stream, { from, to, session })) {
-      const index = timesOf(frame, content).findIndex((time, index) =>
-        time >= timestamp && frame.height + index >= from
-      )
-      if (index !== -1) {
-        return { offset: frame.height + index, timestamp: timesOf(frame, content)[index] }
-      }
-      bytes += frame.length
-      if (bytes >= SEARCHED_BYTES) {
-        break
-      }
-    }
-
-    return { offset: from, timestamp }
   }
 }

@@ -114,7 +114,7 @@ export class KafkaGateway {
     this.#groups = new Groups(runtime, metadata)
     runtime.positions.add(() => this.#groups.positions())
     this.#nodes = new NodeWatch(runtime.clock, () => metadata.nodes(0).keys())
-    const fetch = new Fetch(runtime, { sent: counter('read'), nodes: this.#nodes })
+    const fetch = new Fetch(runtime, { sent: counter('read'), nodes: this.#nodes, budget: this.#budget })
     runtime.events.on('erasure:due', () => {
       fetch.clearCache()
     })

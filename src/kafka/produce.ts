@@ -1,33 +1,32 @@
 /** Appends the record batches that clients produce. */
-import { splitFrame, producerIdOf, frameBytesMax } from '../chain/index.js'
-import { lruCache } from '../base/lru-cache.js'
+import { frameBytesMax, splitFrame } from '../chain/index.js'
 import { withDeadline } from '../base/deadline.js'
-import { BusyError, DeadlineError, NotMasterError, StreamLockedError } from '../base/errors.js'
-import { parseBatch, toFrames } from './batch.js'
+import { BusyError, DeadlineError, NotMasterError, StreamLockedError, TrimmedError } from '../base/errors.js'
+import { parseBatch, producerOf, toFrames } from './batch.js'
 import { BatchTurns } from './batch-turns.js'
 import { UNPACKED_BYTES_MAX, windowWork } from './compression.js'
+import { distinctPartitions } from './distinct.js'
 import { KAFKA, KafkaError, produceCode } from './errors.js'
+import { Producers } from './producers.js'
 import { quotaWaitMs } from './quota-wait.js'
+import { allowedPartition, awaitGrants, startOf } from './topic-access.js'
 import { partitionOf } from './topics.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 import type { Frame, Height, StreamId } from '../chain/index.js'
-import type { NamedStream } from '../cluster/catalog.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Ack } from '../replication/types.js'
 import type { Counter } from '../base/meter.js'
-import type { Batch, BatchProducer, FramesOptions } from './batch.js'
+import type { Batch, FramesOptions } from './batch.js'
 import type { RequestOf, ResponseOf } from './apis.js'
+import type { Numbers, Place } from './producers.js'
 import type { RequestBudget } from './request-budget.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
 
-/** most producers whose highest epoch is remembered */
-const PRODUCERS_MAX = 4096
 const PRODUCER_ID_BYTES = 6
-const EPOCH_MAX = 32_767
-/** Kafka's sequences start at 0 again after 2³¹ - 1 */
-const SEQUENCES = 2 ** 31
+/** least time for a write that waits for no other replica, in ms: a request's timeout only covers that wait */
+const OWN_WRITE_MS = 30_000
 /** limit for requests without one, in ms */
 const TIMEOUT_MS_MAX = 600_000
 /** work for zstd's window that is free: that of two blocks with the largest window, which any batch may need */
@@ -35,7 +34,15 @@ const FREE_WINDOW_WORK = 256 * 1024
 
 const ACKS: ReadonlyMap<number, Ack> = new Map([[-1, 'quorum'], [0, 'none'], [1, 'master']])
 
-type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'clock'> & {
+/** errors after which a client sends the same batch again */
+const RETRIED: readonly number[] = [
+  KAFKA.notLeader,
+  KAFKA.unknownTopicOrPartition,
+  KAFKA.notEnoughReplicas,
+  KAFKA.kafkaStorageError
+]
+
+type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'segments' | 'clock'> & {
   readonly services: Pick<GatewayRuntime['services'], 'append'>
 }
 
@@ -55,24 +62,27 @@ interface Writing {
   readonly timeoutMs: number
   readonly session: Session
   readonly turns: BatchTurns
+  /** waits for recent grants, once for all batches */
+  readonly awaitGrants: () => Promise<void>
 }
 
 export class Produce {
-  readonly handlers: Handlers<'Produce' | 'InitProducerId'> = {
+  readonly handlers: Handlers<'Produce' | 'InitProducerId' | 'DescribeProducers'> = {
     Produce: async (request, session) => await this.#produce(request, session),
-    InitProducerId: request => this.#init(request)
+    InitProducerId: request => this.#init(request),
+    DescribeProducers: (request, session) => this.#describe(request, session)
   }
 
   readonly #runtime: Runtime
   readonly #options: ProduceOptions
-  /** highest epoch seen, by producer id */
-  readonly #epochs = lruCache<number, number>(PRODUCERS_MAX)
+  readonly #producers: Producers
   /** by the signal of a connection */
   readonly #turns = new WeakMap<AbortSignal, BatchTurns>()
 
   constructor (runtime: Runtime, options: ProduceOptions) {
     this.#runtime = runtime
     this.#options = options
+    this.#producers = new Producers(runtime.clock)
   }
 
   /** Returns how long a client has to wait for its quota before its next request is processed, in ms. */
@@ -85,16 +95,36 @@ export class Produce {
     return quotaWaitMs(access.rates, peer, 'append', streams)
   }
 
-  #init ({ transactionalId, producerId, producerEpoch }: RequestOf<'InitProducerId'>): ResponseOf<'InitProducerId'> {
-    if (transactionalId != null) {
-      return { errorCode: KAFKA.transactionalIdAuthorizationFailed }
-    }
-    if (producerId >= 0 && producerEpoch >= 0 && producerEpoch < EPOCH_MAX) {
-      this.#epochs.set(producerId, Math.max(producerEpoch + 1, this.#epochs.get(producerId) ?? 0))
-      return { producerId, producerEpoch: this.#epochs.get(producerId) }
-    }
+  /** Without a transactional id, a client always gets a new id, and its former one stays valid. */
+  #init ({ transactionalId }: RequestOf<'InitProducerId'>): ResponseOf<'InitProducerId'> {
+    return transactionalId != null
+      ? { errorCode: KAFKA.transactionalIdAuthorizationFailed }
+      : { producerId: Number.parseInt(this.#runtime.clock.randomHex(PRODUCER_ID_BYTES), 16), producerEpoch: 0 }
+  }
 
-    return { producerId: Number.parseInt(this.#runtime.clock.randomHex(PRODUCER_ID_BYTES), 16), producerEpoch: 0 }
+  #describe ({ topics }: RequestOf<'DescribeProducers'>, { peer }: Session): ResponseOf<'DescribeProducers'> {
+    const unseen = distinctPartitions<number>(index => index)
+    const byStream = this.#producers.byStream()
+
+    return {
+      topics: topics.map(({ name, partitionIndexes }) => ({
+        name,
+        partitions: unseen(name, partitionIndexes).map(partitionIndex => {
+          const named = allowedPartition(this.#runtime, peer, 'read', { topic: name, partition: partitionIndex })
+          if (typeof named === 'number' || this.#runtime.shards.tail(named.stream)?.role !== 'master') {
+            return { partitionIndex, errorCode: typeof named === 'number' ? named : KAFKA.notLeader }
+          }
+          const activeProducers = (byStream.get(named.stream) ?? []).map(({ id, epoch, sequence, atMs }) => ({
+            producerId: id,
+            producerEpoch: epoch,
+            lastSequence: sequence,
+            lastTimestamp: atMs,
+            coordinatorEpoch: -1
+          }))
+          return { partitionIndex, activeProducers }
+        })
+      }))
+    }
   }
 
   // no await before all batches have taken their place in the connection's turns, so that records are written in the
@@ -106,11 +136,15 @@ export class Produce {
     const ack = ACKS.get(acks)
     const turns = this.#turns.get(session.signal) ?? new BatchTurns(this.#runtime.clock, this.#options.budget)
     this.#turns.set(session.signal, turns)
+    let granted: Promise<void> | undefined
+    const awaitAll = async (): Promise<void> =>
+      await (granted ??= awaitGrants(this.#runtime, session.peer, 'append', topicData.map(({ name }) => name)))
+    const writing = { ack: ack!, timeoutMs, session, turns, awaitGrants: awaitAll }
     const results = topicData.map(({ name, partitionData }) => ({
       name,
       partitions: partitionData.map(async ({ index, records }): Promise<PartitionResponse> => {
         try {
-          if (transactionalId != null) {
+          if (transactionalId != null && transactionalId !== '') {
             throw new KafkaError(
               KAFKA.transactionalIdAuthorizationFailed,
               'Transactions are not supported. A pipeline reads and writes exactly once'
@@ -119,11 +153,11 @@ export class Produce {
           if (ack == null) {
             throw new KafkaError(KAFKA.invalidRequiredAcks, `acks is ${acks}, not 0, 1 or all`)
           }
-          const baseOffset = await turns.run(session, async () => {
-            const named = partitionOf(this.#runtime.catalog, name, index)
-            return await this.#write(named, records, { ack, timeoutMs, session, turns })
-          })
-          return { index, baseOffset }
+          const place = { peer: session.peer, topic: name, partition: index }
+          return {
+            index,
+            ...await turns.run(session, async () => await this.#write(place, records ?? new Uint8Array(0), writing))
+          }
         } catch (err) {
           if (session.signal.aborted && err === session.signal.reason) {
             return { index, errorCode: KAFKA.requestTimedOut, baseOffset: -1 }
@@ -155,28 +189,46 @@ export class Produce {
     return { errorCode: error ?? KAFKA.unknownServerError, errorMessage: err.message }
   }
 
-  /** Returns the offset of the first record; -1 if it was written before and isn't known any longer. */
-  async #write (
-    named: NamedStream | undefined,
-    records: Uint8Array | null,
-    request: Writing
-  ): Promise<Height> {
-    const { ack, timeoutMs, session: { peer } } = request
-    const { access, clock } = this.#runtime
-    if (named == null) {
-      await access.check(peer, 'describe') // a client without permissions doesn't learn whether the topic exists
-      throw new KafkaError(KAFKA.unknownTopicOrPartition, 'The topic or partition does not exist')
+  async #write (place: Place, records: Uint8Array, request: Writing): Promise<Omit<PartitionResponse, 'index'>> {
+    const refused = (errorCode: number | undefined): void => {
+      const producer = RETRIED.includes(errorCode!) ? producerOf(records) : undefined
+      if (producer != null) {
+        this.#producers.refused(producer, place)
+      }
     }
-    const { stream } = named
-    if (!access.may(peer, 'append', { stream })) {
-      await access.check(peer, 'describe')
-      await access.check(peer, 'append', { stream })
-      throw new BusyError(`Permission for ${peer} on ${stream} is still propagating`)
+    const named = allowedPartition(this.#runtime, place.peer, 'append', place)
+    if (named === KAFKA.topicAuthorizationFailed) {
+      await request.awaitGrants()
+      if (allowedPartition(this.#runtime, place.peer, 'append', place) !== named) {
+        refused(KAFKA.notEnoughReplicas) // later batches may have overtaken it meanwhile
+        throw new BusyError(`The permission of ${place.peer} for ${place.topic} is still propagating`)
+      }
     }
-    const owner = this.#ownerOf(stream)
-    const { settings } = owner.descriptor
-    const batch = parseBatch(records ?? new Uint8Array(0))
-    const numbers = this.#numbersOf(batch, owner, peer)
+    if (typeof named === 'number') {
+      refused(named)
+      return { errorCode: named, baseOffset: -1 }
+    }
+    try {
+      const { stream } = named
+      const baseOffset = await this.#append(this.#ownerOf(stream), place, records, request)
+      return { baseOffset, logStartOffset: startOf(this.#runtime, stream) }
+    } catch (err) {
+      refused(produceCode(err))
+      throw err
+    }
+  }
+
+  /** Returns the offset of the first record; -1 if it was written before, and is trimmed. */
+  async #append (owner: SegmentOwner, place: Place, records: Uint8Array, request: Writing): Promise<Height> {
+    const { ack } = request
+    const { stream, descriptor: { settings, shards } } = owner
+    const timeoutMs = ack === 'quorum' && shards.length > 1
+      ? request.timeoutMs
+      : Math.max(request.timeoutMs, OWN_WRITE_MS)
+    const batch = parseBatch(records)
+    const numbers: Numbers = batch.producer == null
+      ? { name: '', sequence: 0 }
+      : this.#producers.numbersOf(batch.producer, owner, place)
     const frames = this.#toFrames(batch, request, {
       content: settings.content ?? 'bytes',
       frameBytesMax: frameBytesMax(owner.descriptor),
@@ -186,15 +238,20 @@ export class Produce {
     const batchBytes = frames.reduce((sum, { length }) => sum + length, 0)
     const writing = Promise.all(
       frames.map(async (frame, index) =>
-        await this.#place({
-          stream,
-          frame,
-          batchBytes: index === 0 ? batchBytes : undefined,
-          ack,
-          follows: Math.max(0, frame.sequence - 1),
-          producerName: numbers.name,
-          ackTimeoutMs: timeoutMs
-        }, peer)
+        await this.#place(
+          {
+            stream,
+            frame,
+            batchBytes: index === 0 ? batchBytes : undefined,
+            ack,
+            follows: Math.max(0, frame.sequence - 1),
+            mayIntroduce: index === 0 && numbers.mayIntroduce,
+            producerName: numbers.name,
+            ackTimeoutMs: timeoutMs
+          },
+          place.peer,
+          { isFirst: index === 0, isLast: index === frames.length - 1 }
+        )
       )
     ).catch((err: unknown) => {
       if (batch.codec !== 0 && !(err instanceof NotMasterError)) {
@@ -203,8 +260,16 @@ export class Produce {
       throw err
     })
     const late = (): Error => new DeadlineError(`The records were not committed within ${timeoutMs} ms`)
-    const [first] = await withDeadline(clock, Math.min(timeoutMs, TIMEOUT_MS_MAX), { late }, async () => await writing)
+    const [first] = await withDeadline(
+      this.#runtime.clock,
+      Math.min(timeoutMs, TIMEOUT_MS_MAX),
+      { late },
+      async () => await writing
+    )
     this.#options.written.add(batch.count)
+    if (batch.producer != null) {
+      this.#producers.written(batch.producer, batch.count, stream, place)
+    }
 
     return first!
   }
@@ -246,48 +311,36 @@ export class Produce {
     return owner
   }
 
-  /** Returns the producer and the first sequence of a batch in Catenary's numbers. */
-  #numbersOf (
-    { producer }: Batch,
-    owner: SegmentOwner,
-    peer: string
-  ): { readonly name: string, readonly producer?: Uint8Array, readonly sequence: number } {
-    if (producer == null) {
-      return { name: '', sequence: 0 }
-    }
-    this.#checkEpoch(producer)
-    const name = `kafka\0${producer.id}\0${producer.epoch}`
-    const id = producerIdOf(peer, name)
-    // the sequences that have passed since Kafka's last started at 0 again
-    const rounds = Math.max(0, Math.round((owner.lastSequenceOf(id) - producer.sequence) / SEQUENCES))
-
-    return { name, producer: id, sequence: producer.sequence + 1 + rounds * SEQUENCES }
-  }
-
-  #checkEpoch ({ id, epoch }: BatchProducer): void {
-    const highest = this.#epochs.get(id) ?? 0
-    if (epoch < highest) {
-      throw new KafkaError(
-        KAFKA.invalidProducerEpoch,
-        `Producer ${id} has continued with epoch ${highest}, after ${epoch}`
-      )
-    }
-    this.#epochs.set(id, epoch)
-  }
-
-  /** Appends a frame. If its first blocks were written by an earlier request, appends the others. */
-  async #place (request: AppendRequest, peer: string): Promise<Height> {
-    const { placed, repeated } = await this.#runtime.services.append.place(request, peer)
-    if (placed != null) {
-      return placed.height
-    }
+  /**
+   * Appends a frame of a batch. As in Kafka, a batch is a repeat only if it begins and ends like one that was written.
+   * A large batch may have been written in part, or cut into other frames.
+   */
+  async #place (
+    request: AppendRequest,
+    peer: string,
+    { isFirst, isLast }: { readonly isFirst: boolean, readonly isLast: boolean }
+  ): Promise<Height> {
     const { frame } = request
-    const { until, exact, height } = repeated!
-    if (until < frame.lastSequence) {
-      const rest: Frame = splitFrame(frame, until - frame.sequence + 1)[1]
-      await this.#place({ ...request, frame: rest, follows: until }, peer)
+    const stored = await this.#runtime.services.append.place(request, peer).catch((err: unknown) => {
+      if (!(err instanceof TrimmedError)) {
+        throw err
+      }
+    })
+    if (stored == null) {
+      return -1
+    }
+    const { height, sequence, lastSequence } = stored
+    if (
+      lastSequence < frame.sequence || (isFirst && sequence !== frame.sequence) ||
+      (isLast && (isFirst ? lastSequence !== frame.lastSequence : lastSequence > frame.lastSequence))
+    ) {
+      throw new KafkaError(KAFKA.outOfOrderSequence, 'An earlier batch has used some of these sequences')
+    }
+    if (lastSequence < frame.lastSequence) {
+      const rest: Frame = splitFrame(frame, lastSequence - frame.sequence + 1)[1]
+      await this.#place({ ...request, frame: rest, follows: lastSequence }, peer, { isFirst: false, isLast })
     }
 
-    return exact ? height : -1
+    return height
   }
 }

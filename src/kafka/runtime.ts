@@ -2,7 +2,6 @@
 import type { Access } from '../access/access.js'
 import type { ShardManager } from '../actors/lifecycle/shard-manager.js'
 import type { SegmentList } from '../actors/archive/segment-list.js'
-import type { ShardAppendResult } from '../actors/shard/segment-owner.js'
 import type { Clock } from '../base/clock.js'
 import type { Events } from '../base/events.js'
 import type { Logger } from '../base/log.js'
@@ -15,7 +14,7 @@ import type { Directory } from '../directory/directory.js'
 import type { CommittedPosition } from '../groups/types.js'
 import type { AdminService } from '../protocols/admin/calls.js'
 import type { AddPartitionsRequest } from '../protocols/admin/service.js'
-import type { AppendRequest } from '../protocols/append/service.js'
+import type { AppendRequest, StoredFrame } from '../protocols/append/service.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { ReadService } from '../protocols/read/service.js'
 
@@ -42,10 +41,10 @@ export interface GatewayRuntime {
   readonly services: {
     readonly append: {
       /**
-       * Appends a frame of `peer` like `append`, but reports blocks that were written before without comparing them.
+       * Appends a frame of `peer` like `append`, but returns the frame of blocks that were written before.
        * The segment's owner has the frame before anything is awaited.
        */
-      place(request: AppendRequest, peer: string): Promise<ShardAppendResult>
+      place(request: AppendRequest, peer: string): Promise<StoredFrame>
     },
     readonly read: ReadService
   }

@@ -19,10 +19,8 @@ export interface Session {
   readonly logIn: (peer: string, lifetimeMs: number) => void
   /** aborts when the connection or the node ends */
   readonly signal: AbortSignal
-  /** Returns true if the client's next request has arrived, whose response has to wait for this one's. */
-  readonly hasNext: () => boolean
   /**
-   * Calls `call` when the next request arrives or `signal` aborts, instead of the function that was given before. This
+   * Calls `call` when `signal` aborts, instead of the function that was given before. This
    * costs much less than a signal for each request, which counts with a thousand waiting consumers.
    */
   readonly onInterruption: (call: () => void) => void

@@ -2,6 +2,7 @@
 import { KAFKA } from './errors.js'
 import { partitionOf } from './topics.js'
 import type { Right } from '../access/rights.js'
+import type { Height, StreamId } from '../chain/index.js'
 import type { NamedStream } from '../cluster/catalog.js'
 import type { GatewayRuntime } from './runtime.js'
 
@@ -22,4 +23,27 @@ export function allowedPartition (
   }
 
   return named ?? KAFKA.unknownTopicOrPartition
+}
+
+/**
+ * Waits until this node knows of recent grants, if the peer lacks a right on one of a request's topics. The clients of
+ * a new topic shouldn't be refused because this node lags behind.
+ */
+export async function awaitGrants (
+  runtime: Pick<GatewayRuntime, 'access' | 'catalog'>,
+  peer: string,
+  right: Right,
+  topics: readonly string[]
+): Promise<void> {
+  const name = topics.find(topic =>
+    allowedPartition(runtime, peer, right, { topic, partition: 0 }) === KAFKA.topicAuthorizationFailed
+  )
+  if (name != null) {
+    await runtime.access.check(peer, right, { name }).catch(() => {/* each partition gets its error */})
+  }
+}
+
+/** Returns the first offset of a partition. */
+export function startOf ({ segments }: Pick<GatewayRuntime, 'segments'>, stream: StreamId): Height {
+  return segments.firstKept(stream)?.height ?? 0
 }

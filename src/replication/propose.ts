@@ -106,6 +106,9 @@ function isSettledByProducer (state: ShardState, event: Propose): boolean {
     return true
   }
 
+  if (last == null && event.mayIntroduce === true) {
+    return rejectsForPartitions(state, event)
+  }
   if (last == null && follows !== 0) {
     return refused({ reason: 'forgotten' })
   }

@@ -194,6 +194,8 @@ export interface Propose {
   readonly batchBytes?: number
   /** the sequence before the frame's first one, for numbered frames */
   readonly follows: Sequence
+  /** an unknown producer may begin with any sequence */
+  readonly mayIntroduce?: boolean
   readonly ack: Ack
   /** settle with a receipt signed by a majority; for `quorum` and `all` */
   readonly proof?: boolean

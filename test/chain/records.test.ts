@@ -41,7 +41,6 @@ const WRONG: ReadonlyArray<readonly [hex: string, message: string]> = [
   ['00 ff ff ff ff 7f', 'the length of the key is not written as it must be (at byte 1)'],
   ['00 80 80 80 80 80 01', 'the length of the key has more than 5 bytes (at byte 1)'],
   ['00 00', 'it ends within the number of headers (at byte 2)'],
-  ['00 00 41', '65 headers, and 64 are the most (at byte 2)'],
   ['00 00 01 00', 'the name of header 0 has 0 bytes of UTF-8, not 1 to 255 (at byte 3)'],
   ['00 00 01 80 02', 'the name of header 0 has 256 bytes of UTF-8, not 1 to 255 (at byte 3)'],
   ['00 00 01 01 ff 00', 'the name of header 0 is not UTF-8 (at byte 4)'],
@@ -68,9 +67,9 @@ describe('a record', () => {
     })
   }
 
-  it("can't be created with too many headers, or with an invalid name or time", () => {
+  it('can have any number of headers, but no invalid name or time', () => {
     const header = { name: 'a' }
-    expect(() => encodeRecord({ headers: new Array(65).fill(header) })).to.throw(MalformedRecordError, '65 headers')
+    expect(decodeRecord(encodeRecord({ headers: new Array(200_000).fill(header) })).headers).to.have.length(200_000)
     for (const time of [-1, 0.5, 2 ** 48, NaN]) {
       expect(() => encodeRecord({ headers: [], time })).to.throw(MalformedRecordError, 'time')
     }

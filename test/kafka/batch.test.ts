@@ -106,11 +106,20 @@ describe('a Kafka record batch', () => {
 
   it('covers the offsets of erased blocks without their records, even if no other record is left', () => {
     const frame = placed(['a', 'b', 'c'].map(fromText))
-    for (const [erased, count] of [[[1], 2], [[0, 2], 1], [[0, 1, 2], 0]] as const) {
-      const bytes = Buffer.from(toBatches(withErased(frame, ...erased), 'bytes'))
-      expect(toHex(convertEach(withErased(frame, ...erased), 'bytes'))).to.equal(toHex(bytes))
-      // the first offset, the distance to the last one, and the number of records
-      expect([bytes.readBigInt64BE(0), bytes.readInt32BE(23), bytes.readInt32BE(57)]).to.deep.equal([7n, 2, count])
+    // of each batch: the first offset, the distance to the last one, the number of records, and the attributes
+    for (
+      const [erased, expected] of [
+        [[1], [[7n, 2, 2, 0]]],
+        [[0, 2], [[7n, 1, 1, 0], [9n, 0, 1, 0x20]]],
+        [[0, 1, 2], [[9n, 0, 1, 0x20]]]
+      ] as const
+    ) {
+      const batches = []
+      for (let bytes = Buffer.from(toBatches(withErased(frame, ...erased), 'bytes')); bytes.length > 0;) {
+        batches.push([bytes.readBigInt64BE(0), bytes.readInt32BE(23), bytes.readInt32BE(57), bytes.readInt16BE(21)])
+        bytes = bytes.subarray(12 + bytes.readInt32BE(8))
+      }
+      expect(batches).to.deep.equal(expected)
     }
   })
 

@@ -260,24 +260,21 @@ describe("a Kafka client's connection", () => {
     expect(ids).to.deep.equal([5])
   })
 
-  it('interrupts a waiting request when the next one arrives, and when it closes', async () => {
-    const hasNext: boolean[] = []
+  it('interrupts a waiting request when it closes', async () => {
+    const events: string[] = []
     handlers.ListGroups = async (_, session) => {
-      hasNext.push(session.hasNext())
+      events.push('waits')
       await new Promise<void>(resolve => {
         session.onInterruption(resolve)
       })
-      hasNext.push(session.hasNext())
+      events.push('ended')
       return {}
     }
     client.write(request(LIST_GROUPS, 0, undefined, 7))
-    await eventually('it waits', () => hasNext.length === 1)
-    client.write(request(LIST_GROUPS, 0, undefined, 8))
-    expect(await responses(1)).to.deep.equal([7])
+    await eventually('it waits', () => events.length === 1)
 
     client.destroy()
-    await eventually('the second one has ended', () => hasNext.length === 4)
-    expect(hasNext).to.deep.equal([false, true, false, false])
+    await eventually('it has ended', () => events.length === 2)
   })
 
   it('stops its waits when the node stops', async () => {

@@ -76,7 +76,7 @@ describe('the Kafka gateway', () => {
     const counter = { add: () => {} }
     handlers = {
       ...new Metadata(runtime, { listenersOf: () => [], create: async () => {} }).handlers,
-      ...new Fetch(runtime, { sent: counter, nodes: { lost: session.signal } }).handlers,
+      ...new Fetch(runtime, { sent: counter, budget: { charge: () => {} }, nodes: { lost: session.signal } }).handlers,
       ...new Produce(runtime, { written: counter, budget: { charge: () => {}, pauseMs: () => 0 }, onError: () => {} })
         .handlers,
       ...new TopicAdmin(runtime).handlers
@@ -84,7 +84,7 @@ describe('the Kafka gateway', () => {
   })
 
   const ask = async <Name extends ApiName>(api: Name, request: SomeOf<Name>): Promise<ResponseOf<Name>> =>
-    await askHandler(handlers, api, request, { ...session, hasNext: () => false, onInterruption: () => {} })
+    await askHandler(handlers, api, request, { ...session, onInterruption: () => {} })
 
   it('finds the partitions of topics, and no other streams', () => {
     const found = (topic: string, index: number): string | undefined => partitionOf(runtime.catalog, topic, index)?.name

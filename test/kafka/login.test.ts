@@ -40,7 +40,6 @@ describe('the password of a Kafka client', () => {
       logIn: next => {
         peer = next
       },
-      hasNext: () => false,
       onInterruption: () => {},
       signal: new AbortController().signal
     }

@@ -53,7 +53,8 @@ describe('Produce requests with compressed batches', () => {
     ;[charged, events, pauses, refusal, connection] = [0, [], [], undefined, new AbortController()]
     const { descriptor } = new SignedStream().segments[0]!
     const runtime = {
-      catalog: { byName: (name: string) => name === 'orders' ? { stream: 'id' } : undefined },
+      catalog: { byName: (name: string) => name === 'orders' ? { stream: 'id' } : undefined, partitionCount: () => 1 },
+      segments: { firstKept: () => undefined },
       access: { may: () => true },
       shards: {
         tail: () => ({ role: 'master', descriptor: { ...descriptor, capacity: 64 * 1024 * 1024 } }),
@@ -63,7 +64,7 @@ describe('Produce requests with compressed batches', () => {
         append: {
           place: async ({ frame }: { frame: { length: number } }) => {
             events.push(Math.floor(frame.length / 1000))
-            return refusal == null ? { placed: { height: 0 } } : await Promise.reject(refusal)
+            return refusal == null ? { height: 0, sequence: 0, lastSequence: 0 } : await Promise.reject(refusal)
           }
         }
       },

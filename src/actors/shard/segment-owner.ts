@@ -580,13 +580,14 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       return
     }
 
-    const { frame, batchBytes, follows, ack, expectTail, proof, partitions } = message.request
+    const { frame, batchBytes, follows, mayIntroduce, ack, expectTail, proof, partitions } = message.request
     this.#step({
       type: 'propose',
       id: this.#pending.add(message),
       frame,
       batchBytes,
       follows,
+      mayIntroduce,
       ack,
       expectTail,
       proof,

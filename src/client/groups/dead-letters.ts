@@ -7,13 +7,7 @@
  * its own when it is written. The target's master decides that, so all members get the same result: a producer that has
  * passed a sequence never accepts it again, and answers whether it has written the same data with it.
  */
-import {
-  FrameBuilder,
-  frameBytesMax,
-  pipelineProducerId,
-  pipelineProducerName,
-  RECORD_HEADERS_MAX
-} from '../../chain/index.js'
+import { FrameBuilder, frameBytesMax, pipelineProducerId, pipelineProducerName } from '../../chain/index.js'
 import { unlessAborted } from '../../base/abort.js'
 import { pause } from '../../base/deadline.js'
 import { warn } from '../../base/warn.js'
@@ -263,7 +257,7 @@ export class DeadLetters {
       name: `catenary-${name}`,
       value: String(value).toWellFormed()
     }))
-    const headers = [...(record?.headers ?? []).slice(0, RECORD_HEADERS_MAX - added.length), ...added]
+    const headers = [...record?.headers ?? [], ...added]
     const toBytes = bytesFor('records')
     const data = toBytes({ key: record?.key, headers, value: record == null ? block?.data : record.value })
 

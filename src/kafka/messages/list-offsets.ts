@@ -4,7 +4,7 @@ import { defineApi, int16, int32, int64, int8, string, structs } from '../schema
 export const ListOffsetsApi = defineApi({
   name: 'ListOffsets',
   key: 2,
-  versions: '1-8',
+  versions: '1-10',
   flexible: '6+',
   request: {
     replicaId: int32(),
@@ -16,7 +16,8 @@ export const ListOffsetsApi = defineApi({
         currentLeaderEpoch: int32({ versions: '4+', default: -1 }),
         timestamp: int64()
       })
-    })
+    }),
+    timeoutMs: int32({ versions: '10+' })
   },
   response: {
     throttleTimeMs: int32({ versions: '2+' }),

@@ -27,7 +27,7 @@ import type { Access } from '../../access/access.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Frame, Settings, StreamId } from '../../chain/index.js'
 import type { ShardAppendResult } from '../../actors/shard/segment-owner.js'
-import type { AppendAck, AppendRequest, AppendService } from '../../protocols/append/service.js'
+import type { AppendAck, AppendRequest, AppendService, StoredFrame } from '../../protocols/append/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { RepeatedAppendsOptions } from './repeated-appends.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
@@ -69,9 +69,18 @@ export class NodeAppendService implements AppendService {
     return await this.#append(request, peer, async result => await this.#ack(request, result))
   }
 
-  /** Appends a frame like `append`, but reports blocks that were written before without comparing them. */
-  async place (request: AppendRequest, peer: string): Promise<ShardAppendResult> {
-    return await this.#append(request, peer, result => result)
+  /** Appends a frame like `append`, but doesn't compare blocks that were written before: it returns their frame. */
+  async place (request: AppendRequest, peer: string): Promise<StoredFrame> {
+    const { sequence, lastSequence } = request.frame
+
+    return await this.#append(
+      request,
+      peer,
+      async ({ placed, repeated }) =>
+        placed == null
+          ? await this.#repeats.frameOf(request, repeated!)
+          : { height: placed.height, sequence, lastSequence }
+    )
   }
 
   async #append<T> (

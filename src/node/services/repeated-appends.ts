@@ -19,7 +19,7 @@ import type { ShardPeers } from '../../actors/ports.js'
 import type { ListedSegment } from '../../actors/archive/segment-list.js'
 import type { Readable } from '../../actors/archive/readable.js'
 import type { Clock } from '../../base/clock.js'
-import type { AppendAck, AppendPlace, AppendRequest } from '../../protocols/append/service.js'
+import type { AppendAck, AppendPlace, AppendRequest, StoredFrame } from '../../protocols/append/service.js'
 import type { CopyEvent } from '../../protocols/copy/service.js'
 import type { Repeated } from '../../replication/types.js'
 import type { SegmentList } from '../../actors/archive/segment-list.js'
@@ -95,6 +95,21 @@ export class RepeatedAppends {
     } catch (err) {
       throw this.#elsewhereIfDamaged(stream, err)
     }
+  }
+
+  /**
+   * Returns the frame that has the first of the blocks that were appended before, without comparing them.
+   *
+   * @throws {SequenceTakenError} if the producer has no such block; {@link StreamUnavailableError} `TrimmedError`
+   */
+  async frameOf ({ stream, frame }: AppendRequest, repeated: Repeated): Promise<StoredFrame> {
+    const height = repeated.exact ? repeated.height : await this.#heightOf(stream, frame.producer, repeated)
+    const [found] = (await this.#framesAt(stream, height, 1)).frames
+    if (found == null || !bytesEqual(found.producer, frame.producer)) {
+      throw new SequenceTakenError(repeated.first, height)
+    }
+
+    return { height: found.height, sequence: found.sequence, lastSequence: found.lastSequence }
   }
 
   /** Returns the certificate of a sealed segment, which proves the blocks in it. */

@@ -25,6 +25,8 @@ export interface AppendRequest {
    * all of them, they go to the next one
    */
   readonly batchBytes?: number
+  /** if the master doesn't know the producer, it may begin with any sequence; only in this process */
+  readonly mayIntroduce?: boolean
   readonly ack: Ack
   /** the sequence before the frame's first one: 0 for a producer's very first frame */
   readonly follows: Sequence
@@ -41,6 +43,9 @@ export interface AppendRequest {
   /** the trace span that the append belongs to, in W3C Trace Context format */
   readonly traceparent?: string
 }
+
+/** A frame in a stream: the given one, or the earlier one that has its first sequence. */
+export type StoredFrame = Pick<Frame, 'height' | 'sequence' | 'lastSequence'>
 
 /** The position of consecutive blocks of a frame. The producer computes their hashes itself and compares `lastHash`. */
 export interface AppendPlace {

@@ -1,0 +1,129 @@
+/**
+ * Kafka's rules for the epochs and first sequences of idempotent producers, per partition. The stream's chain has the
+ * sequences, with one producer of Catenary for each id and epoch. What is kept here only saves lookups, and describes
+ * the producers that have written since this node became the leader.
+ */
+import { lruCache } from '../base/lru-cache.js'
+import { producerIdOf } from '../chain/index.js'
+import { KAFKA, KafkaError } from './errors.js'
+import type { SegmentOwner } from '../actors/shard/segment-owner.js'
+import type { Clock } from '../base/clock.js'
+import type { Sequence, StreamId } from '../chain/index.js'
+import type { BatchProducer } from './batch.js'
+
+/** of all partitions together */
+const PRODUCERS_MAX = 65_536
+/** Kafka's sequences start at 0 again after 2³¹ - 1 */
+const SEQUENCES = 2 ** 31
+/** how long a client may take to repeat a batch that was refused, in ms */
+const RETRY_MS_MAX = 30_000
+
+/** A producer's last batch in a partition. */
+export interface LastBatch {
+  readonly stream: StreamId
+  readonly id: number
+  readonly epoch: number
+  /** of its last record, in Kafka's numbers */
+  readonly sequence: number
+  /** when it was written, in ms since 1970 */
+  readonly atMs: number
+}
+
+/** A batch's producer and first sequence in Catenary's numbers. */
+export interface Numbers {
+  readonly name: string
+  readonly producer?: Uint8Array
+  /** 0 if the records aren't numbered */
+  readonly sequence: Sequence
+  /** if the partition doesn't know the producer, it may continue with this sequence */
+  readonly mayIntroduce?: boolean
+}
+
+/** Identifies a batch's partition and login. */
+export interface Place {
+  readonly peer: string
+  readonly topic: string
+  readonly partition: number
+}
+
+export class Producers {
+  readonly #clock: Clock
+  readonly #last = lruCache<string, LastBatch>(PRODUCERS_MAX)
+  /** the lowest sequence that was refused, and that the client will send again */
+  readonly #refused = lruCache<string, { readonly sequence: number, readonly atMs: number }>(PRODUCERS_MAX)
+
+  constructor (clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** @throws {KafkaError} if the partition has a later epoch of the producer, or the batch has no sequence */
+  numbersOf (batch: BatchProducer, owner: Pick<SegmentOwner, 'stream' | 'lastSequenceOf'>, place: Place): Numbers {
+    const { id, epoch, sequence } = batch
+    if (sequence < 0 || epoch < 0) {
+      throw new KafkaError(KAFKA.invalidRecord, `A batch of producer ${id} has no sequence or no epoch`)
+    }
+    const idIn = (epoch: number): Uint8Array => producerIdOf(place.peer, nameOf(id, epoch))
+    // after a change of the leader, the chain shows the neighboring epochs
+    const known = this.#last.get(`${owner.stream} ${place.peer} ${id}`)?.epoch ??
+      [epoch + 1, epoch - 1].find(other => other >= 0 && owner.lastSequenceOf(idIn(other)) > 0) ?? epoch
+    if (epoch < known) {
+      throw new KafkaError(
+        KAFKA.invalidProducerEpoch,
+        `Producer ${id} has continued with epoch ${known}, after ${epoch}`
+      )
+    }
+    const producer = idIn(epoch)
+    // the sequences that have passed since Kafka's last started at 0 again
+    const rounds = Math.max(0, Math.round((owner.lastSequenceOf(producer) - sequence) / SEQUENCES))
+
+    return {
+      name: nameOf(id, epoch),
+      producer,
+      sequence: sequence + 1 + rounds * SEQUENCES,
+      mayIntroduce: epoch === known && !this.#overtakes(batch, place)
+    }
+  }
+
+  /** Notes a batch that the partition has accepted. */
+  written ({ id, epoch, sequence }: BatchProducer, count: number, stream: StreamId, place: Place): void {
+    const key = `${stream} ${place.peer} ${id}`
+    if (epoch >= (this.#last.get(key)?.epoch ?? 0)) {
+      const atMs = Math.floor(this.#clock.nowMicros() / 1000)
+      this.#last.set(key, { stream, id, epoch, sequence: (sequence + count - 1) % SEQUENCES, atMs })
+    }
+  }
+
+  /** Notes a batch that the client will send again: those behind it must not be written first. */
+  refused (batch: BatchProducer, place: Place): void {
+    if (!this.#overtakes(batch, place)) {
+      this.#refused.set(refusedKey(batch, place), { sequence: batch.sequence, atMs: this.#clock.nowMs() })
+    }
+  }
+
+  /** Returns the last batches of all producers by their partitions' streams. */
+  byStream (): ReadonlyMap<StreamId, readonly LastBatch[]> {
+    const all = new Map<StreamId, LastBatch[]>()
+    for (const last of this.#last.values()) {
+      const others = all.get(last.stream) ?? []
+      others.push(last)
+      all.set(last.stream, others)
+    }
+
+    return all
+  }
+
+  #overtakes (batch: BatchProducer, place: Place): boolean {
+    const refused = this.#refused.size === 0 ? undefined : this.#refused.get(refusedKey(batch, place))
+
+    return refused != null && refused.sequence < batch.sequence && this.#clock.nowMs() - refused.atMs < RETRY_MS_MAX
+  }
+}
+
+function nameOf (id: number, epoch: number): string {
+  return `kafka\0${id}\0${epoch}`
+}
+
+/** The partition may not exist here yet, so it has no stream. */
+function refusedKey ({ id, epoch }: BatchProducer, { peer, topic, partition }: Place): string {
+  return `${peer} ${id} ${epoch} ${partition} ${topic}`
+}

@@ -1,0 +1,99 @@
+/** What producers and consumers rely on, on a real node. `scripts/kafka-differential` compares much more with Kafka. */
+import { expect } from 'chai'
+import { KAFKA } from '../../src/kafka/errors.js'
+import { freePorts } from '../../src/node/free-ports.js'
+import { collect } from '../client/support.js'
+import { eventually } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { batchOf, RawClient } from './raw-client.js'
+import type { Client, Stream } from '../../src/client/index.js'
+
+describe('records of Kafka clients', () => {
+  let cluster: LocalCluster
+  let operator: Client
+  let port: number
+  let kafka: RawClient
+
+  const create = async (name: string): Promise<Stream> =>
+    await operator.createStream(name, { content: 'records', segmentBytes: 64 * 1024 })
+  const valuesOf = async (stream: Stream): Promise<string> =>
+    (await collect(stream.stream({ fresh: true }))).map(block => Buffer.from(block.record().value!).toString()[0]).join(
+      ''
+    )
+  /** Returns the offset, or minus the error code. */
+  const produce = async (name: string, values: string[], sequence: number, epoch = 0): Promise<number> => {
+    const partitionData = [{ index: 0, records: [batchOf(values, { id: 7, epoch, sequence })] }]
+    const request = { transactionalId: null, acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData }] }
+    const { errorCode, baseOffset } = (await kafka.ask('Produce', 7, request)).responses![0]!.partitionResponses![0]!
+    return errorCode === KAFKA.none ? baseOffset! : -errorCode!
+  }
+
+  before(async () => {
+    ;[port] = await freePorts(1) as [number]
+    cluster = await LocalCluster.start(1, { kafkaPorts: [port] })
+    operator = await cluster.operator()
+    kafka = await RawClient.connect(port)
+  })
+  after(async () => {
+    kafka.close()
+    await cluster.stop()
+  })
+
+  it('are acknowledged as repeats only if they were written, also in an earlier segment and after a restart', async () => {
+    const stream = await create('repeats')
+    const large = (letter: string): string => letter.repeat(7_000)
+    expect(await produce('repeats', ['a', 'b'], 5)).to.equal(0)
+    for (let sequence = 7; sequence < 19; sequence++) {
+      await produce('repeats', [large('c')], sequence)
+    }
+    expect(await produce('repeats', ['d'], 0, 1)).to.be.greaterThan(14)
+    expect(await produce('repeats', ['e'], 19)).to.equal(-KAFKA.invalidProducerEpoch)
+    await operator.createStream('other', { content: 'records' })
+    expect(await produce('other', ['a'], 3), 'another partition has its own epoch').to.equal(0)
+    for (let sequence = 1; sequence < 13; sequence++) {
+      await produce('repeats', [large('f'), 'g'], 2 * sequence - 1, 1)
+    }
+    kafka.close()
+    await cluster.stopNode(0)
+    await cluster.startNode(0)
+    kafka = await RawClient.connect(port)
+    const before = await valuesOf(stream)
+    const { height } = (await collect(stream.stream())).find(block => block.record().value![0] === 0x64)!
+
+    expect(await produce('repeats', ['e'], 19)).to.equal(-KAFKA.invalidProducerEpoch)
+    expect(await produce('repeats', ['d'], 0, 1)).to.equal(height)
+    expect([await produce('repeats', ['x'], 1, 1), await produce('repeats', ['x'], 2, 1)])
+      .to.deep.equal([-KAFKA.outOfOrderSequence, -KAFKA.outOfOrderSequence])
+    expect(await produce('other', ['x'], 2), 'before its first batch').to.equal(-KAFKA.outOfOrderSequence)
+    expect(await produce('other', ['x'], 4, 1), 'a new epoch begins at 0').to.equal(-KAFKA.outOfOrderSequence)
+    expect(await valuesOf(stream)).to.equal(before)
+  })
+
+  it('do not overtake a refused batch of a producer that the partition does not know', async () => {
+    expect(await produce('late', ['a'], 0)).to.equal(-KAFKA.unknownTopicOrPartition)
+    const stream = await create('late')
+
+    expect([await produce('late', ['b'], 1), await produce('late', ['a'], 0), await produce('late', ['b'], 1)])
+      .to.deep.equal([-KAFKA.outOfOrderSequence, 0, 1])
+    expect(await valuesOf(stream)).to.equal('ab')
+  })
+
+  it('are fetched beyond the limit if only erased ones fit, and an erased last one becomes a control record', async () => {
+    const stream = await create('erased')
+    const tokens = []
+    for (const value of ['first', 'second', 'third', 'fourth']) {
+      tokens.push((await stream.append({ value })).token)
+    }
+    await stream.erase([tokens[0]!, tokens[1]!, tokens[3]!], { delayMs: 0 })
+    await eventually('they are hidden', async () => await valuesOf(stream) === 't')
+    const fetch = async (fetchOffset: number): Promise<Buffer> => {
+      const topics = [{ topic: 'erased', partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1 }] }]
+      const { responses } = await kafka.ask('Fetch', 4, { maxWaitMs: 0, maxBytes: 1, topics })
+      return Buffer.from(responses![0]!.partitions![0]!.records as unknown as Uint8Array)
+    }
+
+    expect((await fetch(0)).includes('third')).to.equal(true)
+    const last = await fetch(3)
+    expect([last.readBigInt64BE(0), last.readInt16BE(21), last.readInt32BE(57)]).to.deep.equal([3n, 0x20, 1])
+  })
+})

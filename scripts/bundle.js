@@ -43,6 +43,7 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/client/write/append-queue.js',
   'dist/src/client/groups/dead-letters.js',
   'dist/src/client/groups/member.js',
+  'dist/src/client/pipelines/erasure-forwarder.js',
   'dist/src/client/partitions/partitioned-stream.js'
 ]
 /** packages that load files from their own folders */
@@ -209,7 +210,7 @@ async function writeConsole () {
       name: 'compiled',
       setup (build) {
         build.onResolve(
-          { filter: /\/(append-queue|dead-letters|dialer|member|partitioned-stream|recover)\.js$/ },
+          { filter: /\/(append-queue|dead-letters|dialer|erasure-forwarder|member|partitioned-stream|recover)\.js$/ },
           ({ path, resolveDir }) =>
             LEFT_OUT_OF_CONSOLE.includes(withSlashes(relative(root, join(resolveDir, path))))
               ? { path: join(consolePage, 'worker/left-out.ts') }

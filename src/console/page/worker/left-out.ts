@@ -21,6 +21,7 @@ export {
   leftOut as AppendQueue,
   leftOut as DeadLetters,
   leftOut as dialAppend,
+  leftOut as ErasureForwarder,
   leftOut as Member,
   leftOut as Recoverer
 }

@@ -11,6 +11,7 @@ import { KAFKA, readCode } from './errors.js'
 import { quotaWaitMs } from './quota-wait.js'
 import { firstSince, withGreatestTime } from './time-search.js'
 import { allowedPartition, awaitGrants, startOf } from './topic-access.js'
+import { partitionOf } from './topics.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Counter } from '../base/meter.js'
 import type { Content, Frame, Height, StreamId } from '../chain/index.js'
@@ -29,6 +30,8 @@ const CACHE_BYTES_MAX = 32 * 1024 * 1024
 const ENDS_MAX = 65_536
 /** searching this many bytes costs a client's budget as much as one byte of a request */
 const SEARCHED_BYTES_PER_BYTE = 16
+/** what a partition that doesn't exist costs a client's budget, besides its error */
+const MISSING_COST_BYTES = 2048
 /** longest wait that a client can ask for, in ms */
 const WAIT_MS_MAX = 600_000
 
@@ -108,7 +111,7 @@ export class Fetch {
 
   async #fetch (request: RequestOf<'Fetch'>, session: Session): Promise<ResponseOf<'Fetch'>> {
     const { maxWaitMs, minBytes, maxBytes } = request
-    const { clock, access } = this.#runtime
+    const { clock, access, catalog } = this.#runtime
     const unseen = distinctPartitions<FetchPartition>(({ partition }) => partition)
     const topics = request.topics.map(({ topic, partitions }) => ({ topic, partitions: unseen(topic, partitions) }))
     const asked = topics.flatMap(({ topic, partitions }) =>
@@ -119,6 +122,11 @@ export class Fetch {
         maxBytes
       }))
     )
+    // before anything is awaited, so that the client's other connections already have to wait
+    const missing = asked.filter(({ topic, partition }) => partitionOf(catalog, topic, partition) == null)
+    if (missing.length > 0) {
+      this.#budget.charge(session, missing.length * MISSING_COST_BYTES)
+    }
     const startedMs = clock.nowMs()
     await awaitGrants(this.#runtime, session.peer, 'read', topics.map(({ topic }) => topic))
     let found: Found[]

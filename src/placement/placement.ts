@@ -22,6 +22,8 @@ const RESERVE_TIMEOUT_MS = 5_000
  * few ms
  */
 const RESERVE_GRACE_MS = 200
+/** the same for this node's own disk: if it isn't among the first shards, it loses its place as master */
+const OWN_GRACE_MS = 3_000
 /** a node that doesn't report its free space by then isn't a good candidate */
 const ROOM_TIMEOUT_MS = 1_000
 
@@ -100,7 +102,7 @@ export class Placement {
    * @throws {NoRoomError} if less than a majority could reserve space; all reservations are released then
    */
   async reserve (request: PlacementRequest): Promise<PlacedShards> {
-    const { peers, log } = this.#options
+    const { self, peers, clock, log } = this.#options
     const { key, lost, capacity, keptFrom } = request
     const members = peers.members()
     const wanted = shardsWanted(request.settings, members)
@@ -128,7 +130,10 @@ export class Placement {
 
     const asked = new Map(first.map(({ peerId, zone }) => [peerId, ask(peerId, zone)]))
     // a stalled or disconnected node doesn't answer: ask others before its timeout
-    await this.#answered([...asked.values()])
+    const untilMs = clock.nowMs() + OWN_GRACE_MS
+    const isOwnSettled = (): boolean =>
+      !asked.has(self) || promised.has(self) || refused.has(self) || clock.nowMs() >= untilMs
+    await this.#answered([...asked.values()], isOwnSettled)
     for (
       const { peerId, zone } of promised.size < wanted
         ? await this.#others({ ...request, present: first }, [...promised.values()])

@@ -121,6 +121,7 @@ describe('partitions on nodes', () => {
     expect(await entriesOf(async () => await calls.createGroup(node, { ...request, source: ids[0]! }, giveUpSignal())))
       .to.equal(1)
     await (await client.openStream(ids[1]!)).append('after the group')
+    await (await client.openPartitioned('billed')).group('billing').pause('for a deployment')
     const [, , added] = await calls.addPartitions(node, { stream: ids[0]!, partitions: 3 }, giveUpSignal())
     await (await client.openStream(added!)).append('before its group')
 
@@ -130,6 +131,7 @@ describe('partitions on nodes', () => {
       )
     )
     expect(reports.map(({ floor, maxDeliveries }) => [floor, maxDeliveries])).to.deep.equal([[1, 3], [0, 3]])
+    expect(await (await client.openStream(added!)).group('billing').info()).to.include({ paused: 'for a deployment' })
   })
 
   it('are sealed with the new count, and then reject new frames that were routed by the old one', async () => {

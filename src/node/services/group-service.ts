@@ -76,6 +76,7 @@ const ORDERS: readonly GroupOrder[] = ['any', 'key', 'strict']
 type NewGroup =
   & Required<Pick<CreateGroupRequest, 'order' | 'sessionTimeoutMs' | 'maxDeliveries'>>
   & Pick<CreateGroupRequest, 'start'>
+  & Partial<Pick<GroupReport, 'paused'>>
 
 export interface NodeGroupServiceOptions extends GroupSourceOptions {
   readonly shards: Pick<ShardManager, 'tail'>
@@ -237,7 +238,8 @@ export class NodeGroupService implements GroupService {
 
   /**
    * Returns how a group begins on a partition. It has the same settings as on partition 0. On a partition that was
-   * added after the group was created, it begins at the start: otherwise it would skip the first records.
+   * added after the group was created, it begins at the start: otherwise it would skip the first records. There it is
+   * also paused if it is on partition 0.
    */
   async #beginning (source: Stream, request: CreateGroupRequest): Promise<NewGroup> {
     const { catalog, client } = this.#options
@@ -250,8 +252,12 @@ export class NodeGroupService implements GroupService {
       return { order, sessionTimeoutMs, maxDeliveries, start: own }
     }
     const settings = await this.#begun(await client.openStream(first.stream), await client.openStream(whole), request)
+    if (partition.height < first.height) {
+      return { ...settings, start: own }
+    }
+    const { paused } = await this.readState(first.stream, this.#options.clock.timeout(START_TIMEOUT_MS))
 
-    return { ...settings, start: partition.height > first.height ? 0 : own }
+    return { ...settings, start: 0, paused }
   }
 
   /** Returns a group's settings. Reads them once for all members that join within a few seconds. */
@@ -290,7 +296,7 @@ export class NodeGroupService implements GroupService {
         throw err
       }
     }
-    const { order, sessionTimeoutMs, maxDeliveries, start } = await this.#beginning(source, request)
+    const { order, sessionTimeoutMs, maxDeliveries, start, paused = '' } = await this.#beginning(source, request)
     checkLease(sessionTimeoutMs)
     const place = await placeAt(source, start ?? (await source.tail()).end)
     const created = {
@@ -298,7 +304,8 @@ export class NodeGroupService implements GroupService {
       settings: { source: source.id, order, sessionTimeoutMs, maxDeliveries, fenceBase: clock.nowMicros() },
       start: place
     } as const
-    await made.append(encodeGroupBlock({ commands: [created], snapshotAt: 0 }), { expectTail: 'empty' }).catch(
+    const commands: GroupCommand[] = paused === '' ? [created] : [created, { type: 'paused', reason: paused }]
+    await made.append(encodeGroupBlock({ commands, snapshotAt: 0 }), { expectTail: 'empty' }).catch(
       (err: unknown) => {
         if (!(err instanceof TailMismatchError)) {
           throw err

@@ -1,13 +1,18 @@
-/** `npm run reference`: writes `docs/reference.md` from the declarations of the commands and of the node options. */
+/**
+ * `npm run reference`: writes `docs/reference.md` from the declarations of the commands and of the node options, and
+ * the table of APIs in `docs/kafka.md`.
+ */
 import '../src/base/polyfill.js'
-import { writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { commandTree } from '../src/cli/parse.js'
 import { describeSpec } from '../src/cli/syntax-command.js'
+import { APIS } from '../src/kafka/apis.js'
 import { flagsOf } from '../src/node/option-kinds.js'
 import { NODE_OPTIONS } from '../src/node/options.js'
 import type { SyntaxCommand } from '../src/cli/syntax-command.js'
 
 export const REFERENCE_FILE = new URL('../../docs/reference.md', import.meta.url)
+export const KAFKA_FILE = new URL('../../docs/kafka.md', import.meta.url)
 
 const INTRODUCTION = `# Reference of the command line
 
@@ -43,6 +48,16 @@ export async function reference (): Promise<string> {
   ]
 
   return `${parts.join('\n\n')}\n`
+}
+
+/** Returns the page for Kafka users with the current table at its end. */
+export async function kafkaPage (): Promise<string> {
+  const page = await readFile(KAFKA_FILE, 'utf8')
+  const rows = [...APIS.values()].sort((a, b) => a.key - b.key).map((
+    { name, key, versions: { min, max } }
+  ) => [name, `${key}`, min === max ? `${min}` : `${min} to ${max}`])
+
+  return `${page.slice(0, page.lastIndexOf('| API |'))}${table(['API', 'key', 'versions'], rows)}\n`
 }
 
 function sectionsOf (command: SyntaxCommand, level: string): string[] {
@@ -106,4 +121,5 @@ function wrapped (text: string): string {
 
 if (process.argv[1] === import.meta.filename) {
   await writeFile(REFERENCE_FILE, await reference())
+  await writeFile(KAFKA_FILE, await kafkaPage())
 }

@@ -1,5 +1,5 @@
-// Runs the guide's configurations for Kafka clients with the real clients, against three nodes with TLS. They log in,
-// and may do only what they need. Each writes records and reads them in a group, and then continues in a second
+// Runs the documented configurations for Kafka clients with the real clients, against three nodes with TLS. They log
+// in, and may do only what they need. Each writes records and reads them in a group, and then continues in a second
 // process.
 //
 //   npm run check -- kafka clients [NAME...]    [default: all that are installed]
@@ -44,7 +44,7 @@ const exec = promisify(execFile)
 interface ClientProgram {
   /** prints the version; fails if the client isn't installed */
   readonly version: string
-  /** text that only its example in the guide has */
+  /** text that only its example in docs/kafka.md has */
   readonly example: string
   /** file for the example, and what follows the example there */
   readonly file: string
@@ -139,7 +139,7 @@ try {
   const signer = signerOf(await makeKey(join(folder, 'shipper.key')))
   await operator.access.grant({ subject: signer.peerId, rights: ['append', 'read', 'consume'], streams: '*' })
   const password = await makePassword(signer, cluster.file.cluster, Date.now() + DAY_MS)
-  const guide = await readFile(join(ROOT, 'docs/guide.md'), 'utf8')
+  const guide = await readFile(join(ROOT, 'docs/kafka.md'), 'utf8')
   const examples = Array.from(
     guide.matchAll(/^```\w*\n(.*?)^```$/gms),
     ([, example]) =>
@@ -202,12 +202,7 @@ async function check (name: string, client: ClientProgram, example: string): Pro
     await ship(client)
     return
   }
-  const partitions = await Promise.all(
-    Array.from(
-      { length: PARTITIONS },
-      async (_, partition) => await operator.createStream(`${name}/${partition}`, { content: 'records' })
-    )
-  )
+  const { partitions } = await operator.createStream(name, { content: 'records', partitions: PARTITIONS })
   for (const [from, to] of RUNS) {
     const output = await shell(`${client.command} ${client.file} ${name} ${from} ${to}`)
     // kafkajs writes its log there, too
@@ -234,7 +229,7 @@ function expectAll (numbers: readonly number[], from: number, to: number, verb: 
   }
 }
 
-/** Starts a log shipper, and expects the lines that are written to its file in the topic of the guide's example. */
+/** Starts a log shipper, and expects the lines that are written to its file in the topic of its example. */
 async function ship ({ command, file }: ClientProgram): Promise<void> {
   const operator = await cluster.operator()
   const stream = await operator.openStream('logs')

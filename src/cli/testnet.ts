@@ -343,9 +343,11 @@ export async function runTestnet (
   try {
     if (options.kafkaDefaults != null) {
       const client = await connectOperator()
-      await client.cluster.setKafkaDefaults(options.kafkaDefaults).finally(async () => {
+      try {
+        await client.cluster.setKafkaDefaults(options.kafkaDefaults)
+      } finally {
         await client.close()
-      })
+      }
     }
     await output.result(
       { event: 'serving', cluster: testnet.cluster, data, peers: testnet.peers, kafka },

@@ -143,9 +143,11 @@ describe('partitions on nodes', () => {
       const session = await dialAppend(network, master!, giveUpSignal())
       const request = { ...appendOf(second!, Buffer.from('')), producerName: 'writer', partitions }
 
-      return await session.append({ ...request, frame: builder.finish(), follows: sequence - 1 })
+      const result = await session.append({ ...request, frame: builder.finish(), follows: sequence - 1 })
         .then(({ isRepeat }) => isRepeat === true ? 'repeat' : 'written', (err: Error) => err.message)
-        .finally(async () => await session.close())
+      await session.close()
+
+      return result
     }
     expect(await append(1, 2)).to.equal('written')
     expect(await append(2, 3)).to.equal('A frame for fenced/1 was routed by 3 partitions, but there are 2')

@@ -12,7 +12,13 @@ const OPERATIONS = [
   'backup',
   'disaster-recovery'
 ]
-const PAGES = ['README.md', 'docs/tour.md', 'docs/guide.md', ...OPERATIONS.map(name => `docs/operations/${name}.md`)]
+const PAGES = [
+  'README.md',
+  'docs/tour.md',
+  'docs/guide.md',
+  'docs/kafka.md',
+  ...OPERATIONS.map(name => `docs/operations/${name}.md`)
+]
 
 /** Returns the command lines on a page, without their shell syntax. */
 function commandsOf (page: string): string[] {

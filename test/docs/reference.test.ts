@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { expect } from 'chai'
-import { reference, REFERENCE_FILE } from '../../scripts/reference.js'
+import { KAFKA_FILE, kafkaPage, reference, REFERENCE_FILE } from '../../scripts/reference.js'
 
 describe('docs/reference.md', () => {
   it('describes the commands and node options as they are; npm run reference updates it', async () => {
@@ -10,5 +10,14 @@ describe('docs/reference.md', () => {
       .and.contain('\n| `--trim-delay <duration>` | `CATENARY_TRIM_DELAY` | `trimDelayMs` | time until')
       .and.contain('\n| `--etcd-ca <file>` | `CATENARY_ETCD_CA` | `firstPeers.etcd.ca` |')
     expect((await readFile(REFERENCE_FILE, 'utf8')).split('\n')).to.deep.equal(page.split('\n'))
+  })
+})
+
+describe('docs/kafka.md', () => {
+  it('lists the APIs and versions that are served; npm run reference updates it', async () => {
+    const page = await kafkaPage()
+
+    expect(page).to.contain('\n| OffsetDelete | 47 | 0 |\n')
+    expect((await readFile(KAFKA_FILE, 'utf8')).split('\n')).to.deep.equal(page.split('\n'))
   })
 })

@@ -60,7 +60,7 @@ describe('the JavaScript in the documents and examples', () => {
       ...(await filesIn('examples', '.js')).map(name => join(ROOT, name))
     ]
 
-    expect([...sources.keys()]).to.include.members(['README.md-1.mjs', 'guide.md-10.mjs'])
+    expect([...sources.keys()]).to.include.members(['README.md-1.mjs', 'guide.md-9.mjs', 'kafka.md-1.mjs'])
     expect(await compile(files, '--allowJs', '--checkJs', '--noEmit', '--strict', 'false', '--target', 'esnext'))
       .to.equal('')
   })

@@ -200,7 +200,8 @@ describe('a cluster that was destroyed', () => {
 
   it('still admits only those with permissions', async () => {
     const stranger = await connect({ peers: [join(home, CLUSTER_FILE)] })
-    const refused = await failureOf(stranger.createStream('mine')).finally(async () => await stranger.close())
+    const refused = await failureOf(stranger.createStream('mine'))
+    await stranger.close()
 
     expect(refused).to.be.instanceOf(NotAllowedError)
   })

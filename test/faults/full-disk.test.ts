@@ -182,7 +182,3 @@ describe('disks of different small sizes', () => {
     }
   })
 })
-
-function causeOf (err: Error): unknown {
-  return err instanceof NoRoomError ? err : err.cause
-}

@@ -300,9 +300,11 @@ describe('Kafka clients', function () {
     const client = await cluster.connect()
     const admin = new module.Kafka(kafkaJsOptions()).admin()
     await admin.connect()
-    await admin.createTopics({ topics: [{ topic: 'jobs', numPartitions: 2 }] }).finally(async () => {
+    try {
+      await admin.createTopics({ topics: [{ topic: 'jobs', numPartitions: 2 }] })
+    } finally {
       await admin.disconnect()
-    })
+    }
     const streams = await Promise.all([0, 1].map(async index => await client.openStream(`jobs/${index}`)))
     const write = async (from: number): Promise<void> => {
       await Promise.all(streams.map(async (stream, index) => await stream.append({ value: `${from + index}` })))

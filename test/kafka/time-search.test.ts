@@ -5,7 +5,7 @@ import type { Searched } from '../../src/kafka/time-search.js'
 
 const GAP = 10 ** 12
 
-/** Returns a partition with frames of two records, of which ten are searched at once. A gap follows height 499. */
+/** Returns a partition with frames of two records, ten of which fill a search. A gap follows height 499. */
 function partitionOf (count: number, timeOf: (index: number) => number): Searched & { frameCount: number } {
   const heightOf = (index: number): number => index < 500 ? index : index + GAP
 

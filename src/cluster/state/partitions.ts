@@ -9,7 +9,7 @@ import {
 } from '../../chain/index.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { StreamId } from '../../chain/index.js'
-import type { NamedStream, Streams } from './streams.js'
+import type { NamedStream, Streams } from './named-stream.js'
 
 /** Returns partition 0 of the stream that a partition belongs to; any other stream is its own partition 0. */
 export function firstPartitionOf ({ byId }: Streams, named: NamedStream): NamedStream {

@@ -42,9 +42,10 @@ import {
   partitionIndex
 } from './partitions.js'
 import { recoveryKeys } from './recovery-keys.js'
-import type { Genesis, Height, StreamId, Timestamp } from '../../chain/index.js'
+import type { Height, StreamId, Timestamp } from '../../chain/index.js'
 import type { Rules } from '../../access/rules.js'
 import type { CatalogModule, ApplyContext } from './catalog-module.js'
+import type { NamedStream, Streams } from './named-stream.js'
 
 /** maximum number of streams, including those that can be restored, and of purged ids */
 export const STREAMS_MAX = 65_536
@@ -58,39 +59,7 @@ const ROOM_BYTES_MAX = 2 ** 52
 /** maximum time in which a removed stream can be restored */
 export const GRACE_MS_MAX = 365 * 24 * 3_600_000
 
-/** A stream that the catalog has named. */
-export interface NamedStream {
-  readonly stream: StreamId
-  readonly name: string
-  readonly genesis: Genesis
-  readonly genesisBytes: Uint8Array
-  /** height of its command in the catalog */
-  readonly height: Height
-  /** set if the stream is removed: it can be restored until then, and may be purged afterwards */
-  readonly purgeAt?: Timestamp
-  /** storage charged to its creator's quota, for all copies together, if it is more than for the first segment */
-  readonly roomBytes?: number
-  /**
-   * storage quota of its payer at the last request: it still applies after the payer's grant to create streams has
-   * ended
-   */
-  readonly quotaBytes?: number
-  /** peer id of the peer whose quota it uses, if that isn't its creator */
-  readonly payer?: string
-  /** it was purged, and has returned from a backup at `height`: its first segment must not be opened again */
-  readonly hasReturned?: true
-}
-
-export interface Streams {
-  /** includes removed streams */
-  readonly byId: Map<StreamId, NamedStream>
-  /** streams that aren't removed */
-  readonly byName: Map<string, NamedStream>
-  /** ids that only a restore can use again */
-  readonly purged: Set<StreamId>
-  /** the ids of partition 1 and later ones, by the id of partition 0; derived from their geneses */
-  readonly laterPartitions: Map<StreamId, StreamId[]>
-}
+export type { NamedStream, Streams } from './named-stream.js'
 
 export const streams: CatalogModule<Streams> = {
   name: 'streams',

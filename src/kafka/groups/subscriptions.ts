@@ -22,7 +22,8 @@ export function subscribedTopics ({ type, members }: ClassicGroup): ReadonlySet<
 function topicsIn (metadata: Uint8Array): string[] {
   const bytes = Buffer.from(metadata.buffer, metadata.byteOffset, metadata.length)
   const topics: string[] = []
-  for (let [count, at] = [bytes.readInt32BE(2), 6]; topics.length < count;) {
+  const count = bytes.readInt32BE(2)
+  for (let at = 6; topics.length < count;) {
     const end = at + 2 + bytes.readUInt16BE(at)
     topics.push(bytes.toString('utf8', at + 2, end))
     at = end

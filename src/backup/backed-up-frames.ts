@@ -14,7 +14,7 @@ import {
 import { CatenaryError, InvalidBackupError } from '../base/errors.js'
 import { isIn } from '../chain/heights.js'
 import { damaged, framesIn } from './frame-file.js'
-import { lastBlockOf, timelineOf } from './manifest.js'
+import { isInHole, lastBlockOf, timelineOf } from './manifest.js'
 import type { BlockCursor, DescribedSegment, Frame, Height, HeightRange } from '../chain/index.js'
 import type { BackupFolder, SegmentFile } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
@@ -25,6 +25,8 @@ export interface BackedUpSegment extends DescribedSegment {
   readonly end: Height
   /** hash of the last block below `end` */
   readonly endHash: Uint8Array
+  /** true if it is in one of the run's holes, so that its frames can't be read */
+  readonly isLost: boolean
 }
 
 /**
@@ -52,7 +54,7 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
         break // later seals belong to later runs
       }
       const { end, hash } = seal.certificate
-      segments.push({ ...at, end, endHash: hash })
+      segments.push({ ...at, end, endHash: hash, isLost: isInHole(stream, at.descriptor.baseHeight) })
       at = await verifySeal(at, seal, folder.verify)
     }
     if (at?.segment !== last.segment) {
@@ -61,7 +63,7 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
     if (receipt != null) {
       await verifyCertificate(receipt, at.descriptor, folder.verify)
     }
-    segments.push({ ...at, end, endHash: last.hash })
+    segments.push({ ...at, end, endHash: last.hash, isLost: false })
 
     return segments.slice(stream.firstSegment)
   } catch (err) {
@@ -120,7 +122,7 @@ export async function* blocksWithin (
 ): AsyncGenerator<{ readonly segment: DescribedSegment, readonly cursor: BlockCursor }, void, undefined> {
   const files = await folder.segments(stream.id)
   for (const segment of ranges.length === 0 ? [] : await segmentsOf(folder, stream)) {
-    if (rangesWithin(ranges, segment.descriptor.baseHeight, segment.end).length === 0) {
+    if (segment.isLost || rangesWithin(ranges, segment.descriptor.baseHeight, segment.end).length === 0) {
       continue
     }
     for await (const frame of framesOfSegment(files, segment, stream)) {

@@ -6,14 +6,28 @@ import { mkdir, open, readdir, readFile, rm, stat, truncate } from 'node:fs/prom
 import { dirname, join } from 'node:path'
 import { systemClock } from '../base/clock.js'
 import { InvalidArgumentError, InvalidBackupError } from '../base/errors.js'
-import { concat, decodeSeals, encodeSeals, fromText, idToHash, isHashId, toText, trusting } from '../chain/index.js'
+import {
+  bytesEqual,
+  concat,
+  decodeSeals,
+  encodeSeals,
+  fromText,
+  HASH_BYTES,
+  idToHash,
+  isHashId,
+  sha256,
+  toText,
+  trusting
+} from '../chain/index.js'
+import { decodeOpenProof, encodeOpenProof } from '../protocols/open/codec.js'
 import { writeInstead } from '../storage/disk/fresh-file.js'
 import { renameFile, syncPath } from '../storage/disk/portable-files.js'
 import { verifySignature } from '../transport/signatures.js'
 import { failedFile } from './failed-file.js'
-import { framesIn } from './frame-file.js'
+import { damaged, framesIn } from './frame-file.js'
 import { BACKUP_VERSION, checkVersion, decodeManifest, encodeManifest, timelineOf } from './manifest.js'
 import type { CertifiedSeal, Frame, Height, StreamId, VerifySignature } from '../chain/index.js'
+import type { OpenProof } from '../protocols/open/service.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
 
 const FORMAT_FILE = 'catenary-backup.json'
@@ -24,6 +38,7 @@ const UNFINISHED = '.part'
 const MODE = 0o600
 const FOLDER_MODE = 0o700
 const SEGMENT_FILE = /^(\d{10})-(\d+)\.frames$/
+const OPEN_PROOF_FILE = /^(\d{10})\.open$/
 const RUN_FILE = /^(\d{6,})\.json$/
 /** a file is synced after this many bytes, as long as that takes at most `QUICK_SYNC_MS` */
 const SYNC_BYTES = 256 * 1024
@@ -37,6 +52,8 @@ export interface SegmentFile {
   /** id of the recovery whose folder it is in: see `timelineOf` */
   readonly timeline: string | undefined
 }
+
+export type SegmentPlace = Pick<SegmentFile, 'number' | 'timeline'>
 
 export class BackupFolder {
   readonly path: string
@@ -160,7 +177,7 @@ export class BackupFolder {
         await rm(this.#streamPath(id, timeline), { recursive: true, force: true })
       }
     }
-    for (const { number, timeline, path } of await this.segments(id)) {
+    for (const { number, timeline, path } of [...await this.segments(id), ...await this.openProofs(id)]) {
       if (!kept.some(stream => number >= stream.firstSegment && timeline === timelineOf(stream, number))) {
         await rm(path, { force: true })
       }
@@ -180,6 +197,41 @@ export class BackupFolder {
     return timelines.flat()
   }
 
+  /** Lists the files of a stream's open proofs. */
+  async openProofs (stream: StreamId): Promise<Array<Omit<SegmentFile, 'end'>>> {
+    const timelines = await Promise.all((await this.#timelines(stream)).map(async timeline => {
+      const folder = this.#streamPath(stream, timeline)
+      return (await list(folder)).flatMap(name => {
+        const [, number] = OPEN_PROOF_FILE.exec(name) ?? []
+        return number == null ? [] : [{ number: Number(number), path: join(folder, name), timeline }]
+      })
+    }))
+
+    return timelines.flat()
+  }
+
+  /** Returns undefined if the segment has no such file. @throws {InvalidBackupError} if it is damaged */
+  async openProof (stream: StreamId, place: SegmentPlace): Promise<OpenProof | undefined> {
+    const path = this.#openProofPath(stream, place)
+    const bytes = await readIfThere(path)
+    if (bytes == null) {
+      return undefined
+    }
+    const content = bytes.subarray(HASH_BYTES)
+    if (!bytesEqual(sha256(content), bytes.subarray(0, HASH_BYTES))) {
+      throw damaged(path, 'its checksum is wrong')
+    }
+
+    return decodeOpenProof(content)
+  }
+
+  /** Stores what a segment takes over from its predecessor, so that it can be restored without that one's file. */
+  async writeOpenProof (stream: StreamId, place: SegmentPlace, openProof: OpenProof): Promise<void> {
+    const content = encodeOpenProof(openProof)
+    await makeFolder(this.#streamPath(stream, place.timeline))
+    await write(this.#openProofPath(stream, place), concat([sha256(content), content]))
+  }
+
   /** Deletes the files of a stream that an interrupted run has begun. */
   async removeUnfinished (stream: StreamId): Promise<void> {
     for (const timeline of await this.#timelines(stream)) {
@@ -193,7 +245,7 @@ export class BackupFolder {
   /** Returns a writer for the file of a segment, which continues `existing`. */
   async writeSegment (
     stream: StreamId,
-    { number, timeline }: Pick<SegmentFile, 'number' | 'timeline'>,
+    { number, timeline }: SegmentPlace,
     existing?: { readonly file: SegmentFile, readonly bytes: number }
   ): Promise<SegmentFileWriter> {
     const folder = this.#streamPath(stream, timeline)
@@ -244,6 +296,10 @@ export class BackupFolder {
     ids.forEach(id => idToHash(id)) // never a path that a manifest made up
 
     return join(this.path, STREAMS, ...ids)
+  }
+
+  #openProofPath (stream: StreamId, { number, timeline }: SegmentPlace): string {
+    return join(this.#streamPath(stream, timeline), `${nameOf(number)}.open`)
   }
 
   #sealsPath (stream: StreamId, timeline: string | undefined): string {

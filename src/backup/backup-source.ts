@@ -30,7 +30,7 @@ export async function backupSource (folder: BackupFolder, stream: BackedUpStream
   if (seals.length < firstSegment) {
     throw new InvalidBackupError(`the seals of ${stream.name} are missing in streams/${id}. Restore an earlier run`)
   }
-  const source = new BackupSource(folder.path, stream, await folder.segments(id), segments, seals)
+  const source = new BackupSource(folder, stream, await folder.segments(id), segments, seals)
   await source.readEnd()
 
   return source
@@ -66,6 +66,7 @@ interface SegmentEnd {
 class BackupSource implements RecoverySource {
   readonly name: string
   newest: OpenProof | undefined
+  readonly #folder: BackupFolder
   readonly #stream: BackedUpStream
   readonly #files: readonly SegmentFile[]
   readonly #segments: readonly BackedUpSegment[]
@@ -75,13 +76,14 @@ class BackupSource implements RecoverySource {
   readonly #ends = new Map<number, Promise<SegmentEnd>>()
 
   constructor (
-    name: string,
+    folder: BackupFolder,
     stream: BackedUpStream,
     files: readonly SegmentFile[],
     segments: readonly BackedUpSegment[],
     seals: CertifiedSeal[]
   ) {
-    this.name = name
+    this.name = folder.path
+    this.#folder = folder
     this.#stream = stream
     this.#files = files
     this.#segments = segments
@@ -106,7 +108,7 @@ class BackupSource implements RecoverySource {
   async segment (id: SegmentId): Promise<SourceSegment | undefined> {
     const index = this.#segments.findIndex(({ segment }) => segment === id)
     const segment = this.#segments[index]
-    if (segment == null) {
+    if (segment == null || segment.isLost) {
       return undefined
     }
     const certificate = this.#seals[segment.descriptor.number]?.certificate
@@ -128,12 +130,32 @@ class BackupSource implements RecoverySource {
     }
   }
 
+  /** Prefers what the verified blocks prove to the stored open proof, of which one node has supplied a part. */
   async #openProofAt (index: number): Promise<OpenProof> {
-    const { openProof, genesis, firstSegment } = this.#stream
+    try {
+      return await this.#derivedOpenProof(index)
+    } catch (err) {
+      const number = this.#stream.firstSegment + index
+      const stored = err instanceof InvalidBackupError
+        ? await this.#folder.openProof(this.#stream.id, { number, timeline: timelineOf(this.#stream, number) })
+        : undefined
+      if (stored == null) {
+        throw err
+      }
+      return stored
+    }
+  }
+
+  async #derivedOpenProof (index: number): Promise<OpenProof> {
+    const { name, openProof, genesis, firstSegment } = this.#stream
+    if (firstSegment + index === 0) {
+      return { genesisBytes: fromBase64(genesis), producersFrames: [] }
+    }
     if (index === 0) {
-      return openProof == null
-        ? { genesisBytes: fromBase64(genesis), producersFrames: [] }
-        : decodeOpenProof(fromBase64(openProof))
+      if (openProof == null) {
+        throw new InvalidBackupError(`segment ${firstSegment} of ${name} has no open proof. Restore an earlier run`)
+      }
+      return decodeOpenProof(fromBase64(openProof))
     }
     const { sealFrame, producersFrames, lastData: own } = await this.#endOf(index - 1)
     const { lastData, lastDataSegment } = own == null

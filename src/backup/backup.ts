@@ -7,6 +7,7 @@ import { clusterWithRights } from './check-rights.js'
 import { access } from '../cluster/state/access.js'
 import { BACKUP_RIGHTS } from '../cluster/state/backups.js'
 import { partOf } from '../cluster/state/catalog-state.js'
+import { members } from '../cluster/state/members.js'
 import { recoveryKeys } from '../cluster/state/recovery-keys.js'
 import { without } from '../chain/heights.js'
 import { BackupFolder } from './backup-folder.js'
@@ -16,14 +17,14 @@ import { copyStream, cutStream } from './copy-stream.js'
 import { inCutOrder } from './cut-order.js'
 import { dueErasures, eraseDue, savedState } from './due-erasures.js'
 import { lockFolder } from './folder-lock.js'
-import { BACKUP_VERSION, countsOf } from './manifest.js'
+import { BACKUP_VERSION, countsOf, holesOf } from './manifest.js'
 import { newestStreams } from './newest-streams.js'
 import { Pace } from './pace.js'
 import { runsWithBlocksBelow } from './trimmed-records.js'
 import type { OptionTable } from '../base/options.js'
 import type { HeightRange, StreamId } from '../chain/index.js'
 import type { Client } from '../client/index.js'
-import type { BackedUpStream, Manifest } from './manifest.js'
+import type { BackedUpStream, BackupHole, Manifest } from './manifest.js'
 import type { CopyContext, StreamCut } from './copy-stream.js'
 
 const RATE_DEFAULT = 16 * 1024 * 1024
@@ -68,6 +69,8 @@ export interface BackupReport {
   readonly bytes: number
   /** names of streams that were removed during the backup, and are missing in it */
   readonly removed: readonly string[]
+  /** the blocks of old segments that neither a node nor the backup has. Each run looks for them again */
+  readonly holes: readonly BackupHole[]
   /**
    * streams with new erasures of which earlier runs have blocks that were trimmed since: an erasure by key finds those
    * only if it is given the backup
@@ -133,7 +136,7 @@ export async function backup (client: Client, directory: string, options: Backup
       folder,
       pace: new Pace(bytesPerSecond),
       signal,
-      openProofAfter: async (seal, signal) => await client.recoverer.openProofAfter(seal, signal),
+      openProofOf: async wanted => await client.recoverer.openProofOf(wanted, partOf(state, members), signal),
       onRead: (read: number) => {
         bytes += read
         report()
@@ -208,6 +211,7 @@ export async function backup (client: Client, directory: string, options: Backup
       ...countsOf(manifest),
       bytes,
       removed,
+      holes: holesOf(streams),
       trimmed: await trimmedBeforeErasure(folder, streams, known),
       recoveryKeys: current,
       outdated: outdated.sort((a, b) => a.name.localeCompare(b.name))

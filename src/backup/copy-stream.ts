@@ -7,21 +7,25 @@ import {
   decodeGenesis,
   decodeSeal,
   encodeCertificate,
+  firstSegment as firstSegmentOf,
   fromBase64,
   hashToId,
+  namedBySeal,
   PRODUCER_BYTES,
   restOfFrame,
   toBase64
 } from '../chain/index.js'
 import { BrokenChainError, InvalidBackupError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
+import { inParallel } from '../base/in-parallel.js'
 import { hashAt } from '../client/read/hash-at.js'
 import { WITHOUT_GAP_BLOCKS } from '../client/stream.js'
 import { encodeOpenProof } from '../protocols/open/codec.js'
 import { findEnd } from './backup-folder.js'
 import { lostBlocks } from './lost-blocks.js'
-import { lastBlockOf, timelineOf } from './manifest.js'
+import { holesField, isInHole, lastBlockOf, timelineOf } from './manifest.js'
 import type { StreamLists } from '../access/rules.js'
-import type { CertifiedSeal, Descriptor, Height, Receipt, Recovery, Settings } from '../chain/index.js'
+import type { CertifiedSeal, Descriptor, Height, HeightRange, Receipt, Recovery, Settings } from '../chain/index.js'
+import type { WantedSegment } from '../client/admin/recover.js'
 import type { Stream, VerifiedBatch } from '../client/index.js'
 import type { OpenProof } from '../protocols/open/service.js'
 import type { BackupFolder, SegmentFile, SegmentFileWriter } from './backup-folder.js'
@@ -32,6 +36,8 @@ import type { Pace } from './pace.js'
 const NOBODY = new Uint8Array(PRODUCER_BYTES).fill(0xff)
 /** how often a stream is cut again because it was trimmed during its copy. Afterwards only its start moves */
 const CUTS_MAX = 4
+/** open proofs of one stream that are requested concurrently */
+const PROOFS_AT_ONCE = 2
 
 /** The settings that descriptors decide. The catalog decides the others. */
 type SegmentSettings = Omit<Settings, keyof StreamLists>
@@ -97,14 +103,14 @@ export async function cutStream (
   }
 
   try {
-    if (before != null && before.end > start.from && !await hasLastBlock(stream, before, signal)) {
-      throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`)
-    }
     const isUnchanged = before?.receipt != null && before.unsigned == null && before.end === end
     const receipt = isUnchanged
       ? decodeCertificate(fromBase64(before.receipt))
       : (await stream.prove({ height: end - 1, producer: NOBODY, signal })).receipt
     const seals = isUnchanged ? undefined : await sealsBefore(stream, receipt, signal)
+    if (before != null && before.end > start.from && !await continues(stream, before, seals, signal)) {
+      throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`)
+    }
     const isLocked = before?.isLocked === true || (locked && await endsWithLock(stream, receipt, signal))
     return { ...cut, isLocked, end: receipt.end, receipt, seals }
   } catch (err) {
@@ -120,6 +126,24 @@ function isRecoveredSince (before: BackedUpStream, { recoveries }: Pick<StreamCu
   const last = recoveries.at(-1)
 
   return last != null && last.id !== timelineOf(before) && last.resumeAt > before.end
+}
+
+/**
+ * Like `hasLastBlock`, but doesn't read a segment that was sealed since, which may be lost. The rest of that segment is
+ * compared with the run's last block when it is copied.
+ */
+async function continues (
+  stream: Stream,
+  before: BackedUpStream,
+  seals: readonly CertifiedSeal[] | undefined,
+  signal: AbortSignal
+): Promise<boolean> {
+  const last = lastBlockOf(before)
+  const sealed = seals?.find(({ certificate }) => certificate.segment === last?.segment)?.certificate
+
+  return sealed == null
+    ? await hasLastBlock(stream, before, signal)
+    : sealed.end > before.end || bytesEqual(sealed.hash, last!.hash)
 }
 
 /** Returns true if a stream has the last block that a run has of it, or if the run has none. */
@@ -183,8 +207,8 @@ async function endsWithLock (stream: Stream, { end, hash }: Receipt, signal: Abo
 export interface CopyContext {
   readonly folder: BackupFolder
   readonly pace: Pace
-  /** returns the open proof of the segment that a seal names */
-  readonly openProofAfter: (seal: CertifiedSeal, signal: AbortSignal) => Promise<OpenProof>
+  /** returns undefined if no node has the segment's blocks */
+  readonly openProofOf: (wanted: WantedSegment) => Promise<OpenProof | undefined>
   readonly onRead: (bytes: number) => void
   readonly signal: AbortSignal
 }
@@ -224,9 +248,13 @@ async function copyCut (
 ): Promise<CopiedStream> {
   const { stream: { id }, genesis, settings, isLocked, firstSegment, from, end, receipt, recoveries } = cut
   const seals = await copySeals(cut, context)
-  const openProof = firstSegment === (before?.firstSegment ?? 0)
-    ? before?.openProof
-    : toBase64(encodeOpenProof(await context.openProofAfter(seals[firstSegment - 1]!, context.signal)))
+  const { lastBytes, lost } = receipt == null
+    ? { lastBytes: 0, lost: [] }
+    : await copyMissing({ ...cut, seals }, before, context)
+  const openProof = firstSegment === 0 || lost[0]?.from === from
+    ? undefined
+    : (firstSegment === before?.firstSegment ? before.openProof : undefined) ??
+      await firstOpenProof({ ...cut, seals }, context)
 
   return {
     id,
@@ -235,12 +263,31 @@ async function copyCut (
     firstSegment,
     from,
     end,
-    lastBytes: receipt == null ? 0 : await copyMissing({ ...cut, seals }, before, context),
+    lastBytes,
     genesis: toBase64(genesis),
     ...receipt == null ? {} : { receipt: toBase64(encodeCertificate(receipt)) },
     ...openProof == null ? {} : { openProof },
+    ...holesField(lost),
     ...recoveries.length === 0 ? {} : { recoveries: recoveries.map(({ id, number }) => ({ id, number })) }
   }
+}
+
+/** Returns the encoded open proof of a trimmed stream's first segment, in base64. */
+async function firstOpenProof (cut: StreamCut, { folder, openProofOf }: CopyContext): Promise<string> {
+  const { stream, firstSegment: number } = cut
+  const openProof = await folder.openProof(stream.id, { number, timeline: timelineOf(cut, number) }) ??
+    await openProofOf({ ...segmentAt(cut, number), end: 0, wasLost: false })
+  if (openProof == null) {
+    throw new StreamUnavailableError(stream.name)
+  }
+
+  return toBase64(encodeOpenProof(openProof))
+}
+
+function segmentAt ({ stream, genesis, seals }: StreamCut, number: number): Pick<WantedSegment, 'segment' | 'after'> {
+  const after = seals![number - 1]
+
+  return { segment: after == null ? firstSegmentOf(genesis) : namedBySeal(stream.id, after.frameBytes)!, after }
 }
 
 /** Returns the seals before the last segment, which it stores unless the backup has them. */
@@ -273,41 +320,95 @@ interface FileEnd {
   readonly hash: Uint8Array
 }
 
-/** Copies all missing ranges. Returns the size of the last segment's file. */
+/** Heights of which the backup lacks the blocks, and the file that has the beginning of their first segment. */
+interface MissingRange extends HeightRange {
+  readonly file: SegmentFile | undefined
+}
+
+/** Copies all missing ranges. Returns the size of the last segment's file, and the heights that no node has. */
 async function copyMissing (
   cut: StreamCut,
   before: BackedUpStream | undefined,
   context: CopyContext
-): Promise<number> {
-  const { stream, firstSegment, from, end } = cut
-  const { folder } = context
-  const files = (await folder.segments(stream.id)).filter(({ number, timeline }) =>
+): Promise<{ readonly lastBytes: number, readonly lost: readonly HeightRange[] }> {
+  const { stream, firstSegment, end } = cut
+  const files = (await context.folder.segments(stream.id)).filter(({ number, timeline }) =>
     number >= firstSegment && timeline === timelineOf(cut, number)
   ).sort((a, b) => a.number - b.number)
   const last = files.at(-1)
-  let at = from
-  let expected = firstSegment
-  for (const file of files) {
-    if (file.number > expected) {
-      // a damaged file was deleted
-      await copyRange(cut, { from: at, until: cut.seals![file.number - 1]!.certificate.end }, undefined, context)
-    }
-    at = file.end
-    expected = file.number + 1
+  if (last != null && last.end > end) { // an interrupted run has copied them
+    throw lostBlocks(stream.name, `it ends at height ${end}, and ${last.path} at ${last.end}`)
   }
 
-  const known = last == null ? undefined : await endOf(last, before, stream)
-  if (at > end) { // an interrupted run has copied them
-    throw lostBlocks(stream.name, `it ends at height ${end}, and ${last!.path} at ${at}`)
-  }
-  if (at === end) {
-    return known?.bytes ?? 0
+  const { ranges, lost } = await findMissing(cut, files, before, context)
+  let bytes = 0
+  for (const { from, to, file } of ranges) {
+    const known = file == null ? undefined : await endOf(file, before, stream)
+    bytes = await copyRange(cut, { from, until: to }, known, context)
   }
 
-  return await copyRange(cut, { from: at, until: end }, known, context)
+  return { lastBytes: last?.end === end ? (await endOf(last, before, stream)).bytes : bytes, lost }
 }
 
-/** Finds the end of the newest file, by the previous manifest if that file hasn't changed since. */
+/**
+ * Finds the segments whose files are incomplete, and stores their open proofs, which also shows whether a node has
+ * them.
+ *
+ * @throws {StreamUnavailableError} if no node has the last segment or one of the catalog, or the stream was trimmed
+ */
+async function findMissing (
+  cut: StreamCut,
+  files: readonly SegmentFile[],
+  before: BackedUpStream | undefined,
+  { folder, openProofOf, signal }: CopyContext
+): Promise<{ readonly ranges: readonly MissingRange[], readonly lost: readonly HeightRange[] }> {
+  const { stream, firstSegment, seals, receipt } = cut
+  const last = 1 + seals!.findIndex(({ certificate }) => hashToId(certificate.hash) === receipt!.segment)
+  const fileAt = new Map(files.map(file => [file.number, file]))
+  const proofs = (await folder.openProofs(stream.id)).filter(({ number, timeline }) =>
+    timeline === timelineOf(cut, number)
+  )
+  const proven = new Set([0, ...proofs.map(({ number }) => number)])
+  const incomplete = Array.from({ length: last + 1 - firstSegment }, (_, index) => {
+    const number = firstSegment + index
+    return { number, file: fileAt.get(number), to: number === last ? cut.end : seals![number]!.certificate.end }
+  }).filter(({ number, file, to }) => file?.end !== to || !proven.has(number))
+
+  const found = await inParallel(incomplete, PROOFS_AT_ONCE, async ({ number, file, to }) => {
+    const { segment, after } = segmentAt(cut, number)
+    const from = segment.descriptor.baseHeight
+    if (number === last && file != null && proven.has(number)) {
+      return { number, file, from, to, isLost: false }
+    }
+    const wasLost = file?.end === to || (before != null && isInHole(before, from))
+    const openProof = await openProofOf({ segment, after, end: to, wasLost })
+    if (openProof != null && !proven.has(number)) {
+      await folder.writeOpenProof(stream.id, { number, timeline: timelineOf(cut, number) }, openProof)
+    }
+    return { number, file, from, to, isLost: openProof == null }
+  })
+
+  const ranges: MissingRange[] = []
+  const lost: HeightRange[] = []
+  for (const { number, file, from, to, isLost } of found.filter(({ file, to }) => file?.end !== to)) {
+    if (isLost && (number === last || stream.id === folder.cluster)) {
+      throw new StreamUnavailableError(stream.name, [], [`no node has its segment ${number}`])
+    } else if (isLost) {
+      lost.push({ from, to })
+    } else if (file == null && ranges.at(-1)?.to === from) {
+      ranges.push({ ...ranges.pop()!, to })
+    } else {
+      ranges.push({ from: file?.end ?? from, to, file })
+    }
+  }
+  if (lost.length > 0 && (await provenStart(stream, signal)).from > lost[0]!.from) {
+    throw new StreamUnavailableError(stream.name, [], ['it was trimmed during its copy'])
+  }
+
+  return { ranges, lost }
+}
+
+/** Finds the end of a file, by the previous manifest if that file hasn't changed since. */
 async function endOf (file: SegmentFile, before: BackedUpStream | undefined, stream: Stream): Promise<FileEnd> {
   const last = before?.end === file.end ? lastBlockOf(before) : undefined
   if (last != null) {

@@ -15,14 +15,15 @@ import { namedStreams } from './catalog-replay.js'
 import { dataSource } from './data-source.js'
 import { dueErasures, eraseDue } from './due-erasures.js'
 import { lockFolder } from './folder-lock.js'
-import { BACKUP_VERSION, countsOf } from './manifest.js'
+import { BACKUP_VERSION, countsOf, holesOf } from './manifest.js'
 import { newestStreams } from './newest-streams.js'
 import { salvageStream } from './salvage-stream.js'
 import type { StreamId } from '../chain/index.js'
 import type { ShardRecord } from '../storage/segment-store.js'
+import type { CopiedStream } from './copy-stream.js'
 import type { DataDirectory, DataSource } from './data-source.js'
-import type { BackedUpStream, Manifest } from './manifest.js'
-import type { SalvageContext, SalvagedStream } from './salvage-stream.js'
+import type { BackedUpStream, BackupHole, Manifest } from './manifest.js'
+import type { SalvageContext } from './salvage-stream.js'
 
 export interface FromDataOptions {
   /** as for a client: the new keys with which the cluster was restored @default none */
@@ -40,8 +41,8 @@ export interface FromDataReport {
   readonly bytes: number
   /** the streams that the run doesn't have, and why. Earlier runs may have them */
   readonly missing: ReadonlyArray<{ readonly name: string, readonly reason: string }>
-  /** names of the streams of which it lacks older segments */
-  readonly incomplete: readonly string[]
+  /** the blocks of older segments that neither these nodes nor the backup have */
+  readonly holes: readonly BackupHole[]
   /** true if a node had followed the catalog further than any of the directories, or the backup, has it */
   readonly isCatalogBehind: boolean
 }
@@ -117,7 +118,7 @@ async function addRun (
       momentMs = Math.max(momentMs, Math.floor(timestamp / 1000))
     }
   }
-  const salvage = async (id: StreamId, genesisBytes: Uint8Array): Promise<SalvagedStream> => {
+  const salvage = async (id: StreamId, genesisBytes: Uint8Array): Promise<CopiedStream> => {
     const sources: DataSource[] = []
     try {
       for (const node of nodes) {
@@ -132,30 +133,28 @@ async function addRun (
   const genesisBytes = genesisOfCatalog(cluster, known.get(cluster), nodes)
   const first = foundCatalog(genesisBytes)
   const salvaged = await salvage(cluster, genesisBytes)
-  if (salvaged.isIncomplete) {
-    throw noCatalog(`its segment ${salvaged.stream.firstSegment - 1}`)
+  if (salvaged.holes != null) {
+    throw noCatalog(`its block at height ${salvaged.holes[0]![0]}`)
   }
   const { name, ...lists } = first.genesis.descriptor.settings
-  const catalog = { name, ...salvaged.stream, settings: { ...lists, ...salvaged.stream.settings }, erased: [] }
+  const catalog = { name, ...salvaged, settings: { ...lists, ...salvaged.settings }, erased: [] }
   // from the first state, because a node may not have destroyed data whose erasure was due at an earlier run
   const erasures = await dueErasures(folder, catalog, first, signal)
 
   const streams: BackedUpStream[] = []
   const missing: Array<FromDataReport['missing'][number]> = []
-  const incomplete: string[] = []
   for (const { stream: id, name, genesisBytes } of namedStreams(erasures.state)) {
     if (!nodes.some(({ shards }) => shards.has(id))) {
       missing.push({ name, reason: 'these nodes have nothing of it' })
       continue
     }
     try {
-      const { stream, isIncomplete } = await salvage(id, genesisBytes)
+      const stream = await salvage(id, genesisBytes)
       const { writers, readers, admins } = partOf(erasures.state, access).lists.get(id)!
       const erased = (erasures.due.get(id) ?? []).map(({ from, to }) => [from, to] as const)
       const backedUp = { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased }
       await verifyEnd(folder, backedUp)
       streams.push(backedUp)
-      incomplete.push(...isIncomplete ? [name] : [])
     } catch (err) {
       // one damaged stream must not keep the others out of the backup
       if (signal.aborted || !(err instanceof CatenaryError) || err instanceof StorageError) {
@@ -188,7 +187,7 @@ async function addRun (
     ...countsOf(manifest),
     bytes,
     missing,
-    incomplete,
+    holes: holesOf(streams),
     isCatalogBehind: Math.max(...followed) > erasures.state.end
   }
 }

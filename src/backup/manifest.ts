@@ -11,7 +11,8 @@ import {
   toText
 } from '../chain/index.js'
 import { InvalidBackupError } from '../base/errors.js'
-import type { HashId, Height, Recovery, SegmentId, Settings, StreamId } from '../chain/index.js'
+import { joined } from '../chain/heights.js'
+import type { HashId, Height, HeightRange, Recovery, SegmentId, Settings, StreamId } from '../chain/index.js'
 
 /** version of the directory's layout and of manifests */
 export const BACKUP_VERSION = 2
@@ -34,10 +35,12 @@ export interface BackedUpStream {
   readonly receipt?: string
   /** the last block's segment and hash if no receipt covers it, because it is from the files of a stopped node */
   readonly unsigned?: { readonly segment: SegmentId, readonly hash: HashId }
-  /** the encoded open proof of the first segment, in base64; absent if the genesis opens it */
+  /** the encoded open proof of the first segment, in base64; absent if the genesis opens it, or it is lost */
   readonly openProof?: string
   /** the recoveries in its chain, the oldest first; absent if there are none */
   readonly recoveries?: ReadonlyArray<Pick<Recovery, 'id' | 'number'>>
+  /** heights `[from, to)` of the sealed segments that neither the nodes nor the backup had; absent if there are none */
+  readonly holes?: ReadonlyArray<readonly [from: Height, to: Height]>
   /** heights `[from, to)` whose data was erased */
   readonly erased: ReadonlyArray<readonly [from: Height, to: Height]>
 }
@@ -75,6 +78,25 @@ export function lastBlockOf (
   }
 
   return receipt == null ? undefined : decodeCertificate(fromBase64(receipt))
+}
+
+/** Blocks that a run lacks, because no node had their segments. */
+export interface BackupHole extends HeightRange {
+  /** name of the stream */
+  readonly name: string
+}
+
+export function holesOf (streams: readonly BackedUpStream[]): BackupHole[] {
+  return streams.flatMap(({ name, holes = [] }) => holes.map(([from, to]) => ({ name, from, to })))
+}
+
+/** Returns the field `holes` for the heights of lost segments. */
+export function holesField (lost: readonly HeightRange[]): Pick<BackedUpStream, 'holes'> {
+  return lost.length === 0 ? {} : { holes: joined(lost).map(({ from, to }) => [from, to]) }
+}
+
+export function isInHole ({ holes = [] }: Pick<BackedUpStream, 'holes'>, height: Height): boolean {
+  return holes.some(([from, to]) => from <= height && height < to)
 }
 
 /** Counts a run's streams without the internal ones, and its groups. */

@@ -22,8 +22,8 @@ import { backupSource } from './backup-source.js'
 import { checkRecoveries } from './check-history.js'
 import { segmentSettingsOf } from './copy-stream.js'
 import { lostBlocks } from './lost-blocks.js'
-import { timelineOf } from './manifest.js'
-import type { CertifiedSeal, DescribedSegment, Height, Timestamp } from '../chain/index.js'
+import { holesField, timelineOf } from './manifest.js'
+import type { CertifiedSeal, DescribedSegment, Height, HeightRange, Timestamp } from '../chain/index.js'
 import type { Cut } from '../client/admin/choose-cut.js'
 import type { RecoverySource, SourceSegment } from '../client/admin/recovery-source.js'
 import type { BackupFolder, SegmentFile } from './backup-folder.js'
@@ -35,12 +35,6 @@ export interface SalvageContext {
   /** called for each frame that is added to the backup */
   readonly onCopied: (bytes: number, timestamp: Timestamp) => void
   readonly signal: AbortSignal
-}
-
-export interface SalvagedStream {
-  readonly stream: CopiedStream
-  /** true if older segments are left out, because no source has one of them */
-  readonly isIncomplete: boolean
 }
 
 /** The end of a segment's file. */
@@ -60,7 +54,7 @@ export async function salvageStream (
   nodes: readonly RecoverySource[],
   before: BackedUpStream | undefined,
   context: SalvageContext
-): Promise<SalvagedStream> {
+): Promise<CopiedStream> {
   const { folder, signal } = context
   const sources = before == null ? nodes : [await backupSource(folder, before), ...nodes]
   const cut = await chooseCut({ genesisBytes, sources, verify: folder.verify, clock: systemClock }, signal)
@@ -82,57 +76,53 @@ export async function salvageStream (
     await folder.writeSeals(id, timeline, seals)
   }
 
-  // from the newest one back, as far as the segments are complete
   const kept = firstKeptBy(descriptor, cut.segment.segment)?.number ?? 0
   const copies = new Map([[descriptor.number, cut.copy]])
-  for (let number = descriptor.number - 1; number >= kept; number--) {
-    const copy = await completeCopy(sources, segments[number]!, seals[number]!, signal)
-    if (copy == null) {
-      break
-    }
-    copies.set(number, copy)
+  for (let number = kept; number < descriptor.number; number++) {
+    copies.set(number, await completeCopy(sources, segments[number]!, seals[number]!, signal))
   }
-  const first = Math.min(...copies.keys())
   const files = await folder.segments(id)
   const isEmpty = cut.height === descriptor.baseHeight
   const last = descriptor.number - Number(isEmpty)
+  // a run ends with a file, so without that one it has no blocks
+  const first = last >= kept && copies.get(last) == null ? descriptor.number : kept
   const endOf = (number: number): Height => seals[number]?.certificate.end ?? cut.height
   let fileEnd: FileEnd | undefined
+  const lost: HeightRange[] = first === kept ? [] : [{ from: segments[kept]!.descriptor.baseHeight, to: endOf(last) }]
   for (let number = first; number <= last; number++) {
     const place = { number, timeline: timelineOf({ recoveries }, number) }
     const file = files.find(file => file.number === number && file.timeline === place.timeline)
-    if (number === last || file?.end !== endOf(number)) {
-      fileEnd = await copySegment(
-        segments[number]!,
-        copies.get(number)!,
-        { ...place, end: endOf(number), file },
-        context
-      )
+    const copy = copies.get(number)
+    if (copy == null) {
+      lost.push({ from: segments[number]!.descriptor.baseHeight, to: endOf(number) })
+    } else if (number === last || file?.end !== endOf(number)) {
+      if (number > 0) {
+        await folder.writeOpenProof(id, place, copy.openProof)
+      }
+      fileEnd = await copySegment(segments[number]!, copy, { ...place, end: endOf(number), file }, context)
     }
   }
 
   const receipt = fileEnd == null ? undefined : lock ?? (isEmpty ? seals[last]!.certificate : cut.receipt)
   const end = fileEnd == null ? descriptor.baseHeight : endOf(last)
-  const { openProof } = copies.get(first) ?? cut
+  const openProof = first === descriptor.number ? cut.openProof : copies.get(first)?.openProof
 
   return {
-    isIncomplete: first > kept,
-    stream: {
-      id,
-      settings: segmentSettingsOf(descriptor.settings),
-      isLocked: cut.isLocked,
-      firstSegment: first,
-      from: segments[first]!.descriptor.baseHeight,
-      end,
-      lastBytes: fileEnd?.bytes ?? 0,
-      genesis: toBase64(genesisBytes),
-      ...receipt == null ? {} : { receipt: toBase64(encodeCertificate(receipt)) },
-      ...fileEnd == null || receipt?.end === end
-        ? {}
-        : { unsigned: { segment: cut.segment.segment, hash: hashToId(fileEnd.hash) } },
-      ...first === 0 ? {} : { openProof: toBase64(encodeOpenProof(openProof)) },
-      ...recoveries.length === 0 ? {} : { recoveries }
-    }
+    id,
+    settings: segmentSettingsOf(descriptor.settings),
+    isLocked: cut.isLocked,
+    firstSegment: first,
+    from: segments[first]!.descriptor.baseHeight,
+    end,
+    lastBytes: fileEnd?.bytes ?? 0,
+    genesis: toBase64(genesisBytes),
+    ...receipt == null ? {} : { receipt: toBase64(encodeCertificate(receipt)) },
+    ...fileEnd == null || receipt?.end === end
+      ? {}
+      : { unsigned: { segment: cut.segment.segment, hash: hashToId(fileEnd.hash) } },
+    ...first === 0 || openProof == null ? {} : { openProof: toBase64(encodeOpenProof(openProof)) },
+    ...holesField(lost),
+    ...recoveries.length === 0 ? {} : { recoveries }
   }
 }
 

@@ -5,9 +5,9 @@ import { peer } from '../client/validators.js'
 import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { backupSource } from './backup-source.js'
-import { countsOf } from './manifest.js'
+import { countsOf, holesOf, timelineOf } from './manifest.js'
 import type { OptionTable } from '../base/options.js'
-import type { BackedUpStream } from './manifest.js'
+import type { BackedUpStream, BackupHole } from './manifest.js'
 
 export interface VerifyBackupOptions {
   /** number of the run @default the newest one */
@@ -40,6 +40,8 @@ export interface VerifiedBackup {
   readonly streams: number
   readonly groups: number
   readonly bytes: number
+  /** the blocks that the run lacks, because no node had them */
+  readonly holes: readonly BackupHole[]
   /** the errors of all streams that can't be restored completely; empty if the backup is valid */
   readonly errors: readonly InvalidBackupError[]
 }
@@ -68,11 +70,13 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
     })
   }
 
-  return { run, moment: new Date(moment), cluster, ...countsOf(manifest), bytes, errors }
+  return { run, moment: new Date(moment), cluster, ...countsOf(manifest), bytes, holes: holesOf(streams), errors }
 
   async function verify (stream: BackedUpStream): Promise<void> {
     const files = await folder.segments(stream.id)
-    for (const segment of await segmentsOf(folder, stream)) {
+    for (const segment of (await segmentsOf(folder, stream)).filter(({ isLost }) => !isLost)) {
+      const { number } = segment.descriptor
+      await folder.openProof(stream.id, { number, timeline: timelineOf(stream, number) })
       for await (const frame of framesOfSegment(files, segment, stream)) {
         signal?.throwIfAborted()
         bytes += frame.length

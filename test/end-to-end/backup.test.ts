@@ -218,7 +218,8 @@ describe('a backup of a cluster', () => {
         folder: await BackupFolder.claim(path, stream.id),
         pace: new Pace(undefined),
         onRead: () => {},
-        openProofAfter: async (seal, signal) => await client.recoverer.openProofAfter(seal, signal),
+        openProofOf: async wanted =>
+          await client.recoverer.openProofOf(wanted, { members: new Map(), removed: new Map() }, SIGNAL),
         signal: SIGNAL
       })
       expect(copied).to.include({ from, end: height + 1 })
@@ -276,7 +277,7 @@ describe('a backup of a cluster', () => {
         folder: other,
         pace: new Pace(undefined),
         onRead: () => {},
-        openProofAfter: async () => ({ producersFrames: [] }),
+        openProofOf: async () => ({ producersFrames: [] }),
         signal: SIGNAL
       }
       const differing = { ...cut, receipt: { ...cut.receipt!, hash: new Uint8Array(32) } }
@@ -294,8 +295,8 @@ describe('a backup of a cluster', () => {
     closed.info = async () => await info().then(told => ({ ...told, settings: { ...told.settings, readers: ['*'] } }))
     const openStream = async (...parameters: Parameters<Client['openStream']>): Promise<Stream> =>
       parameters[0] === closed.id ? closed : await client.openStream(...parameters)
-    const { peerId, access, cluster } = client
-    await backup({ peerId, access, cluster, openStream } as Client, folder)
+    const { peerId, access, cluster, recoverer } = client
+    await backup({ peerId, access, cluster, recoverer, openStream } as Client, folder)
 
     const { streams } = await (await BackupFolder.open(folder)).manifest()
     const { settings, isLocked } = streams.find(({ name }) => name === 'closed')!
@@ -306,11 +307,11 @@ describe('a backup of a cluster', () => {
   })
 
   it('fails rather than believe one node that a stream was removed, or that the catalog is empty', async () => {
-    const { peerId, access, cluster } = client
+    const { peerId, access, cluster, recoverer } = client
     const catalog = await client.openStream((await BackupFolder.open(folder)).cluster)
     const openStream = async (...parameters: Parameters<Client['openStream']>): Promise<Stream> =>
       parameters[0] === orders.id ? Promise.reject(new StreamNotFoundError('orders')) : client.openStream(...parameters)
-    expect(await failureOf(backup({ peerId, access, cluster, openStream } as Client, folder)))
+    expect(await failureOf(backup({ peerId, access, cluster, recoverer, openStream } as Client, folder)))
       .to.be.instanceOf(StreamNotFoundError)
 
     const path = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
@@ -324,14 +325,14 @@ describe('a backup of a cluster', () => {
   })
 
   it('leaves out a stream that is removed meanwhile', async () => {
-    const { peerId, access, cluster } = client
+    const { peerId, access, cluster, recoverer } = client
     const brief = await client.createStream('brief', { segmentBytes: SEGMENT_BYTES })
     const openStream = async (...parameters: Parameters<Client['openStream']>): Promise<Stream> =>
       parameters[0] === brief.id
         ? brief.remove().then(async () => Promise.reject(new StreamNotFoundError('brief')))
         : client.openStream(...parameters)
 
-    expect((await backup({ peerId, access, cluster, openStream } as Client, folder)).removed).to.deep.equal([
+    expect((await backup({ peerId, access, cluster, recoverer, openStream } as Client, folder)).removed).to.deep.equal([
       'brief'
     ])
   })

@@ -75,7 +75,7 @@ describe('a backup from the files of stopped nodes', () => {
     expect(await failureOf(backupFromData(folder, [root], { signal }))).to.be.instanceOf(WrongDirectoryError)
     await stopAll(old)
     expect(await backupFromData(folder, [old.data(0)], { signal }))
-      .to.deep.include({ run: 2, streams: 6, missing: [], incomplete: [], isCatalogBehind: false })
+      .to.deep.include({ run: 2, streams: 6, missing: [], holes: [], isCatalogBehind: false })
     expect(await backupFromData(folder, [old.data(0)], { signal })).to.include({ run: 3, bytes: 0 })
     for (const run of [1, 3]) {
       expect((await verifyBackup(folder, { run })).errors).to.deep.equal([])
@@ -101,7 +101,7 @@ describe('a backup from the files of stopped nodes', () => {
       .to.equal('RecoveryNotAcceptedError')
   })
 
-  it('keeps the segments after one that the nodes have lost, and names the stream', async () => {
+  it('keeps the segments around one that the nodes have lost, and names its heights', async () => {
     const old = await LocalCluster.start(1)
     clusters.push(old)
     const stream = await (await old.operator()).createStream('orders')
@@ -110,15 +110,17 @@ describe('a backup from the files of stopped nodes', () => {
       await stream.alter({ erasable })
     }
     const { height } = await stream.append('last')
+    const holes = [{ name: 'orders', from: (await stream.info()).segments[1]!.baseHeight, to: height }]
     await stopAll(old)
     await Promise.all(
       (await filesWith(join(old.data(0), 'streams'), 'a lost record')).map(async path => await rm(path))
     )
 
-    expect(await backupFromData(folder, [old.data(0)], { signal })).to.deep.include({ incomplete: ['orders'] })
-    expect((await verifyBackup(folder)).errors).to.deep.equal([])
-    // the backup at the end of the restore waits for the lost segment until this deadline
-    const again = await (await restored(old, { deadlineMs: 8_000 })).openStream('orders')
+    expect(await backupFromData(folder, [old.data(0)], { signal })).to.deep.include({ holes })
+    expect(await verifyBackup(folder)).to.deep.include({ holes, errors: [] })
+    const again = await (await restored(old)).openStream('orders')
+    expect(await verifyBackup(folder)).to.deep.include({ run: 2, holes, errors: [] })
+    expect((await collect(again.stream({ until: 1 }))).map(block => block.text())).to.deep.equal(['first'])
     await again.append('new')
     expect((await collect(again.stream({ from: height, fresh: true }))).map(block => block.text()))
       .to.deep.equal(['last', 'new'])

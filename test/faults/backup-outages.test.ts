@@ -5,6 +5,7 @@ import { expect } from 'chai'
 import { backup, listBackupRuns, restore, verifyBackup } from '../../src/backup/index.js'
 import { InvalidBackupError, StreamUnavailableError } from '../../src/base/errors.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { collect } from '../client/support.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
@@ -87,6 +88,34 @@ describe('a backup of a cluster in trouble', () => {
     await altered!.append('another record')
     await backup(client, folder)
     expect(await verifyBackup(folder)).to.deep.include({ run: 4, errors: [] })
+  })
+
+  it('has the blocks around segments that no node has, and keeps its own files of those', async () => {
+    cluster = await LocalCluster.start(1)
+    const written = await (await cluster.operator()).createStream('orders')
+    await written.append('lost, but backed up')
+    await written.alter({ erasable: false })
+    await written.append('lost, and backed up in part')
+    await backup(await cluster.operator(), folder)
+    await written.append('lost for now')
+    await written.alter({ erasable: true })
+    await written.append('new')
+    const [, second, third] = (await written.info()).segments
+    const holes = [{ name: 'orders', from: second!.baseHeight, to: third!.baseHeight }]
+    await cluster.stopNode(0)
+    await Promise.all((await filesWith(join(cluster.data(0), 'streams'), 'lost, ')).map(async path => await rm(path)))
+    await cluster.startNode(0)
+
+    const client = await cluster.operator()
+    const textsOf = async (prefix: string, run: number): Promise<string[]> => {
+      await restore(client, folder, { prefix, run, streams: ['orders'] })
+      return (await collect((await client.openStream(`${prefix}orders`)).stream())).map(block => block.text())
+    }
+    expect(await backup(client, folder)).to.deep.include({ run: 2, holes })
+    expect(await backup(client, folder)).to.deep.include({ run: 3, holes })
+    expect(await verifyBackup(folder)).to.deep.include({ holes, errors: [] })
+    expect(await textsOf('first/', 1)).to.deep.equal(['lost, but backed up', 'lost, and backed up in part'])
+    expect(await textsOf('third/', 3)).to.deep.equal(['lost, but backed up', 'new'])
   })
 
   it('fails if the catalog has lost a stream', async () => {

@@ -224,12 +224,18 @@ describe('a restore in a living cluster', () => {
     expect(report.skipped.map(({ name }) => name)).to.deep.equal(['torn'])
     expect(report.skipped[0]!.reason).to.include(last).and.include('Its newest intact run is 1')
     expect(report.damage).to.have.length(1).and.have.property('0').that.includes(older)
-    expect(report.streams[0]!.missing[0]).to.include({ from: segments[1]!.baseHeight })
+    expect(report.streams[0]!.missing).to.deep.equal([{ from: segments[1]!.baseHeight, to: segments[2]!.baseHeight }])
+
+    // the nodes' incomplete copies don't count
+    const other = join(folder, 'other')
+    expect((await backup(client, other)).holes).to.deep.equal([{ name: 'holed', ...report.streams[0]!.missing[0] }])
 
     await damage(holed, 1)
     const again = await restore(client, folder, { streams: ['holed'], run: 2, recoveryKey: keyOf(1) })
     expect(again.streams.map(({ missing }) => missing)).to.deep.equal([[]])
     expect(await blocksOf(await client.openStream('holed'))).to.deep.equal(kept)
+    expect((await backup(client, other)).holes).to.deep.equal([])
+    expect(await verifyBackup(other)).to.deep.include({ holes: [], errors: [] })
   })
 
   it('changes nothing if it is refused, and names the remedy', async () => {

@@ -81,7 +81,12 @@ export async function copyStreams (
   }
 
   return {
-    streams: copies.map(({ target: { name, id } }) => ({ name, stream: id, recovery: undefined, missing: [] })),
+    streams: copies.map(({ target: { name, id }, backedUp: { holes = [] } }) => ({
+      name,
+      stream: id,
+      recovery: undefined,
+      missing: holes.map(([from, to]) => ({ from, to }))
+    })),
     skipped: (options.streams == null ? missing.filter(isCopied) : []).map(name => ({
       name,
       reason: `it was unavailable during run ${runs.chosen.run}. To copy it from an earlier run, pass --stream ${name}`
@@ -165,7 +170,9 @@ async function copyBlocks (
       )
     }
     const files = await folder.segments(backedUp.id)
-    for (const segment of (await segmentsOf(folder, backedUp)).filter(({ end }) => end > writer.next)) {
+    for (
+      const segment of (await segmentsOf(folder, backedUp)).filter(({ end, isLost }) => !isLost && end > writer.next)
+    ) {
       for await (const frame of framesOfSegment(files, segment, backedUp)) {
         if (frame.kind === BlockKind.data && frame.end > writer.next) {
           for (const cursor = frame.cursor(); cursor.next();) {

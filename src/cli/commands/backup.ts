@@ -8,6 +8,7 @@ import { Progress } from '../progress.js'
 import { formatCount, formatSize } from '../sizes.js'
 import { makeTable } from '../table.js'
 import { UsageError } from '../usage-error.js'
+import type { BackupHole } from '../../backup/index.js'
 import type { LocalContext } from '../command.js'
 import type { Syntax } from '../syntax.js'
 
@@ -50,7 +51,7 @@ export const command = defineCommand(
           runLocally: ({ directory, run: chosen }) => async ({ options: { key, trustKey }, terminal, output }) => {
             const recoveryKey = key == null ? undefined : peerIdOf(await keyOf(key, terminal.cwd))
             const progress = new Progress(terminal, output, 'verified {value} MiB', 0)
-            const { run, moment, cluster, streams, groups, bytes, errors } = await verifyBackup(
+            const { run, moment, cluster, streams, groups, bytes, holes, errors } = await verifyBackup(
               resolve(terminal.cwd, directory),
               {
                 run: chosen,
@@ -65,8 +66,9 @@ export const command = defineCommand(
               progress.stop()
             })
             await output.summary(
-              { run, moment, cluster, streams, groups, bytes, errors: errors.map(({ message }) => message) },
+              { run, moment, cluster, streams, groups, bytes, holes, errors: errors.map(({ message }) => message) },
               [
+                ...holes.map(describeHole),
                 ...errors.map(({ message }) => message),
                 `run ${run} of ${moment.toISOString()}: ${formatCount(streams, 'stream')}, ${
                   formatCount(groups, 'group')
@@ -122,7 +124,7 @@ export const command = defineCommand(
       ).finally(() => {
         progress.stop()
       })
-      const { run, moment, streams, groups, bytes, removed, trimmed, recoveryKeys, outdated } = report
+      const { run, moment, streams, groups, bytes, removed, holes, trimmed, recoveryKeys, outdated } = report
       if (run === 1) {
         output.note(
           `A restore needs one of these recovery keys: ${
@@ -141,6 +143,7 @@ export const command = defineCommand(
             runs.join(', ')
           }. To erase a key there as well, repeat the erasure with --backup ${directory}`
         ),
+        ...holes.map(hole => `${describeHole(hole)}. Restore them from another backup, or trim them`),
         ...removed.map(name => `${name} was removed during the backup, and isn't in it`),
         `backed up ${formatCount(streams, 'stream')} and ${
           formatCount(groups, 'group')
@@ -149,6 +152,10 @@ export const command = defineCommand(
     }
   }
 )
+
+function describeHole ({ name, from, to }: BackupHole): string {
+  return `${name} lacks the heights ${from} to ${to - 1} in this run, because no node had their segments`
+}
 
 /** Adds a run from the data directories of stopped nodes, and says what it lacks. */
 async function backUpData (
@@ -161,10 +168,10 @@ async function backUpData (
     trustKeys,
     signal
   })
-  const { run, moment, streams, groups, bytes, missing, incomplete, isCatalogBehind } = report
+  const { run, moment, streams, groups, bytes, missing, holes, isCatalogBehind } = report
   await output.summary(report, [
     ...missing.map(({ name, reason }) => `${name} isn't in this run: ${reason}`),
-    ...incomplete.map(name => `${name} lacks older segments in this run, because these nodes don't have them`),
+    ...holes.map(describeHole),
     ...isCatalogBehind
       ? [
         'the catalog had later entries than these nodes store. If another node is left, add its directory and repeat this'

@@ -74,7 +74,7 @@ export const command = defineCommand(
             recovery: recovery == null ? undefined : recoveryJson(recovery)
           }))
         }, describeReport(report, prefix != null))
-        checkComplete(report)
+        checkComplete(report, prefix != null)
       }
     }
   }
@@ -123,13 +123,17 @@ function describeReport ({ run, moment, streams, backup }: RestoreReport, areCop
 }
 
 /** @throws {Error} with everything that wasn't restored */
-function checkComplete ({ streams, skipped, damage }: RestoreReport): void {
+function checkComplete ({ streams, skipped, damage }: RestoreReport, areCopies: boolean): void {
   const problems = [
     ...skipped.map(({ name, reason }) => `${name} was skipped: ${reason}`),
     ...damage,
     ...streams.flatMap(({ name, missing }) =>
       missing.map(({ from, to }) =>
-        `${name} lacks the heights ${from} to ${to - 1}: restore them from another backup, or trim them`
+        areCopies
+          ? `${name} lacks the blocks that its original had at the heights ${from} to ${
+            to - 1
+          }, because this run doesn't have them`
+          : `${name} lacks the heights ${from} to ${to - 1}: restore them from another backup, or trim them`
       )
     )
   ]

@@ -2,7 +2,14 @@
  * Recovers a stream whose last segment has permanently lost most of its shards: chooses the cut, signs a seal after it,
  * records that in the catalog, and serves the segment to its holders. Each step can be repeated, by any operator.
  */
-import { InvalidArgumentError, NotAllowedError, StreamNotFoundError, StreamRemovedError } from '../../base/errors.js'
+import {
+  InvalidArgumentError,
+  NotAllowedError,
+  StreamNotFoundError,
+  StreamRemovedError,
+  TrimmedError,
+  UnknownSegmentError
+} from '../../base/errors.js'
 import {
   decodeGenesis,
   nextCapacity,
@@ -21,8 +28,10 @@ import { offerSegments } from './offer-segments.js'
 import { askMember, MemberSource } from './recovery-source.js'
 import type {
   CertifiedSeal,
+  DescribedSegment,
   Descriptor,
   Frame,
+  Height,
   HeightRange,
   Recovery,
   SegmentId,
@@ -30,6 +39,7 @@ import type {
   Signer,
   StreamId
 } from '../../chain/index.js'
+import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { Stream } from '../stream.js'
@@ -89,6 +99,23 @@ export interface SigningOptions {
   readonly settings?: Settings | undefined
   /** allows a key that the segment doesn't name @default whether it is one of the client's `trustKeys` */
   readonly isNewKey?: boolean | undefined
+}
+
+/** A segment that a backup is about to copy. */
+export interface WantedSegment {
+  readonly segment: DescribedSegment
+  /** the verified seal that names it; undefined for a stream's first segment */
+  readonly after: CertifiedSeal | undefined
+  /** the height after the last block that is needed */
+  readonly end: Height
+  /** true if no member had it the last time, so that one that doesn't answer isn't waited for */
+  readonly wasLost: boolean
+}
+
+/** The nodes of a cluster, by peer id. */
+export interface Membership {
+  readonly members: ReadonlyMap<string, PeerAddresses>
+  readonly removed: ReadonlyMap<string, unknown>
 }
 
 export class Recoverer {
@@ -373,31 +400,45 @@ export class Recoverer {
   }
 
   /**
-   * Returns the open proof of the segment that a verified seal names, from one of that segment's holders.
+   * Returns a segment's open proof from a node that has its blocks; undefined if every member lacks them.
    *
-   * @throws {StreamUnavailableError} if none of them has a valid one
+   * @throws {StreamUnavailableError} if the only members that may have them don't answer
    */
-  async openProofAfter ({ frameBytes, certificate }: CertifiedSeal, signal: AbortSignal): Promise<OpenProof> {
+  async openProofOf (
+    { segment: { stream, segment, descriptor }, after, end, wasLost }: WantedSegment,
+    { members, removed }: Membership,
+    signal: AbortSignal
+  ): Promise<OpenProof | undefined> {
     const { connector, metadata, router } = this.#context
-    const { stream } = certificate
-    const { segment, descriptor: { shards } } = namedBySeal(stream, frameBytes)!
+    const ask = async (peer: PeerAddresses, signal: AbortSignal) =>
+      await connector.openProof(peer, { stream, segment, end }, signal)
 
     return await router.repeat(signal, async signal => {
+      const holders = await metadata.holders(stream, segment, descriptor.shards, signal)
+      const others = [...members.values()].filter(({ peerId }) => !holders.some(peer => peer.peerId === peerId))
       const failures = new Map<string, unknown>()
-      for (const peer of await metadata.holders(stream, segment, shards, signal)) {
+      for (const peer of [...holders.filter(({ peerId }) => !removed.has(peerId)), ...others]) {
         try {
-          const ask = async (_: unknown, signal: AbortSignal) =>
-            await connector.openProof(peer, { stream, segment }, signal)
-          const { producersFrames, lastData, lastDataSegment } = await router.ask(peer, ask, signal)
-          const openProof = { sealFrame: frameBytes, certificate, producersFrames, lastData, lastDataSegment }
+          const proof = await router.ask(peer, ask, signal)
+          if (after == null) {
+            return proof
+          }
+          const { producersFrames, lastData, lastDataSegment } = proof
+          const { frameBytes: sealFrame, certificate } = after
+          const openProof = { sealFrame, certificate, producersFrames, lastData, lastDataSegment }
           verifyProducers(openProof)
           return openProof
         } catch (err) {
           signal.throwIfAborted()
-          failures.set(peer.peerId, err)
+          if (!(err instanceof UnknownSegmentError || err instanceof TrimmedError)) {
+            failures.set(peer.peerId, err)
+          }
         }
       }
-      throw metadata.unavailable(stream, failures)
+      if (failures.size > 0 && !wasLost) {
+        throw metadata.unavailable(stream, failures)
+      }
+      return undefined
     })
   }
 

@@ -96,13 +96,14 @@ export class NodeRecoverService implements RecoverService {
     }
   }
 
-  async openProof ({ stream, segment }: OpenProofRequest): Promise<OpenProof> {
+  async openProof ({ stream, segment, end }: OpenProofRequest): Promise<OpenProof> {
     const record = await this.#options.storage.shard(segment)
-    if (record?.stream !== stream) {
+    const log = record?.stream === stream ? await this.readShard({ segment }) : undefined
+    if (log == null || log.state === 'failed' || log.end < end) {
       throw new UnknownSegmentError(segment)
     }
 
-    return decodeOpenProof(record.openProof)
+    return log.openProof
   }
 
   async proposeShards ({ stream, descriptorBytes }: ProposeShardsRequest): Promise<ProposedShards> {

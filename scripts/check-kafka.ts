@@ -13,9 +13,6 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { startTestnet } from '../src/cli/testnet.js'
-import { connect } from '../src/connect.js'
-import { ANONYMOUS } from '../src/kafka/anonymous.js'
-import { OPERATOR_KEY_FILE } from '../src/transport/keys.js'
 
 const SCRIPTS = join(import.meta.dirname, '../../scripts')
 const PARTS: Readonly<Record<string, (args: readonly string[]) => Promise<number>>> = {
@@ -35,12 +32,6 @@ async function againstTestnet (script: string, args: readonly string[]): Promise
   const data = await mkdtemp(join(tmpdir(), 'catenary-kafka-'))
   const testnet = await startTestnet({ data, kafka: true })
   try {
-    const operator = await connect({ peers: testnet.peers, keyFile: join(data, OPERATOR_KEY_FILE) })
-    for (const subject of [ANONYMOUS, ...testnet.nodes.map(({ peerId }) => peerId)]) {
-      await operator.access.grant({ subject, rights: ['admin'], streams: '*' })
-    }
-    await operator.close()
-
     return await run(join(SCRIPTS, script), [testnet.kafkaServers[0]!, ...args])
   } finally {
     await testnet.stop()

@@ -25,6 +25,8 @@ export type GrantedRight = typeof GRANTED_RIGHTS[number]
 
 /** everyone, as a subject; all streams, as a pattern */
 export const ALL = '*'
+/** the built-in key group of the cluster's current nodes */
+export const NODES = '@nodes'
 
 export interface Rule {
   /** a peer id, a group of keys as `@name`, or `*` */
@@ -63,6 +65,8 @@ export interface Rules {
   readonly rules: Map<string, Rule>
   readonly groups: Map<string, readonly string[]>
   readonly lists: Map<StreamId, StreamLists>
+  /** the peers of {@link NODES}: a view of the catalog's members, which isn't stored */
+  nodes?: { has(peer: string): boolean }
 }
 
 /** The object of a permission check: streams by name or pattern, and one of them by its id. */
@@ -194,6 +198,15 @@ export function isOn ({ lists }: Pick<Rules, 'lists'>, { until, byList }: Rule, 
 }
 
 /** Returns true if a grant to `subject` applies to `peer`. */
-export function isMeant ({ groups }: Pick<Rules, 'groups'>, subject: string, peer: string, byName = false): boolean {
+export function isMeant (
+  { groups, nodes }: Pick<Rules, 'groups' | 'nodes'>,
+  subject: string,
+  peer: string,
+  byName = false
+): boolean {
+  if (subject === NODES) {
+    return nodes?.has(peer) === true
+  }
+
   return subject === peer || (subject === ALL ? !byName : groups.get(subject)?.includes(peer) === true)
 }

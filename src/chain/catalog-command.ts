@@ -6,6 +6,7 @@ import { InvalidDescriptorError } from '../base/errors.js'
 import { concat, fromText } from './bytes.js'
 import { decoded } from './decoding.js'
 import { CatalogCommand as PbCatalogCommand, Command as PbCommand } from './pb/catalog.pb.js'
+import type { KafkaConfigs } from './pb/catalog.pb.js'
 import type { Signer, VerifySignature } from './certificate.js'
 import type { StreamId } from './ids.js'
 import type { Timestamp } from './numbers.js'
@@ -45,9 +46,9 @@ export interface SigningOptions {
   readonly issuedAt: Timestamp
 }
 
-/** Returns the data of the block that names new streams, given their encoded geneses. */
-export function encodeStreamsNamed (geneses: readonly Uint8Array[]): Uint8Array {
-  return PbCatalogCommand.encode({ streamsNamed: { geneses } })
+/** Returns the data of the block that names new streams, given their encoded geneses and a topic's configs. */
+export function encodeStreamsNamed (geneses: readonly Uint8Array[], kafkaConfigs?: KafkaConfigs): Uint8Array {
+  return PbCatalogCommand.encode({ streamsNamed: { geneses, kafkaConfigs } })
 }
 
 /** Returns the data of the block for a command, signed by `signer`. */

@@ -1,20 +1,34 @@
 /** The APIs of Kafka that the gateway serves, and the types of their requests and responses. */
+import { AlterClientQuotasApi } from './messages/alter-client-quotas.js'
+import { AlterConfigsApi } from './messages/alter-configs.js'
 import { ApiVersionsApi } from './messages/api-versions.js'
+import { CreateAclsApi } from './messages/create-acls.js'
 import { CreatePartitionsApi } from './messages/create-partitions.js'
 import { CreateTopicsApi } from './messages/create-topics.js'
+import { DeleteAclsApi } from './messages/delete-acls.js'
 import { DeleteGroupsApi } from './messages/delete-groups.js'
+import { DeleteRecordsApi } from './messages/delete-records.js'
 import { DeleteTopicsApi } from './messages/delete-topics.js'
+import { DescribeAclsApi } from './messages/describe-acls.js'
+import { DescribeClientQuotasApi } from './messages/describe-client-quotas.js'
+import { DescribeClusterApi } from './messages/describe-cluster.js'
 import { DescribeConfigsApi } from './messages/describe-configs.js'
 import { DescribeGroupsApi } from './messages/describe-groups.js'
+import { DescribeLogDirsApi } from './messages/describe-log-dirs.js'
 import { DescribeProducersApi } from './messages/describe-producers.js'
+import { DescribeTopicPartitionsApi } from './messages/describe-topic-partitions.js'
+import { ElectLeadersApi } from './messages/elect-leaders.js'
 import { FetchApi } from './messages/fetch.js'
 import { FindCoordinatorApi } from './messages/find-coordinator.js'
 import { HeartbeatApi } from './messages/heartbeat.js'
+import { IncrementalAlterConfigsApi } from './messages/incremental-alter-configs.js'
 import { InitProducerIdApi } from './messages/init-producer-id.js'
 import { JoinGroupApi } from './messages/join-group.js'
 import { LeaveGroupApi } from './messages/leave-group.js'
+import { ListConfigResourcesApi } from './messages/list-config-resources.js'
 import { ListGroupsApi } from './messages/list-groups.js'
 import { ListOffsetsApi } from './messages/list-offsets.js'
+import { ListPartitionReassignmentsApi } from './messages/list-partition-reassignments.js'
 import { MetadataApi } from './messages/metadata.js'
 import { OffsetCommitApi } from './messages/offset-commit.js'
 import { OffsetDeleteApi } from './messages/offset-delete.js'
@@ -43,13 +57,27 @@ const ALL = [
   ApiVersionsApi,
   CreateTopicsApi,
   DeleteTopicsApi,
+  DeleteRecordsApi,
   InitProducerIdApi,
+  DescribeAclsApi,
+  CreateAclsApi,
+  DeleteAclsApi,
   DescribeConfigsApi,
+  AlterConfigsApi,
+  DescribeLogDirsApi,
   SaslAuthenticateApi,
   CreatePartitionsApi,
   DeleteGroupsApi,
+  ElectLeadersApi,
+  IncrementalAlterConfigsApi,
+  ListPartitionReassignmentsApi,
   OffsetDeleteApi,
-  DescribeProducersApi
+  DescribeClientQuotasApi,
+  AlterClientQuotasApi,
+  DescribeClusterApi,
+  DescribeProducersApi,
+  ListConfigResourcesApi,
+  DescribeTopicPartitionsApi
 ]
 
 type Declared = typeof ALL[number]

@@ -56,6 +56,7 @@ const LENGTH_END = 12
 const CRC_END = 21
 const MAGIC = 2
 const CODEC_BITS = 7
+const APPEND_TIME_BIT = 0x08
 const CONTROL_BIT = 0x20
 
 const NO_VALUE = 1
@@ -426,6 +427,17 @@ export function toBatches (frame: Frame, content: Content): Uint8Array {
   }
 
   return convertEach(frame, content)
+}
+
+/** Changes batches so that clients take the time of their frame as that of each record. */
+export function markAppendTime (batches: Uint8Array, frame: Frame): void {
+  const view = new DataView(batches.buffer, batches.byteOffset, batches.byteLength)
+  for (let at = 0, end; at < batches.length; at = end) {
+    end = at + LENGTH_END + view.getInt32(at + 8)
+    view.setInt16(at + CRC_END, view.getInt16(at + CRC_END) | APPEND_TIME_BIT)
+    view.setBigInt64(at + 35, BigInt(Math.floor(frame.timestamp / 1000)))
+    view.setUint32(at + 17, checksumOf(batches.subarray(at + CRC_END, end)))
+  }
 }
 
 /** Like `toBatches`, for all platforms and frames. */

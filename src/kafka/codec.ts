@@ -9,6 +9,8 @@ export const ITEMS_MAX = 65_536
 
 const INITIAL_BYTES = 512
 const UUID_BYTES = 16
+/** a structure that may be null is preceded by one of these bytes */
+const [NULL_STRUCT, PRESENT_STRUCT] = [-1, 1]
 const TWO_TO_32 = 2 ** 32
 
 export interface RequestHeader {
@@ -156,7 +158,7 @@ class Reader {
       case 'array':
         return this.#array(wire.item, version, nullable)
       case 'struct':
-        return this.structure(wire, version)
+        return nullable && this.int(1) === NULL_STRUCT ? null : this.structure(wire, version)
     }
   }
 
@@ -281,7 +283,12 @@ class Writer {
 
   #field ({ name, wire, nullable, default: absent }: NamedField, given: unknown): void {
     const value = given ?? absent
-    if (value == null && hasVersion(nullable, this.#version)) {
+    if (wire.kind === 'struct' && hasVersion(nullable, this.#version)) {
+      this.int(value == null ? NULL_STRUCT : PRESENT_STRUCT, 1)
+      if (value == null) {
+        return
+      }
+    } else if (value == null && hasVersion(nullable, this.#version)) {
       this.#length(-1, wire.kind === 'string' ? 2 : 4)
       return
     }

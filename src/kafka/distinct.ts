@@ -7,6 +7,13 @@ export function distinct<T> (items: readonly T[], keyOf: (item: T) => string): T
   return items.filter(item => seen.size < seen.add(keyOf(item)).size)
 }
 
+/** Returns the keys that several items have. */
+export function repeatedKeys<T> (items: readonly T[], keyOf: (item: T) => string): Set<string> {
+  const seen = new Set<string>()
+
+  return new Set(items.map(keyOf).filter(key => seen.size === seen.add(key).size))
+}
+
 /**
  * Returns a filter for the partitions of one request. Given a topic and some of its partitions, the filter returns
  * those that the request hasn't mentioned before.

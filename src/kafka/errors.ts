@@ -2,7 +2,10 @@
 import {
   AckTimeoutError,
   BusyError,
+  CatalogFullError,
   DeadlineError,
+  InvalidArgumentError,
+  InvalidDescriptorError,
   MalformedRecordError,
   NoRoomError,
   NotAllowedError,
@@ -13,6 +16,7 @@ import {
   SequenceGapError,
   SequenceTakenError,
   StorageError,
+  StreamExistsError,
   StreamLockedError,
   StreamNotFoundError,
   StreamRemovedError,
@@ -61,6 +65,7 @@ export const KAFKA = {
   outOfOrderSequence: 45,
   invalidProducerEpoch: 47,
   transactionalIdAuthorizationFailed: 53,
+  securityDisabled: 54,
   kafkaStorageError: 56,
   saslAuthenticationFailed: 58,
   nonEmptyGroup: 68,
@@ -68,12 +73,19 @@ export const KAFKA = {
   topicDeletionDisabled: 73,
   offsetNotAvailable: 78,
   memberIdRequired: 79,
+  preferredLeaderNotAvailable: 80,
   groupMaxSizeReached: 81,
   fencedInstanceId: 82,
+  electionNotNeeded: 84,
   groupSubscribedToTopic: 86,
   invalidRecord: 87,
-  unknownTopicId: 100
+  unknownTopicId: 100,
+  mismatchedEndpointType: 114,
+  unsupportedEndpointType: 115
 } as const
+
+/** A message may quote a request, and must fit into a string of the protocol. */
+const MESSAGE_LENGTH_MAX = 1024
 
 /** An error with the code that the client gets. */
 export class KafkaError extends Error {
@@ -126,6 +138,22 @@ export function produceCode (err: unknown): number | undefined {
 /** Returns the code for a failed read. */
 export function readCode (err: unknown): number {
   return codeOf(err, READ) ?? KAFKA.kafkaStorageError
+}
+
+/** Returns the code and the message for a failed change of a topic. @param invalid - the code for invalid input */
+export function adminFailure (err: unknown, invalid: number): { errorCode: number, errorMessage: string } {
+  const errorCode = codeOf(err, [
+    ...BOTH,
+    [StreamExistsError, KAFKA.topicAlreadyExists],
+    [StreamLockedError, KAFKA.policyViolation],
+    [QuotaError, KAFKA.policyViolation],
+    [CatalogFullError, KAFKA.policyViolation],
+    [NoRoomError, KAFKA.kafkaStorageError],
+    [InvalidArgumentError, invalid],
+    [InvalidDescriptorError, invalid]
+  ]) ?? KAFKA.requestTimedOut
+
+  return { errorCode, errorMessage: (err as Error).message.slice(0, MESSAGE_LENGTH_MAX) }
 }
 
 /** Returns a `KafkaError`'s own code, or that of the first class in the list that the error has. */

@@ -5,12 +5,13 @@ import { lruCache } from '../base/lru-cache.js'
 import { onAbort } from '../base/abort.js'
 import { ClosedError, NotAllowedError, QuotaError } from '../base/errors.js'
 import { countOf } from '../chain/heights.js'
-import { timesOf, toBatches } from './batch.js'
+import { markAppendTime, timesOf, toBatches } from './batch.js'
 import { distinctPartitions } from './distinct.js'
 import { KAFKA, readCode } from './errors.js'
 import { quotaWaitMs } from './quota-wait.js'
 import { firstSince, withGreatestTime } from './time-search.js'
 import { allowedPartition, awaitGrants, startOf } from './topic-access.js'
+import { policyOf } from './topic-policy.js'
 import { partitionOf } from './topics.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Counter } from '../base/meter.js'
@@ -65,7 +66,13 @@ interface Found {
 interface Served {
   readonly stream: StreamId
   readonly owner: SegmentOwner | undefined
+  readonly format: Format
+}
+
+/** How a partition's blocks become records. */
+interface Format {
   readonly content: Content
+  readonly hasAppendTime: boolean
 }
 
 const NOTHING: Found = { end: -1, batches: [], bytes: 0 }
@@ -230,7 +237,7 @@ export class Fetch {
   }
 
   async #partition (
-    { stream, owner, content }: Served,
+    { stream, owner, format }: Served,
     offset: Height,
     { bytesMax, isFirst, session }: { readonly bytesMax: number, readonly isFirst: boolean, readonly session: Session }
   ): Promise<Found> {
@@ -247,7 +254,7 @@ export class Fetch {
         return { ...NOTHING, end, start, isFull: offset < end }
       }
 
-      return { end, start, ...await this.#read(stream, { from: offset, to: end, content, bytesMax, isFirst, session }) }
+      return { end, start, ...await this.#read(stream, { from: offset, to: end, format, bytesMax, isFirst, session }) }
     } catch (err) {
       return { ...NOTHING, error: readCode(err) }
     }
@@ -255,10 +262,10 @@ export class Fetch {
 
   async #read (
     stream: StreamId,
-    { from, to, content, bytesMax, isFirst, session }: {
+    { from, to, format, bytesMax, isFirst, session }: {
       readonly from: Height,
       readonly to: Height,
-      readonly content: Content,
+      readonly format: Format,
       readonly bytesMax: number,
       readonly isFirst: boolean,
       readonly session: Session
@@ -271,10 +278,10 @@ export class Fetch {
     try {
       for await (const frame of this.#frames(stream, { from, to, session })) {
         if (!needsRecord && bytes > 0 && bytes + frame.length > bytesMax) {
-          this.#convertAhead(stream, frame, content)
+          this.#convertAhead(stream, frame, format)
           return { batches, bytes, isFull: true }
         }
-        const batch = this.#converted(stream, frame, content)
+        const batch = this.#converted(stream, frame, format)
         if (!needsRecord && bytes + batch.length > bytesMax) {
           return { batches, bytes, isFull: true }
         }
@@ -296,7 +303,7 @@ export class Fetch {
 
   /** Returns the partition, or the error code for the client. It throws nothing, which would cost much more. */
   #served (partition: { readonly topic: string, readonly partition: number }, { peer }: Session): Served | number {
-    const { shards } = this.#runtime
+    const { catalog, shards } = this.#runtime
     const named = allowedPartition(this.#runtime, peer, 'read', partition)
     if (typeof named === 'number') {
       return named
@@ -304,10 +311,12 @@ export class Fetch {
     const { stream, genesis } = named
     const owner = shards.tail(stream)
     const isLocked = shards.isLocked(stream)
+    const { content = 'bytes' } = genesis.descriptor.settings
+    const { hasAppendTime } = policyOf(catalog, partition.topic)
 
     return !isLocked && owner?.role !== 'master'
       ? KAFKA.notLeader
-      : { stream, owner: isLocked ? undefined : owner, content: genesis.descriptor.settings.content ?? 'bytes' }
+      : { stream, owner: isLocked ? undefined : owner, format: { content, hasAppendTime } }
   }
 
   /** Returns the height after the last record. */
@@ -378,24 +387,27 @@ export class Fetch {
   }
 
   /** Converts the frame that a consumer will ask for next, while the consumer receives the response before it. */
-  #convertAhead (stream: StreamId, frame: Frame, content: Content): void {
+  #convertAhead (stream: StreamId, frame: Frame, format: Format): void {
     this.#runtime.clock.defer(() => {
       try {
-        this.#converted(stream, frame, content)
+        this.#converted(stream, frame, format)
       } catch {
         // the request for this frame gets the error
       }
     })
   }
 
-  #converted (stream: StreamId, frame: Frame, content: Content): Uint8Array {
+  #converted (stream: StreamId, frame: Frame, { content, hasAppendTime }: Format): Uint8Array {
     // data may have been erased since the frame was converted
-    const key = `${stream} ${frame.height} ${countOf(erasedRanges(frame))}`
+    const key = `${stream} ${frame.height} ${countOf(erasedRanges(frame))} ${hasAppendTime}`
     const known = this.#cache.get(key)
     if (known != null) {
       return known
     }
     const batches = toBatches(frame, content)
+    if (hasAppendTime) {
+      markAppendTime(batches, frame)
+    }
     this.#cache.set(key, batches)
 
     return batches
@@ -423,7 +435,7 @@ export class Fetch {
     return { topics: listed }
   }
 
-  async #offsetAt ({ stream, owner, content }: Served, timestamp: number, session: Session): Promise<ListedPartition> {
+  async #offsetAt ({ stream, owner, format }: Served, timestamp: number, session: Session): Promise<ListedPartition> {
     const start = startOf(this.#runtime, stream)
     const end = await this.#endOf(stream, owner)
     const partition: Searched = {
@@ -432,7 +444,7 @@ export class Fetch {
       frames: from => this.#frames(stream, { from, to: end, session }),
       timesOf: frame => {
         this.#budget.charge(session, frame.length / SEARCHED_BYTES_PER_BYTE)
-        return timesOf(frame, content)
+        return timesOf(frame, format.hasAppendTime ? 'bytes' : format.content) // plain bytes have their block's time
       }
     }
     switch (timestamp) {

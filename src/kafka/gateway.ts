@@ -6,7 +6,10 @@ import { addressGroupOf } from '../base/address-group.js'
 import { FairBoundedSet } from '../base/fair-bounded-set.js'
 import { Acceptor } from './acceptor.js'
 import { ANONYMOUS } from './anonymous.js'
+import { ClusterAdmin } from './cluster-admin.js'
+import { ConfigAdmin } from './config-admin.js'
 import { Connection, versionsOf } from './connection.js'
+import { DeleteRecords } from './delete-records.js'
 import { Fetch } from './fetch.js'
 import { Groups } from './groups/groups.js'
 import { parseListener } from './listener.js'
@@ -33,6 +36,12 @@ export const CONNECTIONS_MAX = 4_000
 export const STRANGERS_MAX = 512
 /** requests of all connections that are being received or processed; beyond it, the gateway stops reading */
 const REQUESTS_BYTES_MAX = 256 * 1024 * 1024
+/** Tools read a broker's release from `metadata.version`, whose level 25 is that of Kafka 4.0. */
+const FEATURES = {
+  supportedFeatures: [{ name: 'metadata.version', minVersion: 25, maxVersion: 25 }],
+  finalizedFeaturesEpoch: 0,
+  finalizedFeatures: [{ name: 'metadata.version', minVersionLevel: 25, maxVersionLevel: 25 }]
+}
 
 interface GatewayOptions {
   readonly listeners: readonly Listener[]
@@ -124,8 +133,11 @@ export class KafkaGateway {
       ...fetch.handlers,
       ...this.#groups.handlers,
       ...topicAdmin.handlers,
+      ...new ConfigAdmin(runtime).handlers,
+      ...new DeleteRecords(runtime).handlers,
+      ...new ClusterAdmin(runtime, metadata).handlers,
       ...new Login(runtime).handlers,
-      ApiVersions: () => ({ apiKeys: versionsOf(this.#handlers) })
+      ApiVersions: () => ({ apiKeys: versionsOf(this.#handlers), ...FEATURES })
     }
 
     meter.gauge('catenary_kafka_connections', 'Connections of Kafka clients', () => this.#connections.size)

@@ -1,18 +1,27 @@
 /** Reports the cluster's nodes, topics, and which node is the leader of each partition. */
+import PQueue from 'p-queue'
 import { isStreamName } from '../chain/index.js'
 import { addWithin } from '../base/add-within.js'
 import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'
 import { splitAddress } from './listener.js'
-import { allTopics, isTopicName, partitionsOf, topicId, topicsById } from './topics.js'
+import { clusterOperations, topicOperations } from './topic-access.js'
+import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicId, topicsById } from './topics.js'
+import type { StreamId } from '../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
 import type { NamedStream } from '../cluster/catalog.js'
 
-/** how many leaders are looked up with other nodes for one request; those of further streams must be known here */
-const LOOKUPS_MAX = 256
+/** how many leaders are looked up with other nodes concurrently, for all clients together */
+const LOOKUPS_MAX = 16
+/** how long a request waits for the lookup of a leader, in ms; then it gets the last known one */
+const LOOKUP_WAIT_MS = 2_000
+/** most partitions in a response to DescribeTopicPartitions, as in Kafka */
+const PAGE_PARTITIONS_MAX = 2_000
+/** the kinds of nodes that DescribeCluster asks for */
+const [BROKERS, CONTROLLERS] = [1, 2]
 /** so long after its creation, a stream's first master may not have reported yet, in microseconds */
 const NEW_MICROS = 10_000_000
 const NO_LEADER = -1
@@ -43,15 +52,21 @@ export interface MetadataOptions {
 
 type Broker = Required<ItemOf<ResponseOf<'Metadata'>['brokers']>>
 type TopicResponse = ItemOf<ResponseOf<'Metadata'>['topics']>
+type DescribedTopic = ItemOf<ResponseOf<'DescribeTopicPartitions'>['topics']>
 
 export class Metadata {
-  readonly handlers: Handlers<'Metadata'> = {
-    Metadata: async (request, session) => await this.#metadata(request, session)
+  readonly handlers: Handlers<'Metadata' | 'DescribeCluster' | 'DescribeTopicPartitions'> = {
+    Metadata: async (request, session) => await this.#metadata(request, session),
+    DescribeCluster: (request, session) => this.#describeCluster(request, session),
+    DescribeTopicPartitions: async (request, session) => await this.#describePartitions(request, session)
   }
 
   readonly #runtime: Runtime
   readonly #options: MetadataOptions
   readonly #problems = new Set<string>()
+  readonly #queue = new PQueue({ concurrency: LOOKUPS_MAX })
+  /** lookups that wait or run */
+  readonly #lookups = new Map<StreamId, Promise<string | undefined>>()
 
   constructor (runtime: Runtime, options: MetadataOptions) {
     this.#runtime = runtime
@@ -75,7 +90,7 @@ export class Metadata {
 
   /** Returns the peer id of a partition's leader, if this node knows it or, with a session, finds it out. */
   async leaderOf (stream: string, session?: Session): Promise<string | undefined> {
-    const { self, shards, catalog, clock, directory, findMaster } = this.#runtime
+    const { self, shards, catalog, clock, directory } = this.#runtime
     if (shards.isLocked(stream)) {
       return self // it has no master, and any node can read it
     }
@@ -85,35 +100,49 @@ export class Metadata {
       return descriptor?.shards[descriptor.master]?.peerId
     }
 
-    return known ??
-      (session == null ? undefined : (await findMaster(stream, session.peer).catch(() => undefined))?.peerId)
+    return known ?? (session == null ? undefined : await this.#lookUp(stream))
   }
 
-  async #metadata (
-    { topics, allowAutoTopicCreation }: RequestOf<'Metadata'>,
-    session: Session
-  ): Promise<ResponseOf<'Metadata'>> {
+  /** Asks other nodes for a leader. A lookup serves all clients, and continues after they have stopped waiting. */
+  async #lookUp (stream: StreamId): Promise<string | undefined> {
+    const { self, catalog, clock, directory, findMaster, shards } = this.#runtime
+    const lookup = this.#lookups.get(stream) ?? this.#queue.add(async () => {
+      const master = await findMaster(stream, self).catch(() => undefined)
+      this.#lookups.delete(stream)
+      return master?.peerId
+    })
+    this.#lookups.set(stream, lookup)
+    const late = Promise.withResolvers<string | undefined>()
+    const disarm = clock.after(LOOKUP_WAIT_MS, () => {
+      const first = catalog.byStream(stream)?.genesis.descriptor
+      const last = directory.cache.tailOf(stream)?.master ?? first?.shards[first.master]?.peerId
+      // a replica without a leader knows better
+      late.resolve(shards.tail(stream) == null ? last : undefined)
+    })
+
+    return await Promise.race([lookup, late.promise]).finally(disarm)
+  }
+
+  async #metadata (request: RequestOf<'Metadata'>, session: Session): Promise<ResponseOf<'Metadata'>> {
+    const { topics, allowAutoTopicCreation, includeClusterAuthorizedOperations, includeTopicAuthorizedOperations } =
+      request
     const { self, cluster, catalog, access } = this.#runtime
+    const { peer } = session
     const isAll = topics == null || (topics.length === 0 && session.version === 0)
     const nodes = this.nodes(session.listener)
     const listed = isAll
-      ? allTopics(catalog).filter(({ stream }) => access.may(session.peer, 'find', { stream })).map(({ name }) => ({
-        topicId: '',
-        name
-      }))
-      : distinct(topics, ({ topicId, name }) => name ?? topicId)
-    const nameOf = topicsById(catalog)
-    let lookups = LOOKUPS_MAX
+      ? this.#visibleTopics(peer).map(name => ({ topicId: '', name }))
+      : distinct(topics, ({ topicId, name }) => isTopicId(topicId) ? topicId : name ?? '')
+    const firstOf = topicsById(catalog)
     const answers = await Promise.all(listed.map(async ({ topicId: id, name }): Promise<TopicResponse> => {
-      const topic = name ?? nameOf(id)
+      const first = isTopicId(id) ? firstOf(id) : undefined
+      const byId = first != null && access.may(peer, 'find', { stream: first.stream }) ? first.name : undefined
+      const topic = isTopicId(id) ? byId : name
       if (topic == null) {
         return { errorCode: KAFKA.unknownTopicId, topicId: id }
       }
-      const partitions = await this.#partitionsFor(
-        topic,
-        allowAutoTopicCreation && !isAll && catalog.kafkaDefaults.autoCreateTopics,
-        session
-      )
+      const mayCreate = allowAutoTopicCreation && !isAll && catalog.kafkaDefaults.autoCreateTopics
+      const partitions = await this.#partitionsFor(topic, mayCreate, session)
       if (typeof partitions === 'number') {
         return { errorCode: partitions, name: topic, topicId: id }
       }
@@ -122,10 +151,11 @@ export class Metadata {
         name: topic,
         topicId: topicId(partitions),
         partitions: await Promise.all(
-          partitions.map(async (named, partition) =>
-            this.#partition(named, partition, nodes, lookups-- > 0 ? session : undefined)
-          )
-        )
+          partitions.map(async (named, index) => await this.#partition(named, index, nodes, session))
+        ),
+        topicAuthorizedOperations: includeTopicAuthorizedOperations
+          ? topicOperations(this.#runtime, peer, partitions[0]!)
+          : undefined
       }
     }))
 
@@ -133,8 +163,80 @@ export class Metadata {
       brokers: [...nodes.values()],
       clusterId: cluster,
       controllerId: nodes.get(self)?.nodeId ?? NO_LEADER,
-      topics: answers
+      topics: answers,
+      clusterAuthorizedOperations: includeClusterAuthorizedOperations
+        ? clusterOperations(this.#runtime, peer)
+        : undefined
     }
+  }
+
+  #describeCluster (
+    { endpointType, includeClusterAuthorizedOperations }: RequestOf<'DescribeCluster'>,
+    { listener, peer }: Session
+  ): ResponseOf<'DescribeCluster'> {
+    const { self, cluster } = this.#runtime
+    if (endpointType !== BROKERS) {
+      return {
+        errorCode: endpointType === CONTROLLERS ? KAFKA.mismatchedEndpointType : KAFKA.unsupportedEndpointType,
+        errorMessage: 'All nodes are brokers'
+      }
+    }
+    const nodes = this.nodes(listener)
+
+    return {
+      clusterId: cluster,
+      controllerId: nodes.get(self)?.nodeId ?? NO_LEADER,
+      brokers: [...nodes.values()].map(({ nodeId, ...address }) => ({ brokerId: nodeId, ...address })),
+      clusterAuthorizedOperations: includeClusterAuthorizedOperations
+        ? clusterOperations(this.#runtime, peer)
+        : undefined
+    }
+  }
+
+  async #describePartitions (
+    { topics, responsePartitionLimit, cursor }: RequestOf<'DescribeTopicPartitions'>,
+    session: Session
+  ): Promise<ResponseOf<'DescribeTopicPartitions'>> {
+    const names = topics.length === 0 ? this.#visibleTopics(session.peer) : [...new Set(topics.map(({ name }) => name))]
+    if (cursor != null && (cursor.partitionIndex < 0 || (topics.length > 0 && !names.includes(cursor.topicName)))) {
+      return { topics: names.map(name => ({ errorCode: KAFKA.invalidRequest, name })) }
+    }
+    const nodes = this.nodes(session.listener)
+    const described: Array<Promise<DescribedTopic>> = []
+    let left = Math.max(1, Math.min(responsePartitionLimit, PAGE_PARTITIONS_MAX))
+    let nextCursor: typeof cursor = null
+    for (const name of names.filter(name => name >= (cursor?.topicName ?? '')).sort()) {
+      if (left === 0) {
+        nextCursor ??= { topicName: name, partitionIndex: 0 }
+        break
+      }
+      const all = await this.#partitionsFor(name, false, session)
+      if (typeof all === 'number') {
+        described.push(Promise.resolve({ errorCode: all, name }))
+        continue
+      }
+      const from = name === cursor?.topicName ? cursor.partitionIndex : 0
+      const page = all.slice(from, from + left)
+      left -= page.length
+      nextCursor = from + page.length < all.length ? { topicName: name, partitionIndex: from + page.length } : null
+      const topicAuthorizedOperations = topicOperations(this.#runtime, session.peer, all[0]!)
+      described.push(
+        Promise.all(page.map(async (named, index) => ({
+          ...await this.#partition(named, from + index, nodes, session),
+          errorCode: KAFKA.none,
+          eligibleLeaderReplicas: [],
+          lastKnownElr: []
+        }))).then(partitions => ({ name, topicId: topicId(all), partitions, topicAuthorizedOperations }))
+      )
+    }
+
+    return { topics: await Promise.all(described), nextCursor }
+  }
+
+  #visibleTopics (peer: string): string[] {
+    const { access, catalog } = this.#runtime
+
+    return allTopics(catalog).filter(({ stream }) => access.may(peer, 'find', { stream })).map(({ name }) => name)
   }
 
   /** Returns a topic's partitions, or the error that the client gets. */
@@ -155,7 +257,7 @@ export class Metadata {
       return existing()
     }
     const isAllowed = isStreamName(topic) && access.may(session.peer, 'create', { name: topic })
-    if (mayCreate && isAllowed) {
+    if (mayCreate && isAllowed && !isReserved(topic)) {
       await this.#options.create(topic, session).catch(() => {}) // clients ask again while the topic is unknown
       return existing()
     }
@@ -167,30 +269,53 @@ export class Metadata {
   }
 
   async #partition (
-    { stream, genesis }: NamedStream,
+    named: NamedStream,
     partitionIndex: number,
     nodes: ReadonlyMap<string, Broker>,
-    session: Session | undefined
+    session: Session
   ): Promise<ItemOf<TopicResponse['partitions']>> {
-    const master = await this.leaderOf(stream, session)
+    const master = await this.leaderOf(named.stream, session)
     const leader = master == null ? undefined : nodes.get(master)?.nodeId
     if (master != null && leader == null && this.#runtime.hub.isUp(master)) {
       this.#logOnce(
         `Kafka clients can't use the streams that ${master} masters. Start it with the same number of --kafka options`
       )
     }
-    const { shards } = this.#runtime.shards.tail(stream)?.descriptor ??
-      this.#runtime.directory.local({ key: { stream }, limit: 1 })?.tail ?? genesis.descriptor
-    const known = shards.flatMap(({ peerId }) => nodes.get(peerId)?.nodeId ?? [])
-    const replicas = leader == null || known.includes(leader) ? known : [leader] // the shards have changed
+    const replicas = this.#replicasOf(named, leader == null ? undefined : master)
+    const idsOf = (peers: readonly string[]): number[] =>
+      peers.flatMap(peer => this.#runtime.catalog.member(peer)?.number ?? [])
 
     return {
       errorCode: leader == null ? KAFKA.leaderNotAvailable : KAFKA.none,
       partitionIndex,
       leaderId: leader ?? NO_LEADER,
-      replicaNodes: replicas,
-      isrNodes: replicas
+      replicaNodes: idsOf(replicas),
+      isrNodes: idsOf(replicas.filter(peer => this.#isUp(peer))),
+      offlineReplicas: idsOf(replicas.filter(peer => !this.#isUp(peer)))
     }
+  }
+
+  /**
+   * Returns the nodes of a partition's newest segment, the leader first. A segment that was opened while nodes were
+   * down may have too few: those nodes are then listed too, so that monitors see what is missing.
+   */
+  #replicasOf ({ stream, genesis }: NamedStream, leader: string | undefined): string[] {
+    const { directory, members, shards } = this.#runtime
+    const own = shards.tail(stream)?.descriptor
+    const peers = (own ?? directory.cache.readTail(stream) ?? genesis.descriptor).shards.map(({ peerId }) => peerId)
+    const { replication } = (own ?? genesis.descriptor).settings
+    const down = peers.length < replication
+      ? members.all().map(({ peerId }) => peerId).filter(peer => !this.#isUp(peer))
+      : []
+
+    return [...new Set([...leader == null ? [] : [leader], ...peers, ...down])].slice(
+      0,
+      Math.max(peers.length, replication)
+    )
+  }
+
+  #isUp (peer: string): boolean {
+    return peer === this.#runtime.self || this.#runtime.hub.isUp(peer)
   }
 
   #logOnce (problem: string): void {

@@ -1,5 +1,5 @@
 /** Appends the record batches that clients produce. */
-import { frameBytesMax, splitFrame } from '../chain/index.js'
+import { frameBytesMax, majority, splitFrame } from '../chain/index.js'
 import { withDeadline } from '../base/deadline.js'
 import { BusyError, DeadlineError, NotMasterError, StreamLockedError, TrimmedError } from '../base/errors.js'
 import { parseBatch, producerOf, toFrames } from './batch.js'
@@ -10,6 +10,7 @@ import { KAFKA, KafkaError, produceCode } from './errors.js'
 import { Producers } from './producers.js'
 import { quotaWaitMs } from './quota-wait.js'
 import { allowedPartition, awaitGrants, startOf } from './topic-access.js'
+import { checkRecords, policyOf, RecordError } from './topic-policy.js'
 import { partitionOf } from './topics.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 import type { Frame, Height, StreamId } from '../chain/index.js'
@@ -186,7 +187,11 @@ export class Produce {
       this.#options.onError(err, topic)
     }
 
-    return { errorCode: error ?? KAFKA.unknownServerError, errorMessage: err.message }
+    const recordErrors = err instanceof RecordError
+      ? [{ batchIndex: err.index, batchIndexErrorMessage: err.message }]
+      : []
+
+    return { errorCode: error ?? KAFKA.unknownServerError, errorMessage: err.message, recordErrors }
   }
 
   async #write (place: Place, records: Uint8Array, request: Writing): Promise<Omit<PartitionResponse, 'index'>> {
@@ -210,19 +215,32 @@ export class Produce {
     }
     try {
       const { stream } = named
-      const baseOffset = await this.#append(this.#ownerOf(stream), place, records, request)
-      return { baseOffset, logStartOffset: startOf(this.#runtime, stream) }
+      const written = await this.#append(this.#ownerOf(stream), place, records, request)
+      return { ...written, logStartOffset: startOf(this.#runtime, stream) }
     } catch (err) {
       refused(produceCode(err))
       throw err
     }
   }
 
-  /** Returns the offset of the first record; -1 if it was written before, and is trimmed. */
-  async #append (owner: SegmentOwner, place: Place, records: Uint8Array, request: Writing): Promise<Height> {
-    const { ack } = request
+  /** Appends a batch. Its offset is -1 if it was written before, and is trimmed. */
+  async #append (
+    owner: SegmentOwner,
+    place: Place,
+    records: Uint8Array,
+    request: Writing
+  ): Promise<Pick<PartitionResponse, 'baseOffset' | 'logAppendTimeMs'>> {
+    const { catalog, clock } = this.#runtime
     const { stream, descriptor: { settings, shards } } = owner
-    const timeoutMs = ack === 'quorum' && shards.length > 1
+    const policy = policyOf(catalog, place.topic)
+    if (records.length > policy.batchBytesMax) {
+      throw new KafkaError(
+        KAFKA.messageTooLarge,
+        `The batch has ${records.length} bytes, and the topic's max.message.bytes is ${policy.batchBytesMax}`
+      )
+    }
+    const ack = request.ack === 'quorum' && policy.replicasMin > majority(shards.length) ? 'all' : request.ack
+    const timeoutMs = request.ack === 'quorum' && shards.length > 1
       ? request.timeoutMs
       : Math.max(request.timeoutMs, OWN_WRITE_MS)
     const batch = parseBatch(records)
@@ -234,8 +252,15 @@ export class Produce {
       frameBytesMax: frameBytesMax(owner.descriptor),
       ...numbers
     })
+    const nowMs = Math.floor(clock.nowMicros() / 1000)
     // clients count offsets up from the first one, so no segment may end within a batch
     const batchBytes = frames.reduce((sum, { length }) => sum + length, 0)
+    try {
+      checkRecords(settings.content === 'records' ? frames : [], policy, nowMs)
+    } catch (err) {
+      this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch
+      throw err
+    }
     const writing = Promise.all(
       frames.map(async (frame, index) =>
         await this.#place(
@@ -271,7 +296,13 @@ export class Produce {
       this.#producers.written(batch.producer, batch.count, stream, place)
     }
 
-    return first!
+    if (!policy.hasAppendTime) {
+      return { baseOffset: first! }
+    }
+    // the time is only approximate if the batch's segment has ended meanwhile
+    const time = this.#runtime.shards.tail(stream)?.store.frameAt(first!)?.timestamp
+
+    return { baseOffset: first!, logAppendTimeMs: time == null ? nowMs : Math.floor(time / 1000) }
   }
 
   /** Converts a batch, and counts the work of its decompression. */

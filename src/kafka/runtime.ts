@@ -8,15 +8,18 @@ import type { Logger } from '../base/log.js'
 import type { Members } from '../base/members.js'
 import type { Meter } from '../base/meter.js'
 import type { StreamId, VerifySignature } from '../chain/index.js'
+import type { KafkaConfigs } from '../chain/pb/catalog.pb.js'
 import type { Client } from '../client/index.js'
-import type { CatalogActor } from '../cluster/catalog.js'
+import type { CatalogActor, NamedStream } from '../cluster/catalog.js'
+import type { CatalogWriter } from '../cluster/catalog-writer.js'
 import type { Directory } from '../directory/directory.js'
 import type { CommittedPosition } from '../groups/types.js'
 import type { AdminService } from '../protocols/admin/calls.js'
-import type { AddPartitionsRequest } from '../protocols/admin/service.js'
+import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../protocols/admin/service.js'
 import type { AppendRequest, StoredFrame } from '../protocols/append/service.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { ReadService } from '../protocols/read/service.js'
+import type { Storage } from '../storage/segment-store.js'
 
 export interface GatewayRuntime {
   /** peer id of this node */
@@ -31,11 +34,18 @@ export interface GatewayRuntime {
   >
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
-    catchUp(): Promise<void>
+    catchUp(): Promise<void>,
+    /** Signs a command with this node's key, and resolves once this node has applied it. */
+    submit: CatalogWriter['submit']
   }
-  readonly shards: Pick<ShardManager, 'tail' | 'isLocked'>
-  readonly segments: Pick<SegmentList, 'firstKept'>
-  readonly directory: Pick<Directory, 'masterOf' | 'local'>
+  readonly changeQuota: {
+    /** Counts a change of the catalog against a peer's quota. @throws {QuotaError} */
+    count(peer: string, stream: NamedStream, name: string, bytes: number): void
+  }
+  readonly storage: Pick<Storage, 'capacityBytes' | 'roomBytes'>
+  readonly shards: Pick<ShardManager, 'tail' | 'isLocked' | 'bytesOf'>
+  readonly segments: Pick<SegmentList, 'firstKept' | 'at' | 'descriptorOf'>
+  readonly directory: Pick<Directory, 'masterOf' | 'cache'>
   /** the node's own client */
   readonly client: Client
   readonly services: {
@@ -50,7 +60,7 @@ export interface GatewayRuntime {
   }
   /** creates streams and partitions on behalf of a peer, whose permission the caller has checked */
   readonly creator: {
-    create: AdminService['createStream'],
+    create(request: CreateStreamRequest, peer: string, configs?: KafkaConfigs): Promise<StreamCreated>,
     addPartitions: AdminService['addPartitions'],
     /** Checks a request like `addPartitions`, and changes nothing. */
     checkAddPartitions(request: AddPartitionsRequest, peer: string): Promise<void>

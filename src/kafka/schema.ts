@@ -94,10 +94,10 @@ export function array<In, Out, const Options extends FieldOptions = NoOptions> (
   return fieldOf({ kind: 'array', item: item.wire }, options)
 }
 
-export function struct<F extends Fields> (
+export function struct<F extends Fields, const Options extends FieldOptions = NoOptions> (
   fields: F,
-  options?: Omit<FieldOptions, 'nullable' | 'default'>
-): Field<Decoded<F>, Encodable<F>> {
+  options?: Options
+): NoInfer<FieldWith<Decoded<F>, Encodable<F>, Options>> {
   return fieldOf(structOf(fields), options)
 }
 

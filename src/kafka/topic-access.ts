@@ -1,10 +1,26 @@
 /** Finds partitions for a client, without revealing whether a topic exists that the client may not use. */
-import { KAFKA } from './errors.js'
-import { partitionOf } from './topics.js'
+import { NEEDED } from '../access/rights.js'
+import { ALL, NODES } from '../access/rules.js'
+import { NotAllowedError } from '../base/errors.js'
+import { KAFKA, KafkaError } from './errors.js'
+import { isTopicName, partitionOf } from './topics.js'
 import type { Right } from '../access/rights.js'
 import type { Height, StreamId } from '../chain/index.js'
 import type { NamedStream } from '../cluster/catalog.js'
 import type { GatewayRuntime } from './runtime.js'
+
+/** the bits of Kafka's authorized operations */
+const OPERATION = {
+  read: 1 << 3,
+  write: 1 << 4,
+  create: 1 << 5,
+  remove: 1 << 6,
+  alter: 1 << 7,
+  describe: 1 << 8,
+  describeConfigs: 1 << 10,
+  alterConfigs: 1 << 11,
+  idempotentWrite: 1 << 12
+} as const
 
 /**
  * Returns a partition on which the peer has a right, or else Kafka's error code. A missing topic is only reported as
@@ -43,7 +59,73 @@ export async function awaitGrants (
   }
 }
 
-/** Returns the first offset of a partition. */
-export function startOf ({ segments }: Pick<GatewayRuntime, 'segments'>, stream: StreamId): Height {
-  return segments.firstKept(stream)?.height ?? 0
+/** Returns partition 0 of a topic on which the peer has a right. Another node may just have created it. */
+export async function awaitTopic (
+  runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream'>,
+  peer: string,
+  right: Right,
+  topic: string
+): Promise<NamedStream> {
+  const { access, catalog, catalogStream } = runtime
+  await access.check(peer, 'describe') // a client without permissions causes no further work
+  await catalogStream.catchUp()
+  const whole = isTopicName(topic) ? catalog.byName(topic) : undefined
+  if (!access.may(peer, right, whole == null ? { name: topic } : { stream: whole.stream })) {
+    throw new NotAllowedError(peer, NEEDED[right].words, topic, NEEDED[right].granted[0])
+  }
+  if (whole == null) {
+    throw new KafkaError(KAFKA.unknownTopicOrPartition, `Topic ${topic} does not exist`)
+  }
+
+  return whole
+}
+
+/**
+ * Checks that this node may alter, trim and remove a topic. It does so with its own key, because it doesn't have the
+ * client's.
+ *
+ * @throws {KafkaError} with the given code, naming the command that allows it
+ */
+export function demandDelegation (
+  { access, self }: Pick<GatewayRuntime, 'access' | 'self'>,
+  { stream }: NamedStream,
+  topic: string,
+  code: number
+): void {
+  if (!access.may(self, 'trim', { stream })) {
+    throw new KafkaError(
+      code,
+      `The nodes may not administer ${topic} for Kafka clients. An admin allows it with: catenary grant ${NODES} admin ${topic}`
+    )
+  }
+}
+
+/** Returns what a client may do with a topic, as the bits of Kafka's operations. */
+export function topicOperations (
+  { access, self }: Pick<GatewayRuntime, 'access' | 'self'>,
+  peer: string,
+  { stream, name }: NamedStream
+): number {
+  const { read, write, create, remove, alter, describe, describeConfigs, alterConfigs } = OPERATION
+  const isAdmin = access.may(peer, 'alter', { stream })
+
+  return describe | describeConfigs | (access.may(peer, 'read', { stream }) ? read : 0) |
+    (access.may(peer, 'append', { stream }) ? write : 0) | (access.may(peer, 'create', { name }) ? create : 0) |
+    (isAdmin ? alter : 0) | (isAdmin && access.may(self, 'trim', { stream }) ? remove | alterConfigs : 0)
+}
+
+/** Returns what a client may do with the cluster, as the bits of Kafka's operations. */
+export function clusterOperations ({ access }: Pick<GatewayRuntime, 'access'>, peer: string): number {
+  const { create, describe, describeConfigs, idempotentWrite } = OPERATION
+
+  return (access.may(peer, 'describe') ? describe | describeConfigs | idempotentWrite : 0) |
+    (access.may(peer, 'create', { name: ALL }) ? create : 0)
+}
+
+/** Returns the first offset of a partition: records before it are trimmed, or were deleted by a Kafka client. */
+export function startOf (
+  { catalog, segments }: Pick<GatewayRuntime, 'catalog' | 'segments'>,
+  stream: StreamId
+): Height {
+  return Math.max(segments.firstKept(stream)?.height ?? 0, catalog.byStream(stream)?.kafkaStart ?? 0)
 }

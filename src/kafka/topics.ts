@@ -6,6 +6,18 @@ import type { CatalogActor, NamedStream } from '../cluster/catalog.js'
 /** what Kafka accepts as the name of a topic */
 const TOPIC_NAME = /^[\w.-]{1,249}$/
 const TOPIC_ID_BYTES = 16
+/** Monitors that read one of Kafka's own topics would take an empty one to mean that all is well. */
+const RESERVED = ['__cluster_metadata', '__consumer_offsets', '__share_group_state', '__transaction_state']
+
+/** Returns true for the names of Kafka's internal topics, which clients can't create. */
+export function isReserved (name: string): boolean {
+  return RESERVED.includes(name)
+}
+
+/** Returns false for the id that a request has if it names its topic. */
+export function isTopicId (id: string): boolean {
+  return /[^0]/.test(id)
+}
 
 export function isTopicName (name: string): boolean {
   return TOPIC_NAME.test(name) && name !== '.' && name !== '..' && name !== CATALOG_NAME
@@ -44,13 +56,15 @@ export function topicId ([first]: readonly NamedStream[]): string {
   return first == null ? '' : toHex(idToHash(first.stream).subarray(0, TOPIC_ID_BYTES))
 }
 
-/** Returns a function that finds a topic's name by its id. It reads the catalog once, when it is first called. */
-export function topicsById (catalog: Pick<CatalogActor, 'streams'>): (id: string) => string | undefined {
-  let names: Map<string, string> | undefined
+/**
+ * Returns a function that finds partition 0 of a topic by its id. It reads the catalog once, when it is first called.
+ */
+export function topicsById (catalog: Pick<CatalogActor, 'streams'>): (id: string) => NamedStream | undefined {
+  let byId: Map<string, NamedStream> | undefined
 
   return id => {
-    names ??= new Map(allTopics(catalog).map(first => [topicId([first]), first.name]))
-    return names.get(id)
+    byId ??= new Map(allTopics(catalog).map(first => [topicId([first]), first]))
+    return byId.get(id)
   }
 }
 

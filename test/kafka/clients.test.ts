@@ -340,7 +340,7 @@ describe('Kafka clients', function () {
     expect(got.sort()).to.deep.equal(['0', '1'])
     expect(next!.out.trim().split('\n').sort()).to.deep.equal(['2', '3'])
   })
-  it('create and describe topics, and learn why they may not delete one (where kafkajs is installed)', async function () {
+  it('create, describe and delete topics (where kafkajs is installed)', async function () {
     const module = kafkaJs()
     if (module == null) {
       this.skip()
@@ -363,9 +363,9 @@ describe('Kafka clients', function () {
         topics: [{ topic: 'other', configEntries: [{ name: 'no.such', value: '1' }] }]
       }).catch((err: unknown) => err)
       expect(wrong).to.have.nested.property('errors[0].type', 'INVALID_CONFIG')
-      const refused = await admin.deleteTopics({ topics: ['wide'] }).catch((err: unknown) => err)
-      expect(refused).to.have.property('type', 'TOPIC_DELETION_DISABLED')
       expect(await admin.listTopics()).to.include('wide').and.not.include('other')
+      await admin.deleteTopics({ topics: ['wide'] })
+      expect(await admin.listTopics()).not.to.include('wide')
     } finally {
       await admin.disconnect()
     }

@@ -3,6 +3,8 @@ import { connect } from 'node:net'
 import { expect } from 'chai'
 import { NotAllowedError } from '../../src/base/errors.js'
 import { Events } from '../../src/base/events.js'
+import { ConfigAdmin } from '../../src/kafka/config-admin.js'
+import { DeleteRecords } from '../../src/kafka/delete-records.js'
 import { KAFKA } from '../../src/kafka/errors.js'
 import { Fetch } from '../../src/kafka/fetch.js'
 import { kafkaGateway, STRANGERS_MAX } from '../../src/kafka/gateway.js'
@@ -47,7 +49,7 @@ describe('the Kafka gateway', () => {
       logger: () => log,
       meter: { gauge: () => {}, total: () => {} },
       members: { all: () => [] },
-      directory: { local: () => undefined },
+      directory: { cache: { readTail: () => undefined } },
       positions: new Set(),
       events: new Events(),
       shards: { isLocked: () => true, tail: () => undefined },
@@ -68,6 +70,7 @@ describe('the Kafka gateway', () => {
         byName: (name: string) => streams.find(named => named.name === name),
         byStream: (stream: string) => streams.find(named => named.stream === stream),
         partitionsOf,
+        member: () => undefined,
         partitionCount: (stream: string) => partitionsOf(stream).length,
         kafkaDefaults: { partitions: 1, autoCreateTopics: true }
       },
@@ -79,7 +82,9 @@ describe('the Kafka gateway', () => {
       ...new Fetch(runtime, { sent: counter, budget: { charge: () => {} }, nodes: { lost: session.signal } }).handlers,
       ...new Produce(runtime, { written: counter, budget: { charge: () => {}, pauseMs: () => 0 }, onError: () => {} })
         .handlers,
-      ...new TopicAdmin(runtime).handlers
+      ...new TopicAdmin(runtime).handlers,
+      ...new ConfigAdmin(runtime).handlers,
+      ...new DeleteRecords(runtime).handlers
     }
   })
 
@@ -108,6 +113,12 @@ describe('the Kafka gateway', () => {
       await ask('ListOffsets', { topics: [{ name, partitions: [{ partitionIndex: 0, timestamp: -1 }] }] }),
     DeleteTopics: async name => await ask('DeleteTopics', { topics: [{ name, topicId: '' }] }),
     CreatePartitions: async name => await ask('CreatePartitions', { topics: [{ name, count: 3, assignments: null }] }),
+    DeleteRecords: async name =>
+      await ask('DeleteRecords', { topics: [{ name, partitions: [{ partitionIndex: 0 }] }] }),
+    DescribeTopicPartitions: async name =>
+      await ask('DescribeTopicPartitions', { topics: [{ name }], responsePartitionLimit: 9, cursor: null }),
+    AlterConfigs: async resourceName =>
+      await ask('AlterConfigs', { resources: [{ resourceType: 2, resourceName, configs: [] }] }),
     DescribeConfigs: async resourceName =>
       await ask('DescribeConfigs', { resources: [{ resourceType: 2, resourceName, configurationKeys: null }] })
   })) {
@@ -143,13 +154,16 @@ describe('the Kafka gateway', () => {
     let isUp = false
     Object.assign(runtime, {
       hub: { isUp: () => isUp },
-      shards: { isLocked: () => false, tail: () => ({ master: 'plain-node', descriptor: { shards: [] } }) }
+      shards: {
+        isLocked: () => false,
+        tail: () => ({ master: 'plain-node', descriptor: { shards: [], settings: {} } })
+      }
     })
-    await ask('Metadata', { topics: [{ name: 'orders' }] })
+    await ask('Metadata', { topics: [{ name: 'orders', topicId: '' }] })
     expect(log.lines).to.deep.equal([])
 
     isUp = true
-    await ask('Metadata', { topics: [{ name: 'orders' }] })
+    await ask('Metadata', { topics: [{ name: 'orders', topicId: '' }] })
     expect(log.lines).to.have.lengthOf(1).and.to.match(/plain-node/)
   })
 

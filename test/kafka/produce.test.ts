@@ -53,7 +53,11 @@ describe('Produce requests with compressed batches', () => {
     ;[charged, events, pauses, refusal, connection] = [0, [], [], undefined, new AbortController()]
     const { descriptor } = new SignedStream().segments[0]!
     const runtime = {
-      catalog: { byName: (name: string) => name === 'orders' ? { stream: 'id' } : undefined, partitionCount: () => 1 },
+      catalog: {
+        byName: (name: string) => name === 'orders' ? { stream: 'id' } : undefined,
+        byStream: () => undefined,
+        partitionCount: () => 1
+      },
       segments: { firstKept: () => undefined },
       access: { may: () => true },
       shards: {

@@ -11,6 +11,7 @@ import {
   isMeant,
   isOperator,
   isPattern,
+  NODES,
   ruleKey,
   rulesFor,
   findGrant,
@@ -49,7 +50,11 @@ export const access: CatalogModule<Rules> = {
         by: creator,
         height: 0
       })),
-      ...rights.map((right): Rule => ({ subject: ALL, right, pattern: ALL, by: creator, height: 0 }))
+      ...rights.map((right): Rule => ({ subject: ALL, right, pattern: ALL, by: creator, height: 0 })),
+      // nodes alter, trim and remove topics for Kafka clients
+      ...rights.includes('admin')
+        ? [{ subject: NODES, right: 'admin', pattern: ALL, by: creator, height: 0 } as const]
+        : []
     ]
 
     return {
@@ -168,6 +173,9 @@ export const access: CatalogModule<Rules> = {
       if (!isOperator(part, author, timestamp)) {
         return new NotAllowedError(author, 'change the groups of keys of', `cluster ${cluster}`, 'operate')
       }
+      if (name === NODES) {
+        return new InvalidArgumentError(`${NODES} always consists of the cluster's nodes. Choose another name`)
+      }
       const isMore = peers.some(peer => part.groups.get(name)?.includes(peer) !== true)
       const late = isMore ? checkUntil(part, undefined, 'operate', { pattern: ALL }, standing) : undefined
       if (late != null) {
@@ -247,7 +255,7 @@ function checkGranted (
   standing: ApplyContext
 ): CatenaryError | undefined {
   const { author, cluster, timestamp } = standing
-  const isMissing = subject !== ALL && !isPeerId(subject) && !part.groups.has(subject)
+  const isMissing = subject !== ALL && subject !== NODES && !isPeerId(subject) && !part.groups.has(subject)
   const missing = isMissing
     ? new InvalidArgumentError(`invalid subject ${subject}: expected a peer id, an existing key group, or ${ALL}`)
     : undefined
@@ -271,7 +279,7 @@ function checkGranted (
     if (!isOperator(part, author, timestamp)) {
       return new NotAllowedError(author, 'name operators of', `cluster ${cluster}`, 'operate')
     }
-    return subject === ALL || pattern !== ALL
+    return subject === ALL || subject === NODES || pattern !== ALL
       ? new InvalidArgumentError(`operate is of the whole cluster, ${ALL}, and for keys by name`)
       : missing ?? checkUntil(part, until, 'operate', { pattern }, standing)
   }

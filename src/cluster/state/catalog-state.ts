@@ -92,6 +92,13 @@ export function foundCatalog (genesisBytes: Uint8Array): CatalogState {
   }
   nameCatalog(partOf(state, streams), state.genesisBytes)
 
+  return withNodeGroup(state)
+}
+
+/** Makes the key group of all nodes follow the members. */
+function withNodeGroup (state: CatalogState): CatalogState {
+  partOf(state, access).nodes = partOf(state, members).members
+
   return state
 }
 
@@ -306,7 +313,7 @@ export function decodeState (bytes: Uint8Array): CatalogState {
       )
     }
 
-    return state
+    return withNodeGroup(state)
   } catch (err) {
     throw new InvalidDescriptorError(`not a state of the catalog: ${(err as Error).message}`)
   }

@@ -1,4 +1,5 @@
 import type { Genesis, Height, StreamId, Timestamp } from '../../chain/index.js'
+import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
 
 /** A stream that the catalog has named. */
 export interface NamedStream {
@@ -21,6 +22,10 @@ export interface NamedStream {
   readonly payer?: string
   /** it was purged, and has returned from a backup at `height`: its first segment must not be opened again */
   readonly hasReturned?: true
+  /** the configs that Kafka clients have set for the topic, of which this is partition 0 */
+  readonly kafkaConfigs?: KafkaConfigs
+  /** Kafka clients have deleted the records before this height */
+  readonly kafkaStart?: Height
 }
 
 export interface Streams {

@@ -31,6 +31,7 @@ import { ALL, covers, isMeant, isOperator, rulesFor, findGrant } from '../../acc
 import { access, checkUntil, markGone, setLists } from './access.js'
 import { sorted } from './catalog-module.js'
 import { erasures } from './erasures.js'
+import { changedConfigs, checkConfigsSize } from './kafka-configs.js'
 import {
   checkNamesFree,
   checkNextPartitions,
@@ -69,7 +70,7 @@ export const streams: CatalogModule<Streams> = {
 
   commands: {
     /** Names new streams, all or none. The first one with a name wins. */
-    streamsNamed: (part, { geneses }, standing) => {
+    streamsNamed: (part, { geneses, kafkaConfigs }, standing) => {
       const decoded = geneses.map(genesisBytes => namedBy(genesisBytes, standing.height))
       const invalid = decoded.find(named => named instanceof CatenaryError)
       const added = decoded as NamedStream[]
@@ -77,7 +78,7 @@ export const streams: CatalogModule<Streams> = {
       if (invalid != null || first == null) {
         return invalid ?? new InvalidArgumentError('The command names no stream')
       }
-      const wrong = checkUnused(part, added) ?? (isGroupStreamName(first.name)
+      const wrong = checkUnused(part, added) ?? checkConfigsSize(kafkaConfigs) ?? (isGroupStreamName(first.name)
         ? checkGroups(part, added, standing)
         : checkMayCreate(part, first, standing) ?? checkNotReserved(part, first) ?? checkNextPartitions(part, added))
       if (wrong != null) {
@@ -112,7 +113,10 @@ export const streams: CatalogModule<Streams> = {
         for (const named of added) {
           const { stream, name, genesis: { partitionOf, descriptor: { settings } } } = named
           const { writers, readers, admins } = settings
-          add(part, withQuota(withPayer(part, named), roomQuota))
+          const configs = named === first && kafkaConfigs != null
+            ? { kafkaConfigs: changedConfigs(undefined, kafkaConfigs.entries) }
+            : {}
+          add(part, { ...withQuota(withPayer(part, named), roomQuota), ...configs })
           addPartition(part, named)
           setLists(
             rules,
@@ -214,6 +218,41 @@ export const streams: CatalogModule<Streams> = {
           admins: admins?.peers ?? own.admins
         })
       })
+    },
+
+    kafkaConfigsSet: (part, { streamId, entries }, standing) => {
+      const named = byHash(part, streamId)
+      if (named == null || named.purgeAt != null) {
+        return new StreamNotFoundError('to configure')
+      }
+      const kafkaConfigs = changedConfigs(named.kafkaConfigs, entries)
+
+      return checkAdmin(named, 'configure', standing) ?? checkWhole(part, named, 'configure') ??
+        checkConfigsSize(kafkaConfigs) ?? (() => {
+          replace(part, { ...named, kafkaConfigs })
+        })
+    },
+
+    /** Skips streams that were purged meanwhile, because one command serves many clients. */
+    kafkaStartsMoved: (part, { starts }, standing) => {
+      const known = starts.flatMap(({ streamId, height }) => {
+        const named = byHash(part, streamId)
+        return named == null ? [] : [{ named, height }]
+      })
+      for (const { named, height } of known) {
+        const wrong = checkAdmin(named, 'trim', standing) ??
+          (Number.isSafeInteger(height) ? undefined : new InvalidArgumentError(`No stream has the height ${height}`))
+        if (wrong != null) {
+          return wrong
+        }
+      }
+
+      return known.length === 0 ? new StreamNotFoundError('to trim') : () => {
+        for (const { named: { stream }, height } of known) {
+          const named = part.byId.get(stream)!
+          replace(part, { ...named, kafkaStart: Math.max(height, named.kafkaStart ?? 0) })
+        }
+      }
     },
 
     /**
@@ -331,7 +370,17 @@ export const streams: CatalogModule<Streams> = {
 
   encode: ({ byId, purged }) => PbStreamsPart.encode({
     streams: sorted(byId).map((
-      { genesisBytes, height, purgeAt, roomBytes, quotaBytes, payer = '', hasReturned = false }
+      {
+        genesisBytes,
+        height,
+        purgeAt,
+        roomBytes,
+        quotaBytes,
+        payer = '',
+        hasReturned = false,
+        kafkaConfigs,
+        kafkaStart
+      }
     ) => ({
       payer,
       hasReturned,
@@ -339,7 +388,9 @@ export const streams: CatalogModule<Streams> = {
       height,
       purgeAt,
       roomBytes,
-      quotaBytes
+      quotaBytes,
+      kafkaConfigs,
+      kafkaStart
     })),
     purged: [...purged].sort().map(id => idToHash(id))
   }),
@@ -352,7 +403,9 @@ export const streams: CatalogModule<Streams> = {
       purged: new Set(purged.map(hash => hashToId(hash))),
       laterPartitions: new Map()
     }
-    for (const { genesis, height, purgeAt, roomBytes, quotaBytes, payer, hasReturned } of streams) {
+    for (
+      const { genesis, height, purgeAt, roomBytes, quotaBytes, payer, hasReturned, kafkaConfigs, kafkaStart } of streams
+    ) {
       const named = namedBy(genesis, height)
       if (named instanceof CatenaryError) {
         throw named
@@ -364,7 +417,9 @@ export const streams: CatalogModule<Streams> = {
         ...(roomBytes == null ? {} : { roomBytes }),
         ...(quotaBytes == null ? {} : { quotaBytes }),
         ...(payer === '' ? {} : { payer }),
-        ...(hasReturned ? { hasReturned } : {})
+        ...(hasReturned ? { hasReturned } : {}),
+        ...(kafkaConfigs == null ? {} : { kafkaConfigs }),
+        ...(kafkaStart == null ? {} : { kafkaStart })
       })
     }
 

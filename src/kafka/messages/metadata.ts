@@ -4,7 +4,7 @@ import { array, bool, defineApi, int16, int32, string, structs, uuid } from '../
 export const MetadataApi = defineApi({
   name: 'Metadata',
   key: 3,
-  versions: '0-12',
+  versions: '0-13',
   flexible: '9+',
   request: {
     topics: structs({ topicId: uuid({ versions: '10+' }), name: string({ nullable: '10+' }) }, { nullable: '1+' }),
@@ -38,6 +38,7 @@ export const MetadataApi = defineApi({
       }),
       topicAuthorizedOperations: int32({ versions: '8+', default: -(2 ** 31) })
     }),
-    clusterAuthorizedOperations: int32({ versions: '8-10', default: -(2 ** 31) })
+    clusterAuthorizedOperations: int32({ versions: '8-10', default: -(2 ** 31) }),
+    errorCode: int16({ versions: '13+' })
   }
 })

@@ -29,6 +29,7 @@ import {
   whyNotPartitions
 } from '../../chain/index.js'
 import { rejectionReason } from '../../cluster/state/catalog-state.js'
+import { KAFKA_CONFIGS_BYTES_MAX } from '../../cluster/state/kafka-configs.js'
 import { firstPartitionOf, namedPartitionsOf, unfinishedCount } from '../../cluster/state/partitions.js'
 import { quotaOwnerOf } from '../../cluster/state/streams.js'
 import type { Access } from '../../access/access.js'
@@ -38,6 +39,7 @@ import type { Clock } from '../../base/clock.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Members } from '../../base/members.js'
 import type { Descriptor, Genesis, Settings, Shard, StreamId } from '../../chain/index.js'
+import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
 import type { Client } from '../../client/index.js'
 import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
 import type { Placement } from '../../placement/placement.js'
@@ -54,7 +56,7 @@ const MASTER_TIMEOUT_MS = 5_000
 /** A segment's seal contains the next descriptor, which may take up this fraction of the segment. */
 const DESCRIPTOR_PART_OF_SEGMENT = 16
 /** bytes of an entry in the catalog besides its geneses, and bytes that each of them takes besides its own */
-const [ENTRY_BYTES, GENESIS_BYTES] = [32, 4]
+const [ENTRY_BYTES, GENESIS_BYTES] = [40 + KAFKA_CONFIGS_BYTES_MAX, 4]
 /** how many partitions are opened or checked concurrently */
 const CONCURRENCY = 32
 /** how many new partitions are open when a request is answered: all of a thousand could outlast the client's timeout */
@@ -91,16 +93,23 @@ export class StreamCreator {
   /**
    * Creates a stream with all its partitions, and returns partition 0. A repeated request finishes an interrupted one.
    *
+   * @param kafkaConfigs - are stored with its name, so that no client sees the topic without them
    * @throws {StreamExistsError} unless the stream was created by the same request
    */
-  async create ({ settings, nonce }: CreateStreamRequest, creator: string): Promise<StreamCreated> {
+  async create (
+    { settings, nonce }: CreateStreamRequest,
+    creator: string,
+    kafkaConfigs?: KafkaConfigs
+  ): Promise<StreamCreated> {
     const { catalog } = this.#options
     const count = partitionCountOf(settings)
     const draft = { settings, creator, nonce }
     this.#checkRequest(draft)
     if (catalog.byName(settings.name) == null) {
       await this.#admit(draft)
-      await (count === 1 ? this.#nameReserved(draft) : this.#nameAll(draftsOf(draft, 0, count)))
+      await (count === 1
+        ? this.#nameReserved(draft, kafkaConfigs)
+        : this.#nameAll(draftsOf(draft, 0, count), kafkaConfigs))
     }
 
     const whole = catalog.byName(settings.name)
@@ -277,7 +286,7 @@ export class StreamCreator {
   }
 
   /** Names a single stream for which a majority has reserved space, unless another stream takes its name first. */
-  async #nameReserved (draft: Draft): Promise<void> {
+  async #nameReserved (draft: Draft, kafkaConfigs?: KafkaConfigs): Promise<void> {
     const { placement } = this.#options
     const { settings, nonce } = draft
     const { key, genesisBytes, promised } = await placement.reserveNew({
@@ -289,7 +298,7 @@ export class StreamCreator {
         return { genesisBytes, key: { stream: streamIdOf(genesisBytes), number: 0, nonce } }
       }
     })
-    if (!await this.#name([genesisBytes])) {
+    if (!await this.#name([genesisBytes], kafkaConfigs)) {
       await placement.release(key, promised)
       await this.#explain(draft, [genesisBytes])
     }
@@ -299,7 +308,7 @@ export class StreamCreator {
    * Names several streams with as few entries as possible. Stops at an entry whose first name another stream has taken
    * in the meantime.
    */
-  async #nameAll (drafts: readonly Draft[]): Promise<void> {
+  async #nameAll (drafts: readonly Draft[], kafkaConfigs?: KafkaConfigs): Promise<void> {
     const { settings } = drafts[0]!
     const shards = await this.#options.placement.assignNew(drafts.map(({ settings }) => settings.name), {
       capacity: firstCapacity(settings),
@@ -314,7 +323,7 @@ export class StreamCreator {
     )
     let named = 0
     for (const entry of inEntries(geneses)) {
-      if (!await this.#name(entry)) {
+      if (!await this.#name(entry, named === 0 ? kafkaConfigs : undefined)) {
         await this.#explain(drafts[named]!, entry)
         return
       }
@@ -323,9 +332,9 @@ export class StreamCreator {
   }
 
   /** Writes an entry to the catalog, and returns whether it has taken effect. */
-  async #name (geneses: readonly Uint8Array[]): Promise<boolean> {
+  async #name (geneses: readonly Uint8Array[], kafkaConfigs: KafkaConfigs | undefined): Promise<boolean> {
     const { catalog, catalogStream } = this.#options
-    await catalog.reached(await catalogStream.append(encodeStreamsNamed(geneses)), CATALOG_TIMEOUT_MS)
+    await catalog.reached(await catalogStream.append(encodeStreamsNamed(geneses, kafkaConfigs)), CATALOG_TIMEOUT_MS)
 
     return catalog.byStream(streamIdOf(geneses[0]!)) != null
   }

@@ -1,0 +1,109 @@
+/**
+ * Answers the requests of tools that operate a cluster. The cluster places replicas and leaders itself, and has its own
+ * permissions and quotas, so most answers are those of a broker that has nothing to do, or no authorizer.
+ */
+import { distinctPartitions } from './distinct.js'
+import { KAFKA } from './errors.js'
+import { allowedPartition } from './topic-access.js'
+import { allTopics } from './topics.js'
+import type { RequestOf, ResponseOf } from './apis.js'
+import type { Metadata } from './metadata.js'
+import type { GatewayRuntime } from './runtime.js'
+import type { Handlers, Session } from './session.js'
+
+/** stands for the node's data directory, whose path clients don't learn */
+const LOG_DIR = '/data'
+const NO_AUTHORIZER = {
+  errorCode: KAFKA.securityDisabled,
+  errorMessage: 'There are no ACLs. Use catenary grant, catenary revoke and catenary access'
+}
+const NO_QUOTAS = { errorCode: KAFKA.invalidRequest, errorMessage: 'Quotas belong to permissions. Use catenary grant' }
+
+type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'shards' | 'storage'>
+
+export class ClusterAdmin {
+  readonly handlers: Handlers<
+    | 'DescribeLogDirs'
+    | 'ElectLeaders'
+    | 'ListPartitionReassignments'
+    | 'DescribeClientQuotas'
+    | 'AlterClientQuotas'
+    | 'DescribeAcls'
+    | 'CreateAcls'
+    | 'DeleteAcls'
+  > = {
+    DescribeLogDirs: (request, session) => this.#refusal(session) ?? this.#logDirs(request, session),
+    ElectLeaders: async (request, session) => await this.#elect(request, session),
+    ListPartitionReassignments: (_, session) => this.#refusal(session) ?? {},
+    DescribeClientQuotas: (_, session) => this.#refusal(session) ?? { entries: [] },
+    AlterClientQuotas: ({ entries }) => ({ entries: entries.map(({ entity }) => ({ ...NO_QUOTAS, entity })) }),
+    DescribeAcls: () => NO_AUTHORIZER,
+    CreateAcls: ({ creations }) => ({ results: creations.map(() => NO_AUTHORIZER) }),
+    DeleteAcls: ({ filters }) => ({ filterResults: filters.map(() => NO_AUTHORIZER) })
+  }
+
+  readonly #runtime: Runtime
+  readonly #metadata: Pick<Metadata, 'leaderOf'>
+
+  constructor (runtime: Runtime, metadata: Pick<Metadata, 'leaderOf'>) {
+    this.#runtime = runtime
+    this.#metadata = metadata
+  }
+
+  #refusal ({ peer }: Session): { errorCode: number } | undefined {
+    return this.#runtime.access.may(peer, 'describe') ? undefined : { errorCode: KAFKA.clusterAuthorizationFailed }
+  }
+
+  /** Reports the partitions whose newest segment has a replica on this node. */
+  #logDirs ({ topics }: RequestOf<'DescribeLogDirs'>, { peer }: Session): ResponseOf<'DescribeLogDirs'> {
+    const { catalog, shards, storage } = this.#runtime
+    const unseen = distinctPartitions<number>(index => index)
+    const asked = topics ?? allTopics(catalog).map(({ name, stream }) => ({
+      topic: name,
+      partitions: catalog.partitionsOf(stream).map((_, index) => index)
+    }))
+    const held = asked.map(({ topic, partitions }) => ({
+      name: topic,
+      partitions: unseen(topic, partitions).flatMap(partition => {
+        const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
+        const owner = typeof named === 'number' ? undefined : shards.tail(named.stream)
+        return owner == null ? [] : { partitionIndex: partition, partitionSize: shards.bytesOf(owner) }
+      })
+    }))
+
+    return {
+      results: [{
+        logDir: LOG_DIR,
+        topics: held.filter(({ partitions }) => partitions.length > 0),
+        totalBytes: storage.capacityBytes,
+        usableBytes: storage.roomBytes
+      }]
+    }
+  }
+
+  /** Holds no election, because a partition's leader is always its preferred one. */
+  async #elect ({ topicPartitions }: RequestOf<'ElectLeaders'>, session: Session): Promise<ResponseOf<'ElectLeaders'>> {
+    const { access, catalog } = this.#runtime
+    const { peer } = session
+    const unseen = distinctPartitions<number>(index => index)
+    // for all topics, Kafka leaves out the partitions that need no election
+    const asked = topicPartitions ?? allTopics(catalog).filter(({ stream }) => access.may(peer, 'find', { stream }))
+      .map(({ name }) => ({ topic: name, partitions: [] }))
+    const replicaElectionResults = await Promise.all(asked.map(async ({ topic, partitions }) => ({
+      topic,
+      partitionResult: await Promise.all(
+        unseen(topic, partitions).map(async partition => {
+          const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
+          const errorCode = typeof named === 'number'
+            ? named
+            : await this.#metadata.leaderOf(named.stream, session) == null
+            ? KAFKA.preferredLeaderNotAvailable
+            : KAFKA.electionNotNeeded
+          return { partitionId: partition, errorCode }
+        })
+      )
+    })))
+
+    return { ...this.#refusal(session), replicaElectionResults }
+  }
+}

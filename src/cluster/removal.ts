@@ -32,7 +32,7 @@ export interface RemovalOptions {
   }
   /** decides when the time is over */
   readonly clockCheck: Pick<ClockCheck, 'confirm'>
-  readonly catalogStream: Pick<CatalogWriter, 'submit'> & { readonly isRead: boolean }
+  readonly catalogStream: Pick<CatalogWriter, 'submit'> & { catchUp(): Promise<void> }
   /** `stream:purged`: once for each purged stream, whether this node had any of its data or not */
   readonly events: Events<
     { 'catalog:changed': unknown, 'stream:named': { readonly stream: StreamId }, 'stream:purged': StreamId }
@@ -77,10 +77,14 @@ export class Removal extends Job {
         events.emit('stream:purged', stream)
       }
     }
-    // while this node catches up, a stream that looks purged may have returned
-    for (const stream of purged.size === 0 || !catalogStream.isRead ? [] : shards.streams) {
+    for (const stream of purged.size === 0 ? [] : shards.streams) {
       if (purged.has(stream) && !this.signal.aborted) {
         try {
+          // for a node that lags behind, a stream that has returned from a backup looks purged
+          await unlessAborted(catalogStream.catchUp(), this.signal)
+          if (!catalog.allStreams.purged.has(stream)) {
+            continue
+          }
           await shards.purge(stream)
           log('deleted stream %s', stream)
         } catch (err) {

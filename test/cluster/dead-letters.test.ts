@@ -67,7 +67,7 @@ describe('dead letters', function () {
     const dead = await client.openStream('orders.dead')
     const [letter, manyHeaders, large, ...others] = await blocksOf(dead)
     expect(others).to.deep.equal([])
-    expect(manyHeaders!.record().headers.length).to.equal(64)
+    expect(manyHeaders!.record().headers.length, 'its own and seven more').to.equal(71)
     expect(headersOf(manyHeaders!)).to.include({ h0: 'x', 'catenary-height': '3' })
     expect(large!.record().value).to.equal(undefined)
     expect(headersOf(large!)).to.include({ 'catenary-height': '4' })

@@ -28,7 +28,7 @@ describe('removed streams', () => {
       catalog: { allStreams: streams, isErasureDueBy: () => isErasureDue },
       shards: { tail: () => ({ role: 'master' }), owners: [], streams: new Set(), purge: async () => {} },
       clockCheck: { confirm: async () => isClockGood },
-      catalogStream: { isRead: true, submit: async order => purged.push(Object.keys(order).join()) },
+      catalogStream: { catchUp: async () => {}, submit: async order => purged.push(Object.keys(order).join()) },
       events: new Events(),
       clock,
       log: memoryLog()

@@ -110,6 +110,7 @@ describe('append/1', () => {
       expectTail: Buffer.alloc(32, 3),
       ackTimeoutMs: 77,
       proof: true,
+      partitions: 3,
       traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01'
     })
     const appending = session.append(sent)

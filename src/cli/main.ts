@@ -85,10 +85,10 @@ const backend: Backend = {
       privateKey: keyFile == null ? undefined : await (await import('./files.js')).keyOf(keyFile, process.cwd())
     })
   },
-  async testnet ({ nodes, data, input, demo, kafka, console }, terminal, output) {
+  async testnet ({ input, demo, ...options }, terminal, output) {
     await (demo
-      ? (await import('./demo.js')).runDemo({ nodes, data, input }, terminal, output)
-      : (await import('./testnet.js')).runTestnet({ nodes, data, kafka, console }, terminal, output))
+      ? (await import('./demo.js')).runDemo({ nodes: options.nodes, data: options.data, input }, terminal, output)
+      : (await import('./testnet.js')).runTestnet(options, terminal, output))
   },
   async initCluster (options, terminal, output) {
     await (await import('./commands/cluster.js')).clusterInit(options, terminal, output)

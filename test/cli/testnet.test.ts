@@ -1,17 +1,23 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
+import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { Output } from '../../src/cli/terminal.js'
 import { runTestnet, startTestnet } from '../../src/cli/testnet.js'
+import { connect } from '../../src/connect.js'
 import { createNode, initCluster, readClusterFile } from '../../src/node/index.js'
 import { IS_LINUX } from '../../src/base/platform.js'
 import { thisProcess } from '../../src/base/process-mark.js'
 import { DirectoryLockedError, InvalidArgumentError } from '../../src/base/errors.js'
 import type { TestnetFile } from '../../src/cli/testnet.js'
+
+const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
 
 describe("a testnet's folder", () => {
   let data: string
@@ -79,6 +85,21 @@ describe("a testnet's folder", () => {
     await rm(data, { recursive: true })
     await initCluster(data, { nodes: 1 })
     expect(await said()).to.contain('serves clients').and.not.contain('open')
+  })
+
+  it("gets the defaults for Kafka's topics from the command line", async () => {
+    const flags = ['--nodes', '1', '--data', data, '--kafka', '--num-partitions', '4', '--no-auto-create-topics']
+    const child = spawn(process.execPath, [MAIN, 'testnet', ...flags], { stdio: ['ignore', 'pipe', 'ignore'] })
+    const exited = once(child, 'exit')
+    try {
+      const [address] = await once(createInterface(child.stdout), 'line') as [string]
+      await using client = await connect({ peers: [address] })
+
+      expect(await client.cluster.kafkaDefaults()).to.deep.equal({ partitions: 4, autoCreateTopics: false })
+    } finally {
+      child.kill('SIGINT')
+      await exited
+    }
   })
 
   it('prints the link of the console', async () => {

@@ -9,7 +9,17 @@ import { lruCache } from '../base/lru-cache.js'
 import { BusyError, InvalidArgumentError, NotAllowedError } from '../base/errors.js'
 import { NEEDED } from './rights.js'
 import { Rates } from './quotas.js'
-import { ALL, covers, INCLUDED_IN, isPattern, rulesFor, findGrant, isOperator, listsFor, wholeOf } from './rules.js'
+import {
+  ALL,
+  covers,
+  INCLUDED_IN,
+  isPattern,
+  rulesFor,
+  findGrant,
+  isOperator,
+  grantedNameOf,
+  wholeOf
+} from './rules.js'
 import type { CatenaryError, StreamRemovedError } from '../base/errors.js'
 import type { Clock } from '../base/clock.js'
 import type { Credential, Height, PassedOn, StreamId, Timestamp } from '../chain/index.js'
@@ -248,7 +258,7 @@ export class Access {
 
     const { members, catalog, clock } = this.#options
     const now = catalog.rules
-    const pattern = listsFor(now, stream)?.name ?? ALL
+    const pattern = grantedNameOf(now, stream) ?? ALL
     const options = { at: clock.nowMicros() }
     const user = shown == null || findGrant(now, peer, right, { pattern, stream }, options) != null
       ? peer

@@ -7,7 +7,7 @@
 import { RateLimiter } from '../base/rate-limiter.js'
 import { lruCache } from '../base/lru-cache.js'
 import { QuotaError } from '../base/errors.js'
-import { ALL, ruleKey, rulesFor, listsFor } from './rules.js'
+import { ALL, ruleKey, rulesFor, grantedNameOf } from './rules.js'
 import type { Clock } from '../base/clock.js'
 import type { Quota, StreamId, Timestamp } from '../chain/index.js'
 import type { GrantedRight, Rule, Rules } from './rules.js'
@@ -142,7 +142,7 @@ export class Rates {
 
   #sharesOf (peer: string, right: RatedRight, stream: StreamId): readonly Share[] {
     const rules = this.#options.rules()
-    const name = this.#isBounded ? listsFor(rules, stream)?.name : undefined
+    const name = this.#isBounded ? grantedNameOf(rules, stream) : undefined
     if (name == null) {
       return []
     }

@@ -2,7 +2,13 @@
  * The catalog's permission rules, and queries on them. Pure: only the catalog's commands change this state
  * (`cluster/state/access.ts`).
  */
-import { isStreamName } from '../chain/index.js'
+import {
+  isStreamName,
+  pipelineStreamName,
+  splitPartitionName,
+  targetOfPipelineStream,
+  wholePipelineName
+} from '../chain/index.js'
 import type { Height, Quota, StreamId, Timestamp } from '../chain/index.js'
 
 /**
@@ -133,17 +139,45 @@ export function covers (wider: string, pattern: string): boolean {
   return wider.endsWith(ALL) ? pattern.startsWith(wider.slice(0, -1)) : wider === pattern
 }
 
-/** Returns the object whose permissions apply: for a partition, the whole stream. */
+/** Returns the object whose permissions apply: for a partition the whole stream, for a pair the whole pipeline. */
 export function wholeOf ({ lists }: Pick<Rules, 'lists'>, object: RightsObject): RightsObject {
   const stream = object.stream == null ? undefined : lists.get(object.stream)?.partitionOf
   const whole = stream == null ? undefined : lists.get(stream)
 
-  return whole == null ? object : { pattern: whole.name, stream }
+  return whole == null
+    ? { ...object, pattern: grantedPipelineName({ lists }, object.pattern) }
+    : { pattern: whole.name, stream }
 }
 
-/** Returns the lists that apply to a stream, with the name that grants have to cover. */
+/**
+ * Returns the name that grants have to cover for the stream of a pipeline's pair: `orders/pipelines/copy` for
+ * `orders/3/pipelines/copy@1`. Returns any other name, and a prefix, unchanged.
+ */
+export function grantedPipelineName ({ lists }: Pick<Rules, 'lists'>, name: string): string {
+  const target = name.endsWith(ALL) ? undefined : targetOfPipelineStream(name)
+  if (target == null) {
+    return name
+  }
+  const whole = splitPartitionName(target)?.whole
+  // an ordinary stream may have such a name, too, and removed streams have given theirs up
+  const holders = whole == null ? [] : [...lists.values()].filter(({ name }) => name === target)
+  const holder = holders.find(({ isGone }) => isGone == null)
+  const isPartition = (holder == null ? holders : [holder]).some(({ partitionOf }) => partitionOf != null)
+  const pair = name.slice(pipelineStreamName(target, '').length)
+
+  return pipelineStreamName(isPartition ? whole! : target, wholePipelineName(pair))
+}
+
+/** Returns the lists that apply to a stream, which for a partition are those of the whole stream. */
 export function listsFor ({ lists }: Pick<Rules, 'lists'>, stream: StreamId): StreamLists | undefined {
   return lists.get(lists.get(stream)?.partitionOf ?? stream)
+}
+
+/** Returns the name that grants have to cover for a stream; undefined if it is unknown. */
+export function grantedNameOf (rules: Pick<Rules, 'lists'>, stream: StreamId): string | undefined {
+  const name = listsFor(rules, stream)?.name
+
+  return name == null ? undefined : grantedPipelineName(rules, name)
 }
 
 /** Returns the first rule or list that gives `peer` the right; undefined if there is none. */

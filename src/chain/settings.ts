@@ -44,6 +44,16 @@ export function targetOfPipelineStream (name: string): string | undefined {
   return at <= 0 ? undefined : name.slice(0, at)
 }
 
+/** Returns the name of the pipeline that reads one partition of the source. */
+export function pairName (name: string, source: number): string {
+  return source === 0 ? name : `${name}@${source}`
+}
+
+/** Returns the name of a whole pipeline, given that of one of its pairs. */
+export function wholePipelineName (pair: string): string {
+  return pair.replace(/@[1-9]\d{0,3}$/, '')
+}
+
 /** Returns true for the name of a consumer group's stream, which only nodes and operators create and write. */
 export function isGroupStreamName (name: string): boolean {
   return name.includes(GROUPS)

@@ -166,6 +166,25 @@ describe('partitions in the catalog', () => {
     expect(may(BOB, 'append')).to.equal(true)
   })
 
+  it("let the grant and the quota for a pipeline cover all its pairs, but no other stream's", () => {
+    const pipeline = { subject: BOB, rights: ['create', 'append'], quota: { streams: 3 } }
+    apply(state, entry(2, [0, 1]), named(streamGenesis(ALICE, 'b/1')), grant(OPERATOR, BOB, 'append', 'a'))
+    apply(
+      state,
+      grant(OPERATOR, BOB, 'append', 'b/1'),
+      ...['a/pipelines/p', 'b/pipelines/p'].map(pattern => signed(OPERATOR, { granted: { ...pipeline, pattern } }))
+    )
+    const created = (name: string): string => apply(state, named(streamGenesis(BOB, name)))[0]?.name ?? 'ok'
+
+    expect(['a/1/pipelines/q', 'b/1/pipelines/p'].map(created)).to.deep.equal(['NotAllowedError', 'NotAllowedError'])
+    expect(['a/1/pipelines/p', 'a/1/pipelines/p@1', 'a/pipelines/p@1', 'a/pipelines/p'].map(created)).to.deep.equal([
+      'ok',
+      'ok',
+      'ok',
+      'QuotaError'
+    ])
+  })
+
   it('are removed, restored and purged only together, with their groups and pipelines', () => {
     apply(state, streamNamed(ALICE, 'a/2'), streamNamed(NODE, 'a/2/groups/g'), entry(2, [0, 1]), group('a', 'a/1'))
     apply(state, streamNamed(ALICE, 'a/1/pipelines/copy'))

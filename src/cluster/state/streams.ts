@@ -27,7 +27,7 @@ import {
 } from '../../chain/index.js'
 import { StreamsPart as PbStreamsPart } from '../../chain/pb/catalog.pb.js'
 import { boundsOf, MEASURED, overQuota } from '../../access/quotas.js'
-import { ALL, covers, isMeant, isOperator, rulesFor, findGrant } from '../../access/rules.js'
+import { ALL, covers, grantedPipelineName, isMeant, isOperator, rulesFor, findGrant } from '../../access/rules.js'
 import { access, checkUntil, markGone, setLists } from './access.js'
 import { sorted } from './catalog-module.js'
 import { erasures } from './erasures.js'
@@ -495,7 +495,7 @@ function checkMayCreate (
   }
 
   return findGrant(rules, creator, 'create', { pattern: name }, { at }) == null
-    ? new NotAllowedError(creator, 'make', name, 'create')
+    ? new NotAllowedError(creator, 'make', grantedPipelineName(rules, name), 'create')
     : undefined
 }
 
@@ -625,11 +625,12 @@ function withQuota ({ quotaBytes: _, ...named }: NamedStream, quota: QuotaLeft |
   return quota == null ? named : { ...named, quotaBytes: quota.over.limit }
 }
 
-/** Returns the name that grants have to cover: for a partition or a group, that of the whole stream. */
-function grantedName ({ byName }: Streams, { name, genesis }: NamedStream): string {
+/** Returns the name that grants have to cover: for a part of a stream, a group or a pipeline, that of the whole. */
+function grantedName ({ byName }: Streams, rules: Rules, { name, genesis }: NamedStream): string {
   const source = sourceOfGroupStream(name)
+  const settings = (source === name ? genesis : byName.get(source)?.genesis)?.descriptor.settings
 
-  return wholeNameOf((source === name ? genesis : byName.get(source)?.genesis)?.descriptor.settings ?? { name: source })
+  return grantedPipelineName(rules, wholeNameOf(settings ?? { name: source }))
 }
 
 /**
@@ -653,7 +654,7 @@ function quotaOf (
   { timestamp, cluster }: Pick<ApplyContext, 'timestamp' | 'cluster'>
 ): QuotaLeft | undefined {
   const { stream, quotaBytes } = named
-  const name = grantedName(part, named)
+  const name = grantedName(part, rules, named)
   if (measure === 'roomBytes' && isOnLastQuota(rules, named, name, timestamp)) {
     const others = [...part.byId.values()].filter(other =>
       other.stream !== stream && other.quotaBytes != null && quotaOwnerOf(other) === quotaOwnerOf(named)
@@ -666,7 +667,7 @@ function quotaOf (
   const quotas = boundsOf(rules, quotaOwnerOf(named), 'create', name, measure, timestamp).map(rule => {
     const others = [...part.byId.values()].filter(other =>
       other.stream !== stream && other.stream !== cluster &&
-      covers(rule.pattern, grantedName(part, other)) && isMeant(rules, rule.subject, quotaOwnerOf(other))
+      isMeant(rules, rule.subject, quotaOwnerOf(other)) && covers(rule.pattern, grantedName(part, rules, other))
     )
     const used = others.reduce((sum, other) => sum + (measure === 'streams' ? 1 : roomOf(other)), 0)
 
@@ -690,7 +691,7 @@ export function hasRoomToReturn (rules: Rules, named: NamedStream, bytes: number
 
 /** Returns false for a group's stream, which is trimmed to a fixed size: an exhausted quota must not stop consumers. */
 function isRoomBounded (rules: Rules, named: NamedStream, at: Timestamp): boolean {
-  const name = wholeNameOf(named.genesis.descriptor.settings)
+  const name = grantedPipelineName(rules, wholeNameOf(named.genesis.descriptor.settings))
 
   return !isGroupStreamName(name) &&
     (boundsOf(rules, quotaOwnerOf(named), 'create', name, 'roomBytes', at).length > 0 ||

@@ -1,5 +1,5 @@
 import { ChangeRates } from '../../access/quotas.js'
-import { isOperator, rulesFor } from '../../access/rules.js'
+import { grantedPipelineName, isOperator, rulesFor } from '../../access/rules.js'
 import { firstPartitionOf } from '../../cluster/state/partitions.js'
 import { quotaOwnerOf } from '../../cluster/state/streams.js'
 import type { Clock } from '../../base/clock.js'
@@ -37,6 +37,11 @@ export class ChangeQuota {
     const whole = stream == null ? undefined : firstPartitionOf(allStreams, stream)
     const isGranted = whole == null ||
       [...rulesFor(rules, author, 'admin', whole.name, { at, byName: true })].some(({ byList }) => byList == null)
-    this.#rates.count(rules, isGranted ? author : quotaOwnerOf(whole), whole?.name ?? name, bytes)
+    this.#rates.count(
+      rules,
+      isGranted ? author : quotaOwnerOf(whole),
+      grantedPipelineName(rules, whole?.name ?? name),
+      bytes
+    )
   }
 }

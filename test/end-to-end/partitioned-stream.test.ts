@@ -415,6 +415,15 @@ describe('a stream with partitions', () => {
       expect(await group.info()).to.include({ deadLetters: 0 })
     })
 
+    it('sends its dead letters neither to several partitions nor to one of its own', async () => {
+      const [orders, other] = [await create(2), await create(2)]
+      const refusal = async (deadLetters: string): Promise<string> =>
+        (await failureOf(orders.group('billing', { deadLetters }).next())).message
+
+      expect(await refusal(other.name)).to.contain(`deadLetters: ${other.name} has several partitions`)
+      expect(await refusal(`${orders.name}/1`)).to.match(/^Partition 0: .* is the stream that group billing reads/)
+    })
+
     it('begins at a position, is moved to another one, and serves fetches', async () => {
       const orders = await create(2)
       await Promise.all([0, 0, 1, 1].map(async partition => orders.append({ value: 'x' }, { partition })))
@@ -469,6 +478,17 @@ describe('a stream with partitions', () => {
       expect(await failureOf(grow(target, 3))).to.be.instanceOf(InvalidArgumentError)
       await target.pipeline('mapped').delete()
       await grow(target, 3)
+    })
+
+    it('is found in all partitions by a handle from before the target grew', async () => {
+      const [source, target] = [await create(1), await create(1)]
+      await grow(target, 2)
+      await source.lock()
+      const [reads, writes] = [await admin.openPartitioned(source.name), await admin.openPartitioned(target.name)]
+      await reads.pipe(writes, { name: 'copy' })
+
+      expect((await target.pipeline('copy').info()).map(pair => pair.targetPartition)).to.deep.equal([0, 1])
+      expect((await failureOf(reads.pipe(writes, { name: 'copy@1' }))).message).to.contain('copy@1 is reserved')
     })
 
     it('rejects more than 256 pairs', async () => {

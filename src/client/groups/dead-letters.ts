@@ -7,13 +7,20 @@
  * its own when it is written. The target's master decides that, so all members get the same result: a producer that has
  * passed a sequence never accepts it again, and answers whether it has written the same data with it.
  */
-import { FrameBuilder, frameBytesMax, pipelineProducerId, pipelineProducerName } from '../../chain/index.js'
+import {
+  FrameBuilder,
+  frameBytesMax,
+  pipelineProducerId,
+  pipelineProducerName,
+  wholeNameOf
+} from '../../chain/index.js'
 import { unlessAborted } from '../../base/abort.js'
 import { pause } from '../../base/deadline.js'
 import { warn } from '../../base/warn.js'
 import {
   BlockNotFoundError,
   ErasedError,
+  HasPartitionsError,
   InvalidArgumentError,
   LostBlocksError,
   ProducerForgottenError,
@@ -79,7 +86,7 @@ export class DeadLetters {
   static async open (options: DeadLettersOptions, signal: AbortSignal): Promise<DeadLetters> {
     const { source, group, streams } = options
     const target = await openTarget(options, signal)
-    if (target.id === source.id) {
+    if (target.id === source.id || wholeNameOf(target.settings) === wholeNameOf(source.settings)) {
       throw new InvalidArgumentError(
         `deadLetters: ${target.name} is the stream that group ${group} reads. Use another stream`
       )
@@ -293,5 +300,12 @@ async function openTarget ({ target, source, streams }: DeadLettersOptions, sign
     writers,
     readers,
     admins: [...new Set([...admins, streams.peerId])]
-  }, signal)
+  }, signal).catch((err: unknown) => {
+    throw err instanceof HasPartitionsError
+      ? new InvalidArgumentError(
+        `deadLetters: ${target} has several partitions, and dead letters go to one. Use a stream that does not exist yet, or one without partitions`,
+        { cause: err }
+      )
+      : err
+  })
 }

@@ -6,7 +6,15 @@ import { AnySignal } from '../../base/abort.js'
 import { pause } from '../../base/deadline.js'
 import { InvalidArgumentError, StreamNotFoundError } from '../../base/errors.js'
 import { abortSignal, callback, objectWith, Options, text } from '../../base/options.js'
-import { decodeGenesis, decodeSeal, parseFrame, partitionCountOf, pipelineStreamName } from '../../chain/index.js'
+import {
+  decodeGenesis,
+  decodeSeal,
+  pairName,
+  parseFrame,
+  partitionCountOf,
+  pipelineStreamName,
+  wholePipelineName
+} from '../../chain/index.js'
 import { CALL_OPTIONS } from '../options.js'
 import { checkMapped, copyBetween } from '../pipelines/copied-data.js'
 import { isRetryable } from '../routing/attempts.js'
@@ -58,16 +66,6 @@ const PIPE_OPTIONS = new Options('pipe', {
   signal: abortSignal
 })
 
-/** Returns the name of the pipeline that reads one partition of the source. */
-function pairName (name: string, source: number): string {
-  return source === 0 ? name : `${name}@${source}`
-}
-
-/** Returns the name of a whole pipeline, given that of one of its pairs. */
-export function wholePipelineName (pair: string): string {
-  return pair.replace(/@[1-9]\d{0,3}$/, '')
-}
-
 /** Returns the map of the pairs that write to one partition of the target. */
 function mapInto (
   target: Stream,
@@ -116,6 +114,14 @@ export class PartitionedPipeline {
     this.#source = source
     this.#target = target
     this.#options = PIPE_OPTIONS.of(options)
+    const { name } = this.#options
+    if (wholePipelineName(name) !== name) {
+      throw new InvalidArgumentError(
+        `pipe: the name ${name} is reserved for a partition of the pipeline ${
+          wholePipelineName(name)
+        }. Choose one that doesn't end in @ and a number`
+      )
+    }
     if (source.first.id === target.first.id) {
       throw new InvalidArgumentError(`pipe: the source and the target are the same stream, ${source.first.name}`)
     }
@@ -343,13 +349,15 @@ export class PartitionedPipelineHandle {
    */
   async verify (options?: VerifyPairsOptions): Promise<LineageReport> {
     const { source, map, signal } = VERIFY_OPTIONS.of(options)
-    const { first, count } = this.#target
+    const { first } = this.#target
 
     const reports = await this.#each(signal, async ({ handle, targetPartition }) => {
       const { source: id } = await handle.info({ signal })
       const reads = source?.partitions.find(stream => stream.id === id) ??
         await first.groupSource.context.streams.openStream(id, { signal })
-      const mapBlock = map == null ? undefined : mapInto(this.#target.at(targetPartition), count, reads, map)
+      const mapBlock = map == null
+        ? undefined
+        : mapInto(this.#target.at(targetPartition), this.#target.count, reads, map)
       return await handle.verify({ source: reads, map: mapBlock, signal })
     })
 
@@ -370,6 +378,7 @@ export class PartitionedPipelineHandle {
   }
 
   async #each<T> (signal: AbortSignal | undefined, work: (pair: Pair) => Promise<T>): Promise<T[]> {
+    await this.#target.context.calls.run(signal, async signal => this.#target.refresh(signal))
     const { all, first } = this.#target
     const listed = await first.groupSource.context.streams.listStreams({ signal })
     const results: T[] = []

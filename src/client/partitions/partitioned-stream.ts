@@ -1,7 +1,7 @@
 import { unlessAborted } from '../../base/abort.js'
 import { BlockNotFoundError, InvalidArgumentError } from '../../base/errors.js'
 import { abortSignal, listOf, Options, shown, whole } from '../../base/options.js'
-import { PARTITIONS_MAX, parseToken, pipelineStreamName } from '../../chain/index.js'
+import { PARTITIONS_MAX, parseToken, pipelineStreamName, wholePipelineName } from '../../chain/index.js'
 import { closeLimit } from '../closing.js'
 import { CALL_OPTIONS, resolveChange } from '../options.js'
 import { FETCH_BLOCK_OPTIONS, TAIL_OPTIONS } from '../read/read-options.js'
@@ -10,7 +10,7 @@ import { appendingOptions } from '../stream.js'
 import { blockToErase } from '../validators.js'
 import { APPEND_OPTIONS, checkProvable } from '../write/write-options.js'
 import { PartitionedGroup } from './partitioned-group.js'
-import { PartitionedPipeline, PartitionedPipelineHandle, wholePipelineName } from './partitioned-pipeline.js'
+import { PartitionedPipeline, PartitionedPipelineHandle } from './partitioned-pipeline.js'
 import { PartitionedReader } from './partitioned-reader.js'
 import { PartitionedWriter, partitionNumber } from './partitioned-writer.js'
 import { Partitions } from './partitions.js'
@@ -192,6 +192,9 @@ export class PartitionedStream {
     if (partition == null) {
       throw needsPartition('prove: a height')
     }
+    if (partition >= this.#partitions.count) {
+      await this.refresh()
+    }
 
     return await this.#partitions.at(partition).prove(appended)
   }
@@ -329,7 +332,7 @@ export class PartitionedStream {
 
   /** Lists the names of all pipelines that write to any partition, or did so earlier. */
   async pipelines (options: CallOptions = {}): Promise<string[]> {
-    const prefixes = this.partitions.map(({ name }) => pipelineStreamName(name, ''))
+    const prefixes = (await this.refresh(options)).map(({ name }) => pipelineStreamName(name, ''))
     const names = (await this.#partitions.first.groupSource.context.streams.listStreams(options)).flatMap(
       ({ name }) => {
         const prefix = prefixes.find(prefix => name.startsWith(prefix))

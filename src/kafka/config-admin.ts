@@ -6,7 +6,7 @@ import { idToHash } from '../chain/index.js'
 import { CONFIG_TYPE, itemsOf, TOPIC_CONFIGS } from './config-definitions.js'
 import { distinct, repeatedKeys } from './distinct.js'
 import { adminFailure, KAFKA, KafkaError } from './errors.js'
-import { allowedPartition, awaitTopic, demandDelegation } from './topic-access.js'
+import { allowedPartition, awaitTopic, demandAdmin } from './topic-access.js'
 import {
   checkConfigs,
   configsFrom,
@@ -210,7 +210,7 @@ export class ConfigAdmin {
             )
           }
           await this.#alterTopic(
-            await awaitTopic(this.#runtime, peer, 'alter', resource.resourceName),
+            await awaitTopic(this.#runtime, peer, resource.resourceName),
             configs,
             request,
             peer
@@ -233,8 +233,8 @@ export class ConfigAdmin {
     peer: string
   ): Promise<void> {
     const { catalog, catalogStream, changeQuota, client } = this.#runtime
+    demandAdmin(this.#runtime, peer, whole, KAFKA.policyViolation)
     const configs = changed(replacesAll ? new Map() : (await this.#currentOf(whole)).configs, changes)
-    demandDelegation(this.#runtime, whole, whole.name, KAFKA.policyViolation)
     if (validateOnly) {
       return
     }

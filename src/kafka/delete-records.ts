@@ -7,7 +7,7 @@ import { SingleFlight } from '../base/single-flight.js'
 import { idToHash, PARTITIONS_MAX } from '../chain/index.js'
 import { distinctPartitions } from './distinct.js'
 import { adminFailure, KAFKA } from './errors.js'
-import { allowedPartition, awaitGrants, startOf } from './topic-access.js'
+import { allowedPartition, awaitGrants, isAdminOf, startOf } from './topic-access.js'
 import { policyOf } from './topic-policy.js'
 import type { Height, StreamId } from '../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
@@ -49,15 +49,15 @@ export class DeleteRecords {
   async #delete ({ topics }: RequestOf<'DeleteRecords'>, { peer }: Session): Promise<ResponseOf<'DeleteRecords'>> {
     const unseen = distinctPartitions<AskedPartition>(({ partitionIndex }) => partitionIndex)
     const moved: StreamId[] = []
-    await awaitGrants(this.#runtime, peer, 'alter', topics.map(({ name }) => name))
+    await awaitGrants(this.#runtime, peer, 'find', topics.map(({ name }) => name))
     const results = await Promise.all(topics.map(async ({ name, partitions }) => ({
       name,
       partitions: await Promise.all(
         unseen(name, partitions).map(async ({ partitionIndex, offset }) => {
-          const named = allowedPartition(this.#runtime, peer, 'alter', { topic: name, partition: partitionIndex })
+          const named = allowedPartition(this.#runtime, peer, 'find', { topic: name, partition: partitionIndex })
           const result = typeof named === 'number'
             ? { errorCode: named }
-            : await this.#move(name, named.stream, offset)
+            : await this.#move(name, named.stream, offset, peer)
               .catch((err: unknown): Result => ({ errorCode: adminFailure(err, KAFKA.invalidRequest).errorCode }))
           if (typeof named !== 'number' && result.errorCode == null) {
             moved.push(named.stream)
@@ -79,9 +79,12 @@ export class DeleteRecords {
     return { topics: results }
   }
 
-  async #move (topic: string, stream: StreamId, offset: Height): Promise<Result> {
+  async #move (topic: string, stream: StreamId, offset: Height, peer: string): Promise<Result> {
     const { access, catalog, client, self, shards } = this.#runtime
     const owner = shards.tail(stream)
+    if (!isAdminOf(this.#runtime, peer, catalog.byName(topic)!)) {
+      return { errorCode: KAFKA.topicAuthorizationFailed }
+    }
     if (
       shards.isLocked(stream) || !access.may(self, 'trim', { stream }) || !policyOf(catalog, topic).mayDeleteRecords
     ) {

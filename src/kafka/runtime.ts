@@ -30,7 +30,7 @@ export interface GatewayRuntime {
   readonly access: Access
   readonly catalog: Pick<
     CatalogActor,
-    'streams' | 'byName' | 'byStream' | 'partitionCount' | 'partitionsOf' | 'member' | 'kafkaDefaults'
+    'streams' | 'byName' | 'byStream' | 'partitionCount' | 'partitionsOf' | 'member' | 'rules' | 'kafkaDefaults'
   >
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */

@@ -1,7 +1,7 @@
 /** Finds partitions for a client, without revealing whether a topic exists that the client may not use. */
-import { NEEDED } from '../access/rights.js'
 import { ALL, NODES } from '../access/rules.js'
 import { NotAllowedError } from '../base/errors.js'
+import { ANONYMOUS } from './anonymous.js'
 import { KAFKA, KafkaError } from './errors.js'
 import { isTopicName, partitionOf } from './topics.js'
 import type { Right } from '../access/rights.js'
@@ -59,19 +59,18 @@ export async function awaitGrants (
   }
 }
 
-/** Returns partition 0 of a topic on which the peer has a right. Another node may just have created it. */
+/** Returns partition 0 of a topic that the peer may find. Another node may just have created it. */
 export async function awaitTopic (
   runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream'>,
   peer: string,
-  right: Right,
   topic: string
 ): Promise<NamedStream> {
   const { access, catalog, catalogStream } = runtime
   await access.check(peer, 'describe') // a client without permissions causes no further work
   await catalogStream.catchUp()
   const whole = isTopicName(topic) ? catalog.byName(topic) : undefined
-  if (!access.may(peer, right, whole == null ? { name: topic } : { stream: whole.stream })) {
-    throw new NotAllowedError(peer, NEEDED[right].words, topic, NEEDED[right].granted[0])
+  if (!access.may(peer, 'find', whole == null ? { name: topic } : { stream: whole.stream })) {
+    throw new NotAllowedError(peer, 'look for', topic, 'read')
   }
   if (whole == null) {
     throw new KafkaError(KAFKA.unknownTopicOrPartition, `Topic ${topic} does not exist`)
@@ -81,17 +80,37 @@ export async function awaitTopic (
 }
 
 /**
- * Checks that this node may alter, trim and remove a topic. It does so with its own key, because it doesn't have the
- * client's.
- *
- * @throws {KafkaError} with the given code, naming the command that allows it
+ * Returns true if a client is an admin of the topic with this partition 0. The topics of anonymous clients have no
+ * admins, so those clients count as such while they may create the topic.
  */
-export function demandDelegation (
-  { access, self }: Pick<GatewayRuntime, 'access' | 'self'>,
-  { stream }: NamedStream,
-  topic: string,
+export function isAdminOf (
+  { access, catalog }: Pick<GatewayRuntime, 'access' | 'catalog'>,
+  peer: string,
+  { stream, name, genesis }: NamedStream
+): boolean {
+  return access.may(peer, 'alter', { stream }) ||
+    (peer === ANONYMOUS && genesis.creator === peer && catalog.rules.lists.get(stream)?.admins.length === 0 &&
+      access.may(peer, 'create', { name }))
+}
+
+/**
+ * Checks that a client may alter, purge and delete a topic, and that this node may do so for it. The node uses its own
+ * key, because it doesn't have the client's.
+ *
+ * @throws {NotAllowedError} if the client may not
+ * @throws {KafkaError} with the given code if the node may not, naming the command that allows it
+ */
+export function demandAdmin (
+  runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'self'>,
+  peer: string,
+  whole: NamedStream,
   code: number
 ): void {
+  const { access, self } = runtime
+  const { stream, name: topic } = whole
+  if (!isAdminOf(runtime, peer, whole)) {
+    throw new NotAllowedError(peer, 'administer', topic, 'admin')
+  }
   if (!access.may(self, 'trim', { stream })) {
     throw new KafkaError(
       code,
@@ -102,12 +121,14 @@ export function demandDelegation (
 
 /** Returns what a client may do with a topic, as the bits of Kafka's operations. */
 export function topicOperations (
-  { access, self }: Pick<GatewayRuntime, 'access' | 'self'>,
+  runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'self'>,
   peer: string,
-  { stream, name }: NamedStream
+  whole: NamedStream
 ): number {
+  const { access, self } = runtime
+  const { stream, name } = whole
   const { read, write, create, remove, alter, describe, describeConfigs, alterConfigs } = OPERATION
-  const isAdmin = access.may(peer, 'alter', { stream })
+  const isAdmin = isAdminOf(runtime, peer, whole)
 
   return describe | describeConfigs | (access.may(peer, 'read', { stream }) ? read : 0) |
     (access.may(peer, 'append', { stream }) ? write : 0) | (access.may(peer, 'create', { name }) ? create : 0) |

@@ -6,7 +6,7 @@ import { resolveSettings } from '../client/options.js'
 import { ANONYMOUS } from './anonymous.js'
 import { distinct, repeatedKeys } from './distinct.js'
 import { adminFailure, KAFKA, KafkaError } from './errors.js'
-import { awaitTopic, demandDelegation } from './topic-access.js'
+import { awaitTopic, demandAdmin } from './topic-access.js'
 import { checkConfigs, describeTopic, REPLICATION_DEFAULT, settingsFor, storedConfigs } from './topic-configs.js'
 import { isReserved, isTopicId, isTopicName, partitionsOf, topicId, topicsById } from './topics.js'
 import type { Settings } from '../chain/index.js'
@@ -200,7 +200,7 @@ export class TopicAdmin {
     { peer }: Session
   ): Promise<void> {
     const { catalog, creator, members, shards } = this.#runtime
-    const { stream, genesis } = await awaitTopic(this.#runtime, peer, 'find', name) // the catalog decides who may add
+    const { stream, genesis } = await awaitTopic(this.#runtime, peer, name) // the catalog decides who may add
     const added = count - catalog.partitionCount(stream)
     if (added === 0) {
       throw new KafkaError(KAFKA.invalidPartitions, `Topic ${name} already has ${count} partitions`)
@@ -257,11 +257,11 @@ export class TopicAdmin {
   /** Removes a topic, and returns its id. @param id - the id that it must have, unless that is zero */
   async #delete (topic: string, id: string, peer: string): Promise<string> {
     const { catalogStream, client } = this.#runtime
-    const whole = await awaitTopic(this.#runtime, peer, 'alter', topic)
+    const whole = await awaitTopic(this.#runtime, peer, topic)
     if (isTopicId(id) && id !== topicId([whole])) {
       throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
     }
-    demandDelegation(this.#runtime, whole, topic, KAFKA.topicDeletionDisabled)
+    demandAdmin(this.#runtime, peer, whole, KAFKA.topicDeletionDisabled)
     await (await client.openStream(whole.stream)).remove()
     await catalogStream.catchUp() // another node may have taken the command
 

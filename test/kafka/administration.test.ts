@@ -135,7 +135,10 @@ describe('the administration of topics by Kafka clients', () => {
   })
 
   it('needs a grant to the nodes, which one command gives for a pattern', async () => {
-    await operator.access.revoke({ subject: '@nodes', rights: ['admin'], streams: '*' })
+    for (const subject of ['@nodes', '*']) {
+      await operator.access.revoke({ subject, rights: ['admin'], streams: '*' })
+    }
+    await operator.createStream('team-native', { content: 'records' })
     await Promise.all([create('team-a'), create('other', { 'segment.ms': '1000' })])
     await operator.access.grant({ subject: '@nodes', rights: ['admin'], streams: 'team-*' })
 
@@ -143,6 +146,9 @@ describe('the administration of topics by Kafka clients', () => {
     expect(await deleteBefore('other', 0)).to.equal(-KAFKA.policyViolation)
     expect(await remove('other')).to.equal(KAFKA.topicDeletionDisabled)
     expect(await setOn('other')).to.deep.equal({ 'segment.ms': '1000' })
+    expect([await alter('team-native', {}), -await deleteBefore('team-native', 0), await remove('team-native')])
+      .to.deep.equal(Array(3).fill(KAFKA.topicAuthorizationFailed))
+    expect(await deleteBefore('team-a', 0)).to.equal(0)
     expect(await alter('team-a', { 'segment.ms': '2000' })).to.equal(KAFKA.none)
     expect(await remove('team-a')).to.equal(KAFKA.none)
     const grant = operator.access.grant({ subject: '@nodes', rights: ['operate'], streams: '*' })

@@ -32,8 +32,8 @@ export const skipOption = numberOption(
 )
 
 /** Loads the key of `--recovery-key`. */
-export async function recoveryKeyOf (file: string | undefined, cwd: string): Promise<Signer | undefined> {
-  return file == null ? undefined : signerOf(await keyOf(file, cwd, '--recovery-key'))
+export async function recoveryKeyOf (file: string, cwd: string): Promise<Signer> {
+  return signerOf(await keyOf(file, cwd, '--recovery-key'))
 }
 
 /** Describes a recovery in one line. */

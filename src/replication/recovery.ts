@@ -219,14 +219,14 @@ export class Remains {
 
 /** @throws {InvalidArgumentError} if the segment doesn't name the key */
 export function checkSigner (
-  { segment: { stream, descriptor: { recoveryKeys = [] } }, signer, isNewKey }: Pick<
+  { segment: { descriptor: { recoveryKeys = [], settings } }, signer, isNewKey }: Pick<
     RecoveryRequest,
     'segment' | 'signer' | 'isNewKey'
   >
 ): void {
   if (isNewKey !== true && !recoveryKeys.includes(signer.peerId)) {
     throw new InvalidArgumentError(
-      `Key ${signer.peerId} can't recover stream ${stream}. Use one of its recovery keys: ${recoveryKeys.join(', ')}`
+      `Key ${signer.peerId} can't recover ${settings.name}. Use one of its recovery keys: ${recoveryKeys.join(', ')}`
     )
   }
 }

@@ -7,6 +7,7 @@ import { backup, restore, verifyBackup } from '../../src/backup/index.js'
 import { verifyProof } from '../../src/chain/index.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
+import { runCommand } from '../cluster/run-command.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
@@ -128,6 +129,24 @@ describe('a restore of a whole cluster', () => {
     }
 
     expect((await backup(client, folder)).run).to.equal(2)
+  })
+
+  it('brings back a stream that was removed before the last run, once its removal is undone', async () => {
+    const removed = await client.createStream('removed', SETTINGS)
+    await write(removed, 1)
+    const kept = await blocksOf(removed)
+    await backup(client, folder)
+    await removed.remove()
+    await backup(client, folder)
+    await lose(1)
+
+    const { stderr } = await runCommand(cluster, ['stream', 'restore', 'removed'], {
+      connect: async () =>
+        await cluster.connect(undefined, { keyFile: join(home, OPERATOR_KEY_FILE), deadlineMs: 3_000 })
+    })
+    expect(stderr).to.include('continue with: catenary restore DIRECTORY --stream removed')
+    await restore(client, folder, { streams: ['removed'] })
+    expect(await blocksOf(await client.openStream('removed'))).to.deep.equal(kept)
   })
 
   it('takes older cuts but the newest erasures, and uses no height again after a second disaster', async () => {

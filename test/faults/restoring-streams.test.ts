@@ -7,7 +7,7 @@ import { backup, listBackupRuns, restore, verifyBackup } from '../../src/backup/
 import { systemClock } from '../../src/base/clock.js'
 import { InvalidArgumentError, LostBlocksError, NotAllowedError } from '../../src/base/errors.js'
 import { verifyProof } from '../../src/chain/index.js'
-import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { keyOf } from '../chain/signed-stream.js'
 import { collect } from '../client/support.js'
@@ -173,7 +173,7 @@ describe('a restore in a living cluster', () => {
     await backup(client, folder)
     await purge(locked)
 
-    const { streams } = await restore(client, folder, { streams: ['locked'], recoveryKey: keyOf(1) })
+    const { streams } = await restore(client, folder, { streams: ['locked'], recoveryKeys: [keyOf(1)] })
     expect(streams.map(({ recovery, missing }) => [recovery, missing])).to.deep.equal([[undefined, []]])
     const restored = await client.openStream('locked')
     expect(await blocksOf(restored)).to.deep.equal(kept)
@@ -231,11 +231,29 @@ describe('a restore in a living cluster', () => {
     expect((await backup(client, other)).holes).to.deep.equal([{ name: 'holed', ...report.streams[0]!.missing[0] }])
 
     await damage(holed, 1)
-    const again = await restore(client, folder, { streams: ['holed'], run: 2, recoveryKey: keyOf(1) })
+    const again = await restore(client, folder, { streams: ['holed'], run: 2, recoveryKeys: [keyOf(1)] })
     expect(again.streams.map(({ missing }) => missing)).to.deep.equal([[]])
     expect(await blocksOf(await client.openStream('holed'))).to.deep.equal(kept)
     expect((await backup(client, other)).holes).to.deep.equal([])
     expect(await verifyBackup(other)).to.deep.include({ holes: [], errors: [] })
+  })
+
+  it('signs each stream with the one of several keys that it names', async () => {
+    const older = await create('older', 1)
+    await backup(client, folder)
+    await purge(older)
+    await client.cluster.setRecoveryKeys([keyOf(1).peerId])
+    const newer = await create('newer', 1)
+    await backup(client, folder)
+    await purge(newer)
+    await client.cluster.setRecoveryKeys([client.peerId])
+
+    const streams = ['newer', 'older']
+    expect(await failureOf(restore(client, folder, { streams, recoveryKeys: [keyOf(1)] })))
+      .to.have.property('message').that.includes(`can't recover older. Use one of its recovery keys: ${client.peerId}`)
+    const recoveryKeys = [keyOf(1), signerOf(await loadKey(join(cluster.dir, OPERATOR_KEY_FILE)))]
+    const report = await restore(client, folder, { streams, recoveryKeys })
+    expect(report.streams.map(({ recovery }) => recovery?.key)).to.deep.equal([keyOf(1).peerId, client.peerId])
   })
 
   it('changes nothing if it is refused, and names the remedy', async () => {
@@ -254,7 +272,7 @@ describe('a restore in a living cluster', () => {
       .and.include(
         `removed was skipped: it is removed, and not yet purged. Undo that: catenary stream restore ${removed.id}`
       )
-    expect(await failureOf(restore(client, folder, { streams: ['gone'], recoveryKey: keyOf(1) })))
+    expect(await failureOf(restore(client, folder, { streams: ['gone'], recoveryKeys: [keyOf(1)] })))
       .to.be.instanceOf(InvalidArgumentError).with.property('message').that.includes(client.peerId)
     expect(await failureOf(restore(client, folder, { streams: ['gone', 'unknown'] })))
       .to.be.instanceOf(InvalidArgumentError).with.property('message').that.includes('has a stream unknown')

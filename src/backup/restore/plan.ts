@@ -20,7 +20,7 @@ import { backupSource } from '../backup-source.js'
 import { currentCatalog, namedStreams } from '../catalog-replay.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { timelineOf } from '../manifest.js'
-import type { Settings, StreamId } from '../../chain/index.js'
+import type { Settings, Signer, StreamId } from '../../chain/index.js'
 import type { RecoveryPlan, Survey } from '../../client/admin/recover.js'
 import type { RecoverySource } from '../../client/admin/recovery-source.js'
 import type { CatalogState } from '../../cluster/state/catalog-state.js'
@@ -40,6 +40,8 @@ export interface Step {
   readonly backups: readonly RecoverySource[]
   /** those that the stream continues with */
   readonly settings: Settings
+  /** undefined for the client's key */
+  readonly signer: Signer | undefined
 }
 
 interface Candidate {
@@ -51,12 +53,12 @@ interface Candidate {
 
 /**
  * @returns the steps; the streams that a recent restore has completed; and those that can't be restored
- * @throws {InvalidArgumentError} if the backup lacks a named stream, or the key may not sign one of the recoveries
+ * @throws {InvalidArgumentError} if the backup lacks a named stream, or no key may sign one of the recoveries
  */
 export async function planRestore (
   restoring: Restoring
 ): Promise<{ readonly steps: Step[], readonly repeated: RestoredStream[], readonly skipped: SkippedStream[] }> {
-  const { client, runs, options: { streams: names, recoveryKey: signer }, signal } = restoring
+  const { client, runs, options: { streams: names }, signal } = restoring
   const { recoverer } = client
   const state = await currentCatalog(client, runs.folder.cluster, signal)
   const steps: Step[] = []
@@ -95,7 +97,7 @@ export async function planRestore (
   }
 
   const unique = [...new Map(steps.map(step => [step.planned.stream, step])).values()]
-  for (const { plan } of unique.filter(({ plan }) => plan.needs === 'signing')) {
+  for (const { plan, signer } of unique.filter(({ plan }) => plan.needs === 'signing')) {
     recoverer.checkKey(plan, { signer })
   }
 
@@ -158,7 +160,7 @@ function ownerOf (name: string): string {
 }
 
 async function stepOf (restoring: Restoring, candidate: Candidate): Promise<Step & { readonly isNeeded: boolean }> {
-  const { client, options: { keepAll = false }, signal } = restoring
+  const { client, options: { keepAll = false, recoveryKeys = [] }, signal } = restoring
   const { name, stream, found, isPurged } = candidate
   const survey = await client.recoverer.survey(
     stream,
@@ -168,7 +170,7 @@ async function stepOf (restoring: Restoring, candidate: Candidate): Promise<Step
   const { plan, backups } = await planWith(restoring, survey, found).catch(async (err: unknown) => {
     throw err instanceof InvalidBackupError ? await withIntactRun(err, restoring, survey, found!) : err
   })
-  const { retention, ...others } = plan.cut.segment.descriptor.settings
+  const { recoveryKeys: named = [], settings: { retention, ...others } } = plan.cut.segment.descriptor
   const isKept = retention == null || (keepAll && plan.needs === 'signing' && !isInternalStreamName(name))
   const action = isPurged ? 'return' : plan.needs === 'nothing' ? 'complete' : 'recover'
   const isNeeded = action !== 'complete' || await lacksSegments(restoring, plan)
@@ -180,6 +182,7 @@ async function stepOf (restoring: Restoring, candidate: Candidate): Promise<Step
     found,
     backups,
     settings: isKept ? others : { ...others, retention },
+    signer: recoveryKeys.find(({ peerId }) => named.includes(peerId)) ?? recoveryKeys[0],
     isNeeded
   }
 }

@@ -12,7 +12,7 @@ export async function recoverStreams (
   restoring: Restoring,
   steps: readonly Step[]
 ): Promise<Pick<RestoreReport, 'streams' | 'skipped' | 'damage'>> {
-  const { client, options: { recoveryKey: signer, skip }, signal, onRead, onDone } = restoring
+  const { client, options: { skip }, signal, onRead, onDone } = restoring
   const { recoverer } = client
   const skipped: SkippedStream[] = []
   const damage = new Set<string>()
@@ -44,7 +44,7 @@ export async function recoverStreams (
     named.toSorted((a, b) => isInternal(a) - isInternal(b)),
     STREAMS_AT_ONCE,
     async step => {
-      const { plan, backups, settings } = step
+      const { plan, backups, settings, signer } = step
       return { ...step, ...await recoverer.carryOut(plan, backups, { signer, skip, settings }, signal) }
     }
   )

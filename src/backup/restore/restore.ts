@@ -20,7 +20,7 @@ const RESTORE_OPTIONS = new Options(
     run: whole(1),
     streams: listOf(text(STREAM_NAME_BYTES_MAX)),
     prefix: text(STREAM_NAME_BYTES_MAX, 0),
-    recoveryKey: objectWith<Signer>('a signer', 'sign'),
+    recoveryKeys: listOf(objectWith<Signer>('a signer', 'sign')),
     keepAll: flag,
     skip: whole(0),
     bytesPerSecond: whole(1),
@@ -39,7 +39,7 @@ const RESTORE_OPTIONS = new Options(
  * A stream that can't be restored doesn't stop the others: see `skipped` and `missing` in the report.
  *
  * @throws {InvalidArgumentError} before anything changes, if the backup is of another cluster and there is no `prefix`,
- *   it lacks a named stream, the key isn't a recovery key of every stream, or a copy's name is taken
+ *   it lacks a named stream, a stream names none of the keys, or a copy's name is taken
  * @throws {InvalidBackupError} if the manifest is damaged, or a file that is to be copied
  * @throws {NotAllowedError} unless the client's key has the right `operate`
  */

@@ -19,8 +19,8 @@ export interface RestoreOptions {
    * @default none
    */
   readonly prefix?: string | undefined
-  /** signs the recoveries @default the client's key */
-  readonly recoveryKey?: Signer | undefined
+  /** sign the recoveries, each stream's with the first key that it names @default the client's key */
+  readonly recoveryKeys?: readonly Signer[] | undefined
   /** removes the retention of the recovered streams, which would trim what is too old by now @default false */
   readonly keepAll?: boolean | undefined
   /** heights to add to each gap @default 0 */

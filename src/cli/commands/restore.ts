@@ -4,7 +4,7 @@ import { textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
 import { Progress } from '../progress.js'
-import { describeRecovery, recoveryJson, recoveryKeyOption, recoveryKeyOf, skipOption } from '../recoveries.js'
+import { describeRecovery, recoveryJson, recoveryKeyOf, skipOption } from '../recoveries.js'
 import { formatCount, formatSize } from '../sizes.js'
 import { UsageError } from '../usage-error.js'
 import { directoryArgument, rateOption, runOption } from './backup.js'
@@ -27,7 +27,12 @@ export const command = defineCommand(
           'prefix',
           textOption('create copies with new ids instead, with this text before their names; also in another cluster')
         )
-        .option('recovery-key', recoveryKeyOption)
+        .option('recovery-key', {
+          type: 'string',
+          array: true,
+          describe:
+            'file with a recovery key that signs, if that is not the one of --key; repeat it if streams name different keys'
+        })
         .option('keep-all', {
           type: 'boolean',
           default: false,
@@ -50,7 +55,9 @@ export const command = defineCommand(
           run,
           streams,
           prefix,
-          recoveryKey: await recoveryKeyOf(recoveryKey, terminal.cwd),
+          recoveryKeys: await Promise.all(
+            (recoveryKey ?? []).map(async file => await recoveryKeyOf(file, terminal.cwd))
+          ),
           keepAll,
           skip,
           bytesPerSecond,

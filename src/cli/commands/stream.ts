@@ -1,3 +1,4 @@
+import { StreamUnavailableError } from '../../base/errors.js'
 import {
   decodeGenesis,
   FRAME_BYTES_MAX,
@@ -335,7 +336,14 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
     defineCommand('restore <name>', 'restore a removed stream', {
       options: withName,
       run: ({ name }) => async ({ client, terminal, output }) => {
-        const stream = await client.restoreStream(name, { signal: terminal.interrupt })
+        const stream = await client.restoreStream(name, { signal: terminal.interrupt }).catch((err: unknown) => {
+          if (err instanceof StreamUnavailableError) {
+            output.note(
+              `If the cluster was restored after ${name} was removed, continue with: catenary restore DIRECTORY --stream ${name}`
+            )
+          }
+          throw err
+        })
         await output.summary({ name: stream.name, stream: stream.id }, [`restored ${stream.name}`])
       }
     }),
@@ -353,7 +361,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             .option('recovery-key', recoveryKeyOption)
             .option('skip', skipOption),
         run: ({ name, acceptLoss, recoveryKey: file, skip }) => async ({ client, terminal, output }) => {
-          const recoveryKey = await recoveryKeyOf(file, terminal.cwd)
+          const recoveryKey = file == null ? undefined : await recoveryKeyOf(file, terminal.cwd)
           const { stream, recovery, isNew, missing } = await client.recoverStream(name, {
             acceptLoss,
             recoveryKey,

@@ -32,7 +32,7 @@ export class CatalogClient {
       signal,
       async signal =>
         await router.call(
-          { anyNodeTo: 'say which one it is' },
+          { anyNodeTo: 'return the id of the cluster' },
           async (peer, signal) => (await connector.status(peer, signal)).cluster,
           { signal }
         )

@@ -3,6 +3,7 @@ import { Actor } from './runtime/actor.js'
 import type { Clock } from '../base/clock.js'
 import type { Epoch, Height, SegmentId, Shard, StreamId, Timestamp } from '../chain/index.js'
 import type { Logger } from '../base/log.js'
+import type { Members } from '../base/members.js'
 import type { SegmentOwner } from './shard/segment-owner.js'
 import type { Events } from '../base/events.js'
 import type { ShardManagerEvents } from './lifecycle/shard-manager.js'
@@ -45,6 +46,7 @@ export interface TailAnnouncer {
 export interface DirectoryActorOptions {
   readonly directory: TailAnnouncer
   readonly shards: { readonly owners: Iterable<SegmentOwner> }
+  readonly members: Pick<Members, 'all'>
   readonly addressesOf: (peer: string) => readonly string[]
   readonly events: Events<Pick<ShardManagerEvents, 'master:elected' | 'segment:held'>>
   readonly clock: Clock
@@ -82,7 +84,9 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
     this.#options = options
     this.#times = times
     options.events.on('master:elected', owner => {
-      this.#say({ type: 'master', owner })
+      if (!this.#isKnownToAll(owner)) {
+        this.#say({ type: 'master', owner })
+      }
     })
     options.events.on('segment:held', ({ segment, before }) => {
       this.#say({ type: 'kept', segment, before })
@@ -134,6 +138,15 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
 
     return before == null || !isSame(before, owner) || before.times < TOLD_TIMES ||
       clock.nowMs() - before.atMs >= this.#times.putAgainMs
+  }
+
+  /**
+   * Returns true for the first master of a partition of which every node has a shard. Its announcement can wait for the
+   * next interval: partitions are created by the hundred, and each one would cost every node two signatures.
+   */
+  #isKnownToAll ({ epoch, descriptor: { number, firstEpoch, settings, shards } }: SegmentOwner): boolean {
+    return number === 0 && epoch === firstEpoch && settings.partitions != null &&
+      this.#options.members.all().every(({ peerId }) => shards.some(shard => shard.peerId === peerId))
   }
 
   /** Sends a message to itself. If the mailbox is full, the timer repeats the announcement. */

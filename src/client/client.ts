@@ -43,8 +43,8 @@ import { Sessions } from './write/sessions.js'
 import { Stream } from './stream.js'
 import { LISTED_MAX } from '../chain/pb/options.pb.js'
 import type { SegmentId, Settings, StreamId } from '../chain/index.js'
-import type { ListPage, RemovedStream, StreamSummary } from '../protocols/admin/service.js'
-import type { LookupAnswer, LookupKey, NamedStream, PeerAddresses } from '../protocols/directory/service.js'
+import type { ListPage, RemovedStream, StreamCreated, StreamSummary } from '../protocols/admin/service.js'
+import type { LookupAnswer, LookupKey, PeerAddresses } from '../protocols/directory/service.js'
 import type { NodeReport, ScrubReport } from './admin/node-reports.js'
 import type { RecoveredStream } from './admin/recover.js'
 import type { StreamBlock } from './read/block.js'
@@ -156,8 +156,21 @@ export class Client {
     }
 
     try {
-      const created = await this.#create(resolved, signal)
-      return settings.partitions == null ? created : await this.openPartitioned(name, { signal })
+      const { stream, genesisBytes, laterGeneses = [] } = await this.#create(resolved, signal)
+      const first = decodeGenesis(genesisBytes).descriptor.settings
+      if (settings.partitions == null) {
+        return this.#open(stream, first, genesisBytes, true)
+      }
+      const { writers, readers, admins } = first
+      const all = [genesisBytes, ...laterGeneses].map(bytes =>
+        this.#open(
+          streamIdOf(bytes),
+          { ...decodeGenesis(bytes).descriptor.settings, writers, readers, admins },
+          bytes,
+          false
+        )
+      )
+      return this.#partitioned.get(stream) ?? this.#join(all, this.#context.options.trust)
     } catch (err) {
       if (ifExists !== 'open' || !(err instanceof StreamExistsError)) {
         throw err
@@ -222,26 +235,28 @@ export class Client {
     })
   }
 
-  async #create (settings: Settings, signal: AbortSignal | undefined): Promise<Stream> {
+  async #create (settings: Settings, signal: AbortSignal | undefined): Promise<StreamCreated> {
     const { name } = settings
     const nonce = this.#context.options.clock.randomHex(16)
 
-    const { stream, genesisBytes } = await this.#context.calls.write(
+    const created = await this.#context.calls.write(
       signal,
       async limits =>
         this.#context.router.call(
           { anyNodeTo: `make stream ${name}` },
           async (peer, signal) => {
             const created = await this.#context.connector.createStream(peer, { settings, nonce }, signal)
-            await this.#checkNamed({ name, stream: created.stream }, signal)
+            await this.#checkNamed(name, created, signal)
             return created
           },
           { ...limits, answerMs: createTimeoutMs(settings.partitions) }
         )
     )
+    const { stream, genesisBytes, laterGeneses = [] } = created
     const genesis = decodeGenesis(genesisBytes)
     if (
       streamIdOf(genesisBytes) !== stream || genesis.nonce !== nonce ||
+      laterGeneses.length + 1 !== partitionCountOf(settings) ||
       !bytesEqual(genesis.descriptorBytes, encodeDescriptor({ ...genesis.descriptor, settings }))
     ) {
       throw new ProtocolError(
@@ -249,21 +264,22 @@ export class Client {
       )
     }
 
-    return this.#open(stream, genesis.descriptor.settings, genesisBytes, true)
+    return created
   }
 
   /** Checks that the catalog has a stream that a node reports as created: it could have kept it to itself. */
-  async #checkNamed (created: NamedStream, signal: AbortSignal): Promise<void> {
-    const named = this.#context.options.trust === 'node'
-      ? created.stream
-      : await this.#names.confirm(created, signal).catch((err: unknown) => {
+  async #checkNamed (name: string, { stream, laterGeneses = [] }: StreamCreated, signal: AbortSignal): Promise<void> {
+    const reported = [stream, ...laterGeneses.map(bytes => streamIdOf(bytes))]
+    const named = await this.#idsOf(name, { stream, partitions: reported }, this.#context.options.trust, signal).catch(
+      (err: unknown): StreamId[] => {
         if (!(err instanceof StreamNotFoundError)) {
           throw err
         }
-        return undefined
-      })
-    if (named !== created.stream) {
-      throw new ProtocolError(`the catalog doesn't have stream ${created.stream} as ${created.name}`, {
+        return []
+      }
+    )
+    if (reported.some((id, partition) => id !== named[partition])) {
+      throw new ProtocolError(`the catalog doesn't have stream ${stream} as ${name}`, {
         retryable: true
       })
     }
@@ -331,11 +347,17 @@ export class Client {
       }
       return known
     }
+
+    return this.#join(all, trust)
+  }
+
+  /** Creates the handle for a stream with these partitions. */
+  #join (all: readonly Stream[], trust: Trust): PartitionedStream {
     const handle = new PartitionedStream(this.#context, all, {
       openAdded: async (known, least, signal) => this.#openAdded(all[0]!, { known, least, trust }, signal),
       streamOf: async (token, signal) => (await this.openStreamOf(token, { signal })).id
     })
-    this.#partitioned.set(id, handle)
+    this.#partitioned.set(handle.id, handle)
 
     return handle
   }
@@ -371,7 +393,7 @@ export class Client {
   /** Returns the ids of the partitions that a name means, given one node's answer. */
   async #idsOf (
     name: string,
-    found: LookupAnswer,
+    found: Pick<LookupAnswer, 'stream' | 'partitions'>,
     trust: Trust,
     signal: AbortSignal,
     least = 0

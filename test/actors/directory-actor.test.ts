@@ -5,6 +5,8 @@ import { hashToId } from '../../src/chain/index.js'
 import { ManualClock } from '../manual-clock.js'
 import { memoryLog } from './fixtures.js'
 import type { TailNews } from '../../src/actors/directory-actor.js'
+import type { ShardManagerEvents } from '../../src/actors/lifecycle/shard-manager.js'
+import type { Member } from '../../src/base/members.js'
 import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
 
 const INTERVAL_MS = 30_000
@@ -40,6 +42,7 @@ describe("the announcements of a node's masterships", () => {
           provide: () => {}
         },
         shards: { owners },
+        members: { all: () => [] },
         events: new Events(),
         addressesOf: () => [],
         clock,
@@ -56,6 +59,36 @@ describe("the announcements of a node's masterships", () => {
 
     await clock.advance(10 * INTERVAL_MS)
     expect(told).to.have.length(2 * 200)
+    await actor.stop()
+  })
+
+  it("leave out a partition's first master at first, if every node has a shard", async () => {
+    const [clock, events] = [new ManualClock(), new Events<ShardManagerEvents>()]
+    const told: number[] = []
+    const nodes = [{ peerId: 'a' }, { peerId: 'b' }] as Member[]
+    const announce = async ({ baseTimestamp }: TailNews): Promise<void> => {
+      told.push(baseTimestamp)
+    }
+    const actor = new DirectoryActor(
+      {
+        directory: { announce, provide: () => {} },
+        shards: { owners: [] },
+        members: { all: () => nodes },
+        events,
+        addressesOf: () => [],
+        clock,
+        log: memoryLog()
+      },
+      { announceIntervalMs: INTERVAL_MS, putAgainMs: INTERVAL_MS }
+    )
+    const first = { number: 0, firstEpoch: 1, shards: nodes, settings: { partitions: 2 } }
+    const changes = [{}, { number: 1 }, { firstEpoch: 0 }, { shards: nodes.slice(1) }, { settings: {} }]
+    changes.forEach((change, baseTimestamp) => {
+      events.emit('master:elected', Object.assign(mastered(0), { descriptor: { ...first, ...change, baseTimestamp } }))
+    })
+    await clock.advance(1_000)
+
+    expect(told).to.deep.equal([1, 2, 3, 4])
     await actor.stop()
   })
 })

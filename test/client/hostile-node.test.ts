@@ -343,6 +343,19 @@ describe('a hostile node', () => {
     expect(await rejection(client.createStream('secret'))).to.be.instanceOf(ProtocolError)
   })
 
+  it("can't add a partition of its own to a new stream", async () => {
+    const client = connect({
+      createStream: async (peer, request, signal) => {
+        const created = await honest.createStream(peer, request, signal)
+        return { ...created, laterGeneses: [created.genesisBytes] }
+      }
+    })
+
+    expect((await rejection(client.createStream('wide', { partitions: 2 }))).message).to.contain(
+      "the catalog doesn't have stream"
+    )
+  })
+
   it("can't have another block proven for one that it has acknowledged and not written", async () => {
     await appendNumbers(all.stream, 0, 2)
     const receipt = all.log.receipt(all.log.tail)

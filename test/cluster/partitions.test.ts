@@ -194,7 +194,8 @@ describe('partitions on nodes', () => {
     for (const name of ['ordered/groups/g', 'ordered/2/groups/g']) {
       const barrier = await eventually(`${name} waits`, async () => {
         const { stream, master } = await calls.lookup(node, { key: { name }, limit: 1 }, giveUpSignal())
-        return (await calls.groupInfo(master!, stream, giveUpSignal())).barrier
+        // a call without a client isn't repeated while the group is being created
+        return (await calls.groupInfo(master!, stream, giveUpSignal()).catch(() => undefined))?.barrier
       })
       expect(barrier).to.equal(
         'it waits until ordered/1 is done with the blocks from before the stream got 3 partitions'

@@ -59,7 +59,7 @@ const DESCRIPTOR_PART_OF_SEGMENT = 16
 const [ENTRY_BYTES, GENESIS_BYTES] = [40 + KAFKA_CONFIGS_BYTES_MAX, 4]
 /** how many partitions are opened or checked concurrently */
 const CONCURRENCY = 32
-/** how many new partitions are open when a request is answered: all of a thousand could outlast the client's timeout */
+/** most new partitions that a request waits for: a thousand could outlast the client's timeout */
 const AWAITED_MAX = 16
 
 export interface StreamCreatorOptions {
@@ -123,9 +123,10 @@ export class StreamCreator {
     if (genesis.creator !== creator || genesis.nonce !== nonce) {
       throw new StreamExistsError(whole.name, stream)
     }
-    await this.#open(catalog.partitionsOf(stream).slice(0, AWAITED_MAX))
+    const partitions = catalog.partitionsOf(stream).slice(0, count)
+    await this.#open(awaitedOf(partitions))
 
-    return { stream, genesisBytes }
+    return { stream, genesisBytes, laterGeneses: partitions.slice(1).map(named => named.genesisBytes) }
   }
 
   /**
@@ -156,7 +157,7 @@ export class StreamCreator {
       this.#checkGrowth(request) // another admin may have asked for more
     }
     const all = catalog.partitionsOf(whole.stream)
-    await this.#open(all.slice(before.length, before.length + AWAITED_MAX))
+    await this.#open(awaitedOf(all.slice(before.length)))
 
     return all.map(({ stream }) => stream)
   }
@@ -436,6 +437,11 @@ function draftsOf (whole: Draft, from: number, to: number): Draft[] {
       ? whole
       : { ...whole, settings: { ...whole.settings, name, partition, writers: [], readers: [], admins: [] } }
   })
+}
+
+/** Returns the new partitions to wait for. Of many, the first shows that the nodes have begun to open them. */
+function awaitedOf (added: readonly NamedStream[]): readonly NamedStream[] {
+  return added.length <= AWAITED_MAX ? added : added.slice(0, 1)
 }
 
 /** Splits geneses into entries of the catalog. */

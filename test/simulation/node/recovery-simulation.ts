@@ -302,6 +302,11 @@ export class RecoverySimulation extends CalmCluster {
     this.trace?.(
       `recovered ${plan.name}: ${JSON.stringify(first!.recovery)}, missing ${JSON.stringify(first!.missing)}`
     )
+    // readers wait for a segment whose only copies were on the lost nodes, until the operator trims it
+    const before = first!.missing.at(-1)?.to
+    if (before != null) {
+      await this.until(first!.stream.trim({ before }))
+    }
   }
 
   async #restart (machine: Machine | undefined): Promise<void> {

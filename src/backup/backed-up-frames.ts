@@ -63,7 +63,7 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
     if (receipt != null) {
       await verifyCertificate(receipt, at.descriptor, folder.verify)
     }
-    segments.push({ ...at, end, endHash: last.hash, isLost: false })
+    segments.push({ ...at, end, endHash: last.hash, isLost: isInHole(stream, at.descriptor.baseHeight) })
 
     return segments.slice(stream.firstSegment)
   } catch (err) {

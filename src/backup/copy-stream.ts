@@ -61,6 +61,8 @@ export interface StreamCut extends StreamStart {
   readonly receipt?: Receipt | undefined
   /** all seals up to the receipt's segment; absent if the backup has them already */
   readonly seals?: readonly CertifiedSeal[] | undefined
+  /** the last block, if that is a seal with a successor */
+  readonly lastSeal?: CertifiedSeal | undefined
 }
 
 /** A stream's part of the manifest, without what the catalog decides. */
@@ -83,7 +85,8 @@ export async function cutStream (
     throw new StreamUnavailableError(stream.name)
   }
   // the start before the end, so that the run contains the seal that has trimmed the stream
-  const { segments: [first], settings, locked } = await stream.info({ signal })
+  const { segments, settings, locked } = await stream.info({ signal })
+  const [first, newest] = [segments[0], segments.at(-1)!]
   const reported = { firstSegment: first!.number, from: first!.baseHeight, settings: segmentSettingsOf(settings) }
   const known = before == null
     ? startIn(decodeGenesis(genesis).descriptor)
@@ -103,16 +106,21 @@ export async function cutStream (
   }
 
   try {
+    // its certificate needs no block of its segment, which may be lost
+    const lastSeal = newest.number === 0 || newest.baseHeight < end
+      ? undefined
+      : (await stream.seals(newest.number - 1, newest.number, signal)).find(seal => seal.certificate.end === end)
     const isUnchanged = before?.receipt != null && before.unsigned == null && before.end === end
     const receipt = isUnchanged
       ? decodeCertificate(fromBase64(before.receipt))
-      : (await stream.prove({ height: end - 1, producer: NOBODY, signal })).receipt
+      : lastSeal?.certificate ?? (await stream.prove({ height: end - 1, producer: NOBODY, signal })).receipt
     const seals = isUnchanged ? undefined : await sealsBefore(stream, receipt, signal)
-    if (before != null && before.end > start.from && !await continues(stream, before, seals, signal)) {
+    const all = [...seals ?? [], ...lastSeal == null ? [] : [lastSeal]]
+    if (before != null && before.end > start.from && !await continues(stream, before, all, signal)) {
       throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`)
     }
     const isLocked = before?.isLocked === true || (locked && await endsWithLock(stream, receipt, signal))
-    return { ...cut, isLocked, end: receipt.end, receipt, seals }
+    return { ...cut, isLocked, end: receipt.end, receipt, seals, lastSeal }
   } catch (err) {
     if (err instanceof TrimmedError && (await provenStart(stream, signal)).from > start.from) {
       return await cutStream(stream, before, signal) // it was trimmed meanwhile
@@ -135,11 +143,11 @@ function isRecoveredSince (before: BackedUpStream, { recoveries }: Pick<StreamCu
 async function continues (
   stream: Stream,
   before: BackedUpStream,
-  seals: readonly CertifiedSeal[] | undefined,
+  seals: readonly CertifiedSeal[],
   signal: AbortSignal
 ): Promise<boolean> {
   const last = lastBlockOf(before)
-  const sealed = seals?.find(({ certificate }) => certificate.segment === last?.segment)?.certificate
+  const sealed = seals.find(({ certificate }) => certificate.segment === last?.segment)?.certificate
 
   return sealed == null
     ? await hasLastBlock(stream, before, signal)
@@ -159,7 +167,7 @@ export async function hasLastBlock (
 
 /** Returns the height after the last block, which is before the gap if nothing was written since a recovery. */
 async function endOfBlocks (stream: Stream, signal: AbortSignal): Promise<Pick<StreamCut, 'end' | 'recoveries'>> {
-  const end = Math.max(await stream.witnessedEnd(signal), (await stream.tail({ signal })).end)
+  const end = Math.max(await stream.witnessedEnd(signal), await stream.heightOf('end', { signal }))
   const all = end < WITHOUT_GAP_BLOCKS ? [] : await stream.recoveries({ signal })
   const recoveries = all.filter(({ resumeAt }) => resumeAt <= end)
   const last = recoveries.at(-1)
@@ -354,15 +362,16 @@ async function copyMissing (
  * Finds the segments whose files are incomplete, and stores their open proofs, which also shows whether a node has
  * them.
  *
- * @throws {StreamUnavailableError} if no node has the last segment or one of the catalog, or the stream was trimmed
+ * @throws {StreamUnavailableError} if no node has the newest segment or one of the catalog, or the stream was trimmed
  */
 async function findMissing (
   cut: StreamCut,
   files: readonly SegmentFile[],
   before: BackedUpStream | undefined,
-  { folder, openProofOf, signal }: CopyContext
+  context: CopyContext
 ): Promise<{ readonly ranges: readonly MissingRange[], readonly lost: readonly HeightRange[] }> {
   const { stream, firstSegment, seals, receipt } = cut
+  const { folder, openProofOf, signal } = context
   const last = 1 + seals!.findIndex(({ certificate }) => hashToId(certificate.hash) === receipt!.segment)
   const fileAt = new Map(files.map(file => [file.number, file]))
   const proofs = (await folder.openProofs(stream.id)).filter(({ number, timeline }) =>
@@ -391,7 +400,7 @@ async function findMissing (
   const ranges: MissingRange[] = []
   const lost: HeightRange[] = []
   for (const { number, file, from, to, isLost } of found.filter(({ file, to }) => file?.end !== to)) {
-    if (isLost && (number === last || stream.id === folder.cluster)) {
+    if (isLost && (stream.id === folder.cluster || (number === last && !await keepSuccessor(cut, last + 1, context)))) {
       throw new StreamUnavailableError(stream.name, [], [`no node has its segment ${number}`])
     } else if (isLost) {
       lost.push({ from, to })
@@ -406,6 +415,21 @@ async function findMissing (
   }
 
   return { ranges, lost }
+}
+
+/**
+ * Stores the open proof of the empty segment after the last block, which a restore recovers. Returns false without one.
+ */
+async function keepSuccessor (cut: StreamCut, number: number, { folder, openProofOf }: CopyContext): Promise<boolean> {
+  const { stream: { id }, lastSeal: after } = cut
+  const openProof = after == null
+    ? undefined
+    : await openProofOf({ segment: namedBySeal(id, after.frameBytes)!, after, end: 0, wasLost: false })
+  if (openProof != null) {
+    await folder.writeOpenProof(id, { number, timeline: timelineOf(cut, number) }, openProof)
+  }
+
+  return openProof != null
 }
 
 /** Finds the end of a file, by the previous manifest if that file hasn't changed since. */

@@ -258,11 +258,11 @@ describe('a backup of a cluster', () => {
     const lie = async (told: Partial<StreamInfo>): Promise<StreamCut> => {
       Object.assign(stream, {
         info: async () => ({ ...info, ...told }),
-        tail: async () => ({ end: 1 })
+        heightOf: async () => 1
       })
       return await cutStream(stream, undefined, SIGNAL).finally(() => {
         Reflect.deleteProperty(stream, 'info')
-        Reflect.deleteProperty(stream, 'tail')
+        Reflect.deleteProperty(stream, 'heightOf')
       })
     }
     const { settings } = await lie({ settings: { ...info.settings, retention: { bytes: 1, ageMs: 0, segments: 0 } } })

@@ -118,6 +118,35 @@ describe('a backup of a cluster in trouble', () => {
     expect(await textsOf('third/', 3)).to.deep.equal(['lost, but backed up', 'new'])
   })
 
+  it('has a stream whose last blocks are in a lost segment, and the cluster is restored from it', async () => {
+    cluster = await LocalCluster.start(1)
+    const written = await (await cluster.operator()).createStream('orders')
+    for (const [text, erasable] of [['kept', false], ['a lost record', true]] as const) {
+      await written.append(text)
+      await written.alter({ erasable })
+    }
+    await eventually('the next segment is open', async () => (await written.info()).segments.length === 3)
+    const [, second, third] = (await written.info()).segments
+    const holes = [{ name: 'orders', from: second!.baseHeight, to: third!.baseHeight }]
+    await cluster.stopNode(0)
+    const files = await filesWith(join(cluster.data(0), 'streams'), 'a lost record')
+    await Promise.all(files.map(async path => await rm(path)))
+    await cluster.startNode(0)
+    for (const run of [1, 2]) {
+      expect(await backup(await cluster.operator(), folder)).to.deep.include({ run, holes })
+    }
+
+    const keyFile = join(root, OPERATOR_KEY_FILE)
+    await cp(join(cluster.dir, OPERATOR_KEY_FILE), keyFile)
+    await cluster.stop()
+    cluster = await LocalCluster.restore(folder, 1, { keyFile })
+    const client = await cluster.operator()
+    expect(await restore(client, folder)).to.deep.include({ skipped: [], backup: { run: 3 } })
+    expect(await verifyBackup(folder)).to.deep.include({ holes, errors: [] })
+    const restored = await client.openStream('orders')
+    expect((await collect(restored.stream({ until: 1 }))).map(block => block.text())).to.deep.equal(['kept'])
+  })
+
   it('fails if the catalog has lost a stream', async () => {
     cluster = await LocalCluster.start(1)
     const rollBack = await snapshot()

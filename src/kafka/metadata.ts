@@ -2,6 +2,8 @@
 import PQueue from 'p-queue'
 import { isStreamName } from '../chain/index.js'
 import { addWithin } from '../base/add-within.js'
+import { withDeadline } from '../base/deadline.js'
+import { DeadlineError } from '../base/errors.js'
 import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'
 import { splitAddress } from './listener.js'
@@ -112,15 +114,14 @@ export class Metadata {
       return master?.peerId
     })
     this.#lookups.set(stream, lookup)
-    const late = Promise.withResolvers<string | undefined>()
-    const disarm = clock.after(LOOKUP_WAIT_MS, () => {
+    const late = (): Error => new DeadlineError(`The leader of ${stream} is still being looked up`)
+
+    return await withDeadline(clock, LOOKUP_WAIT_MS, { late }, async () => await lookup).catch(() => {
       const first = catalog.byStream(stream)?.genesis.descriptor
       const last = directory.cache.tailOf(stream)?.master ?? first?.shards[first.master]?.peerId
       // a replica without a leader knows better
-      late.resolve(shards.tail(stream) == null ? last : undefined)
+      return shards.tail(stream) == null ? last : undefined
     })
-
-    return await Promise.race([lookup, late.promise]).finally(disarm)
   }
 
   async #metadata (request: RequestOf<'Metadata'>, session: Session): Promise<ResponseOf<'Metadata'>> {

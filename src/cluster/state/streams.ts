@@ -43,7 +43,7 @@ import {
   partitionIndex
 } from './partitions.js'
 import { recoveryKeys } from './recovery-keys.js'
-import type { Height, StreamId, Timestamp } from '../../chain/index.js'
+import type { Height, Timestamp } from '../../chain/index.js'
 import type { Rules } from '../../access/rules.js'
 import type { CatalogModule, ApplyContext } from './catalog-module.js'
 import type { NamedStream, Streams } from './named-stream.js'

@@ -5,7 +5,7 @@ import { DeadLetterBlocks } from './dead-letter-blocks.js'
 import { GroupLogWriter, readHistory, stateOf } from './group-log.js'
 import { MemberSessions } from './member-sessions.js'
 import { SourceFeed } from './source-feed.js'
-import type { Height, Timestamp } from '../../chain/index.js'
+import type { Height, StreamId, Timestamp } from '../../chain/index.js'
 import type { GroupState } from '../../groups/group-state.js'
 import type { Run } from '../../chain/heights.js'
 import type { GroupAnswer, GroupEvent, SettledLease } from '../../groups/types.js'
@@ -115,6 +115,16 @@ export class GroupCoordinator {
   /** describes the barrier between partitions at which the group waits; undefined if it doesn't */
   get barrier (): string | undefined {
     return this.#feed.barrier
+  }
+
+  /**
+   * Reads the source again if it is the recovered stream. A group that has enough blocks in store reads nothing, so it
+   * would never learn that they are lost.
+   */
+  onRecovery (stream: StreamId): void {
+    if (stream === this.state.settings.source && this.#feed.isFollowing) {
+      this.#feed.follow()
+    }
   }
 
   members (): MemberReport[] {

@@ -92,7 +92,7 @@ export interface NodeGroupServiceOptions extends GroupSourceOptions {
   /** peer id of this node */
   readonly self: string
   readonly clock: Clock
-  readonly events: Events<{ 'catalog:changed': unknown, 'erasure:due': unknown }>
+  readonly events: Events<{ 'catalog:changed': unknown, 'erasure:due': unknown, 'stream:recovered': StreamId }>
   readonly logger: (name: string) => Logger
 }
 
@@ -113,6 +113,11 @@ export class NodeGroupService implements GroupService {
     options.events.on('erasure:due', () => {
       for (const coordinator of this.#record.values()) {
         coordinator.forgetReasons()
+      }
+    })
+    options.events.on('stream:recovered', stream => {
+      for (const coordinator of this.#record.values()) {
+        coordinator.onRecovery(stream)
       }
     })
   }

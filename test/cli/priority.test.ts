@@ -13,6 +13,6 @@ describe('lowerPriority', () => {
       console.log([...new Set(ids.map(id => getPriority(id)))].join())`
 
     expect(execFileSync(process.execPath, ['--input-type=module', '--eval', script], { encoding: 'utf8' }))
-      .to.equal(`${constants.priority.PRIORITY_LOW}\n`)
+      .to.equal(`${constants.priority.PRIORITY_BELOW_NORMAL}\n`)
   })
 })

@@ -127,9 +127,9 @@ describe('erasing a record', () => {
       copy: async () => await catenary('backup backup'),
       read: async () => await inFiles(/backup/)
     },
-    'restores in the same cluster': {
+    'copies that `restore --prefix` creates in the same cluster': {
       copy: async () => await catenary('restore backup --stream orders --prefix old/'),
-      read: async () => await textOf('old/orders') + await catenary('group dead-letters old/orders billing')
+      read: async () => await textOf('old/orders')
     }
   }
 

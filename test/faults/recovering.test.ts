@@ -304,9 +304,9 @@ describe('a stream that has permanently lost its majority', () => {
 
   it('is recovered alone if it is a partition, and keeps its place in its stream', async () => {
     expect(lostPartitions).to.not.be.empty
-    expect(await failureOf(operator.recoverStream('parcels', { acceptLoss: true }))).to.be.instanceOf(
-      InvalidArgumentError
-    )
+    const intact = [...parcels.partitions.keys()].find(partition => !lostPartitions.includes(partition))!
+    expect(await failureOf(operator.recoverStream(`parcels/${intact}`, { acceptLoss: true })))
+      .to.be.instanceOf(InvalidArgumentError)
     for (const partition of lostPartitions) {
       await operator.recoverStream(`parcels/${partition}`, { acceptLoss: true })
     }
@@ -356,8 +356,10 @@ describe('a stream that has permanently lost its majority', () => {
     const { stream: { name }, blocks } = written.get('backed up')!
     const { stream } = await operator.recoverStream(name, { acceptLoss: true })
     for (const other of await operator.listStreams()) {
-      if (![stream.id, cluster.file.cluster].includes(other.stream)) {
-        await (await operator.openStream(other.stream)).remove()
+      if (![stream.id, cluster.file.cluster].includes(other.stream) && other.partitionOf == null) {
+        await (other.name === parcels.name
+          ? await operator.openPartitioned(other.name)
+          : await operator.openStream(other.stream)).remove()
       }
     }
     const folder = join(cluster.dir, 'backup')

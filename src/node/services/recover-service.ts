@@ -33,7 +33,7 @@ const NO_BYTES = new Uint8Array(0)
 export interface NodeRecoverServiceOptions {
   readonly catalog: Pick<
     CatalogActor,
-    'byName' | 'byStream' | 'isPurged' | 'wasPurged' | 'lastRecoveryOf' | 'recoveryKeys'
+    'byNameOrAlias' | 'byStream' | 'isPurged' | 'wasPurged' | 'lastRecoveryOf' | 'recoveryKeys'
   >
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>
   readonly members: Pick<Members, 'all'>
@@ -149,7 +149,7 @@ export class NodeRecoverService implements RecoverService {
       }
       return { stream: nameOrId, genesisBytes: NO_BYTES }
     }
-    const named = isHashId(nameOrId) ? catalog.byStream(nameOrId) : catalog.byName(nameOrId)
+    const named = isHashId(nameOrId) ? catalog.byStream(nameOrId) : catalog.byNameOrAlias(nameOrId)
     if (named == null) {
       throw new StreamNotFoundError(nameOrId)
     }

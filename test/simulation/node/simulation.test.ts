@@ -14,9 +14,10 @@ const LYING_SEED = 864
 /**
  * - 391: a block was reported as missing, because a node didn't know about its segment
  * - 498: a recovery failed, because a concurrent one had made a node begin to copy the segment
+ * - 1698: a group had read ahead of its members, and never noticed that a recovery had cut off those blocks
  * - 4214: a node that restarted followed a liar's epoch twice, and the other one needed a day to catch up
  */
-const FAILED_ONCE = [391, 498, 4214]
+const FAILED_ONCE = [391, 498, 1698, 4214]
 
 describe('simulated nodes', () => {
   const outcomes: NodeOutcome[] = []

@@ -135,13 +135,13 @@ export class Fetch {
       this.#budget.charge(session, missing.length * MISSING_COST_BYTES)
     }
     const startedMs = clock.nowMs()
-    await awaitGrants(this.#runtime, session.peer, 'read', topics.map(({ topic }) => topic))
+    const isReady = await awaitGrants(this.#runtime, session.peer, 'read', topics.map(({ topic }) => topic))
     let found: Found[]
     let quotaMs: number | undefined
     const lost = this.#lost.get(session.signal) ?? this.#nodes.lost
     this.#lost.set(session.signal, lost)
     while (true) {
-      if (lost.aborted) {
+      if (lost.aborted || !isReady) {
         // makes the client ask for the cluster's nodes, and for its coordinator
         this.#lost.delete(session.signal)
         found = asked.map(() => ({ ...NOTHING, error: KAFKA.notLeader }))
@@ -415,13 +415,13 @@ export class Fetch {
 
   async #list ({ topics }: RequestOf<'ListOffsets'>, session: Session): Promise<ResponseOf<'ListOffsets'>> {
     const unseen = distinctPartitions<ListPartition>(({ partitionIndex }) => partitionIndex)
-    await awaitGrants(this.#runtime, session.peer, 'read', topics.map(({ name }) => name))
+    const isReady = await awaitGrants(this.#runtime, session.peer, 'read', topics.map(({ name }) => name))
     const listed = []
     // one after the other, because a search by time reads megabytes
     for (const { name: topic, partitions } of topics) {
       const offsets: ListedPartition[] = []
       for (const { partitionIndex, timestamp } of unseen(topic, partitions)) {
-        const served = this.#served({ topic, partition: partitionIndex }, session)
+        const served = isReady ? this.#served({ topic, partition: partitionIndex }, session) : KAFKA.notLeader
         offsets.push({
           partitionIndex,
           ...typeof served === 'number'

@@ -64,7 +64,7 @@ interface Writing {
   readonly session: Session
   readonly turns: BatchTurns
   /** waits for recent grants, once for all batches */
-  readonly awaitGrants: () => Promise<void>
+  readonly awaitGrants: () => Promise<boolean>
 }
 
 export class Produce {
@@ -137,8 +137,8 @@ export class Produce {
     const ack = ACKS.get(acks)
     const turns = this.#turns.get(session.signal) ?? new BatchTurns(this.#runtime.clock, this.#options.budget)
     this.#turns.set(session.signal, turns)
-    let granted: Promise<void> | undefined
-    const awaitAll = async (): Promise<void> =>
+    let granted: Promise<boolean> | undefined
+    const awaitAll = async (): Promise<boolean> =>
       await (granted ??= awaitGrants(this.#runtime, session.peer, 'append', topicData.map(({ name }) => name)))
     const writing = { ack: ack!, timeoutMs, session, turns, awaitGrants: awaitAll }
     const results = topicData.map(({ name, partitionData }) => ({
@@ -203,8 +203,7 @@ export class Produce {
     }
     const named = allowedPartition(this.#runtime, place.peer, 'append', place)
     if (named === KAFKA.topicAuthorizationFailed) {
-      await request.awaitGrants()
-      if (allowedPartition(this.#runtime, place.peer, 'append', place) !== named) {
+      if (!await request.awaitGrants() || allowedPartition(this.#runtime, place.peer, 'append', place) !== named) {
         refused(KAFKA.notEnoughReplicas) // later batches may have overtaken it meanwhile
         throw new BusyError(`The permission of ${place.peer} for ${place.topic} is still propagating`)
       }

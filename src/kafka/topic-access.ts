@@ -1,6 +1,6 @@
 /** Finds partitions for a client, without revealing whether a topic exists that the client may not use. */
 import { ALL, NODES } from '../access/rules.js'
-import { NotAllowedError } from '../base/errors.js'
+import { BusyError, NotAllowedError } from '../base/errors.js'
 import { ANONYMOUS } from './anonymous.js'
 import { KAFKA, KafkaError } from './errors.js'
 import { isTopicName, partitionOf } from './topics.js'
@@ -43,20 +43,32 @@ export function allowedPartition (
 
 /**
  * Waits until this node knows of recent grants, if the peer lacks a right on one of a request's topics. The clients of
- * a new topic shouldn't be refused because this node lags behind.
+ * a new topic shouldn't be refused because this node lags behind. Returns false as {@link knowsGrants} does.
  */
 export async function awaitGrants (
   runtime: Pick<GatewayRuntime, 'access' | 'catalog'>,
   peer: string,
   right: Right,
   topics: readonly string[]
-): Promise<void> {
+): Promise<boolean> {
   const name = topics.find(topic =>
     allowedPartition(runtime, peer, right, { topic, partition: 0 }) === KAFKA.topicAuthorizationFailed
   )
-  if (name != null) {
-    await runtime.access.check(peer, right, { name }).catch(() => {/* each partition gets its error */})
-  }
+
+  return name == null || await knowsGrants(runtime, peer, right, name)
+}
+
+/**
+ * Waits until this node knows of recent grants for a name. Returns false if it has just started, and knows none yet:
+ * clients never repeat a request that was refused for lack of a permission.
+ */
+export async function knowsGrants (
+  { access }: Pick<GatewayRuntime, 'access'>,
+  peer: string,
+  right: Right,
+  name: string
+): Promise<boolean> {
+  return await access.check(peer, right, { name }).then(() => true, (err: unknown) => !(err instanceof BusyError))
 }
 
 /** Returns partition 0 of a topic that the peer may find. Another node may just have created it. */

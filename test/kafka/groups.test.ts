@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { BusyError, NotAllowedError } from '../../src/base/errors.js'
 import { KAFKA } from '../../src/kafka/errors.js'
 import { GROUP_BYTES_MAX } from '../../src/kafka/groups/coordinator.js'
 import { Groups } from '../../src/kafka/groups/groups.js'
@@ -29,11 +30,13 @@ describe('groups of Kafka clients', () => {
   let groups: Groups
   /** how far the time of day has jumped */
   let aheadMs: number
+  let refusal: Error | undefined
 
   /** The group `team` has one member. */
   beforeEach(async () => {
     clock = new ManualClock()
     aheadMs = 0
+    refusal = undefined
     const nowMicros = clock.nowMicros.bind(clock)
     clock.nowMicros = () => nowMicros() + aheadMs * 1000
     const stream = new MemoryStream()
@@ -43,7 +46,7 @@ describe('groups of Kafka clients', () => {
 
     const named = { stream: 'groups', name: 'orders', genesis: { descriptor: { settings: { name: 'orders' } } } }
     const runtime = {
-      access: { may: () => true },
+      access: { may: () => refusal == null, check: async () => await Promise.reject(refusal) },
       catalog: { byName: () => named, byStream: () => named, partitionCount: () => 1 },
       client: { openStream: async () => stream },
       clock,
@@ -98,6 +101,13 @@ describe('groups of Kafka clients', () => {
     expect((await ask('DescribeGroups', { groups: ['team', 'team'] })).groups).to.have.length(1)
     expect(fetched.groups).to.have.length(1)
     expect(fetched).to.have.nested.property('groups[0].topics[0].partitions').with.length(1)
+  })
+
+  it('are refused for lack of a permission only once the node has loaded the permissions', async () => {
+    refusal = new BusyError('it has just started')
+    expect(await join('team')).to.include({ errorCode: KAFKA.coordinatorNotAvailable })
+    refusal = new NotAllowedError('p', 'use', 'team')
+    expect(await join('team')).to.include({ errorCode: KAFKA.groupAuthorizationFailed })
   })
 
   it('are not created by requests that store nothing', async () => {

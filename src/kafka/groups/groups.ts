@@ -6,7 +6,7 @@ import { ALL } from '../../access/rules.js'
 import { withDeadline, withTimeout } from '../../base/deadline.js'
 import { distinct, distinctPartitions } from '../distinct.js'
 import { KAFKA, KafkaError } from '../errors.js'
-import { allowedPartition } from '../topic-access.js'
+import { allowedPartition, knowsGrants } from '../topic-access.js'
 import { topicOf } from '../topics.js'
 import { MEMBERS_MAX } from './classic.js'
 import { Coordinator } from './coordinator.js'
@@ -134,7 +134,7 @@ export class Groups {
             'Transactions are not supported. A pipeline reads and writes exactly once'
           )
         }
-        this.#check(key, session)
+        await this.#check(key, session)
         const { stream } = this.#streamOf(key) ?? { stream: (await openStreamOfGroup(this.#runtime.client, key)).id }
         const leader = await this.#metadata.leaderOf(stream, session)
         const node = leader == null ? undefined : this.#metadata.nodes(session.listener).get(leader)
@@ -380,7 +380,7 @@ export class Groups {
         try {
           const found = (await this.#coordinator(groupId, session)).list().get(groupId)
           if (found == null) {
-            const error = { errorCode: KAFKA.groupIdNotFound, errorMessage: `There is no group ${groupId}` }
+            const error = { errorCode: KAFKA.groupIdNotFound, errorMessage: `Group ${groupId} not found.` }
             return { groupId, groupState: 'Dead', ...session.version >= 6 ? error : allowed }
           }
           const { phase, type, protocol, members } = found.state
@@ -424,9 +424,12 @@ export class Groups {
     return access.may(peer, 'join', { name: group }) || access.may(peer, 'consume', { name: ALL })
   }
 
-  #check (group: string, session: Session): void {
+  async #check (group: string, session: Session): Promise<void> {
     if (group.length > NAME_LENGTH_MAX || group.includes('\0')) {
       throw new KafkaError(KAFKA.invalidGroupId, 'The name of the group is invalid')
+    }
+    if (!this.#may(group, session) && !await knowsGrants(this.#runtime, session.peer, 'join', group)) {
+      throw new KafkaError(KAFKA.coordinatorNotAvailable, 'This node has not loaded the permissions yet')
     }
     if (!this.#may(group, session)) {
       throw new KafkaError(
@@ -438,7 +441,7 @@ export class Groups {
 
   /** Returns the coordinator of a group. @throws {KafkaError} if it is another node, or the state isn't loaded yet */
   async #coordinator (group: string, session: Session): Promise<Coordinator> {
-    this.#check(group, session)
+    await this.#check(group, session)
     const { clock } = this.#runtime
     // another node may have named this one before it knows that itself
     const untilMs = clock.nowMs() + LOAD_PATIENCE_MS

@@ -46,7 +46,7 @@ describe('groups of Kafka clients', () => {
 
     const named = { stream: 'groups', name: 'orders', genesis: { descriptor: { settings: { name: 'orders' } } } }
     const runtime = {
-      access: { may: () => refusal == null, check: async () => await Promise.reject(refusal) },
+      access: { may: () => refusal == null, check: async () => await Promise.reject(refusal ?? new Error()) },
       catalog: { byName: () => named, byStream: () => named, partitionCount: () => 1 },
       client: { openStream: async () => stream },
       clock,

@@ -38,6 +38,8 @@ export interface ShardCatalog {
   genesisOf(stream: StreamId): Uint8Array | undefined
   /** returns true for a purged stream, whose shards must not be opened again */
   isPurged(stream: StreamId): boolean
+  /** returns true if the stream has returned from a backup, and a segment that begins at this height is from before */
+  isBeforeReturn(stream: StreamId, baseHeight: Height): boolean
   /** returns the number of partitions of the stream that this one is a partition of; 0 if it isn't known */
   partitionCount(stream: StreamId): number
   /** returns the stream's last recovery; the signature of its seal isn't verified */

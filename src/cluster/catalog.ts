@@ -236,6 +236,11 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
     return this.isPurged(stream) || (named?.hasReturned === true && recoveredAt < named.height)
   }
 
+  isBeforeReturn (stream: StreamId, baseHeight: Height): boolean {
+    return this.byStream(stream)?.hasReturned === true &&
+      (this.wasPurged(stream) || baseHeight < this.lastRecoveryOf(stream)!.recovery.resumeAt)
+  }
+
   lastRecoveryOf (stream: StreamId): SealedRecovery | undefined {
     return partOf(this.state, recoveries).get(stream)?.last
   }

@@ -28,9 +28,11 @@ describe('a node that is asked to open a segment', () => {
   let runtime: OpeningRuntime
   let request: OpenRequest
   let isPurged: boolean
+  let resumeAt: number
 
   beforeEach(async () => {
     isPurged = false
+    resumeAt = 0
     const { peerId, incarnation, privateKey } = signer(1)
     storage = await MemoryStorage.make({ incarnation })
     runtime = new OpeningRuntime({
@@ -40,7 +42,11 @@ describe('a node that is asked to open a segment', () => {
       peers: noPeers,
       clock: new ManualClock(),
       log: memoryLog(),
-      catalog: { genesisOf: () => stream.genesisBytes, isPurged: () => isPurged }
+      catalog: {
+        genesisOf: () => stream.genesisBytes,
+        isPurged: () => isPurged,
+        isBeforeReturn: (_, baseHeight) => baseHeight < resumeAt
+      }
     })
     await runtime.startShards()
 
@@ -72,6 +78,17 @@ describe('a node that is asked to open a segment', () => {
 
     expect(await runtime.shards.open(request).catch((err: unknown) => err)).to.be.instanceOf(StreamRemovedError)
     expect([...runtime.shards.owners]).to.deep.equal([])
+  })
+
+  it('does not create a shard again for a late request, after its purged stream has returned', async () => {
+    const { baseHeight } = stream.segments[1]!.descriptor
+    resumeAt = baseHeight + 1
+    await runtime.shards.open(request)
+    expect([[...runtime.shards.owners], await storage.shards()]).to.deep.equal([[], []])
+
+    resumeAt = baseHeight
+    await runtime.shards.open(request)
+    expect([...runtime.shards.owners].map(({ segment }) => segment)).to.deep.equal([request.segment])
   })
 
   async function refusal (change: Partial<OpenProof>, others: Partial<OpenRequest> = {}): Promise<CatenaryError> {

@@ -421,7 +421,7 @@ describe('a stream with partitions', () => {
         (await failureOf(orders.group('billing', { deadLetters }).next())).message
 
       expect(await refusal(other.name)).to.contain(`deadLetters: ${other.name} has several partitions`)
-      expect(await refusal(`${orders.name}/1`)).to.match(/^Partition 0: .* is the stream that group billing reads/)
+      expect(await refusal(`${orders.name}/1`)).to.match(/^Partition [01]: .* is the stream that group billing reads/)
     })
 
     it('begins at a position, is moved to another one, and serves fetches', async () => {

@@ -19,6 +19,7 @@ const OFFER_MS = 10_000
 /** how long a poll waits for a request, in ms: the client learns of the progress from its end */
 const POLL_MS = 100
 const OFFERS_MAX = 1024
+const OFFER_PREFIX = 'the offer '
 
 export interface SegmentOffersOptions {
   readonly peers: Pick<ShardPeers, 'copy' | 'seals'>
@@ -94,7 +95,7 @@ export class SegmentOffers implements Pick<ShardPeers, 'copy' | 'seals'> {
 
   /** Returns the offer that a poll belongs to, and begins it if it is new. @throws {BusyError} if there are too many */
   open ({ stream, nonce, from, to }: SegmentOffer, caller: string): Offer {
-    const name = `the offer ${nonce} of ${caller}`
+    const name = `${OFFER_PREFIX}${nonce} of ${caller}`
     this.#expire()
     let offer = this.#offers.get(name)
     if (offer == null) {
@@ -128,7 +129,7 @@ export class SegmentOffers implements Pick<ShardPeers, 'copy' | 'seals'> {
   }
 
   async seals (source: string, request: SealsRequest, signal: AbortSignal): Promise<readonly CertifiedSeal[]> {
-    const offer = this.#offers.get(source)
+    const offer = this.#named(source)
 
     return offer == null
       ? await this.#options.peers.seals(source, request, signal)
@@ -136,9 +137,19 @@ export class SegmentOffers implements Pick<ShardPeers, 'copy' | 'seals'> {
   }
 
   copy (source: string, segment: SegmentId, from: Height, signal: AbortSignal): AsyncIterable<CopyEvent> {
-    const offer = this.#offers.get(source)
+    const offer = this.#named(source)
 
     return offer == null ? this.#options.peers.copy(source, segment, from, signal) : copy(offer, segment, from, signal)
+  }
+
+  /** Returns undefined for a member. @throws {ClosedError} for an offer that has ended */
+  #named (source: string): Offer | undefined {
+    const offer = this.#offers.get(source)
+    if (offer == null && source.startsWith(OFFER_PREFIX)) {
+      throw new ClosedError(`${source} has ended`)
+    }
+
+    return offer
   }
 
   #expire (): void {

@@ -18,7 +18,7 @@ export interface ShardOpenerOptions {
   readonly certificateVerifier: CertificateVerifier
   readonly segments: SegmentList
   readonly sealHistory: Pick<SealHistory, 'segment' | 'addToList'>
-  readonly catalog: Pick<ShardCatalog, 'authorise' | 'isPurged'>
+  readonly catalog: Pick<ShardCatalog, 'authorise' | 'isPurged' | 'isBeforeReturn'>
   readonly trimmer: {
     /** Deletes trimmed segments if no other disk space is free. */
     makeRoom(): Promise<void>
@@ -48,7 +48,8 @@ export class ShardOpener {
 
   /**
    * Creates the empty shard on disk; returns undefined if there already is a record of it, whatever happened to its
-   * file: a shard's promises must never be forgotten by creating it again.
+   * file, or if the record was deleted with a stream that has returned since: a shard's promises must never be
+   * forgotten by creating it again.
    *
    * @throws {InvalidCertificateError} and other errors of `verifyOpenProof`; {@link NotAdmittedError} if no shard
    * belongs to this node; `TrimmedError`; `StreamRemovedError`; `NoRoomError`
@@ -76,6 +77,10 @@ export class ShardOpener {
     const { descriptor, stream, segment } = header
     if (catalog.isPurged(stream)) {
       throw new StreamRemovedError(stream, 0)
+    }
+    if (catalog.isBeforeReturn(stream, descriptor.baseHeight)) {
+      events.emit('segment:missed', stream) // it can only be copied
+      return undefined
     }
     if (segments.isTrimmed(stream, descriptor.number)) {
       throw segments.trimmed(stream) // otherwise a deleted shard would be created again

@@ -149,8 +149,10 @@ export class NodeDirectoryService implements DirectoryService {
     if (members.has(peer)) {
       const answer = directory.local(request)
       if (answer == null) {
-        const isNamed = stream != null && catalog.byStream(stream) != null
-        throw isNamed
+        if (stream != null) {
+          await existence.demand(stream) // the other node may have read more of the catalog than this one
+        }
+        throw stream != null && catalog.byStream(stream) != null
           ? new StreamUnavailableError(stream, [])
           : new StreamNotFoundError(Object.values(request.key)[0] as string)
       }

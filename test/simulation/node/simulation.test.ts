@@ -12,12 +12,13 @@ const TURNS_MAX = 20
 /** One in which a member lies: it has a shard of each stream in most of them, and not in this one as things are. */
 const LYING_SEED = 864
 /**
+ * - 157: a new partition was reported as missing, because one node hadn't read about it yet
  * - 391: a block was reported as missing, because a node didn't know about its segment
  * - 498: a recovery failed, because a concurrent one had made a node begin to copy the segment
  * - 1698: a group had read ahead of its members, and never noticed that a recovery had cut off those blocks
  * - 4214: a node that restarted followed a liar's epoch twice, and the other one needed a day to catch up
  */
-const FAILED_ONCE = [391, 498, 1698, 4214]
+const FAILED_ONCE = [157, 391, 498, 1698, 4214]
 
 describe('simulated nodes', () => {
   const outcomes: NodeOutcome[] = []

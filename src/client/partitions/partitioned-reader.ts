@@ -20,10 +20,8 @@ import type { Stream } from '../stream.js'
 import type { Partitions } from './partitions.js'
 import type { Position } from './position.js'
 
-/** most partitions that a read which doesn't follow has open */
-const OPEN_MAX = 8
-/** the credit that the open reads share. A node still sends each of them at least one part ahead */
-const WINDOWS_BYTES = 2 * WINDOW_BYTES
+/** most partitions that a read which doesn't follow has open: with 8, a record takes a quarter more CPU time */
+const OPEN_MAX = 4
 
 export interface PartitionedReadOptions extends Omit<ReadOptions, 'from' | 'until' | 'after' | 'last'> {
   /** where each partition begins; to resume a reader, pass its `position` @default 'start' */
@@ -218,7 +216,8 @@ export class PartitionedReader {
       Object.assign(cursor, { state: 'waiting', seeksFence: true })
     }
     const barrier = this.barrier()
-    const windowBytes = Math.ceil(WINDOWS_BYTES / Math.min(cursors.length, follow ? Infinity : OPEN_MAX))
+    // the open reads share the credit. A node still sends each of them at least one part ahead
+    const windowBytes = Math.ceil(WINDOW_BYTES / Math.min(cursors.length, follow ? Infinity : OPEN_MAX))
 
     for (const cursor of cursors) {
       if (cursor.state === 'waiting' && cursor.count <= barrier && (follow || this.#open < OPEN_MAX)) {

@@ -143,11 +143,13 @@ function recordBytesOf (data: BlockData): Uint8Array {
         : err
     }
   }
-  const { key, headers = [], value, time } = data
+  const { key, headers, value, time } = data
 
   return encodeRecord({
     key: part(key, 'key'),
-    headers: pairsOf(headers).map(([name, value]) => ({ name, value: part(value, `header ${name}`) })),
+    headers: headers === undefined
+      ? []
+      : pairsOf(headers).map(([name, value]) => ({ name, value: part(value, `header ${name}`) })),
     value: part(value, 'value'),
     time
   })

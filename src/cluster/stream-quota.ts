@@ -1,7 +1,7 @@
 /** Checks the storage quota of a growing stream's creator. The catalog keeps the account, which all masters share. */
 import { QuotaError } from '../base/errors.js'
 import { idToHash } from '../chain/index.js'
-import { hasRoomToReturn, mustAskForRoom } from './state/streams.js'
+import { hasRoomToReturn, mustAskForRoom } from './state/stream-quotas.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { StreamId } from '../chain/index.js'

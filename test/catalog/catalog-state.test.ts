@@ -28,7 +28,9 @@ import {
   partOf,
   rejectionReason
 } from '../../src/cluster/state/catalog-state.js'
-import { GROUPS_OF_STREAM_MAX, hasRoomToReturn, mustAskForRoom, streams } from '../../src/cluster/state/streams.js'
+import { GROUPS_OF_STREAM_MAX } from '../../src/cluster/state/stream-checks.js'
+import { hasRoomToReturn, mustAskForRoom } from '../../src/cluster/state/stream-quotas.js'
+import { streams } from '../../src/cluster/state/streams.js'
 import {
   ALICE,
   apply,

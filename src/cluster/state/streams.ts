@@ -5,7 +5,6 @@ import {
   CatenaryError,
   InvalidArgumentError,
   NotAllowedError,
-  QuotaError,
   StreamExistsError,
   StreamNotFoundError
 } from '../../base/errors.js'
@@ -18,16 +17,12 @@ import {
   idToHash,
   isGroupStreamName,
   isHashId,
-  isPeerId,
-  PEERS_MAX,
   sourceOfGroupStream,
   streamIdOf,
-  targetOfPipelineStream,
-  wholeNameOf
+  targetOfPipelineStream
 } from '../../chain/index.js'
 import { StreamsPart as PbStreamsPart } from '../../chain/pb/catalog.pb.js'
-import { boundsOf, MEASURED, overQuota } from '../../access/quotas.js'
-import { ALL, covers, grantedPipelineName, isMeant, isOperator, rulesFor, findGrant } from '../../access/rules.js'
+import { isOperator } from '../../access/rules.js'
 import { access, checkUntil, markGone, setLists } from './access.js'
 import { sorted } from './catalog-module.js'
 import { erasures } from './erasures.js'
@@ -36,25 +31,29 @@ import {
   checkNamesFree,
   checkNextPartitions,
   checkNotReserved,
-  firstPartitionOf,
   intendedCount,
   namedPartitionsOf,
-  partitionCount,
   partitionIndex
 } from './partitions.js'
 import { recoveryKeys } from './recovery-keys.js'
-import type { Height, Timestamp } from '../../chain/index.js'
-import type { Rules } from '../../access/rules.js'
-import type { CatalogModule, ApplyContext } from './catalog-module.js'
+import { GROWTH, quotaOf, roomOf, withAmounts, withPayer, withQuota } from './stream-quotas.js'
+import {
+  checkAdmin,
+  checkGroups,
+  checkMayCreate,
+  checkPeers,
+  checkUnused,
+  checkWhole,
+  firstGroupName,
+  mayFind
+} from './stream-checks.js'
+import type { Height } from '../../chain/index.js'
+import type { CatalogModule } from './catalog-module.js'
 import type { NamedStream, Streams } from './named-stream.js'
 
 /** maximum number of streams, including those that can be restored, and of purged ids */
 export const STREAMS_MAX = 65_536
 export const PURGED_MAX = 1_048_576
-/** maximum number of a stream's consumer groups, whichever quota they count against */
-export const GROUPS_OF_STREAM_MAX = 1_024
-/** extra storage for a growing stream under a quota, as a fraction of the requested amount */
-const GROWTH = 0.25
 /** maximum storage of a stream, so that sums remain exact */
 const ROOM_BYTES_MAX = 2 ** 52
 /** maximum time in which a removed stream can be restored */
@@ -446,119 +445,6 @@ function addPartition ({ laterPartitions }: Streams, named: NamedStream): void {
   }
 }
 
-/** Checks that the names and ids of new streams are free. */
-function checkUnused (part: Streams, added: readonly NamedStream[]): CatenaryError | undefined {
-  for (const { stream, name, genesis } of added) {
-    const holder = part.byName.get(name)
-    // `checkNextPartitions` explains the conflicts of partitions
-    if (holder != null && genesis.partitionOf == null) {
-      return new StreamExistsError(name, holder.stream)
-    }
-    if (holder == null && (part.byId.has(stream) || part.purged.has(stream))) {
-      return new InvalidArgumentError(`Stream ${stream} was removed: create a new one`)
-    }
-  }
-
-  return undefined
-}
-
-/** Checks the creator's permission for a new stream, a pipeline's stream, or further partitions. */
-function checkMayCreate (
-  part: Streams,
-  named: NamedStream,
-  { part: partOf, timestamp: at }: ApplyContext
-): CatenaryError | undefined {
-  const { name, genesis: { creator } } = named
-  const rules = partOf(access)
-  const whole = firstPartitionOf(part, named)
-  if (whole !== named) {
-    // a topic of an anonymous Kafka client has no admins
-    const isOwn = whole.genesis.creator === creator &&
-      (partitionCount(part, whole) === 0 || rules.lists.get(whole.stream)!.admins.length === 0)
-    const object = { pattern: whole.name, stream: whole.stream }
-
-    return (isOwn ? ['create', 'admin'] as const : ['admin'] as const).some(right =>
-        findGrant(rules, creator, right, object, { at }) != null
-      )
-      ? undefined
-      : new NotAllowedError(creator, 'add partitions to', whole.name, 'admin')
-  }
-  const target = targetOfPipelineStream(name)
-  const into = target == null ? undefined : part.byName.get(target)
-  if (target != null && into == null) {
-    return new InvalidArgumentError(`${name} is the name of a pipeline to ${target}, which does not exist`)
-  }
-  if (
-    into != null && findGrant(rules, creator, 'append', { pattern: into.name, stream: into.stream }, { at }) == null
-  ) {
-    return new NotAllowedError(creator, 'pipe anything to', into.name, 'append')
-  }
-
-  return findGrant(rules, creator, 'create', { pattern: name }, { at }) == null
-    ? new NotAllowedError(creator, 'make', grantedPipelineName(rules, name), 'create')
-    : undefined
-}
-
-/** Checks the streams of a new group: a node or an operator creates one for each of a stream's partitions. */
-function checkGroups (part: Streams, added: readonly NamedStream[], standing: ApplyContext): CatenaryError | undefined {
-  const first = added[0]!
-  const { creator } = first.genesis
-  if (!standing.isNode(creator) && !isOperator(standing.part(access), creator, standing.timestamp)) {
-    return new NotAllowedError(creator, 'make', first.name, 'create')
-  }
-  const isOneGroup = new Set(added.map(({ name }) => name)).size === added.length &&
-    added.every(({ name, genesis }) =>
-      genesis.creator === creator && firstGroupName(part, name) === firstGroupName(part, first.name)
-    )
-  if (!isOneGroup) {
-    return new InvalidArgumentError(`The streams that are named with ${first.name} don't belong to the same group`)
-  }
-  const source = part.byName.get(sourceOfGroupStream(first.name))
-
-  return source != null && groupCountOf(part, source) >= GROUPS_OF_STREAM_MAX
-    ? new CatalogFullError(`consumer groups of ${source.name}`, GROUPS_OF_STREAM_MAX)
-    : undefined
-}
-
-/** Returns the name of the same group's stream on partition 0, given that on any partition; other names unchanged. */
-function firstGroupName (part: Streams, name: string): string {
-  const source = isGroupStreamName(name) ? part.byName.get(sourceOfGroupStream(name)) : undefined
-
-  return source == null ? name : firstPartitionOf(part, source).name + name.slice(source.name.length)
-}
-
-/** Checks that a command that concerns all partitions, or a group on all of them, names the first one. */
-function checkWhole (part: Streams, named: NamedStream, words: string): CatenaryError | undefined {
-  const whole = isGroupStreamName(named.name)
-    ? part.byName.get(firstGroupName(part, named.name)) ?? named
-    : firstPartitionOf(part, named)
-
-  return whole.name === named.name ? undefined : new InvalidArgumentError(
-    `${named.name} belongs to one of several partitions, and it isn't possible to ${words} only one. Name ${whole.name} instead`
-  )
-}
-
-/** Charges a partition or a group's stream to the payer of the stream that it belongs to. */
-function withPayer (part: Streams, named: NamedStream): NamedStream {
-  const owner = isGroupStreamName(named.name)
-    ? part.byName.get(sourceOfGroupStream(named.name)) ?? named
-    : firstPartitionOf(part, named)
-  const payer = quotaOwnerOf(owner)
-
-  return {
-    ...named,
-    ...(payer === named.genesis.creator ? {} : { payer }),
-    ...(owner.quotaBytes == null ? {} : { quotaBytes: owner.quotaBytes })
-  }
-}
-
-/** Adds to the error how much of the quota several partitions need, and how much is left. */
-function withAmounts ({ over, left }: QuotaLeft, partitions: number, needed: number): QuotaError {
-  over.message += `. ${partitions} partitions need ${needed}, and ${Math.max(0, left)} are left`
-
-  return over
-}
-
 /** Releases a stream's name, which may belong to another one by now. */
 function takeName (part: Streams, gone: NamedStream): void {
   if (part.byName.get(gone.name)?.stream === gone.stream) {
@@ -602,102 +488,6 @@ function belongingTo (part: Streams, named: NamedStream): NamedStream[] {
     .sort((a, b) => a.height - b.height)
 }
 
-function groupCountOf ({ byName }: Streams, source: NamedStream): number {
-  return [...byName.keys()].filter(name => isGroupStreamName(name) && sourceOfGroupStream(name) === source.name).length
-}
-
-/** Returns the storage charged for a stream, for all copies together. */
-function roomOf ({ roomBytes, genesis: { descriptor: { capacity, settings } } }: NamedStream): number {
-  return roomBytes ?? capacity * settings.replication
-}
-
-/** Returns the peer whose quota a stream uses. */
-export function quotaOwnerOf ({ payer, genesis: { creator } }: NamedStream): string {
-  return payer ?? creator
-}
-
-interface QuotaLeft {
-  readonly left: number
-  readonly over: QuotaError
-}
-
-function withQuota ({ quotaBytes: _, ...named }: NamedStream, quota: QuotaLeft | undefined): NamedStream {
-  return quota == null ? named : { ...named, quotaBytes: quota.over.limit }
-}
-
-/** Returns the name that grants have to cover: for a part of a stream, a group or a pipeline, that of the whole. */
-function grantedName ({ byName }: Streams, rules: Rules, { name, genesis }: NamedStream): string {
-  const source = sourceOfGroupStream(name)
-  const settings = (source === name ? genesis : byName.get(source)?.genesis)?.descriptor.settings
-
-  return grantedPipelineName(rules, wholeNameOf(settings ?? { name: source }))
-}
-
-/**
- * Returns true if the payer may no longer create such streams: the last quota then continues to apply to the existing
- * ones.
- */
-function isOnLastQuota (rules: Rules, named: NamedStream, name: string, at: Timestamp): boolean {
-  return named.quotaBytes != null &&
-    [...rulesFor(rules, quotaOwnerOf(named), 'create', name, { at })].length === 0
-}
-
-/**
- * Returns the rest of the payer's quota for a stream; undefined if it is unlimited. Removed streams count until they
- * are purged.
- */
-function quotaOf (
-  part: Streams,
-  rules: Rules,
-  named: NamedStream,
-  measure: 'streams' | 'roomBytes',
-  { timestamp, cluster }: Pick<ApplyContext, 'timestamp' | 'cluster'>
-): QuotaLeft | undefined {
-  const { stream, quotaBytes } = named
-  const name = grantedName(part, rules, named)
-  if (measure === 'roomBytes' && isOnLastQuota(rules, named, name, timestamp)) {
-    const others = [...part.byId.values()].filter(other =>
-      other.stream !== stream && other.quotaBytes != null && quotaOwnerOf(other) === quotaOwnerOf(named)
-    )
-    return {
-      left: quotaBytes! - others.reduce((sum, other) => sum + roomOf(other), 0),
-      over: new QuotaError(MEASURED.roomBytes.words, quotaBytes!, quotaOwnerOf(named), name)
-    }
-  }
-  const quotas = boundsOf(rules, quotaOwnerOf(named), 'create', name, measure, timestamp).map(rule => {
-    const others = [...part.byId.values()].filter(other =>
-      other.stream !== stream && other.stream !== cluster &&
-      isMeant(rules, rule.subject, quotaOwnerOf(other)) && covers(rule.pattern, grantedName(part, rules, other))
-    )
-    const used = others.reduce((sum, other) => sum + (measure === 'streams' ? 1 : roomOf(other)), 0)
-
-    return { left: rule.quota![measure]! - used, over: overQuota(rule, measure) }
-  })
-
-  return quotas.length === 0 ? undefined : quotas.reduce((most, quota) => quota.left > most.left ? quota : most)
-}
-
-/** Returns true if the catalog has to grant this much storage to the stream first. */
-export function mustAskForRoom (rules: Rules, named: NamedStream, bytes: number, at: Timestamp): boolean {
-  return bytes > roomOf(named) && isRoomBounded(rules, named, at)
-}
-
-/**
- * Returns true if the stream uses so much less than it was granted that the payer's other streams should get the rest.
- */
-export function hasRoomToReturn (rules: Rules, named: NamedStream, bytes: number, at: Timestamp): boolean {
-  return named.roomBytes != null && bytes < named.roomBytes * (1 - GROWTH) && isRoomBounded(rules, named, at)
-}
-
-/** Returns false for a group's stream, which is trimmed to a fixed size: an exhausted quota must not stop consumers. */
-function isRoomBounded (rules: Rules, named: NamedStream, at: Timestamp): boolean {
-  const name = grantedPipelineName(rules, wholeNameOf(named.genesis.descriptor.settings))
-
-  return !isGroupStreamName(name) &&
-    (boundsOf(rules, quotaOwnerOf(named), 'create', name, 'roomBytes', at).length > 0 ||
-      isOnLastQuota(rules, named, name, at))
-}
-
 /** Decodes a stream from its genesis; returns the error if it is invalid. */
 function namedBy (genesisBytes: Uint8Array, height: Height): NamedStream | CatenaryError {
   try {
@@ -719,54 +509,4 @@ function namedBy (genesisBytes: Uint8Array, height: Height): NamedStream | Caten
 
 function byHash ({ byId }: Streams, hash: Uint8Array): NamedStream | undefined {
   return hash.length === HASH_BYTES ? byId.get(hashToId(hash)) : undefined
-}
-
-function checkPeers (
-  ...lists: ReadonlyArray<{ readonly peers: readonly string[] } | undefined>
-): CatenaryError | undefined {
-  const peers = lists.flatMap(list => list?.peers ?? [])
-  const wrong = peers.find(peer => peer !== ALL && !isPeerId(peer))
-  if (wrong != null || lists.some(list => (list?.peers.length ?? 0) > PEERS_MAX)) {
-    return new InvalidArgumentError(
-      wrong == null ? `A list has over ${PEERS_MAX} peers` : `${wrong} is neither a peer id nor ${ALL}`
-    )
-  }
-
-  return undefined
-}
-
-/**
- * Checks the permission for an irreversible change, which requires an admin by name; for a group, one of its source.
- */
-function checkAdmin (
-  { stream, name }: NamedStream,
-  words: string,
-  { author, timestamp, part, holderOf }: ApplyContext
-): CatenaryError | undefined {
-  const source = sourceOfGroupStream(name)
-
-  return findGrant(
-      part(access),
-      author,
-      'admin',
-      { pattern: source, stream: isGroupStreamName(name) ? holderOf(source) : stream },
-      { at: timestamp, byName: true }
-    ) == null
-    ? new NotAllowedError(
-      author,
-      words,
-      mayFind({ stream, name }, { author, timestamp, part }) ? name : stream,
-      'admin'
-    )
-    : undefined
-}
-
-/** Returns true if the author may learn that the stream exists, and its name: that requires some permission for it. */
-function mayFind (
-  { stream, name }: Pick<NamedStream, 'stream' | 'name'>,
-  { author, timestamp, part }: Pick<ApplyContext, 'author' | 'timestamp' | 'part'>
-): boolean {
-  return (['read', 'append'] as const).some(right =>
-    findGrant(part(access), author, right, { pattern: sourceOfGroupStream(name), stream }, { at: timestamp }) != null
-  )
 }

@@ -1,7 +1,7 @@
 import { ChangeRates } from '../../access/quotas.js'
 import { grantedPipelineName, isOperator, rulesFor } from '../../access/rules.js'
 import { firstPartitionOf } from '../../cluster/state/partitions.js'
-import { quotaOwnerOf } from '../../cluster/state/streams.js'
+import { quotaOwnerOf } from '../../cluster/state/stream-quotas.js'
 import type { Clock } from '../../base/clock.js'
 import type { Members } from '../../base/members.js'
 import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'

@@ -31,7 +31,7 @@ import {
 import { rejectionReason } from '../../cluster/state/catalog-state.js'
 import { KAFKA_CONFIGS_BYTES_MAX } from '../../cluster/state/kafka-configs.js'
 import { firstPartitionOf, namedPartitionsOf, unfinishedCount } from '../../cluster/state/partitions.js'
-import { quotaOwnerOf } from '../../cluster/state/streams.js'
+import { quotaOwnerOf } from '../../cluster/state/stream-quotas.js'
 import type { Access } from '../../access/access.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { ShardPeers } from '../../actors/ports.js'

@@ -1,0 +1,173 @@
+/** Checks of the commands for streams. Each returns the reason for a rejection, or undefined. */
+import {
+  CatalogFullError,
+  CatenaryError,
+  InvalidArgumentError,
+  NotAllowedError,
+  StreamExistsError
+} from '../../base/errors.js'
+import {
+  isGroupStreamName,
+  isPeerId,
+  PEERS_MAX,
+  sourceOfGroupStream,
+  targetOfPipelineStream
+} from '../../chain/index.js'
+import { ALL, grantedPipelineName, isOperator, findGrant } from '../../access/rules.js'
+import { access } from './access.js'
+import { firstPartitionOf, partitionCount } from './partitions.js'
+import type { ApplyContext } from './catalog-module.js'
+import type { NamedStream, Streams } from './named-stream.js'
+
+/** maximum number of a stream's consumer groups, whichever quota they count against */
+export const GROUPS_OF_STREAM_MAX = 1_024
+
+/** Checks that the names and ids of new streams are free. */
+export function checkUnused (part: Streams, added: readonly NamedStream[]): CatenaryError | undefined {
+  for (const { stream, name, genesis } of added) {
+    const holder = part.byName.get(name)
+    // `checkNextPartitions` explains the conflicts of partitions
+    if (holder != null && genesis.partitionOf == null) {
+      return new StreamExistsError(name, holder.stream)
+    }
+    if (holder == null && (part.byId.has(stream) || part.purged.has(stream))) {
+      return new InvalidArgumentError(`Stream ${stream} was removed: create a new one`)
+    }
+  }
+
+  return undefined
+}
+
+/** Checks the creator's permission for a new stream, a pipeline's stream, or further partitions. */
+export function checkMayCreate (
+  part: Streams,
+  named: NamedStream,
+  { part: partOf, timestamp: at }: ApplyContext
+): CatenaryError | undefined {
+  const { name, genesis: { creator } } = named
+  const rules = partOf(access)
+  const whole = firstPartitionOf(part, named)
+  if (whole !== named) {
+    // a topic of an anonymous Kafka client has no admins
+    const isOwn = whole.genesis.creator === creator &&
+      (partitionCount(part, whole) === 0 || rules.lists.get(whole.stream)!.admins.length === 0)
+    const object = { pattern: whole.name, stream: whole.stream }
+
+    return (isOwn ? ['create', 'admin'] as const : ['admin'] as const).some(right =>
+        findGrant(rules, creator, right, object, { at }) != null
+      )
+      ? undefined
+      : new NotAllowedError(creator, 'add partitions to', whole.name, 'admin')
+  }
+  const target = targetOfPipelineStream(name)
+  const into = target == null ? undefined : part.byName.get(target)
+  if (target != null && into == null) {
+    return new InvalidArgumentError(`${name} is the name of a pipeline to ${target}, which does not exist`)
+  }
+  if (
+    into != null && findGrant(rules, creator, 'append', { pattern: into.name, stream: into.stream }, { at }) == null
+  ) {
+    return new NotAllowedError(creator, 'pipe anything to', into.name, 'append')
+  }
+
+  return findGrant(rules, creator, 'create', { pattern: name }, { at }) == null
+    ? new NotAllowedError(creator, 'make', grantedPipelineName(rules, name), 'create')
+    : undefined
+}
+
+/** Checks the streams of a new group: a node or an operator creates one for each of a stream's partitions. */
+export function checkGroups (
+  part: Streams,
+  added: readonly NamedStream[],
+  standing: ApplyContext
+): CatenaryError | undefined {
+  const first = added[0]!
+  const { creator } = first.genesis
+  if (!standing.isNode(creator) && !isOperator(standing.part(access), creator, standing.timestamp)) {
+    return new NotAllowedError(creator, 'make', first.name, 'create')
+  }
+  const isOneGroup = new Set(added.map(({ name }) => name)).size === added.length &&
+    added.every(({ name, genesis }) =>
+      genesis.creator === creator && firstGroupName(part, name) === firstGroupName(part, first.name)
+    )
+  if (!isOneGroup) {
+    return new InvalidArgumentError(`The streams that are named with ${first.name} don't belong to the same group`)
+  }
+  const source = part.byName.get(sourceOfGroupStream(first.name))
+
+  return source != null && groupCountOf(part, source) >= GROUPS_OF_STREAM_MAX
+    ? new CatalogFullError(`consumer groups of ${source.name}`, GROUPS_OF_STREAM_MAX)
+    : undefined
+}
+
+function groupCountOf ({ byName }: Streams, source: NamedStream): number {
+  return [...byName.keys()].filter(name => isGroupStreamName(name) && sourceOfGroupStream(name) === source.name).length
+}
+
+/** Returns the name of the same group's stream on partition 0, given that on any partition; other names unchanged. */
+export function firstGroupName (part: Streams, name: string): string {
+  const source = isGroupStreamName(name) ? part.byName.get(sourceOfGroupStream(name)) : undefined
+
+  return source == null ? name : firstPartitionOf(part, source).name + name.slice(source.name.length)
+}
+
+/** Checks that a command that concerns all partitions, or a group on all of them, names the first one. */
+export function checkWhole (part: Streams, named: NamedStream, words: string): CatenaryError | undefined {
+  const whole = isGroupStreamName(named.name)
+    ? part.byName.get(firstGroupName(part, named.name)) ?? named
+    : firstPartitionOf(part, named)
+
+  return whole.name === named.name ? undefined : new InvalidArgumentError(
+    `${named.name} belongs to one of several partitions, and it isn't possible to ${words} only one. Name ${whole.name} instead`
+  )
+}
+
+export function checkPeers (
+  ...lists: ReadonlyArray<{ readonly peers: readonly string[] } | undefined>
+): CatenaryError | undefined {
+  const peers = lists.flatMap(list => list?.peers ?? [])
+  const wrong = peers.find(peer => peer !== ALL && !isPeerId(peer))
+  if (wrong != null || lists.some(list => (list?.peers.length ?? 0) > PEERS_MAX)) {
+    return new InvalidArgumentError(
+      wrong == null ? `A list has over ${PEERS_MAX} peers` : `${wrong} is neither a peer id nor ${ALL}`
+    )
+  }
+
+  return undefined
+}
+
+/**
+ * Checks the permission for an irreversible change, which requires an admin by name; for a group, one of its source.
+ */
+export function checkAdmin (
+  { stream, name }: NamedStream,
+  words: string,
+  { author, timestamp, part, holderOf }: ApplyContext
+): CatenaryError | undefined {
+  const source = sourceOfGroupStream(name)
+
+  return findGrant(
+      part(access),
+      author,
+      'admin',
+      { pattern: source, stream: isGroupStreamName(name) ? holderOf(source) : stream },
+      { at: timestamp, byName: true }
+    ) == null
+    ? new NotAllowedError(
+      author,
+      words,
+      mayFind({ stream, name }, { author, timestamp, part }) ? name : stream,
+      'admin'
+    )
+    : undefined
+}
+
+/** Returns true if the author may learn that the stream exists, and its name: that requires some permission for it. */
+export function mayFind (
+  { stream, name }: Pick<NamedStream, 'stream' | 'name'>,
+  { author, timestamp, part }: Pick<ApplyContext, 'author' | 'timestamp' | 'part'>
+): boolean {
+  return (['read', 'append'] as const).some(right =>
+    findGrant(part(access), author, right, { pattern: sourceOfGroupStream(name), stream }, { at: timestamp }) != null
+  )
+}

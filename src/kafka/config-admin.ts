@@ -3,7 +3,7 @@ import { withDeadline } from '../base/deadline.js'
 import { DeadlineError } from '../base/errors.js'
 import { inParallel } from '../base/in-parallel.js'
 import { idToHash } from '../chain/index.js'
-import { CONFIG_TYPE, itemsOf, TOPIC_CONFIGS } from './config-definitions.js'
+import { CONFIG_TYPE, itemsOf, RESOURCE, TOPIC_CONFIGS } from './config-definitions.js'
 import { distinct, repeatedKeys } from './distinct.js'
 import { adminFailure, KAFKA, KafkaError } from './errors.js'
 import { allowedPartition, awaitTopic, demandAdmin } from './topic-access.js'
@@ -26,8 +26,6 @@ import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
 import type { Configs, DescribedConfig } from './topic-configs.js'
 
-/** Kafka's kinds of resources that have configs */
-const RESOURCE = { topic: 2, node: 4, logger: 8, clientMetrics: 16, group: 32 } as const
 /** what IncrementalAlterConfigs does with a config */
 const [SET, DELETE, APPEND, SUBTRACT] = [0, 1, 2, 3]
 /** how many topics or partitions of a request are looked up or changed concurrently */

@@ -1,6 +1,9 @@
 /** Kafka's configs of a topic: their types, their valid values and their defaults in Catenary. */
 import { SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MIN } from '../chain/index.js'
 
+/** Kafka's kinds of resources that have configs */
+export const RESOURCE = { topic: 2, node: 4, logger: 8, clientMetrics: 16, group: 32 } as const
+
 /** Kafka's numbers for the types of configs */
 export const CONFIG_TYPE = { boolean: 1, string: 2, int: 3, long: 5, double: 6, list: 7 } as const
 

@@ -74,8 +74,7 @@ export class Connection {
   #endLogin = (): void => {}
   readonly #options: ConnectionOptions
   readonly #end = new AbortController()
-  /** number of requests that were begun */
-  #requests = 0
+  #hasHadRequest = false
   #interrupt = (): void => {}
   readonly #received = new ReceivedBytes()
   #inFlight = 0
@@ -310,7 +309,8 @@ export class Connection {
 
     this.#received.remove(size)
     this.#begun++
-    if (++this.#requests === 1) {
+    if (!this.#hasHadRequest) {
+      this.#hasHadRequest = true
       this.#stopTimer()
       socket.setTimeout(IDLE_MS)
     }

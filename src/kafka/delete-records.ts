@@ -7,7 +7,7 @@ import { SingleFlight } from '../base/single-flight.js'
 import { idToHash, PARTITIONS_MAX } from '../chain/index.js'
 import { distinctPartitions } from './distinct.js'
 import { adminFailure, KAFKA } from './errors.js'
-import { allowedPartition, awaitGrants, isAdminOf, startOf } from './topic-access.js'
+import { allowedPartition, isAdminOf, startOf } from './topic-access.js'
 import { policyOf } from './topic-policy.js'
 import type { Height, StreamId } from '../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
@@ -49,7 +49,6 @@ export class DeleteRecords {
   async #delete ({ topics }: RequestOf<'DeleteRecords'>, { peer }: Session): Promise<ResponseOf<'DeleteRecords'>> {
     const unseen = distinctPartitions<AskedPartition>(({ partitionIndex }) => partitionIndex)
     const moved: StreamId[] = []
-    await awaitGrants(this.#runtime, peer, 'find', topics.map(({ name }) => name))
     const results = await Promise.all(topics.map(async ({ name, partitions }) => ({
       name,
       partitions: await Promise.all(
@@ -80,9 +79,13 @@ export class DeleteRecords {
   }
 
   async #move (topic: string, stream: StreamId, offset: Height, peer: string): Promise<Result> {
-    const { access, catalog, client, self, shards } = this.#runtime
+    const { access, catalog, catalogStream, client, self, shards } = this.#runtime
+    const whole = catalog.byName(topic)!
+    if (!isAdminOf(this.#runtime, peer, whole) || !access.may(self, 'trim', { stream })) {
+      await catalogStream.recheck() // the permission may just have been granted through another node
+    }
     const owner = shards.tail(stream)
-    if (!isAdminOf(this.#runtime, peer, catalog.byName(topic)!)) {
+    if (!isAdminOf(this.#runtime, peer, whole)) {
       return { errorCode: KAFKA.topicAuthorizationFailed }
     }
     if (

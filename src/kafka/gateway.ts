@@ -17,6 +17,7 @@ import { Login } from './login.js'
 import { Metadata } from './metadata.js'
 import { NodeWatch } from './node-watch.js'
 import { Produce } from './produce.js'
+import { withRecentGrants } from './recent-grants.js'
 import { RequestBudget } from './request-budget.js'
 import { RequestMemory } from './request-memory.js'
 import { TopicAdmin } from './topic-admin.js'
@@ -127,7 +128,7 @@ export class KafkaGateway {
     runtime.events.on('erasure:due', () => {
       fetch.clearCache()
     })
-    this.#handlers = {
+    this.#handlers = withRecentGrants(runtime, {
       ...metadata.handlers,
       ...this.#produce.handlers,
       ...fetch.handlers,
@@ -138,7 +139,7 @@ export class KafkaGateway {
       ...new ClusterAdmin(runtime, metadata).handlers,
       ...new Login(runtime).handlers,
       ApiVersions: () => ({ apiKeys: versionsOf(this.#handlers), ...FEATURES })
-    }
+    })
 
     meter.gauge('catenary_kafka_connections', 'Connections of Kafka clients', () => this.#connections.size)
     meter.total('catenary_kafka_requests_total', 'Requests of Kafka clients, by kind', () => this.#requests, 'api')

@@ -35,6 +35,8 @@ export interface GatewayRuntime {
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
     catchUp(): Promise<void>,
+    /** Like `catchUp`, but rate-limited, for clients that lack a permission. */
+    recheck(): Promise<void>,
     /** Signs a command with this node's key, and resolves once this node has applied it. */
     submit: CatalogWriter['submit']
   }

@@ -22,6 +22,9 @@ const OPERATION = {
   idempotentWrite: 1 << 12
 } as const
 
+/** what a client that may use a group can do with it */
+export const GROUP_OPERATIONS = OPERATION.read | OPERATION.remove | OPERATION.describe
+
 /**
  * Returns a partition on which the peer has a right, or else Kafka's error code. A missing topic is only reported as
  * such if the peer would have the right on its name.
@@ -59,14 +62,14 @@ export async function awaitGrants (
 }
 
 /**
- * Waits until this node knows of recent grants for a name. Returns false if it has just started, and knows none yet:
- * clients never repeat a request that was refused for lack of a permission.
+ * Waits until this node knows of recent grants for a name, or for the cluster. Returns false if it has just started,
+ * and knows none yet: clients never repeat a request that was refused for lack of a permission.
  */
 export async function knowsGrants (
   { access }: Pick<GatewayRuntime, 'access'>,
   peer: string,
   right: Right,
-  name: string
+  name?: string
 ): Promise<boolean> {
   return await access.check(peer, right, { name }).then(() => true, (err: unknown) => !(err instanceof BusyError))
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect } from 'chai'
-import { NotAllowedError } from '../../src/base/errors.js'
+import { BusyError, NotAllowedError } from '../../src/base/errors.js'
 import { Events } from '../../src/base/events.js'
 import { ConfigAdmin } from '../../src/kafka/config-admin.js'
 import { DeleteRecords } from '../../src/kafka/delete-records.js'
@@ -10,6 +10,7 @@ import { Fetch } from '../../src/kafka/fetch.js'
 import { kafkaGateway, STRANGERS_MAX } from '../../src/kafka/gateway.js'
 import { Metadata } from '../../src/kafka/metadata.js'
 import { Produce } from '../../src/kafka/produce.js'
+import { withRecentGrants } from '../../src/kafka/recent-grants.js'
 import { TopicAdmin } from '../../src/kafka/topic-admin.js'
 import { partitionOf, topicOf } from '../../src/kafka/topics.js'
 import { freePorts } from '../../src/node/free-ports.js'
@@ -77,7 +78,7 @@ describe('the Kafka gateway', () => {
       catalogStream: { catchUp: async () => {} }
     } as unknown as GatewayRuntime
     const counter = { add: () => {} }
-    handlers = {
+    handlers = withRecentGrants(runtime, {
       ...new Metadata(runtime, { listenersOf: () => [], create: async () => {} }).handlers,
       ...new Fetch(runtime, { sent: counter, budget: { charge: () => {} }, nodes: { lost: session.signal } }).handlers,
       ...new Produce(runtime, { written: counter, budget: { charge: () => {}, pauseMs: () => 0 }, onError: () => {} })
@@ -85,7 +86,7 @@ describe('the Kafka gateway', () => {
       ...new TopicAdmin(runtime).handlers,
       ...new ConfigAdmin(runtime).handlers,
       ...new DeleteRecords(runtime).handlers
-    }
+    } as Handlers)
   })
 
   const ask = async <Name extends ApiName>(api: Name, request: SomeOf<Name>): Promise<ResponseOf<Name>> =>
@@ -111,6 +112,8 @@ describe('the Kafka gateway', () => {
       }),
     ListOffsets: async name =>
       await ask('ListOffsets', { topics: [{ name, partitions: [{ partitionIndex: 0, timestamp: -1 }] }] }),
+    Metadata: async name => await ask('Metadata', { topics: [{ name, topicId: '' }] }),
+    DescribeProducers: async name => await ask('DescribeProducers', { topics: [{ name, partitionIndexes: [0] }] }),
     DeleteTopics: async name => await ask('DeleteTopics', { topics: [{ name, topicId: '' }] }),
     CreatePartitions: async name => await ask('CreatePartitions', { topics: [{ name, count: 3, assignments: null }] }),
     DeleteRecords: async name =>
@@ -131,6 +134,20 @@ describe('the Kafka gateway', () => {
       )
       isAllowed = true
       expect(await answer('missing')).to.include(`"errorCode":${KAFKA.unknownTopicOrPartition}`)
+    })
+
+    it(`does not refuse a client whose permission the node has not heard of yet: ${api}`, async () => {
+      const refusal = `"errorCode":${KAFKA.topicAuthorizationFailed}`
+      runtime.access.check = async () => {
+        throw new BusyError('The node has just started')
+      }
+      const answer = await askFor('missing').then(JSON.stringify, (err: Error) => err.name)
+      expect(answer).to.match(/^BusyError$|"errorCode":(6|7|19)\b/).and.not.include(refusal)
+
+      runtime.access.check = async () => {
+        isAllowed = true
+      }
+      expect(JSON.stringify(await askFor('missing'))).to.include('errorCode').and.not.include(refusal)
     })
   }
 

@@ -6,7 +6,7 @@ import { ALL } from '../../access/rules.js'
 import { withDeadline, withTimeout } from '../../base/deadline.js'
 import { distinct, distinctPartitions } from '../distinct.js'
 import { KAFKA, KafkaError } from '../errors.js'
-import { allowedPartition, knowsGrants } from '../topic-access.js'
+import { allowedPartition, GROUP_OPERATIONS, knowsGrants } from '../topic-access.js'
 import { topicOf } from '../topics.js'
 import { MEMBERS_MAX } from './classic.js'
 import { Coordinator } from './coordinator.js'
@@ -36,8 +36,6 @@ const NEW_ID_BYTES = 16
 const TRANSACTION = 1
 /** how often a request looks whether this node has become the coordinator, in ms */
 const STARTING_EVERY_MS = 20
-/** bits of Kafka's operations READ, DELETE and DESCRIBE, all of which a client has that may use a group */
-const GROUP_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'client' | 'clock' | 'logger' | 'self' | 'shards'>
 

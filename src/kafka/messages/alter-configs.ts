@@ -1,4 +1,5 @@
-import { bool, defineApi, int16, int32, int8, string, structs } from '../schema.js'
+import { bool, defineApi, string, structs } from '../schema.js'
+import { ALTERED_CONFIGS, CONFIG_RESOURCE } from './config-resource.js'
 
 /** Replaces all configs of resources. */
 export const AlterConfigsApi = defineApi({
@@ -8,19 +9,10 @@ export const AlterConfigsApi = defineApi({
   flexible: '2+',
   request: {
     resources: structs({
-      resourceType: int8(),
-      resourceName: string(),
+      ...CONFIG_RESOURCE,
       configs: structs({ name: string(), value: string({ nullable: '0+' }) })
     }),
     validateOnly: bool()
   },
-  response: {
-    throttleTimeMs: int32(),
-    responses: structs({
-      errorCode: int16(),
-      errorMessage: string({ nullable: '0+' }),
-      resourceType: int8(),
-      resourceName: string()
-    })
-  }
+  response: ALTERED_CONFIGS
 })

@@ -1,4 +1,5 @@
 import { defineApi, int16, int32, int8, string, structs } from '../schema.js'
+import { ACL_FILTER } from './acl-filter.js'
 
 /** Deletes the access control entries that match filters. */
 export const DeleteAclsApi = defineApi({
@@ -6,17 +7,7 @@ export const DeleteAclsApi = defineApi({
   key: 31,
   versions: '0-3',
   flexible: '2+',
-  request: {
-    filters: structs({
-      resourceTypeFilter: int8(),
-      resourceNameFilter: string({ nullable: '0+' }),
-      patternTypeFilter: int8({ versions: '1+', default: 3 }),
-      principalFilter: string({ nullable: '0+' }),
-      hostFilter: string({ nullable: '0+' }),
-      operation: int8(),
-      permissionType: int8()
-    })
-  },
+  request: { filters: structs(ACL_FILTER) },
   response: {
     throttleTimeMs: int32(),
     filterResults: structs({

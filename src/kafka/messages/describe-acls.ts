@@ -1,4 +1,5 @@
 import { defineApi, int16, int32, int8, string, structs } from '../schema.js'
+import { ACL_FILTER } from './acl-filter.js'
 
 /** Lists the access control entries that match a filter. */
 export const DescribeAclsApi = defineApi({
@@ -6,15 +7,7 @@ export const DescribeAclsApi = defineApi({
   key: 29,
   versions: '0-3',
   flexible: '2+',
-  request: {
-    resourceTypeFilter: int8(),
-    resourceNameFilter: string({ nullable: '0+' }),
-    patternTypeFilter: int8({ versions: '1+', default: 3 }),
-    principalFilter: string({ nullable: '0+' }),
-    hostFilter: string({ nullable: '0+' }),
-    operation: int8(),
-    permissionType: int8()
-  },
+  request: ACL_FILTER,
   response: {
     throttleTimeMs: int32(),
     errorCode: int16(),

@@ -1,4 +1,5 @@
-import { bool, defineApi, int16, int32, int8, string, structs } from '../schema.js'
+import { bool, defineApi, int8, string, structs } from '../schema.js'
+import { ALTERED_CONFIGS, CONFIG_RESOURCE } from './config-resource.js'
 
 /** Changes single configs of resources. */
 export const IncrementalAlterConfigsApi = defineApi({
@@ -8,19 +9,10 @@ export const IncrementalAlterConfigsApi = defineApi({
   flexible: '1+',
   request: {
     resources: structs({
-      resourceType: int8(),
-      resourceName: string(),
+      ...CONFIG_RESOURCE,
       configs: structs({ name: string(), configOperation: int8(), value: string({ nullable: '0+' }) })
     }),
     validateOnly: bool()
   },
-  response: {
-    throttleTimeMs: int32(),
-    responses: structs({
-      errorCode: int16(),
-      errorMessage: string({ nullable: '0+' }),
-      resourceType: int8(),
-      resourceName: string()
-    })
-  }
+  response: ALTERED_CONFIGS
 })

@@ -10,30 +10,57 @@ import '../src/base/polyfill.js'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
+import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { startTestnet } from '../src/cli/testnet.js'
+import type { Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import type { Testnet } from '../src/cli/testnet.js'
 
 const SCRIPTS = join(import.meta.dirname, '../../scripts')
 const PARTS: Readonly<Record<string, (args: readonly string[]) => Promise<number>>> = {
-  differential: async args => await againstTestnet('kafka-differential/run.sh', args),
-  java: async args => await againstTestnet('kafka-java/run.sh', args),
+  differential: async args => await againstTestnet('kafka-differential/run.sh', ([first]) => first!, args),
+  java: async args => await againstTestnet('kafka-java/run.sh', all => all.join(), args),
   clients: async args => await run(process.execPath, [join(import.meta.dirname, 'kafka-clients/check.js'), ...args])
 }
 
-async function run (program: string, args: readonly string[]): Promise<number> {
-  const [code] = await once(spawn(program, args, { stdio: 'inherit' }), 'close') as [number | null]
+async function run (program: string, args: readonly string[], env = process.env): Promise<number> {
+  const [code] = await once(spawn(program, args, { stdio: 'inherit', env }), 'close') as [number | null]
 
   return code ?? 1
 }
 
-/** Runs a script with the address of a new testnet as its first argument, and returns its exit code. */
-async function againstTestnet (script: string, args: readonly string[]): Promise<number> {
+/** Lets programs kill a node and start it again, with requests for `/kill/INDEX` and `/start/INDEX`. */
+async function serveControl ({ nodes }: Testnet): Promise<Server> {
+  const server = createServer(({ url = '' }, response) => {
+    const [, action, index] = url.split('/')
+    const node = nodes[Number(index)]
+    const done = action === 'kill' ? node?.kill('SIGKILL') : node?.restart()
+    void (done ?? Promise.reject(new Error(`There is no node ${index}`))).then(
+      () => response.end(),
+      (err: unknown) => response.writeHead(500).end(String(err))
+    )
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+
+  return server
+}
+
+/** Runs a script with addresses of a new testnet as its first argument, and returns its exit code. */
+async function againstTestnet (
+  script: string,
+  servers: (all: readonly string[]) => string,
+  args: readonly string[]
+): Promise<number> {
   const data = await mkdtemp(join(tmpdir(), 'catenary-kafka-'))
   const testnet = await startTestnet({ data, kafka: true })
+  const control = await serveControl(testnet)
+  const env = { ...process.env, NODE_CONTROL: `http://127.0.0.1:${(control.address() as AddressInfo).port}` }
   try {
-    return await run(join(SCRIPTS, script), [testnet.kafkaServers[0]!, ...args])
+    return await run(join(SCRIPTS, script), [servers(testnet.kafkaServers), ...args], env)
   } finally {
+    control.close()
     await testnet.stop()
     await rm(data, { recursive: true })
   }

@@ -45,13 +45,16 @@ public class Streams {
             streams.start();
         }
 
+        /** Returns the last value of each key of a topic, unless the application has failed. */
+        Map<String, String> table(String topic) {
+            if (failure != null) {
+                throw new AssertionError("the application stopped: " + Main.reason(failure));
+            }
+            return new TreeMap<>(server.table(topic));
+        }
+
         void expectTable(String topic, Map<String, String> expected) throws Exception {
-            Expect.eventually("the results", new TreeMap<>(expected), 2 * Expect.PATIENCE, () -> {
-                if (failure != null) {
-                    throw new AssertionError("the application stopped: " + Main.reason(failure));
-                }
-                return new TreeMap<>(server.table(topic));
-            });
+            Expect.eventually("the results", new TreeMap<>(expected), 2 * Expect.PATIENCE, () -> table(topic));
         }
 
         @Override

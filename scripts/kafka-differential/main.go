@@ -1,6 +1,5 @@
 // Command differential sends scenarios of raw Kafka requests to a cluster. It prints the answers without ids, addresses
-// and
-// clock times, or compares them with answers that were recorded earlier.
+// and clock times, or compares them with answers that were recorded earlier.
 package main
 
 import (

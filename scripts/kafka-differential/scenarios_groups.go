@@ -719,4 +719,33 @@ func init() {
 	scenario("delete-groups/wrong-coordinator", func(s *run) {
 		s.say("%s", s.group().store(s.topic(1), mark(0, 4)).elsewhere().delete())
 	})
+
+	scenario("static-member/leave-with-unknown-instance", func(s *run) {
+		g, a, _ := s.staticPair()
+		s.say("%s", g.leave(a.with(func(m *member) { m.instance = ptr("three") })))
+		s.say("%s", g.leave(a.with(func(m *member) { m.instance, m.id = ptr("three"), "" })))
+		s.say("%s", g.state())
+	})
+	scenario("static-member/leaves-by-instance-id", func(s *run) {
+		g, a, b := s.staticPair()
+		s.say("%s", g.leave(b.with(func(m *member) { m.id = "" })))
+		s.say("%s, heartbeat %s", g.state(), a.heartbeat())
+	})
+	scenario("offset-commit/unknown-group-with-generation", func(s *run) {
+		t, g := s.topic(1), s.group()
+		a := g.member("A").unknown().with(func(m *member) { m.generation = 3 })
+		s.eachVersion(kmsg.OffsetCommit, 2, 9, func() string { return a.commit(t, mark(0, 1)) })
+		s.say("%s", g.state())
+	})
+	scenario("find-coordinator/other-types", func(s *run) {
+		s.say("%s", s.showCoordinator(s.find(9, s.name("g"))[0]))
+		s.say("%s", s.showCoordinator(s.find(2, s.name("g"))[0]))
+	})
+	scenario("list-groups/filters", func(s *run) {
+		s.single()
+		for _, kind := range []string{"classic", "Classic", "consumer", "nonsense"} {
+			s.say("%s", s.listGroups(&kmsg.ListGroupsRequest{TypesFilter: []string{kind}}))
+		}
+		s.say("%s", s.listGroups(&kmsg.ListGroupsRequest{StatesFilter: []string{" stable "}}))
+	})
 }

@@ -207,6 +207,9 @@ export class ConfigAdmin {
               'Only the configs of topics can be changed. An operator sets their defaults with: catenary kafka defaults'
             )
           }
+          if (!isTopicName(resource.resourceName)) {
+            throw new KafkaError(KAFKA.invalidTopic, `${resource.resourceName} is not a valid name of a topic`)
+          }
           await this.#alterTopic(
             await awaitTopic(this.#runtime, peer, resource.resourceName),
             configs,

@@ -62,6 +62,10 @@ export class Producers {
     if (sequence < 0 || epoch < 0) {
       throw new KafkaError(KAFKA.invalidRecord, `A batch of producer ${id} has no sequence or no epoch`)
     }
+    if (!Number.isSafeInteger(id)) {
+      // two such ids can be the same number here, and one producer's batch would count as a repeat of the other's
+      throw new KafkaError(KAFKA.invalidRecord, `The producer id ${id} is too large. Get one with InitProducerId`)
+    }
     const idIn = (epoch: number): Uint8Array => producerIdOf(place.peer, nameOf(id, epoch))
     // after a change of the leader, the chain shows the neighboring epochs
     const known = this.#last.get(`${owner.stream} ${place.peer} ${id}`)?.epoch ??

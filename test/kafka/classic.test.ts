@@ -104,6 +104,13 @@ describe('a classic Kafka group', () => {
     expect(script.answers.get(script.join(memberId!))!.errorCode).to.equal(KAFKA.unknownMemberId)
   })
 
+  it('leaves time for SyncGroup to a member whose rebalance timeout is 0', () => {
+    const script = new Script()
+    const { id } = script.enter({ rebalanceMs: 0 })
+    script.pass(400)
+    expect(script.answers.get(script.sync(id, { [id]: 'p0' }))!.assignment).to.deep.equal(Buffer.from('p0'))
+  })
+
   it('waits for a member that has been given its id, until that id ends', () => {
     const { script, leader, follower } = Script.stable()
     script.join('')

@@ -17,6 +17,8 @@ export const SESSION_MS_MIN = 1_000
 export const SESSION_MS_MAX = 30 * 60_000
 /** how long an empty group waits for further members after the first one, so that a start needs one round */
 const FIRST_JOIN_MS = 300
+/** least time in which members can ask for their assignments, in ms: some clients send a rebalance timeout of 0 */
+const SYNC_MS_MIN = 1_000
 /** first version of JoinGroup in which a new member has to ask twice */
 const INVITED_FROM = 4
 /** first version of JoinGroup that can tell a leader to keep the assignment */
@@ -199,8 +201,9 @@ function memberOf (
   if (instance != null && [...members.values()].some(other => other.instance === instance && other !== found)) {
     return KAFKA.fencedInstanceId
   }
+  const isKnown = found != null && (instance == null || found.instance === instance)
 
-  return found == null ? KAFKA.unknownMemberId : generation !== current ? KAFKA.illegalGeneration : found
+  return !isKnown ? KAFKA.unknownMemberId : generation !== current ? KAFKA.illegalGeneration : found
 }
 
 function isWaiting ({ joining, syncing }: Member): boolean {
@@ -310,7 +313,7 @@ class Run {
         (member === '' && instance != null ? [...known.values()].find(one => one.instance === instance) : undefined)
       const isFenced = instance != null && found?.instance !== instance &&
         [...known.values()].some(one => one.instance === instance)
-      if (found == null || isFenced) {
+      if (found == null || (instance != null && found.instance !== instance)) {
         return {
           memberId: member,
           groupInstanceId: instance,
@@ -474,7 +477,7 @@ class Run {
 
     group.generation++
     group.phase = 'syncing'
-    group.deadlineMs = this.#nowMs + this.#longestRebalanceMs()
+    group.deadlineMs = this.#nowMs + Math.max(SYNC_MS_MIN, this.#longestRebalanceMs())
     group.protocol = electProtocol(members)
     // a member that keeps its place while it restarts can't assign anything
     const joined = members.filter(({ joining }) => joining != null)

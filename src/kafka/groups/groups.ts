@@ -33,7 +33,10 @@ const METADATA_LENGTH_MAX = 4_096
 /** of a group's name, a member's instance and a group's type; a client's id is cut to it */
 const NAME_LENGTH_MAX = 255
 const NEW_ID_BYTES = 16
-const TRANSACTION = 1
+/** the types of coordinators */
+const [GROUP, TRANSACTION] = [0, 1]
+/** as Kafka reports a partition without a committed offset */
+const NO_OFFSET = { committedOffset: -1, metadata: '' }
 /** how often a request looks whether this node has become the coordinator, in ms */
 const STARTING_EVERY_MS = 20
 
@@ -131,6 +134,9 @@ export class Groups {
             KAFKA.transactionalIdAuthorizationFailed,
             'Transactions are not supported. A pipeline reads and writes exactly once'
           )
+        }
+        if (keyType !== GROUP) {
+          throw new KafkaError(KAFKA.invalidRequest, `There are no coordinators of type ${keyType}`)
         }
         await this.#check(key, session)
         const { stream } = this.#streamOf(key) ?? { stream: (await openStreamOfGroup(this.#runtime.client, key)).id }
@@ -242,7 +248,9 @@ export class Groups {
       })
     })
     const error = await this.#coordinator(groupId, session).then(async coordinator =>
-      await coordinator.commit(groupId, sender, offsets)
+      sender.generation >= 0 && !coordinator.list().has(groupId)
+        ? session.version >= 9 ? KAFKA.groupIdNotFound : KAFKA.illegalGeneration
+        : await coordinator.commit(groupId, sender, offsets)
     ).catch((err: unknown) => this.#codeOf(err))
 
     return {
@@ -297,9 +305,9 @@ export class Groups {
         return {
           groupId,
           errorCode,
-          topics: (topics ?? []).map(({ name, partitionIndexes }) => ({
+          topics: (session.version > 1 ? [] : topics ?? []).map(({ name, partitionIndexes }) => ({
             name,
-            partitions: partitionIndexes.map(partitionIndex => ({ partitionIndex, committedOffset: -1, errorCode }))
+            partitions: partitionIndexes.map(partitionIndex => ({ partitionIndex, ...NO_OFFSET, errorCode }))
           }))
         }
       }
@@ -321,7 +329,7 @@ export class Groups {
         const named = allowedPartition(this.#runtime, peer, 'read', { topic: name, partition: partitionIndex })
         if (typeof named === 'number') {
           const errorCode = named === KAFKA.unknownTopicOrPartition ? KAFKA.none : named
-          return { partitionIndex, committedOffset: -1, errorCode }
+          return { partitionIndex, ...NO_OFFSET, errorCode }
         }
         const { offset = -1, metadata = '' } = offsets.get(named.stream) ?? {}
         return { partitionIndex, committedOffset: offset, metadata }
@@ -358,7 +366,7 @@ export class Groups {
       groupState: PHASES[state.phase],
       groupType: 'classic'
     }))
-    const [states, types] = [statesFilter, typesFilter].map(all => new Set(all.map(one => one.toLowerCase())))
+    const [states, types] = [statesFilter, typesFilter].map(all => new Set(all.map(one => one.trim().toLowerCase())))
     const isIn = (wanted: ReadonlySet<string>, one: string): boolean =>
       wanted.size === 0 || wanted.has(one.toLowerCase())
 

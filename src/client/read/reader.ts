@@ -411,6 +411,10 @@ export class Reader {
         throw new ProtocolError('a read with a limit ended without a block')
       }
     } else if (reason === 'timeout') {
+      // no blame: a shard that has restarted meanwhile may know less than before
+      if ((end ?? Infinity) < place.commitEnd) {
+        throw new BusyError(`it announced blocks below height ${place.commitEnd}, but ended its answer at ${end}`)
+      }
       this.#onTail(end === endBefore)
     } else if (this.#verifier.sealedBy != null) {
       this.isEndConfirmed = !this.#verifier.enterNext()

@@ -5,7 +5,7 @@
 import { RecoveryNotAcceptedError } from '../base/errors.js'
 import { recoveryIdOf } from './certificate.js'
 import { BlockKind } from './frame.js'
-import { decodeSeal } from './seal.js'
+import { decodeSealFrame } from './seal.js'
 import { soleFrame } from './seal-chain.js'
 import { hashToId } from './ids.js'
 import type { Receipt } from './certificate.js'
@@ -43,7 +43,7 @@ export function recoveryOf ({ frameBytes, certificate }: CertifiedSeal): Recover
     return undefined
   }
   const frame = soleFrame(frameBytes, BlockKind.seal)
-  const { recovery, successor } = decodeSeal([...frame.data()][0]!)
+  const { recovery, successor } = decodeSealFrame(frame)
 
   return recovery == null || successor == null ? undefined : {
     id: recoveryIdOf(certificate),

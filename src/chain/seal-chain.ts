@@ -16,7 +16,7 @@ import { verifyFrame } from './frame-chain.js'
 import { parseFrame } from './frame-parser.js'
 import { decodeGenesis, streamIdOf } from './genesis.js'
 import { hashToId, isHashId } from './ids.js'
-import { decodeSeal } from './seal.js'
+import { decodeSealFrame } from './seal.js'
 import type { Certificate, VerifySignature } from './certificate.js'
 import type { Descriptor } from './descriptor.js'
 import type { Frame } from './frame.js'
@@ -194,7 +194,7 @@ export function checkCertifiedFrame (frame: Frame, certificate: Certificate): vo
  */
 export function namedBySeal (stream: StreamId, frameBytes: Uint8Array): DescribedSegment | undefined {
   const frame = soleFrame(frameBytes, BlockKind.seal)
-  const { successor, successorBytes } = decodeSeal([...frame.data()][0] as Uint8Array)
+  const { successor, successorBytes } = decodeSealFrame(frame)
 
   return successor == null || successorBytes == null
     ? undefined
@@ -229,7 +229,7 @@ export function readSealFrame (
     throw new BrokenChainError(`the seal is below its segment, which begins at ${descriptor.baseHeight}`, frame.height)
   }
 
-  const seal = decodeSeal([...frame.data()][0] as Uint8Array)
+  const seal = decodeSealFrame(frame)
   const { successor } = seal
   if (
     successor != null &&

@@ -5,6 +5,7 @@ import { decodeDescriptor } from './descriptor.js'
 import { isPeerId } from './ids.js'
 import { Seal as PbSeal } from './pb/descriptor.pb.js'
 import type { Descriptor } from './descriptor.js'
+import type { Frame } from './frame.js'
 import type { SealRecovery } from './pb/descriptor.pb.js'
 
 export type { SealRecovery }
@@ -34,6 +35,11 @@ export interface Seal {
 /** Uses the successor's committed bytes unchanged. */
 export function encodeSeal (seal: Omit<Seal, 'successor'>): Uint8Array {
   return PbSeal.encode(seal)
+}
+
+/** Decodes the only block of a seal's frame. @throws {InvalidDescriptorError} */
+export function decodeSealFrame (frame: Frame): Seal {
+  return decodeSeal([...frame.data()][0]!)
 }
 
 /** @throws {InvalidDescriptorError} */

@@ -3,7 +3,7 @@ import {
   BlockKind,
   checkCertifiedFrame,
   decodeGenesis,
-  decodeSeal,
+  decodeSealFrame,
   hashToId,
   parseFrame,
   soleFrame,
@@ -99,7 +99,7 @@ async function provenBefore (
   }
   const frame = soleFrame(sealFrame, BlockKind.seal)
   checkCertifiedFrame(frame, certificate) // before other nodes are asked for the history
-  const { successor } = decodeSeal([...frame.data()][0]!)
+  const { successor } = decodeSealFrame(frame)
   if (successor == null || successor.number === 0) {
     throw new InvalidDescriptorError('the seal has no successor')
   }
@@ -143,7 +143,7 @@ export async function successorOpenProof (
     return undefined
   }
 
-  const { successor } = decodeSeal([...sealFrame.data()][0]!)
+  const { successor } = decodeSealFrame(sealFrame)
   if (successor == null) {
     return undefined
   }
@@ -160,7 +160,7 @@ export async function successorOf (
   store: SegmentStore
 ): Promise<{ readonly segment: SegmentId, readonly descriptor: Descriptor } | undefined> {
   for await (const frame of framesBackwards(store)) {
-    const descriptor = frame.kind === BlockKind.seal ? decodeSeal([...frame.data()][0]!).successor : undefined
+    const descriptor = frame.kind === BlockKind.seal ? decodeSealFrame(frame).successor : undefined
     return descriptor == null ? undefined : { segment: hashToId(frame.lastHash), descriptor }
   }
 

@@ -4,7 +4,7 @@
  * with trimmed segments delete them after a delay, one file at a time.
  */
 import PQueue from 'p-queue'
-import { decodeSeal, firstKeptBy, parseFrame, SealReason } from '../../chain/index.js'
+import { decodeSealFrame, firstKeptBy, parseFrame, SealReason } from '../../chain/index.js'
 import { NoRoomError } from '../../base/errors.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { Job } from '../runtime/job.js'
@@ -358,5 +358,5 @@ export class Trimmer extends Job {
 
 /** Returns the reason of the previous segment's seal. */
 function reasonOf ({ sealFrame }: OpenProof): SealReason | undefined {
-  return sealFrame == null ? undefined : decodeSeal([...parseFrame(sealFrame).data()][0]!).reason
+  return sealFrame == null ? undefined : decodeSealFrame(parseFrame(sealFrame)).reason
 }

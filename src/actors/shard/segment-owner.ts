@@ -9,7 +9,7 @@
 import {
   areSameKeys,
   BlockKind,
-  decodeSeal,
+  decodeSealFrame,
   encodeDescriptor,
   majority,
   partitionCountOf,
@@ -378,7 +378,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
 
   #hasTrueKeys (seal: Frame): boolean {
     try {
-      const { successor } = decodeSeal([...seal.data()][0]!)
+      const { successor } = decodeSealFrame(seal)
 
       return successor == null || areSameKeys(successor.recoveryKeys, this.descriptor.recoveryKeys) ||
         this.#options.catalog.hasHadRecoveryKeys(successor.recoveryKeys)

@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises'
 import { firstToKeep } from '../../actors/maintenance/retention.js'
 import { CatenaryError, InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../base/errors.js'
 import {
-  decodeSeal,
+  decodeSealFrame,
   fromBase64,
   isGroupStreamName,
   isInternalStreamName,
@@ -242,7 +242,7 @@ async function trimmedOf (
       // the last one gets its seal now
       lastTimestamp: next?.descriptor.baseTimestamp ?? now,
       isFull: next != null &&
-        decodeSeal([...parseFrame(seals[number]!.frameBytes).data()][0]!).reason === SealReason.full
+        decodeSealFrame(parseFrame(seals[number]!.frameBytes)).reason === SealReason.full
     }
   })
   const kept = firstToKeep(ages.toReversed(), retention, now)

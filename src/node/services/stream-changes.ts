@@ -3,7 +3,7 @@ import { equals } from 'uint8arrays/equals'
 import {
   BlockKind,
   checkSettings,
-  decodeSeal,
+  decodeSealFrame,
   descriptorBytesMax,
   encodeDescriptor,
   frameBytesMax,
@@ -87,7 +87,7 @@ function hasData ({ store, descriptor }: SegmentOwner): boolean {
 /** Returns the next segment's descriptor from the seal that ended the segment, if it has the expected reason. */
 function successorOf (owner: SegmentOwner, reason: SealReason): Uint8Array {
   const [frame] = owner.store.frames(owner.store.end - 1)
-  const seal = decodeSeal([...frame!.data()][0]!)
+  const seal = decodeSealFrame(frame!)
   if (seal.reason !== reason || seal.successorBytes == null) {
     throw new BusyError(`Segment ${owner.segment} was sealed for another reason`)
   }

@@ -1,6 +1,6 @@
 /** The producers that an open proof hands over to a segment. */
 import { BrokenChainError } from '../../base/errors.js'
-import { BlockKind, bytesEqual, decodeProducers, decodeSeal, parseFrame, soleFrame } from '../../chain/index.js'
+import { BlockKind, bytesEqual, decodeProducers, decodeSealFrame, parseFrame, soleFrame } from '../../chain/index.js'
 import type { ProducerEntry } from '../../chain/index.js'
 import type { OpenProof } from './service.js'
 
@@ -10,7 +10,7 @@ import type { OpenProof } from './service.js'
  */
 export function verifyProducers (openProof: OpenProof): void {
   const seal = soleFrame(openProof.sealFrame!, BlockKind.seal)
-  const { producersHash } = decodeSeal([...seal.data()][0]!)
+  const { producersHash } = decodeSealFrame(seal)
   const frames = openProof.producersFrames.map(bytes => soleFrame(bytes, BlockKind.producers))
   const last = frames.at(-1)
   if ((last == null) !== (producersHash == null) || (last != null && !bytesEqual(last.lastHash, producersHash!))) {

@@ -226,7 +226,10 @@ export function diskFault (file: string, err: unknown): Error {
 }
 
 async function walkInto (index: OpenIndex, file: DiskFile, header: SegmentHeader, limit: number): Promise<WalkEnd> {
-  const walk = walkFrames(file, startOf(header), limit, { isErasable: header.descriptor.settings.erasable })
+  const walk = walkFrames(file, startOf(header), limit, {
+    isErasable: header.descriptor.settings.erasable,
+    mayEndEarly: true
+  })
   let step = await walk.next()
   for (; step.done !== true; step = await walk.next()) {
     let { offset } = step.value
@@ -244,12 +247,12 @@ async function walkInto (index: OpenIndex, file: DiskFile, header: SegmentHeader
  * would succeed without writing them.
  */
 async function writeAgain (file: DiskFile, index: OpenIndex, mark: Height, log: LogEnd): Promise<void> {
-  if (log.end <= mark) {
+  if (log.end <= Math.max(mark, index.baseHeight)) {
     return
   }
 
-  const memory = Buffer.allocUnsafe(COPY_BYTES)
   let offset = index.offsetAt(frameOfOrdinal(index, Math.max(0, mark - index.baseHeight)))
+  const memory = Buffer.allocUnsafe(Math.min(COPY_BYTES, log.offset - offset))
   while (offset < log.offset) {
     const piece = memory.subarray(
       0,

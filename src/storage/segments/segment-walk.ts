@@ -18,8 +18,11 @@ import { InvalidFrameError } from '../../base/errors.js'
 import type { Frame, Height, Timestamp } from '../../chain/index.js'
 import type { ReadableFile } from '../disk/disk.js'
 
-/** bytes per read: twice the size of the largest frame, so that most frames of a chunk are complete */
+/** most bytes per read: twice the size of the largest frame, so that most frames of a chunk are complete */
 export const CHUNK_BYTES = 2 * FRAME_BYTES_MAX
+/** bytes of the first read of a file that may be mostly empty; each further read is four times as large */
+const FIRST_CHUNK_BYTES = 16 * 1024
+const CHUNK_GROWTH = 4
 
 /** The end of a run of frames, on which the next one must follow. */
 export interface LogEnd {
@@ -50,6 +53,10 @@ export interface WalkOptions {
   readonly isErasable?: boolean | undefined
   /** true to check only the structure and the order of the frames @default false */
   readonly skipsHashes?: boolean
+  /**
+   * true if the frames may end long before the limit, as in the thousands of files that a start walks @default false
+   */
+  readonly mayEndEarly?: boolean
 }
 
 /** Yields the frames from `start` to the first invalid position or `limit`, chunk by chunk. Returns where they end. */
@@ -59,11 +66,13 @@ export async function* walkFrames (
   limit: number,
   options: WalkOptions = {}
 ): AsyncGenerator<Chunk, WalkEnd, undefined> {
-  const memory = Buffer.allocUnsafeSlow(Math.max(0, Math.min(CHUNK_BYTES, limit - start.offset)))
+  const firstBytes = options.mayEndEarly === true ? FIRST_CHUNK_BYTES : CHUNK_BYTES
+  let memory = Buffer.alloc(0)
   let at: LogEnd = start
 
   while (at.offset < limit) {
-    const wanted = Math.min(memory.length, limit - at.offset)
+    const wanted = Math.min(Math.max(firstBytes, memory.length * CHUNK_GROWTH), CHUNK_BYTES, limit - at.offset)
+    memory = wanted > memory.length ? Buffer.allocUnsafeSlow(wanted) : memory
     const chunk = memory.subarray(0, await file.read(memory.subarray(0, wanted), at.offset))
     const frames: Frame[] = []
     const { offset } = at

@@ -18,7 +18,7 @@ export interface Addon {
   readonly maps?: unknown
   /** makes Kafka's record batches; missing where the processor computes no CRC-32C */
   readonly kafka?: unknown
-  /** makes a whole file system durable; Linux only */
+  /** makes a whole file system durable, and writes to many files in one call; Linux only */
   readonly fileSystem?: unknown
 }
 

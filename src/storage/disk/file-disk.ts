@@ -8,6 +8,7 @@ import { orIfMissing } from './disk.js'
 import { LiveMaps } from './live-maps.js'
 import { chooseMaps } from './maps.js'
 import { renameFile, syncPath } from './portable-files.js'
+import { WriteCombiner } from './write-combiner.js'
 import type { FileHandle } from 'node:fs/promises'
 import type { FileRules } from '../../base/platform.js'
 import type { Disk, DiskEntry, DiskFile, DiskMode, DiskRoom } from './disk.js'
@@ -27,7 +28,7 @@ const O_DIRECT = constants.O_DIRECT as number | undefined
 const STAT_BLOCK_BYTES = 512
 
 /** The methods of Node's file handle that a file needs. */
-export type Handle = Pick<FileHandle, 'writev' | 'read' | 'truncate' | 'datasync' | 'sync' | 'stat' | 'close'>
+export type Handle = Pick<FileHandle, 'fd' | 'writev' | 'read' | 'truncate' | 'datasync' | 'sync' | 'stat' | 'close'>
 
 export class FileDisk implements Disk {
   readonly copies: boolean
@@ -35,6 +36,7 @@ export class FileDisk implements Disk {
   readonly #maps: Maps
   readonly #rules: FileRules
   readonly #liveMaps = new LiveMaps()
+  readonly #combiner = new WriteCombiner()
   /** by folder: the next sync, which includes all changes until it begins, and the last one */
   readonly #nextSyncs = new Map<string, Promise<void>>()
   readonly #lastSyncs = new Map<string, Promise<void>>()
@@ -54,7 +56,8 @@ export class FileDisk implements Disk {
     return new HandleFile(
       path,
       handle,
-      this.#rules.hasDurableWrites ? async flags => await open(name, flags) : undefined
+      this.#rules.hasDurableWrites ? async flags => await open(name, flags) : undefined,
+      this.#combiner
     )
   }
 
@@ -174,12 +177,22 @@ export class FileDisk implements Disk {
 export class HandleFile implements DiskFile {
   #durable: Handle | undefined
   #direct: Handle | undefined
+  #combiner: WriteCombiner | undefined
 
   /** @param reopen - opens the file again, with these flags of `open(2)`; undefined if no flag makes writes durable */
-  constructor (readonly path: string, readonly handle: Handle, readonly reopen?: (flags: number) => Promise<Handle>) {}
+  constructor (
+    readonly path: string,
+    readonly handle: Handle,
+    readonly reopen?: (flags: number) => Promise<Handle>,
+    combiner?: WriteCombiner
+  ) {
+    this.#combiner = combiner
+  }
 
   async write (pieces: readonly Uint8Array[], at: number): Promise<void> {
-    await this.#writeAll(this.handle, pieces, at)
+    if (await this.#combiner?.write(this.handle.fd, pieces, at) !== true) {
+      await this.#writeAll(this.handle, pieces, at)
+    }
   }
 
   async writeDurably (pieces: readonly Uint8Array[], at: number): Promise<void> {
@@ -239,6 +252,10 @@ export class HandleFile implements DiskFile {
   }
 
   async close (): Promise<void> {
+    // another file may get the descriptor's number, so no combined write may be running or follow
+    const settled = this.#combiner?.settled()
+    this.#combiner = undefined
+    await settled
     await Promise.all([this.#durable?.close(), this.#direct?.close(), this.handle.close()])
   }
 

@@ -49,36 +49,36 @@ export function forgettingBytes (path: string): number {
   return HEAD_BYTES + ROW_BYTES + Buffer.byteLength(path)
 }
 
-/** Returns the batch as pieces, which include the writes' own data without a copy. */
+/** Returns the batch as one piece: copying small writes costs less than hashing and writing each on its own. */
 export function encodeBatch ({ number, writes }: Batch): Uint8Array[] {
   const tableBytes = writes.reduce((sum, { path }) => sum + ROW_BYTES + Buffer.byteLength(path), 0)
-  const head = Buffer.allocUnsafe(HEAD_BYTES + tableBytes)
-  const pieces: Uint8Array[] = [head]
-  let dataBytes = 0
+  const dataBytes = writes.reduce((sum, { pieces }) => sum + bytesOf(pieces), 0)
+  const batch = Buffer.allocUnsafe(HEAD_BYTES + tableBytes + dataBytes)
+  let dataAt = HEAD_BYTES + tableBytes
   let row = HEAD_BYTES
-  for (const { path, at, pieces: data } of writes) {
-    const bytes = bytesOf(data)
-    const pathBytes = head.write(path, row + ROW_BYTES)
-    head.writeBigUInt64LE(BigInt(at), row)
-    head.writeUInt32LE(bytes, row + 8)
-    head.writeUInt16LE(pathBytes, row + 12)
+  for (const { path, at, pieces } of writes) {
+    const pathBytes = batch.write(path, row + ROW_BYTES)
+    batch.writeBigUInt64LE(BigInt(at), row)
+    batch.writeUInt32LE(bytesOf(pieces), row + 8)
+    batch.writeUInt16LE(pathBytes, row + 12)
     row += ROW_BYTES + pathBytes
-    dataBytes += bytes
-    pieces.push(...data)
+    for (const piece of pieces) {
+      batch.set(piece, dataAt)
+      dataAt += piece.length
+    }
   }
-  head.set(MAGIC)
-  head.writeUInt32LE(tableBytes, 4)
-  head.writeUInt32LE(dataBytes, 8)
-  head.writeUInt32LE(VERSION, 12)
-  head.writeBigUInt64LE(BigInt(number), 16)
+  batch.set(MAGIC)
+  batch.writeUInt32LE(tableBytes, 4)
+  batch.writeUInt32LE(dataBytes, 8)
+  batch.writeUInt32LE(VERSION, 12)
+  batch.writeBigUInt64LE(BigInt(number), 16)
+  batch.set(hashOf(batch), HASHED_HEAD_BYTES)
 
-  const hash = createHash('sha256').update(head.subarray(0, HASHED_HEAD_BYTES)).update(head.subarray(HEAD_BYTES))
-  for (const piece of pieces.slice(1)) {
-    hash.update(piece)
-  }
-  head.set(hash.digest(), HASHED_HEAD_BYTES)
+  return [batch]
+}
 
-  return pieces
+function hashOf (batch: Buffer): Buffer {
+  return createHash('sha256').update(batch.subarray(0, HASHED_HEAD_BYTES)).update(batch.subarray(HEAD_BYTES)).digest()
 }
 
 /**
@@ -117,9 +117,7 @@ function lengthAt (file: Buffer, at: number): number | undefined {
 }
 
 function decodeBatch (bytes: Buffer): Batch | undefined {
-  const hash = createHash('sha256').update(bytes.subarray(0, HASHED_HEAD_BYTES)).update(bytes.subarray(HEAD_BYTES))
-    .digest()
-  if (!hash.equals(bytes.subarray(HASHED_HEAD_BYTES, HEAD_BYTES))) {
+  if (!hashOf(bytes).equals(bytes.subarray(HASHED_HEAD_BYTES, HEAD_BYTES))) {
     return undefined
   }
 

@@ -280,9 +280,9 @@ export class Journal {
     return this.#halves.map(({ traces }) => traces.get(path)).filter(trace => trace != null)
   }
 
-  async #put (write: JournalWrite, owner?: Journaled): Promise<boolean> {
+  async #put ({ path, at, pieces }: JournalWrite, owner?: Journaled): Promise<boolean> {
     return await new Promise(resolve => {
-      this.#waiting.push({ ...write, owner, end: resolve })
+      this.#waiting.push({ path, at, pieces, owner, end: resolve })
       this.#running ??= this.#run()
     })
   }

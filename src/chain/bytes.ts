@@ -1,6 +1,7 @@
 /** Byte helpers for the chain: they work on `Uint8Array`, as fast as the platform allows. */
 export {
   allocate,
+  allocateShared,
   bytesEqual,
   concat,
   fromBase64,

@@ -12,7 +12,7 @@ import {
   PRODUCER_BYTES
 } from './frame.js'
 import { AT, FLAG_SEQUENCES, MAGIC, padded, saltBytesOf } from './frame-layout.js'
-import { allocate } from './native.js'
+import { allocate, allocateShared } from './native.js'
 import { writeUint64 } from './numbers.js'
 import type { Clock } from '../base/clock.js'
 import type { Sequence } from './numbers.js'
@@ -28,6 +28,8 @@ export interface FrameBuilderOptions {
   readonly bytesMax?: number
   /** bytes allocated at first; more blocks need a copy @default 1024 */
   readonly bytesExpected?: number
+  /** the frame is released soon, so a small one may share its buffer with other arrays @default false */
+  readonly isShortLived?: boolean
   /** provides the salts of data blocks @default the system's randomness */
   readonly clock?: Pick<Clock, 'fillRandom'>
 }
@@ -75,8 +77,11 @@ export class FrameBuilder {
     this.#perBlock = sequences ? 12 : 4
     this.#isSalted = (options.kind ?? BlockKind.data) === BlockKind.data
     this.#sequence = sequences ? 0 : sequence
-    this.#bytes = allocate(Math.max(INITIAL_BYTES, Math.min(bytesExpected, bytesMax)))
-    this.#bytes.fill(0, 0, INITIAL_BYTES)
+    const bytes = Math.min(bytesExpected, bytesMax)
+    this.#bytes = options.isShortLived === true
+      ? allocateShared(Math.max(FRAME_HEADER_BYTES, bytes))
+      : allocate(Math.max(INITIAL_BYTES, bytes))
+    this.#bytes.fill(0, 0, Math.min(INITIAL_BYTES, this.#bytes.length))
     this.#view = viewOf(this.#bytes)
   }
 

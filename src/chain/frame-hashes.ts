@@ -1,6 +1,6 @@
 /** Computes the hashes of a frame's blocks, natively where possible. */
 import { InvariantError } from '../base/errors.js'
-import { allocate, nativeChain } from './native.js'
+import { allocate, allocateShared, nativeChain } from './native.js'
 import { leavesBelow, PREFIX_WORDS, pureChain } from './pure-chain.js'
 import { HASH_BYTES } from './sha256.js'
 import type { Height } from './numbers.js'
@@ -59,12 +59,14 @@ export async function linksLater (
 }
 
 function newLinks (height: Height, count: number): Links {
-  const leafCount = leavesBelow(height + count, height)
+  const leavesAt = HASH_BYTES + count * PREFIX_WORDS * Uint32Array.BYTES_PER_ELEMENT
+  const leafBytes = leavesBelow(height + count, height) * HASH_BYTES
+  const { buffer, byteOffset } = allocateShared(leavesAt + leafBytes)
 
   return {
-    prefixes: new Uint32Array(count * PREFIX_WORDS),
-    lastHash: new Uint8Array(HASH_BYTES),
-    leaves: leafCount === 0 ? NO_LEAVES : new Uint8Array(leafCount * HASH_BYTES)
+    lastHash: new Uint8Array(buffer, byteOffset, HASH_BYTES),
+    prefixes: new Uint32Array(buffer, byteOffset + HASH_BYTES, count * PREFIX_WORDS),
+    leaves: leafBytes === 0 ? NO_LEAVES : new Uint8Array(buffer, byteOffset + leavesAt, leafBytes)
   }
 }
 

@@ -63,6 +63,18 @@ export function allocate (length: number): Uint8Array {
   return Buffer.allocUnsafeSlow(length)
 }
 
+/**
+ * Returns uninitialised memory that begins at a multiple of 8. If it is small, it shares a buffer of 8 KiB with other
+ * arrays, and keeps all of that alive: use it for bytes that are soon released. A buffer of its own would cost more
+ * than hashing a small frame.
+ */
+export function allocateShared (length: number): Uint8Array {
+  return Buffer.allocUnsafe(length)
+}
+
+/** V8 keeps arrays up to this size in its heap, and has to move them out before native code can read them. */
+const HEAP_BYTES_MAX = 64
+
 // These functions are on the hot path, and return Buffers. Elsewhere, `uint8arrays` does the same work: it compares and
 // encodes in JavaScript, which is slower.
 
@@ -71,7 +83,16 @@ export function concat (parts: readonly Uint8Array[]): Uint8Array {
 }
 
 export function bytesEqual (a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && asBuffer(a).equals(b)
+  if (a.length !== b.length || a.length > HEAP_BYTES_MAX) {
+    return a.length === b.length && asBuffer(a).equals(b)
+  }
+  for (let at = 0; at < a.length; at++) {
+    if (a[at] !== b[at]) {
+      return false
+    }
+  }
+
+  return true
 }
 
 export function toHex (bytes: Uint8Array): string {

@@ -20,7 +20,7 @@ export function pipelineProducerName (pipeline: string, source: StreamId): strin
 
 /** Returns the pipeline that a producer's name belongs to; undefined for any other producer. */
 export function pipelineOfProducer (producerName: string): string | undefined {
-  const [first, pipeline, ...rest] = producerName.split('\0')
+  const [first, pipeline, ...rest] = producerName.startsWith(PIPELINE) ? producerName.split('\0') : []
 
   return first === PIPELINE && rest.length > 0 ? pipeline : undefined
 }

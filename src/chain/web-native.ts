@@ -23,6 +23,8 @@ export function allocate (length: number): Uint8Array {
   return new Uint8Array(length)
 }
 
+export const allocateShared = allocate
+
 export function concat (parts: readonly Uint8Array[]): Uint8Array {
   return concatArrays([...parts])
 }

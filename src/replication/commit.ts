@@ -12,15 +12,25 @@ import type { Confirm, ShardState } from './shard-state.js'
 export function advance (state: ShardState): void {
   if (state.role === 'master') {
     const ends = durableEnds(state)
-    const allEnd = Math.min(...ends)
-    ends.sort((a, b) => b - a)
-    raiseCommitEnd(state, ends[state.settings.majority - 1] as Height)
+    raiseCommitEnd(state, reachedBy(state.settings.majority, ends))
     askOwnSignature(state)
     finishClaim(state)
-    settleReached(state, allEnd)
+    settleReached(state, reachedBy(ends.length, ends))
     settleConfirms(state)
   }
   takeCertificate(state)
+}
+
+/** Returns the highest end that this many shards have reached. Sorting would allocate more than a whole step does. */
+function reachedBy (count: number, ends: readonly Height[]): Height {
+  let highest = 0
+  for (const end of ends) {
+    if (end > highest && ends.reduce((reached, other) => reached + Number(other >= end), 0) >= count) {
+      highest = end
+    }
+  }
+
+  return highest
 }
 
 /** Returns each shard's durable end. A shard that hasn't adopted this epoch counts as having no blocks. */

@@ -7,7 +7,7 @@ import { cloneProgress } from './progress.js'
 import { becomeMaster } from './replicate.js'
 import { resetElection } from './role.js'
 import { producersLimit, sealBytes } from './sealing.js'
-import { newOutbox } from './shard-state.js'
+import { hardStateOf, newOutbox } from './shard-state.js'
 import type { ShardSettings, ShardState } from './shard-state.js'
 import type { Limits, ShardInit, Timing } from './types.js'
 
@@ -21,6 +21,7 @@ export const LIMITS: Limits = {
   producers: 4096,
   producersPerBlock: 512
 }
+const NO_FAULTS: ShardSettings['faults'] = new Set()
 
 /**
  * Restores a shard from its disk. The whole log must be on disk: a process that starts syncs it before it calls this.
@@ -47,7 +48,7 @@ export function createShard (init: ShardInit): ShardState {
     random: { seed: init.seed >>> 0 },
     nowMs: init.nowMs,
     role: 'follower',
-    hard: init.hardState,
+    hard: hardStateOf(init.hardState),
     log,
     producers,
     durableEnd: log.end,
@@ -84,7 +85,17 @@ export function createShard (init: ShardInit): ShardState {
     waitingQuorum: [],
     waitingAll: [],
     waitingProof: [],
-    out: newOutbox()
+    out: newOutbox(),
+    // V8 gives each order in which fields are added its own shape, and code that sees many shapes is slow
+    adopting: undefined,
+    master: undefined,
+    preVotes: undefined,
+    proofEnd: undefined,
+    conflict: undefined,
+    claim: undefined,
+    certificate: undefined,
+    certificateWaiting: undefined,
+    behind: undefined
   }
   resetElection(state)
   if (settings.majority === 1) {
@@ -98,8 +109,8 @@ export function createShard (init: ShardInit): ShardState {
 
 function settingsOf (init: ShardInit): ShardSettings {
   const { descriptor, descriptorBytes } = init
-  const given = { ...LIMITS, ...init.limits }
-  const producers = Math.min(given.producers, producersLimit(descriptor.capacity, given.producersPerBlock))
+  const { appendBytes, inFlightBytes, producersPerBlock, ...given } = { ...LIMITS, ...init.limits }
+  const producers = Math.min(given.producers, producersLimit(descriptor.capacity, producersPerBlock))
 
   return {
     stream: init.stream,
@@ -108,14 +119,14 @@ function settingsOf (init: ShardInit): ShardSettings {
     descriptor,
     descriptorBytes,
     roomBytes: init.roomBytes,
-    reservedBytes: sealBytes(descriptorBytes.length, descriptor.shards.length, producers, given.producersPerBlock),
+    reservedBytes: sealBytes(descriptorBytes.length, descriptor.shards.length, producers, producersPerBlock),
     frameBytesMax: frameBytesMax(descriptor),
     majority: majority(descriptor.shards.length),
     lazy: descriptor.settings.durability === 'interval',
     lastData: init.lastData,
-    timing: { ...TIMING, ...init.timing },
-    limits: { ...given, producers },
-    faults: init.faults ?? new Set()
+    timing: init.timing == null ? TIMING : { ...TIMING, ...init.timing },
+    limits: { appendBytes, inFlightBytes, producers, producersPerBlock },
+    faults: init.faults ?? NO_FAULTS
   }
 }
 

@@ -18,7 +18,7 @@ interface Columns {
   /** index into `ids`, -1 for none */
   producers: Int32Array
   kinds: Uint8Array
-  hashes: Buffer
+  hashes: Uint8Array
 }
 
 export class LogTable {
@@ -83,7 +83,15 @@ export class LogTable {
   }
 
   copyHash (index: number): Uint8Array {
-    return Uint8Array.prototype.slice.call(this.hashTo(index))
+    const hashes = index === 0 ? this.#baseHash : this.#columns.hashes
+    const from = Math.max(0, index - 1) * HASH_BYTES
+    const copy = new Uint8Array(HASH_BYTES)
+    // a view to copy from would cost more than this loop
+    for (let at = 0; at < HASH_BYTES; at++) {
+      copy[at] = hashes[from + at] as number
+    }
+
+    return copy
   }
 
   kind (row: number): BlockKind {
@@ -109,7 +117,8 @@ export class LogTable {
       return -1
     }
 
-    let low = 0
+    // nearly all heights are those of the last frame
+    let low = this.#rows > 0 && this.boundary(this.#rows - 1) <= height ? this.#rows - 1 : 0
     let high = this.#rows
     while (low < high) {
       const middle = (low + high + 1) >>> 1
@@ -211,7 +220,7 @@ function columns (rows: number): Columns {
     lastSequences: new Float64Array(rows),
     producers: new Int32Array(rows),
     kinds: new Uint8Array(rows),
-    hashes: Buffer.alloc(rows * HASH_BYTES)
+    hashes: new Uint8Array(rows * HASH_BYTES)
   }
 }
 

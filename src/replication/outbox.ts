@@ -3,7 +3,7 @@
  * Every change of log or promises belongs to the Ready with the id `currentId`; `synced` reports which are on disk.
  */
 import { CommittedBlocksLostError, invariant } from '../base/errors.js'
-import { isBroken, isDoubtful, newOutbox } from './shard-state.js'
+import { hardStateOf, isBroken, isDoubtful, newOutbox } from './shard-state.js'
 import type { Frame, Height } from '../chain/index.js'
 import type { Pending, ShardState } from './shard-state.js'
 import type { HardState, OutboundMessage, Ready, ShardIndex } from './types.js'
@@ -72,7 +72,7 @@ export function cutLog (state: ShardState, height: Height): void {
 
 /** Writes epoch and vote; `writeLogEpoch` writes logEpoch. */
 export function writeHardState (state: ShardState, hard: HardState): void {
-  state.hard = hard
+  state.hard = hardStateOf(hard)
   state.out.hardState = true
   state.hardWriteId = currentId(state)
 }

@@ -66,6 +66,7 @@ export function newProgress (base: Height, end: Height, nowMs: number): Progress
     heardMs: nowMs,
     connected: true,
     adopted: false,
+    doubt: undefined,
     durableEnd: base,
     matched: base,
     next: end,
@@ -82,6 +83,7 @@ export function newProgress (base: Height, end: Height, nowMs: number): Progress
     toldRound: 0,
     round: 0,
     toldCertificate: false,
+    askedProof: undefined,
     certified: false
   }
 }
@@ -151,6 +153,11 @@ export function beat (progress: Progress): void {
     )
     progress.beatsLeft = progress.beatsBetween
   }
+}
+
+/** Returns true if the follower hasn't answered everything that was sent to it. */
+export function isAwaited ({ probing, inFlight, round, toldRound }: Progress): boolean {
+  return probing || inFlight.length !== 0 || round < toldRound
 }
 
 /** The follower answers, or has reconnected: repeats the next request with the next heartbeat. */

@@ -1,7 +1,7 @@
 /** A master's side of replication: Appends to followers, their answers, heartbeats. */
 import { advance, majorityOfFollowers } from './commit.js'
 import { adoptWhenDurable, send } from './outbox.js'
-import { askSoon, beat, matched, newProgress, probe } from './progress.js'
+import { askSoon, beat, isAwaited, matched, newProgress, probe } from './progress.js'
 import { isAsked, takeSignatureOf } from './proving.js'
 import { stepDown } from './role.js'
 import { hasAdopted, holdsSealed } from './shard-state.js'
@@ -111,7 +111,7 @@ function runFrom (state: ShardState, from: Height): Height {
 /** Sends a follower the commit position. The round stays the same, so the follower doesn't answer. */
 function sendCommit (state: ShardState, to: ShardIndex, progress: Progress): void {
   progress.toldCommit = state.commitEnd
-  send(state, to, appendOf(state, progress.next, progress.next, progress.toldRound))
+  send(state, to, appendOf(state, progress.next, progress.next, { round: progress.toldRound }))
 }
 
 function sendAppend (state: ShardState, to: ShardIndex, progress: Progress, end: Height): void {
@@ -125,10 +125,15 @@ function sendAppend (state: ShardState, to: ShardIndex, progress: Progress, end:
   progress.toldCertificate = certificate != null
   progress.askedProof = proofEnd ?? progress.askedProof
 
-  send(state, to, { ...appendOf(state, prev, end, state.roundAsked), proofEnd, certificate })
+  send(state, to, appendOf(state, prev, end, { round: state.roundAsked, proofEnd, certificate }))
 }
 
-function appendOf (state: ShardState, prev: Height, end: Height, round: number): OutboundAppend {
+function appendOf (
+  state: ShardState,
+  prev: Height,
+  end: Height,
+  { round, proofEnd, certificate }: Pick<OutboundAppend, 'round' | 'proofEnd' | 'certificate'>
+): OutboundAppend {
   const { log } = state
 
   return {
@@ -139,7 +144,9 @@ function appendOf (state: ShardState, prev: Height, end: Height, round: number):
     prevHash: log.copyHash(log.indexOf(prev)),
     commitEnd: state.commitEnd,
     round,
-    range: { from: prev, to: end }
+    range: { from: prev, to: end },
+    proofEnd,
+    certificate
   }
 }
 
@@ -226,6 +233,17 @@ export function connectionChanged (state: ShardState, from: ShardIndex): void {
     askSoon(progress)
     probe(progress, progress.matched === state.log.base ? progress.next : progress.matched)
   }
+}
+
+/** Returns true if all followers respond, and a tick at this time has nothing to repeat to any of them. */
+export function isTickIdle (state: ShardState, nowMs: number): boolean {
+  const { electionTimeoutMs, progress } = state
+  const isBeat = nowMs - state.heartbeatMs >= state.settings.timing.heartbeatMs
+
+  return state.claim == null && state.certificate == null && progress.every(follower =>
+    follower == null ||
+    (follower.doubt == null && nowMs - follower.heardMs < electionTimeoutMs && !(isBeat && isAwaited(follower)))
+  )
 }
 
 /** Sends heartbeats, and checks that a majority still responds. */

@@ -200,6 +200,11 @@ export function newOutbox (): Outbox {
   return { write: [], hardState: false, now: [], promises: [], settled: [] }
 }
 
+/** Returns a copy that has the same shape for V8 as all others, which a spread with further fields doesn't. */
+export function hardStateOf ({ epoch, votedFor, logEpoch, doubt }: HardState): HardState {
+  return { epoch, votedFor, logEpoch, doubt }
+}
+
 /**
  * Returns true if this log holds all certified blocks, on disk or being written. A master then continues until the
  * other shards have them, too.

@@ -20,14 +20,14 @@ import { answerMaster, answerNow, followCommit, receiveAppend } from './follower
 import { markSynced, markWritten, sendPromise, takeReady } from './outbox.js'
 import { propose } from './propose.js'
 import { certify, openClaim, takeOwnSignature } from './proving.js'
-import { connectionChanged, hearFollower, receiveAppendAnswer, replicate, tickMaster } from './replicate.js'
+import { connectionChanged, hearFollower, isTickIdle, receiveAppendAnswer, replicate, tickMaster } from './replicate.js'
 import { hasAdopted } from './shard-state.js'
 import { noteKnowledge } from './knowledge.js'
 import { hearMaster, missMaster, resetElection, stepDown } from './role.js'
 import { seal } from './sealing.js'
 import { refuse, settleConfirmed } from './settling.js'
 import type { ShardState } from './shard-state.js'
-import type { InboundMessage, Ready, ShardEvent, ShardIndex } from './types.js'
+import type { InboundMessage, Ready, ShardEvent, ShardIndex, TimeEvent } from './types.js'
 
 /** how many election timeouts a master that resigned gives the other shards */
 const RESIGNED_TIMEOUTS = 4
@@ -100,6 +100,29 @@ export function step (state: ShardState, event: ShardEvent): Ready {
   noteKnowledge(state)
 
   return takeReady(state)
+}
+
+/**
+ * Applies a tick or a heartbeat that changes nothing but timers, as nearly all do, and returns true: neither its `step`
+ * nor the `flush` after it would have had any output. Otherwise, it returns false and does nothing. Call it only
+ * between batches.
+ */
+export function absorb (state: ShardState, event: TimeEvent): boolean {
+  if (event.type === 'heard') {
+    const isRoutine = state.informed && !state.masterGone && state.preVotes == null
+    if (isRoutine) {
+      heard(state, event.from)
+    }
+    return isRoutine
+  }
+
+  const nowMs = Math.max(state.nowMs, event.nowMs)
+  const isRoutine = state.role === 'master' ? isTickIdle(state, nowMs) : nowMs < state.electionMs
+  if (isRoutine) {
+    tick(state, nowMs)
+  }
+
+  return isRoutine
 }
 
 function tick (state: ShardState, nowMs: number): void {

@@ -443,3 +443,8 @@ export interface Timing {
   /** longest wait before a PreVote when the master's connection closes @default 50 */
   readonly disconnectDelayMs: number
 }
+
+/** The events that arrive many times a second, whether anything is written or not. */
+export type TimeEvent =
+  | { readonly type: 'tick', readonly nowMs: number }
+  | { readonly type: 'heard', readonly from: ShardIndex }

@@ -49,6 +49,9 @@ describe('messages from other nodes to shards', () => {
       post: ({ type }: { type: string }) => {
         heard.push(type)
       },
+      hear: () => {
+        heard.push('heard')
+      },
       meet: () => {},
       regain: () => {
         heard.push('connected')

@@ -20,6 +20,7 @@ export interface SampledMessage {
 const BY_TYPE: Readonly<Record<string, unknown>> = {
   StreamId: Buffer.alloc(32, 1),
   SegmentId: Buffer.alloc(32, 2),
+  ActiveSegmentId: Buffer.alloc(32, 2),
   Hash: Buffer.alloc(32, 3),
   Hashes: Buffer.alloc(64, 4),
   Hex128: Buffer.alloc(16, 5),

@@ -9,7 +9,14 @@ import { isVariant, MESSAGES } from './message-samples.js'
 import { someId } from './world.js'
 import type protobuf from 'protobufjs'
 
-const LENGTHS: Readonly<Record<string, number>> = { StreamId: 32, SegmentId: 32, Hash: 32, Hashes: 32, Hex128: 16 }
+const LENGTHS: Readonly<Record<string, number>> = {
+  StreamId: 32,
+  SegmentId: 32,
+  ActiveSegmentId: 32,
+  Hash: 32,
+  Hashes: 32,
+  Hex128: 16
+}
 
 function maxOf (field: protobuf.Field): number | undefined {
   const limit = field.getOption('(max)') as string | undefined

@@ -236,7 +236,7 @@ describe('replicate/1', () => {
         'proof.end',
         3
       )
-      expect(got[3]).to.not.have.any.keys('conflict', 'proof')
+      expect(got[3]).to.include({ conflict: undefined, proof: undefined })
       expect(got.slice(4, 8)).to.deep.equal([
         messages[4],
         messages[5],

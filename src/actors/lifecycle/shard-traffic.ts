@@ -154,7 +154,7 @@ export class ShardTraffic implements ReplicateService, OpenService, ReserveServi
         !owner.lost.has(from) &&
         (owner.role === 'master' || (owner.master === peer && owner.masterStartId === startId && !owner.hasNext))
       ) {
-        owner.post({ type: 'heard', from })
+        owner.hear(from)
       }
     }, ticker.awake)
   }

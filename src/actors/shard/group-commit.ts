@@ -67,7 +67,8 @@ export class GroupCommit {
   #after: Outbound[] = []
   #durableBytes: number
   #syncedBytes: number
-  #progress = Promise.withResolvers<void>()
+  /** resolves at the end of the next round or sync; undefined if no caller waits for that */
+  #progress: PromiseWithResolvers<void> | undefined
 
   constructor (options: GroupCommitOptions) {
     this.#options = options
@@ -141,6 +142,7 @@ export class GroupCommit {
     while (!this.#stopped && this.#syncedWriteId < this.#wantedWriteId) {
       this.#wantSync()
       this.start()
+      this.#progress ??= Promise.withResolvers()
       await this.#progress.promise
     }
   }
@@ -180,7 +182,9 @@ export class GroupCommit {
     const after = this.#after
     this.#after = []
 
-    this.#round = Promise.all([this.#lazy ? store.write() : this.#timedSync(), this.#putState()]).then(() => {
+    const log = this.#lazy ? store.write() : this.#timedSync()
+    const all: Promise<unknown> = this.#putRecord || this.#putHardState ? Promise.all([log, this.#putState()]) : log
+    this.#round = all.then(() => {
       this.#round = undefined
       this.#durableWriteId = writeId
       this.#durableBytes = bytes
@@ -312,21 +316,17 @@ export class GroupCommit {
   }
 
   #wake (): void {
-    this.#progress.resolve()
-    this.#progress = Promise.withResolvers()
+    this.#progress?.resolve()
+    this.#progress = undefined
   }
 
   async #putState (): Promise<void> {
     const { storage } = this.#options
-    const [putRecord, putHardState] = [this.#putRecord, this.#putHardState]
+    const putRecord = this.#putRecord
     this.#putRecord = false
     this.#putHardState = false
 
-    if (putRecord) {
-      this.#put = storage.putShard(this.#record)
-    } else if (putHardState) {
-      this.#put = storage.putHardState(this.#segment, this.#record.hardState)
-    }
+    this.#put = putRecord ? storage.putShard(this.#record) : storage.putHardState(this.#segment, this.#record.hardState)
     await this.#put
   }
 }

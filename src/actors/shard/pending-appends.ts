@@ -101,11 +101,11 @@ export class PendingAppends {
     } else if ('certified' in settlement) {
       certify?.resolve(settlement.receipt!)
     } else {
-      const { id, ...result } = settlement
-      if (append != null && 'placed' in result && result.placed != null) {
-        this.#counts.acknowledged(append.request.frame, result.placed)
+      const { placed, repeated, receipt }: Omit<ShardAppendResult, 'segment'> = settlement
+      if (append != null && placed != null) {
+        this.#counts.acknowledged(append.request.frame, placed)
       }
-      append?.reply.resolve({ segment: this.#shard.segment, ...result })
+      append?.reply.resolve({ segment: this.#shard.segment, placed, repeated, receipt })
     }
 
     return undefined

@@ -17,7 +17,7 @@ import {
 } from '../../chain/index.js'
 import { AckTimeoutError, BusyError, ClosedError } from '../../base/errors.js'
 import { isPlausible, LEAP_MAX } from '../../base/peer-claims.js'
-import { hasCommitNotice, needsSeal, step } from '../../replication/index.js'
+import { absorb, hasCommitNotice, needsSeal, step } from '../../replication/index.js'
 import { AppendCounts } from './append-counts.js'
 import { checkCertificate, checkedMessage } from './checked-message.js'
 import { PendingAppends } from './pending-appends.js'
@@ -45,11 +45,20 @@ import type {
 import type { Placement } from '../../placement/placement.js'
 import type { AppendRequest } from '../../protocols/append/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
-import type { InboundMessage, Outbound, Ready, Settlement, ShardEvent, ShardIndex } from '../../replication/types.js'
+import type {
+  InboundMessage,
+  Outbound,
+  Ready,
+  Settlement,
+  ShardEvent,
+  ShardIndex,
+  TimeEvent
+} from '../../replication/types.js'
 import type { ShardStatus } from '../../replication/index.js'
 import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Reply } from '../runtime/actor.js'
 import type { CertificateVerifier, ShardCatalog, ShardPeers } from '../ports.js'
+import type { CheckContext } from './checked-message.js'
 import type { Heartbeat } from './quiescence.js'
 import type { SealChange } from './sealing.js'
 import type { Made } from './group-commit.js'
@@ -140,6 +149,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   readonly #quiescence: Quiescence
   readonly #counts: AppendCounts
   readonly #pending: PendingAppends
+  readonly #checkContext: CheckContext
   /** the last receipt for readers, and when it was requested */
   #receipt: { readonly receipt: Receipt, readonly atMs: number } | undefined
   #certifying: Promise<void> | undefined
@@ -175,6 +185,13 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     }
     this.#counts = new AppendCounts(options.meter, clock)
     this.#pending = new PendingAppends(this, this.#counts)
+    this.#checkContext = {
+      stream: this.stream,
+      segment: this.segment,
+      descriptor: this.descriptor,
+      certificateVerifier: options.certificateVerifier,
+      rootBelow: end => store.rootBelow(end)
+    }
     this.#groupCommit = new GroupCommit({
       storage,
       store,
@@ -315,7 +332,20 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   tick (nowMs: number, mayWake: () => boolean): void {
     // its master's node may still run without being master
     if ((this.hasNext || !this.#quiescence.skips(nowMs)) && (!this.isQuiesced || mayWake())) {
-      this.post({ type: 'tick', nowMs })
+      this.#passTime({ type: 'tick', nowMs })
+      this.#sealIfDue()
+    }
+  }
+
+  /** Records a heartbeat of a shard's node. */
+  hear (from: ShardIndex): void {
+    this.#passTime({ type: 'heard', from })
+  }
+
+  /** Skips the mailbox if the event overtakes nothing and has no output: thousands of shards may be active. */
+  #passTime (event: TimeEvent): void {
+    if (this.depth > 0 || this.isQuiesced || this.stopped || !absorb(this.core, event)) {
+      this.post(event)
     }
   }
 
@@ -345,11 +375,12 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       // the core limits how far one message can raise the epoch
       this.#reportImplausible(from, `epoch ${message.epoch}, and this one is in ${this.epoch}`)
     }
-    Promise.resolve(checkedMessage(from, this.#withoutFalseKeys(from, message), {
-      ...this,
-      certificateVerifier: this.#options.certificateVerifier,
-      rootBelow: end => this.store.rootBelow(end)
-    }))
+    const checked = checkedMessage(from, this.#withoutFalseKeys(from, message), this.#checkContext)
+    if (!(checked instanceof Promise)) {
+      this.post({ type: 'message', from, message: checked })
+      return
+    }
+    checked
       .then(message => {
         this.post({ type: 'message', from, message })
       })
@@ -404,7 +435,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
    * proof enough.
    */
   learnSealed (certificate: Certificate): void {
-    checkCertificate(certificate, { ...this, certificateVerifier: this.#options.certificateVerifier })
+    checkCertificate(certificate, this.#checkContext)
       .then(() => {
         this.post({ type: 'certified', certificate })
       })
@@ -635,7 +666,11 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     if (hasCommitNotice(this.core)) {
       this.#sendCommitSoon()
     }
-    if (this.role === 'master' && this.#certificate == null) {
+    this.#sealIfDue()
+  }
+
+  #sealIfDue (): void {
+    if (this.role === 'master' && this.#certificate == null && !this.stopped) {
       if (needsSeal(this.core)) {
         this.sealing.start(SealReason.full)
       } else if (this.needsFence) {

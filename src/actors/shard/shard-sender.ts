@@ -85,9 +85,19 @@ export class ShardSender {
     return from < to ? this.#options.store.load(from, to, Infinity) : undefined
   }
 
-  #append (to: ShardIndex, { range, ...head }: OutboundAppend): void {
+  #append (to: ShardIndex, append: OutboundAppend): void {
+    // a rest and a spread would cost more than encoding the message
+    const { type, epoch, start, prev, prevHash, commitEnd, round, proofEnd, certificate, range } = append
     this.#sendToShard(to, {
-      ...head,
+      type,
+      epoch,
+      start,
+      prev,
+      prevHash,
+      commitEnd,
+      round,
+      proofEnd,
+      certificate,
       frames: range.from < range.to ? this.#options.store.readVerified(range.from, range.to, Infinity) : []
     })
   }

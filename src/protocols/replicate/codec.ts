@@ -4,7 +4,7 @@
  */
 import { framesOf } from '../../chain/index.js'
 import { ProtocolError } from '../../base/errors.js'
-import { checkPresent, NO_BYTES } from '../../base/protobuf.js'
+import { checkPresent } from '../../base/protobuf.js'
 import { bytesField } from '../wire/channel.js'
 import { ReplicateMessage as Pb } from './replicate.pb.js'
 import type { SegmentId } from '../../chain/index.js'
@@ -84,7 +84,14 @@ export function decodeReplicate (bytes: Uint8Array): Received {
 
 function messageOf (pb: Pb): InboundMessage {
   if (pb.append != null) {
-    return { type: 'append', ...pb.append, frames: [...framesOf(pb.frames ?? NO_BYTES)] }
+    // the two messages of every append are copied field by field, because a spread costs more than decoding them
+    const { epoch, start, prev, prevHash, commitEnd, round, proofEnd, certificate } = pb.append
+    const frames = pb.frames == null ? [] : [...framesOf(pb.frames)]
+    return { type: 'append', epoch, start, prev, prevHash, commitEnd, round, proofEnd, certificate, frames }
+  }
+  if (pb.appendAnswer != null) {
+    const { epoch, adopted, doubt, durableEnd, durableHash, round, conflict, proof } = pb.appendAnswer
+    return { type: 'appendAnswer', epoch, adopted, doubt, durableEnd, durableHash, round, conflict, proof }
   }
   const type = TYPES.find(type => pb[type] != null)
   if (type == null) {

@@ -2,8 +2,9 @@
  * Drives one shard's core as an actor would: batches, writes, syncs that overlap, promises held back until they are
  * true.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { InvariantError } from '../../../src/base/errors.js'
-import { createShard, hasCommitNotice, shardStatus, step } from '../../../src/replication/index.js'
+import { absorb, cloneShard, createShard, hasCommitNotice, shardStatus, step } from '../../../src/replication/index.js'
 import { sealBytes } from '../../../src/replication/sealing.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { FAKE_ROOT, fakeSignature } from '../../replication/fixtures.js'
@@ -21,6 +22,8 @@ const WRITE_MS = 0.5
 const SYNC_INTERVAL_MS = 20
 /** how often what a shard knows to be decided is on its disk after a sync */
 const MARKS = 0.3
+/** of this many batches with only a tick or a heartbeat, one is compared with `absorb`, which needs a copy */
+const ABSORB_EVERY = 7
 
 /** The machine that runs a shard, as the shard sees it. */
 export interface ShardHost extends Machine {
@@ -50,6 +53,7 @@ export class SimShard implements Watched {
   #lastSyncMs = 0
   #cutStaged = false
   #cuts = 0
+  #timeEvents = 0
   #isMaster = false
   readonly #settle: (shard: SimShard, settlement: Settlement) => void
   /** it has refused an append that didn't fit */
@@ -139,10 +143,28 @@ export class SimShard implements Watched {
 
     const events = this.#mailbox
     this.#mailbox = []
+    const absorbed = this.#absorbed(events)
     const readies = [...events, { type: 'flush' } as const].map(event => this.#step(event))
+    must(
+      absorbed == null || (readies.flatMap(readyLines).length === 0 && isDeepStrictEqual(absorbed, this.core)),
+      () => `${this.name} absorbs ${eventText(events[0]!)}, whose step has another result`
+    )
     must(!hasCommitNotice(this.core), () => `${this.name}: ${UNTOLD}`)
     this.#makeDurable(readies)
     this.#driveSeal()
+  }
+
+  /** Returns a copy of the core that has absorbed this batch, if it can. */
+  #absorbed ([event, ...others]: readonly ShardEvent[]): ShardState | undefined {
+    if (
+      (event?.type !== 'tick' && event?.type !== 'heard') || others.length > 0 ||
+      ++this.#timeEvents % ABSORB_EVERY !== 0
+    ) {
+      return undefined
+    }
+    const copy = cloneShard(this.core)
+
+    return absorb(copy, event) ? copy : undefined
   }
 
   #step (event: ShardEvent): Ready {

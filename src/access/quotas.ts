@@ -114,6 +114,11 @@ export class Rates {
     return undefined
   }
 
+  /** false if no rule limits any rate, so that `over` finds nothing */
+  get isBounded (): boolean {
+    return this.#isBounded
+  }
+
   /**
    * Counts what was appended or read. It may exceed a second's share: then the peer has to wait until the excess is
    * refilled.

@@ -7,6 +7,7 @@ import crc32c from 'crc-32/crc32c.js'
 import { addon } from '../base/addon.js'
 import {
   allocate,
+  allocateShared,
   BlockCursor,
   encodeRecord,
   FRAME_BLOCKS_MAX,
@@ -155,6 +156,26 @@ export function toFrames (batch: Batch, options: FramesOptions): Frame[] {
   return toFramesNatively(records, batch, options) ?? toFramesEach(records, batch, options)
 }
 
+/** where the addon continues: the number of the next record, its offset, and the offset of its block */
+const PROGRESS = new Uint32Array(3)
+/** random bytes for later batches: a call for each would cost more than converting a small one */
+const saltPool = new Uint8Array(64 * 1024)
+let saltsTaken = saltPool.length
+
+/** Returns random bytes, which no other call returns. They are valid until the next call. */
+function takeSalts (bytes: number): Uint8Array {
+  if (bytes > saltPool.length / 4) {
+    return randomFillSync(allocate(bytes))
+  }
+  if (saltsTaken + bytes > saltPool.length) {
+    randomFillSync(saltPool)
+    saltsTaken = 0
+  }
+  saltsTaken += bytes
+
+  return saltPool.subarray(saltsTaken - bytes, saltsTaken)
+}
+
 /** Returns undefined where there is no addon, or a record isn't valid or too large. */
 export function toFramesNatively (
   records: Uint8Array,
@@ -165,14 +186,15 @@ export function toFramesNatively (
     return undefined
   }
   const frames: Frame[] = []
-  const state = new Uint32Array(3)
+  const state = PROGRESS.fill(0)
   while (state[0]! < count) {
-    const [first = 0, from = 0] = state
-    const salts = randomFillSync(allocate(SALT_BYTES_MAX * Math.min(count - first, FRAME_BLOCKS_MAX)))
+    const [first, from] = [state[0]!, state[1]!]
+    const salts = takeSalts(SALT_BYTES_MAX * Math.min(count - first, FRAME_BLOCKS_MAX))
     const builder = new FrameBuilder({
       producer,
       sequence: sequence === 0 ? 0 : sequence + first,
       bytesMax: frameBytesMax,
+      isShortLived: true,
       bytesExpected: FRAME_HEADER_BYTES + records.length - from + BLOCK_EXTRA_BYTES * (count - first)
     })
     const isWritten = builder.addWritten((frame, at) => {
@@ -419,7 +441,7 @@ class Scratch {
  */
 export function toBatches (frame: Frame, content: Content): Uint8Array {
   if (nativeBatches != null && !frame.hasErased) {
-    const batch = allocate(Math.ceil(frame.length * GROWTH_MAX) + HEADER_BYTES)
+    const batch = allocateShared(Math.ceil(frame.length * GROWTH_MAX) + HEADER_BYTES)
     const length = nativeBatches.toBatch(frame.bytes, content === 'records', batch)
     if (length > 0) {
       return batch.subarray(0, length)

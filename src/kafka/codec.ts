@@ -120,8 +120,7 @@ class Reader {
 
   /** Reads a signed integer of up to 8 bytes. Beyond 53 bits, it isn't exact. */
   int (size: number): number {
-    const at = this.#at
-    this.#take(size)
+    const at = this.#skip(size)
     switch (size) {
       case 1:
         return this.#view.getInt8(at)
@@ -183,7 +182,7 @@ class Reader {
   #varint (): number {
     let value = 0
     for (let shift = 0; shift < 35; shift += 7) {
-      const byte = this.#take(1)[0]!
+      const byte = this.#bytes[this.#skip(1)]!
       value += (byte & 0x7f) * 2 ** shift
       if (byte < 0x80) {
         return value
@@ -194,13 +193,18 @@ class Reader {
   }
 
   #take (length: number): Uint8Array {
+    return this.#bytes.subarray(this.#skip(length), this.#at)
+  }
+
+  /** Returns the position of the bytes that were skipped. */
+  #skip (length: number): number {
     const at = this.#at
     if (length < 0 || length > this.#bytes.length - at) {
       throw new ProtocolError(`A request of ${this.#bytes.length} bytes has a field of ${length} bytes at byte ${at}`)
     }
     this.#at += length
 
-    return this.#bytes.subarray(at, this.#at)
+    return at
   }
 }
 

@@ -70,6 +70,8 @@ export const KAFKA = {
   saslAuthenticationFailed: 58,
   nonEmptyGroup: 68,
   groupIdNotFound: 69,
+  fetchSessionIdNotFound: 70,
+  invalidFetchSessionEpoch: 71,
   topicDeletionDisabled: 73,
   offsetNotAvailable: 78,
   memberIdRequired: 79,

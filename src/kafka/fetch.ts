@@ -8,6 +8,7 @@ import { countOf } from '../chain/heights.js'
 import { markAppendTime, timesOf, toBatches } from './batch.js'
 import { distinctPartitions } from './distinct.js'
 import { KAFKA, readCode } from './errors.js'
+import { FetchSessions } from './fetch-sessions.js'
 import { quotaWaitMs } from './quota-wait.js'
 import { firstSince, withGreatestTime } from './time-search.js'
 import { allowedPartition, awaitGrants, startOf } from './topic-access.js'
@@ -17,6 +18,7 @@ import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Counter } from '../base/meter.js'
 import type { Content, Frame, Height, StreamId } from '../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
+import type { Fetching, Outcome, Wanted } from './fetch-sessions.js'
 import type { NodeWatch } from './node-watch.js'
 import type { RequestBudget } from './request-budget.js'
 import type { GatewayRuntime } from './runtime.js'
@@ -28,6 +30,10 @@ import type { Searched } from './time-search.js'
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024
 /** converted batches that are kept for other consumers at the same position */
 const CACHE_BYTES_MAX = 32 * 1024 * 1024
+/** smaller frames are converted again, which costs less than keeping them */
+const CACHED_BYTES_MIN = 4 * 1024
+/** a consumer that is at most this many bytes behind gets its records without waiting for anything */
+const NEAR_BYTES_MAX = 64 * 1024
 const ENDS_MAX = 65_536
 /** searching this many bytes costs a client's budget as much as one byte of a request */
 const SEARCHED_BYTES_PER_BYTE = 16
@@ -47,23 +53,20 @@ type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'segments'
   readonly services: Pick<GatewayRuntime['services'], 'read'>
 }
 
-type FetchPartition = ItemOf<ItemOf<RequestOf<'Fetch'>['topics']>['partitions']>
 type FetchedPartition = ItemOf<ItemOf<ResponseOf<'Fetch'>['responses']>['partitions']>
 type ListPartition = ItemOf<ItemOf<RequestOf<'ListOffsets'>['topics']>['partitions']>
 type ListedPartition = ItemOf<ItemOf<ResponseOf<'ListOffsets'>['topics']>['partitions']>
 
-interface Found {
-  readonly error?: number
-  readonly start?: Height
-  readonly end: Height
-  readonly batches: readonly Uint8Array[]
-  readonly bytes: number
+interface Found extends Outcome {
+  readonly batches: Uint8Array[]
+  bytes: number
   /** more records are there than fit */
-  readonly isFull?: boolean
+  isFull: boolean
 }
 
 /** A partition that this node serves to the client: it is the master, or the stream is locked and has none. */
 interface Served {
+  readonly peer: string
   readonly stream: StreamId
   readonly owner: SegmentOwner | undefined
   readonly format: Format
@@ -75,7 +78,34 @@ interface Format {
   readonly hasAppendTime: boolean
 }
 
-const NOTHING: Found = { end: -1, batches: [], bytes: 0 }
+/** One look at a partition. */
+interface Look {
+  /** the partition, or the error code for the client */
+  readonly served: Served | number
+  readonly offset: Height
+  /** the number of its owner's changes, and the signal of the permissions, from before anything was read */
+  readonly changes: number
+  readonly unchanged: AbortSignal
+  /** undefined until it is read */
+  found: Found | undefined
+}
+
+/** What a response may still take of a partition. */
+interface Limits {
+  readonly bytesMax: number
+  /** the response has no records so far */
+  readonly isFirst: boolean
+  readonly session: Session
+}
+
+/** The records of a partition that a response has so far. */
+interface Taken {
+  readonly found: Found
+  readonly from: Height
+  readonly bytesMax: number
+  /** whatever the limits, a response has a record if there is one */
+  needsRecord: boolean
+}
 
 export interface FetchOptions {
   readonly sent: Counter
@@ -98,6 +128,7 @@ export class Fetch {
     maxSize: CACHE_BYTES_MAX,
     sizeCalculation: ({ length }) => Math.max(1, length)
   })
+  readonly #sessions: FetchSessions<Look>
   /** ends of streams whose last segment has no data yet, by segment */
   readonly #ends = lruCache<string, Height>(ENDS_MAX)
   readonly #nodes: Pick<NodeWatch, 'lost'>
@@ -109,6 +140,7 @@ export class Fetch {
     this.#runtime = runtime
     this.#sent = sent
     this.#nodes = nodes
+    this.#sessions = new FetchSessions(runtime.clock)
   }
 
   /** Drops the converted batches, so that erased data doesn't stay in memory. */
@@ -118,83 +150,109 @@ export class Fetch {
 
   async #fetch (request: RequestOf<'Fetch'>, session: Session): Promise<ResponseOf<'Fetch'>> {
     const { maxWaitMs, minBytes, maxBytes } = request
-    const { clock, access, catalog } = this.#runtime
-    const unseen = distinctPartitions<FetchPartition>(({ partition }) => partition)
-    const topics = request.topics.map(({ topic, partitions }) => ({ topic, partitions: unseen(topic, partitions) }))
-    const asked = topics.flatMap(({ topic, partitions }) =>
-      partitions.map(({ partition, fetchOffset: offset, partitionMaxBytes: maxBytes }) => ({
-        topic,
-        partition,
-        offset,
-        maxBytes
-      }))
-    )
-    // before anything is awaited, so that the client's other connections already have to wait
-    const missing = asked.filter(({ topic, partition }) => partitionOf(catalog, topic, partition) == null)
-    if (missing.length > 0) {
-      this.#budget.charge(session, missing.length * MISSING_COST_BYTES)
+    const { clock, access } = this.#runtime
+    const fetching = this.#sessions.begin(request, session.signal)
+    if (typeof fetching === 'number') {
+      return { errorCode: fetching }
     }
+    const asked = fetching.topics.flatMap(({ partitions }) => partitions)
     const startedMs = clock.nowMs()
-    const isReady = await awaitGrants(this.#runtime, session.peer, 'read', topics.map(({ topic }) => topic))
-    let found: Found[]
-    let quotaMs: number | undefined
+    const lookAtAll = (): Look[] => asked.map(wanted => this.#look(wanted, session))
+    let looks = lookAtAll()
+    const refused = asked.filter((_, index) => typeof looks[index]!.served === 'number')
+    const isReady = refused.length === 0 || await this.#noteRefused(refused, session)
+    looks = refused.length === 0 ? looks : lookAtAll()
+    const streams = (): StreamId[] => looks.flatMap(({ served }) => typeof served === 'number' ? [] : served.stream)
+    const quotaMs = quotaWaitMs(access.rates, session.peer, 'read', streams)
     const lost = this.#lost.get(session.signal) ?? this.#nodes.lost
     this.#lost.set(session.signal, lost)
-    while (true) {
+
+    for (;; looks = lookAtAll()) {
       if (lost.aborted || !isReady) {
         // makes the client ask for the cluster's nodes, and for its coordinator
         this.#lost.delete(session.signal)
-        found = asked.map(() => ({ ...NOTHING, error: KAFKA.notLeader }))
+        looks.forEach(look => {
+          look.found = nothing({ end: -1, error: KAFKA.notLeader })
+        })
         break
       }
-      const served = asked.map(partition => this.#served(partition, session))
-      const here = served.filter(one => typeof one !== 'number')
-      quotaMs ??= quotaWaitMs(access.rates, session.peer, 'read', here.map(({ stream }) => stream))
-      // before reading, so that no change is missed
-      const owners = new Map(here.flatMap(({ owner }) => owner == null ? [] : [[owner, owner.changes] as const]))
-      // a partition with more records than fit counts with its limit
-      let [bytes, available] = [0, 0]
-      found = []
-      for (const [index, { offset, maxBytes: partitionMax }] of asked.entries()) {
-        const bytesMax = Math.min(partitionMax, Math.min(maxBytes, RESPONSE_BYTES_MAX) - bytes)
-        const one = served[index]!
-        const read = typeof one === 'number'
-          ? { ...NOTHING, error: one }
-          : await this.#partition(one, offset, { bytesMax, isFirst: bytes === 0, session })
-        found.push(read)
-        bytes += read.bytes
-        available += read.isFull === true ? Math.max(read.bytes, partitionMax) : read.bytes
-      }
+      const { bytes, available } = await this.#readAll(asked, Math.min(maxBytes, RESPONSE_BYTES_MAX), session)
       const leftMs = startedMs + Math.min(maxWaitMs, WAIT_MS_MAX) - clock.nowMs()
       if (
         available >= Math.min(minBytes, Math.max(1, maxBytes)) || leftMs <= 0 || session.signal.aborted ||
-        found.some(({ error }) => error != null)
+        looks.some(({ found }) => found!.error != null)
       ) {
         break
       }
-      if (!await this.#change(owners, leftMs, { session, lost }) && bytes === 0) {
+      if (!await this.#change(looks, leftMs, { session, lost }) && bytes === 0) {
         break
       }
     }
 
-    let next = 0
     return {
-      throttleTimeMs: Math.ceil(Math.min(quotaMs ?? 0, clock.nowMs() - startedMs)),
-      responses: topics.map(({ topic, partitions }) => ({
-        topic,
-        partitions: partitions.map(({ partition }): FetchedPartition => {
-          const { error, end, start, batches } = found[next++]!
-          return {
-            partitionIndex: partition,
-            errorCode: error,
-            highWatermark: end,
-            lastStableOffset: end,
-            logStartOffset: start,
-            records: batches
-          }
-        })
-      }))
+      throttleTimeMs: Math.ceil(Math.min(quotaMs, clock.nowMs() - startedMs)),
+      sessionId: fetching.sessionId,
+      responses: responsesOf(fetching)
     }
+  }
+
+  /** Charges for the partitions that don't exist, and waits for recent grants. Returns false as `awaitGrants` does. */
+  async #noteRefused (refused: ReadonlyArray<Wanted<Look>>, session: Session): Promise<boolean> {
+    // before anything is awaited, so that the client's other connections already have to wait
+    const missing = refused.filter(({ topic, partition }) =>
+      partitionOf(this.#runtime.catalog, topic, partition) == null
+    )
+    if (missing.length > 0) {
+      this.#budget.charge(session, missing.length * MISSING_COST_BYTES)
+    }
+
+    return await awaitGrants(this.#runtime, session.peer, 'read', [...new Set(refused.map(({ topic }) => topic))])
+  }
+
+  /** Begins a look at a partition, or returns the last one if that found nothing, and nothing has changed since. */
+  #look (wanted: Wanted<Look>, session: Session): Look {
+    const { access: { unchanged }, shards } = this.#runtime
+    const { offset, memo: last } = wanted
+    if (
+      last != null && last.offset === offset && last.unchanged === unchanged && last.found != null &&
+      last.found.end === offset &&
+      last.found.error == null &&
+      typeof last.served !== 'number' && last.served.peer === session.peer &&
+      last.served.owner?.changes === last.changes && last.served.owner === shards.tail(last.served.stream)
+    ) {
+      return last
+    }
+    const served = this.#served(wanted, session)
+    const changes = typeof served === 'number' ? 0 : served.owner?.changes ?? 0
+    wanted.memo = { served, offset, changes, unchanged, found: undefined }
+
+    return wanted.memo
+  }
+
+  /**
+   * Completes the look at each partition. Returns the bytes of their records, and how many are available: a partition
+   * with more records than fit counts with its limit.
+   */
+  async #readAll (
+    asked: ReadonlyArray<Wanted<Look>>,
+    responseBytesMax: number,
+    session: Session
+  ): Promise<{ readonly bytes: number, readonly available: number }> {
+    let [bytes, available] = [0, 0]
+    for (const { maxBytes, memo } of asked) {
+      const look = memo!
+      if (look.found == null) {
+        const { served, offset } = look
+        const limits = { bytesMax: Math.min(maxBytes, responseBytesMax - bytes), isFirst: bytes === 0, session }
+        look.found = typeof served === 'number'
+          ? nothing({ end: -1, error: served })
+          : this.#nearEnd(served, offset, limits) ?? await this.#partition(served, offset, limits)
+        bytes += look.found.bytes
+        available += look.found.isFull ? Math.max(look.found.bytes, maxBytes) : look.found.bytes
+      }
+    }
+
+    return { bytes, available }
   }
 
   /**
@@ -202,7 +260,7 @@ export class Fetch {
    * is interrupted, and with false when the time is over.
    */
   async #change (
-    owners: ReadonlyMap<SegmentOwner, number>,
+    looks: readonly Look[],
     ms: number,
     { session, lost }: { readonly session: Session, readonly lost: AbortSignal }
   ): Promise<boolean> {
@@ -220,8 +278,10 @@ export class Fetch {
     ]
     session.onInterruption(changed)
     try {
-      for (const [owner, changes] of owners) {
-        ends.push(owner.onChange(changed, changes))
+      for (const { served, changes } of looks) {
+        if (typeof served !== 'number' && served.owner != null) {
+          ends.push(served.owner.onChange(changed, changes))
+        }
       }
       return await promise
     } catch (err) {
@@ -236,60 +296,65 @@ export class Fetch {
     }
   }
 
-  async #partition (
-    { stream, owner, format }: Served,
-    offset: Height,
-    { bytesMax, isFirst, session }: { readonly bytesMax: number, readonly isFirst: boolean, readonly session: Session }
-  ): Promise<Found> {
+  /** Serves a consumer at or near the end, as most are, without any promise. Returns undefined for all others. */
+  #nearEnd (served: Served, offset: Height, limits: Limits): Found | undefined {
+    const { stream, owner } = served
+    const end = owner == null ? undefined : owner.dataEnd ?? this.#ends.get(owner.segment)
+    const start = startOf(this.#runtime, stream)
+    if (end == null || offset < start || offset > end || limits.bytesMax <= 0) {
+      return undefined
+    }
+    if (offset === end) {
+      return nothing({ start, end })
+    }
+
+    try {
+      const range = { from: offset, to: end, bytesMax: NEAR_BYTES_MAX }
+      const pieces = this.#runtime.services.read.readTail(stream, range, limits.session.peer)
+      if (pieces == null) {
+        return undefined
+      }
+      const taken = newTaken({ start, end }, offset, limits)
+      for (const piece of pieces) {
+        for (const frame of headersOf(piece)) {
+          if (frame.kind === BlockKind.data && !this.#take(served, frame, taken)) {
+            return taken.found
+          }
+        }
+      }
+      return taken.found
+    } catch {
+      return undefined // `#partition` can ask other nodes, or else finds the error code
+    }
+  }
+
+  async #partition (served: Served, offset: Height, limits: Limits): Promise<Found> {
+    const { stream, owner } = served
     try {
       const end = await this.#endOf(stream, owner)
       const start = startOf(this.#runtime, stream)
       if (offset < start) {
-        return { ...NOTHING, end, start, error: KAFKA.offsetOutOfRange }
+        return nothing({ end, start, error: KAFKA.offsetOutOfRange })
       }
       if (owner != null && offset > owner.commitEnd) {
-        return { ...NOTHING, end, start, error: owner.endKnown ? KAFKA.offsetOutOfRange : KAFKA.offsetNotAvailable }
+        return nothing({ end, start, error: owner.endKnown ? KAFKA.offsetOutOfRange : KAFKA.offsetNotAvailable })
       }
-      if (offset >= end || (bytesMax <= 0 && !isFirst)) {
-        return { ...NOTHING, end, start, isFull: offset < end }
+      if (offset >= end || (limits.bytesMax <= 0 && !limits.isFirst)) {
+        return nothing({ end, start, isFull: offset < end })
       }
 
-      return { end, start, ...await this.#read(stream, { from: offset, to: end, format, bytesMax, isFirst, session }) }
+      return await this.#read(served, newTaken({ start, end }, offset, limits), limits.session)
     } catch (err) {
-      return { ...NOTHING, error: readCode(err) }
+      return nothing({ end: -1, error: readCode(err) })
     }
   }
 
-  async #read (
-    stream: StreamId,
-    { from, to, format, bytesMax, isFirst, session }: {
-      readonly from: Height,
-      readonly to: Height,
-      readonly format: Format,
-      readonly bytesMax: number,
-      readonly isFirst: boolean,
-      readonly session: Session
-    }
-  ): Promise<Pick<Found, 'batches' | 'bytes' | 'isFull'>> {
-    const batches: Uint8Array[] = []
-    let bytes = 0
-    // whatever the limits, a response has a record if there is one
-    let needsRecord = isFirst
+  async #read (served: Served, taken: Taken, session: Session): Promise<Found> {
     try {
-      for await (const frame of this.#frames(stream, { from, to, session })) {
-        if (!needsRecord && bytes > 0 && bytes + frame.length > bytesMax) {
-          this.#convertAhead(stream, frame, format)
-          return { batches, bytes, isFull: true }
+      for await (const frame of this.#frames(served.stream, { from: taken.from, to: taken.found.end, session })) {
+        if (!this.#take(served, frame, taken)) {
+          break
         }
-        const batch = this.#converted(stream, frame, format)
-        if (!needsRecord && bytes + batch.length > bytesMax) {
-          return { batches, bytes, isFull: true }
-        }
-        batches.push(batch)
-        bytes += batch.length
-        needsRecord &&= bytes < RESPONSE_BYTES_MAX && frame.hasErased &&
-          erasedRanges(frame).some(erased => erased.from <= Math.max(from, frame.height) && erased.to === frame.end)
-        this.#sent.add(frame.end - Math.max(frame.height, from))
       }
     } catch (err) {
       // a client over its quota gets the rest later
@@ -298,7 +363,29 @@ export class Fetch {
       }
     }
 
-    return { batches, bytes }
+    return taken.found
+  }
+
+  /** Adds a frame's records to those of a partition. Returns false if they don't fit. */
+  #take ({ stream, format }: Served, frame: Frame, taken: Taken): boolean {
+    const { found, from, bytesMax, needsRecord } = taken
+    if (!needsRecord && found.bytes > 0 && found.bytes + frame.length > bytesMax) {
+      this.#convertAhead(stream, frame, format)
+      found.isFull = true
+      return false
+    }
+    const batch = this.#converted(stream, frame, format)
+    if (!needsRecord && found.bytes + batch.length > bytesMax) {
+      found.isFull = true
+      return false
+    }
+    found.batches.push(batch)
+    found.bytes += batch.length
+    taken.needsRecord &&= found.bytes < RESPONSE_BYTES_MAX && frame.hasErased &&
+      erasedRanges(frame).some(erased => erased.from <= Math.max(from, frame.height) && erased.to === frame.end)
+    this.#sent.add(frame.end - Math.max(frame.height, from))
+
+    return true
   }
 
   /** Returns the partition, or the error code for the client. It throws nothing, which would cost much more. */
@@ -316,7 +403,7 @@ export class Fetch {
 
     return !isLocked && owner?.role !== 'master'
       ? KAFKA.notLeader
-      : { stream, owner: isLocked ? undefined : owner, format: { content, hasAppendTime } }
+      : { peer, stream, owner: isLocked ? undefined : owner, format: { content, hasAppendTime } }
   }
 
   /** Returns the height after the last record. */
@@ -399,8 +486,10 @@ export class Fetch {
 
   #converted (stream: StreamId, frame: Frame, { content, hasAppendTime }: Format): Uint8Array {
     // data may have been erased since the frame was converted
-    const key = `${stream} ${frame.height} ${countOf(erasedRanges(frame))} ${hasAppendTime}`
-    const known = this.#cache.get(key)
+    const key = frame.length < CACHED_BYTES_MIN
+      ? undefined
+      : `${stream} ${frame.height} ${countOf(erasedRanges(frame))} ${hasAppendTime}`
+    const known = key == null ? undefined : this.#cache.get(key)
     if (known != null) {
       return known
     }
@@ -408,7 +497,9 @@ export class Fetch {
     if (hasAppendTime) {
       markAppendTime(batches, frame)
     }
-    this.#cache.set(key, batches)
+    if (key != null) {
+      this.#cache.set(key, batches)
+    }
 
     return batches
   }
@@ -461,4 +552,39 @@ export class Fetch {
         return timestamp < 0 ? { errorCode: KAFKA.unsupportedVersion } : await firstSince(partition, timestamp)
     }
   }
+}
+
+function nothing ({ error, start, end, isFull = false }: Partial<Found> & Pick<Found, 'end'>): Found {
+  return { error, start, end, batches: [], bytes: 0, isFull }
+}
+
+function newTaken (range: Pick<Found, 'start' | 'end'>, from: Height, { bytesMax, isFirst }: Limits): Taken {
+  return { found: nothing(range), from, bytesMax, needsRecord: isFirst }
+}
+
+/** Returns the results of the last look at each partition, and makes the session drop their records. */
+function responsesOf ({ topics, isIncremental, tell }: Fetching<Look>): ResponseOf<'Fetch'>['responses'] {
+  const responses = []
+  for (const { topic, partitions: asked } of topics) {
+    const partitions: FetchedPartition[] = []
+    for (const wanted of asked) {
+      const found = wanted.memo!.found!
+      if (tell(wanted, found)) {
+        partitions.push({
+          partitionIndex: wanted.partition,
+          errorCode: found.error,
+          highWatermark: found.end,
+          lastStableOffset: found.end,
+          logStartOffset: found.start,
+          records: found.batches
+        })
+      }
+      wanted.memo = found.bytes === 0 ? wanted.memo : undefined
+    }
+    if (partitions.length > 0 || !isIncremental) {
+      responses.push({ topic, partitions })
+    }
+  }
+
+  return responses
 }

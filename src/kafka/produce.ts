@@ -1,7 +1,6 @@
 /** Appends the record batches that clients produce. */
 import { frameBytesMax, majority, splitFrame } from '../chain/index.js'
-import { withDeadline } from '../base/deadline.js'
-import { BusyError, DeadlineError, NotMasterError, StreamLockedError, TrimmedError } from '../base/errors.js'
+import { BusyError, NotMasterError, StreamLockedError, TrimmedError } from '../base/errors.js'
 import { parseBatch, producerOf, toFrames } from './batch.js'
 import { BatchTurns } from './batch-turns.js'
 import { UNPACKED_BYTES_MAX, windowWork } from './compression.js'
@@ -9,6 +8,7 @@ import { distinctPartitions } from './distinct.js'
 import { KAFKA, KafkaError, produceCode } from './errors.js'
 import { Producers } from './producers.js'
 import { quotaWaitMs } from './quota-wait.js'
+import { RequestDeadline } from './request-deadline.js'
 import { allowedPartition, awaitGrants, startOf } from './topic-access.js'
 import { checkRecords, policyOf, RecordError } from './topic-policy.js'
 import { partitionOf } from './topics.js'
@@ -63,6 +63,7 @@ interface Writing {
   readonly timeoutMs: number
   readonly session: Session
   readonly turns: BatchTurns
+  readonly deadline: RequestDeadline
   /** waits for recent grants, once for all batches */
   readonly awaitGrants: () => Promise<boolean>
 }
@@ -89,9 +90,10 @@ export class Produce {
   /** Returns how long a client has to wait for its quota before its next request is processed, in ms. */
   delayMs ({ topicData }: RequestOf<'Produce'>, { peer }: Session): number {
     const { catalog, access } = this.#runtime
-    const streams = topicData.flatMap(({ name, partitionData }) =>
-      partitionData.flatMap(({ index }) => partitionOf(catalog, name, index)?.stream ?? [])
-    )
+    const streams = (): StreamId[] =>
+      topicData.flatMap(({ name, partitionData }) =>
+        partitionData.flatMap(({ index }) => partitionOf(catalog, name, index)?.stream ?? [])
+      )
 
     return quotaWaitMs(access.rates, peer, 'append', streams)
   }
@@ -140,7 +142,8 @@ export class Produce {
     let granted: Promise<boolean> | undefined
     const awaitAll = async (): Promise<boolean> =>
       await (granted ??= awaitGrants(this.#runtime, session.peer, 'append', topicData.map(({ name }) => name)))
-    const writing = { ack: ack!, timeoutMs, session, turns, awaitGrants: awaitAll }
+    const deadline = new RequestDeadline(this.#runtime.clock)
+    const writing = { ack: ack!, timeoutMs, session, turns, deadline, awaitGrants: awaitAll }
     const results = topicData.map(({ name, partitionData }) => ({
       name,
       partitions: partitionData.map(async ({ index, records }): Promise<PartitionResponse> => {
@@ -155,10 +158,7 @@ export class Produce {
             throw new KafkaError(KAFKA.invalidRequiredAcks, `acks is ${acks}, not 0, 1 or all`)
           }
           const place = { peer: session.peer, topic: name, partition: index }
-          return {
-            index,
-            ...await turns.run(session, async () => await this.#write(place, records ?? new Uint8Array(0), writing))
-          }
+          return await turns.run(session, async () => await this.#write(place, records ?? new Uint8Array(0), writing))
         } catch (err) {
           if (session.signal.aborted && err === session.signal.reason) {
             return { index, errorCode: KAFKA.requestTimedOut, baseOffset: -1 }
@@ -170,6 +170,7 @@ export class Produce {
     const responses = await Promise.all(
       results.map(async ({ name, partitions }) => ({ name, partitionResponses: await Promise.all(partitions) }))
     )
+    deadline.release()
     if (ack !== 'none') {
       return { responses }
     }
@@ -194,7 +195,7 @@ export class Produce {
     return { errorCode: error ?? KAFKA.unknownServerError, errorMessage: err.message, recordErrors }
   }
 
-  async #write (place: Place, records: Uint8Array, request: Writing): Promise<Omit<PartitionResponse, 'index'>> {
+  async #write (place: Place, records: Uint8Array, request: Writing): Promise<PartitionResponse> {
     const refused = (errorCode: number | undefined): void => {
       const producer = RETRIED.includes(errorCode!) ? producerOf(records) : undefined
       if (producer != null) {
@@ -210,12 +211,12 @@ export class Produce {
     }
     if (typeof named === 'number') {
       refused(named)
-      return { errorCode: named, baseOffset: -1 }
+      return { index: place.partition, errorCode: named, baseOffset: -1 }
     }
     try {
       const { stream } = named
-      const written = await this.#append(this.#ownerOf(stream), place, records, request)
-      return { ...written, logStartOffset: startOf(this.#runtime, stream) }
+      const { baseOffset, logAppendTimeMs } = await this.#append(this.#ownerOf(stream), place, records, request)
+      return { index: place.partition, baseOffset, logAppendTimeMs, logStartOffset: startOf(this.#runtime, stream) }
     } catch (err) {
       refused(produceCode(err))
       throw err
@@ -249,7 +250,8 @@ export class Produce {
     const frames = this.#toFrames(batch, request, {
       content: settings.content ?? 'bytes',
       frameBytesMax: frameBytesMax(owner.descriptor),
-      ...numbers
+      producer: numbers.producer,
+      sequence: numbers.sequence
     })
     const nowMs = Math.floor(clock.nowMicros() / 1000)
     // clients count offsets up from the first one, so no segment may end within a batch
@@ -283,13 +285,7 @@ export class Produce {
       }
       throw err
     })
-    const late = (): Error => new DeadlineError(`The records were not committed within ${timeoutMs} ms`)
-    const [first] = await withDeadline(
-      this.#runtime.clock,
-      Math.min(timeoutMs, TIMEOUT_MS_MAX),
-      { late },
-      async () => await writing
-    )
+    const [first] = await request.deadline.within(Math.min(timeoutMs, TIMEOUT_MS_MAX), writing)
     this.#options.written.add(batch.count)
     if (batch.producer != null) {
       this.#producers.written(batch.producer, batch.count, stream, place)

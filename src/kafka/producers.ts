@@ -46,11 +46,22 @@ export interface Place {
   readonly partition: number
 }
 
+/** One epoch of a Kafka producer, with its name and id in Catenary. */
+interface Producer {
+  readonly peer: string
+  readonly kafkaId: number
+  readonly epoch: number
+  readonly name: string
+  readonly id: Uint8Array
+}
+
 export class Producers {
   readonly #clock: Clock
   readonly #last = lruCache<string, LastBatch>(PRODUCERS_MAX)
   /** the lowest sequence that was refused, and that the client will send again */
   readonly #refused = lruCache<string, { readonly sequence: number, readonly atMs: number }>(PRODUCERS_MAX)
+  /** the producer of the last batch: all batches of a request have the same one */
+  #latest: Producer | undefined
 
   constructor (clock: Clock) {
     this.#clock = clock
@@ -66,7 +77,7 @@ export class Producers {
       // two such ids can be the same number here, and one producer's batch would count as a repeat of the other's
       throw new KafkaError(KAFKA.invalidRecord, `The producer id ${id} is too large. Get one with InitProducerId`)
     }
-    const idIn = (epoch: number): Uint8Array => producerIdOf(place.peer, nameOf(id, epoch))
+    const idIn = (epoch: number): Uint8Array => this.#producerOf(place.peer, id, epoch).id
     // after a change of the leader, the chain shows the neighboring epochs
     const known = this.#last.get(`${owner.stream} ${place.peer} ${id}`)?.epoch ??
       [epoch + 1, epoch - 1].find(other => other >= 0 && owner.lastSequenceOf(idIn(other)) > 0) ?? epoch
@@ -76,12 +87,12 @@ export class Producers {
         `Producer ${id} has continued with epoch ${known}, after ${epoch}`
       )
     }
-    const producer = idIn(epoch)
+    const { name, id: producer } = this.#producerOf(place.peer, id, epoch)
     // the sequences that have passed since Kafka's last started at 0 again
     const rounds = Math.max(0, Math.round((owner.lastSequenceOf(producer) - sequence) / SEQUENCES))
 
     return {
-      name: nameOf(id, epoch),
+      name,
       producer,
       sequence: sequence + 1 + rounds * SEQUENCES,
       mayIntroduce: epoch === known && !this.#overtakes(batch, place)
@@ -116,15 +127,20 @@ export class Producers {
     return all
   }
 
+  #producerOf (peer: string, kafkaId: number, epoch: number): Producer {
+    if (this.#latest?.kafkaId !== kafkaId || this.#latest.epoch !== epoch || this.#latest.peer !== peer) {
+      const name = `kafka\0${kafkaId}\0${epoch}`
+      this.#latest = { peer, kafkaId, epoch, name, id: producerIdOf(peer, name) }
+    }
+
+    return this.#latest
+  }
+
   #overtakes (batch: BatchProducer, place: Place): boolean {
     const refused = this.#refused.size === 0 ? undefined : this.#refused.get(refusedKey(batch, place))
 
     return refused != null && refused.sequence < batch.sequence && this.#clock.nowMs() - refused.atMs < RETRY_MS_MAX
   }
-}
-
-function nameOf (id: number, epoch: number): string {
-  return `kafka\0${id}\0${epoch}`
 }
 
 /** The partition may not exist here yet, so it has no stream. */

@@ -7,7 +7,7 @@ import type { Events } from '../base/events.js'
 import type { Logger } from '../base/log.js'
 import type { Members } from '../base/members.js'
 import type { Meter } from '../base/meter.js'
-import type { StreamId, VerifySignature } from '../chain/index.js'
+import type { Height, StreamId, VerifySignature } from '../chain/index.js'
 import type { KafkaConfigs } from '../chain/pb/catalog.pb.js'
 import type { Client } from '../client/index.js'
 import type { CatalogActor, NamedStream } from '../cluster/catalog.js'
@@ -58,7 +58,14 @@ export interface GatewayRuntime {
        */
       place(request: AppendRequest, peer: string): Promise<StoredFrame>
     },
-    readonly read: ReadService
+    readonly read: ReadService & {
+      /** Returns the last frames of a stream if that needs no waiting. The caller has checked the peer's permission. */
+      readTail(
+        stream: StreamId,
+        range: { readonly from: Height, readonly to: Height, readonly bytesMax: number },
+        peer: string
+      ): readonly Uint8Array[] | undefined
+    }
   }
   /** creates streams and partitions on behalf of a peer, whose permission the caller has checked */
   readonly creator: {

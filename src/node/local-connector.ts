@@ -19,6 +19,7 @@ import type { NodeAppendService } from './services/append-service.js'
 import type { DirectoryService } from '../protocols/directory/calls.js'
 import type { NodeGroupService } from './services/group-service.js'
 import type { NodeObserveService } from './services/observe-service.js'
+import type { NodeReadService } from './services/read-service.js'
 import type { ReadService } from '../protocols/read/service.js'
 import type { RecoverService } from '../protocols/recover/calls.js'
 import type { Guard } from '../protocols/wire/calls.js'
@@ -26,7 +27,7 @@ import type { Network } from '../protocols/wire/network.js'
 
 export interface NodeServices {
   readonly append: Pick<NodeAppendService, 'append' | 'place'>
-  readonly read: ReadService
+  readonly read: ReadService & Pick<NodeReadService, 'readTail'>
   readonly directory: DirectoryService
   readonly admin: AdminService
   readonly group: NodeGroupService

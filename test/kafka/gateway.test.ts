@@ -107,6 +107,7 @@ describe('the Kafka gateway', () => {
     Fetch: async topic =>
       await ask('Fetch', {
         minBytes: 0,
+        sessionEpoch: -1,
         maxWaitMs: 0,
         topics: [{ topic, partitions: [{ partition: 0, fetchOffset: 0 }] }]
       }),
@@ -154,13 +155,16 @@ describe('the Kafka gateway', () => {
   it('reports how long a consumer has waited for its quota', async () => {
     isAllowed = true
     const clock = runtime.clock as ManualClock
-    Object.assign(runtime.access, { rates: { over: () => ({ retryAfterMs: 300 }) }, unchanged: session.signal })
+    Object.assign(runtime.access, {
+      rates: { isBounded: true, over: () => ({ retryAfterMs: 300 }) },
+      unchanged: session.signal
+    })
     Object.assign(runtime, {
       segments: { firstKept: () => undefined },
       client: { openStream: async () => ({ tail: async () => ({}) }) }
     })
     const topics = [{ topic: 'single', partitions: [{ partition: 0, fetchOffset: 0 }] }]
-    const answer = ask('Fetch', { minBytes: 1, maxWaitMs: 500, topics })
+    const answer = ask('Fetch', { minBytes: 1, maxWaitMs: 500, sessionEpoch: -1, topics })
     await clock.advance(0)
     await clock.advance(500)
     expect(await answer).to.include({ throttleTimeMs: 300 })
@@ -192,7 +196,7 @@ describe('the Kafka gateway', () => {
     expect(await ask('Metadata', { topics: Array(3).fill({ name: 'orders', topicId: '' }) })).to.have.property('topics')
       .with
       .length(1)
-    const { responses } = await ask('Fetch', { topics: [fetch, fetch] })
+    const { responses } = await ask('Fetch', { sessionEpoch: -1, topics: [fetch, fetch] })
     expect(responses?.flatMap(({ partitions }) => partitions)).to.have.length(1)
     const { topics } = await ask('ListOffsets', { topics: [list, list] })
     expect(topics?.flatMap(({ partitions }) => partitions)).to.have.length(1)

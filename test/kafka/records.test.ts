@@ -7,6 +7,7 @@ import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { batchOf, RawClient } from './raw-client.js'
 import type { Client, Stream } from '../../src/client/index.js'
+import type { SomeOf } from './ask.js'
 
 describe('records of Kafka clients', () => {
   let cluster: LocalCluster
@@ -95,5 +96,86 @@ describe('records of Kafka clients', () => {
     expect((await fetch(0)).includes('third')).to.equal(true)
     const last = await fetch(3)
     expect([last.readBigInt64BE(0), last.readInt16BE(21), last.readInt32BE(57)]).to.deep.equal([3n, 0x20, 1])
+  })
+
+  describe('in a fetch session', () => {
+    let [sessionId, sessionEpoch] = [0, 0]
+    const at = (topic: string, fetchOffset: number): NonNullable<SomeOf<'Fetch'>['topics']>[number] => ({
+      topic,
+      partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1_000_000 }]
+    })
+    /** Returns `topic:end:values` for each partition of the response, or `topic:-error`. */
+    const fetch = async (request: SomeOf<'Fetch'> = {}, client = kafka): Promise<string[] | number> => {
+      const response = await client.ask('Fetch', 12, { maxWaitMs: 0, minBytes: 1, sessionId, sessionEpoch, ...request })
+      if (response.errorCode !== KAFKA.none) {
+        return response.errorCode!
+      }
+      sessionId = response.sessionId!
+      sessionEpoch++
+      return response.responses!.flatMap(({ topic, partitions }) =>
+        partitions!.map(({ errorCode, highWatermark, records }) => {
+          const values = Buffer.from(records as unknown as Uint8Array).toString('latin1').match(/<\w+>/g) ?? []
+          return `${topic}:${errorCode === KAFKA.none ? `${highWatermark}:${values.join('')}` : -errorCode!}`
+        })
+      )
+    }
+
+    beforeEach(() => {
+      ;[sessionId, sessionEpoch] = [0, 0]
+    })
+
+    it('are sent for the partitions that it remembers, and those without news are left out', async () => {
+      const [one, two] = [await create('one'), await create('two')]
+      await one.append({ value: '<a>' })
+      expect(await fetch({ topics: [at('one', 0), at('two', 0)] })).to.deep.equal(['one:1:<a>', 'two:0:'])
+      expect(await fetch(), 'the offset stays').to.deep.equal(['one:1:<a>'])
+      expect(await fetch({ topics: [at('one', 1)] })).to.deep.equal([])
+
+      const waiting = fetch({ maxWaitMs: 30_000 })
+      await two.append({ value: '<b>' })
+      expect(await waiting).to.deep.equal(['two:1:<b>'])
+      await one.append({ value: '<c>' })
+      expect(await fetch({ forgottenTopicsData: [{ topic: 'two', partitions: [0] }] })).to.deep.equal(['one:2:<c>'])
+      expect(await fetch({ topics: [at('one', 2), at('three', 0)] })).to.deep.equal(['three:-3'])
+      const three = await create('three')
+      expect(await fetch()).to.deep.equal(['three:0:'])
+      await three.remove()
+      await eventually('it is gone', async () => (await fetch() as string[]).join() === 'three:-3')
+    })
+
+    it('come from each partition in turn if a response has room for one batch, also across segments', async () => {
+      const streams = [await create('left'), await create('right')]
+      const filler = '.'.repeat(7_000)
+      expect(await fetch({ topics: [at('left', 0), at('right', 0)] })).to.deep.equal(['left:0:', 'right:0:'])
+      for (const stream of streams) {
+        await stream.append({ value: '<a>' })
+      }
+      const turns = [await fetch({ maxBytes: 1 }), await fetch({ maxBytes: 1 }), await fetch({ maxBytes: 1 })]
+      expect(turns).to.deep.equal([['left:1:<a>', 'right:1:'], ['right:1:<a>'], ['left:1:<a>']])
+
+      await fetch({ topics: [at('left', 1), at('right', 1)] })
+      for (let count = 0; count < 12; count++) {
+        const { height } = await streams[0]!.append({ value: `<n${count}>${filler}` })
+        expect(await fetch({ maxWaitMs: 30_000 })).to.deep.equal([`left:${height + 1}:<n${count}>`])
+        expect(await fetch({ topics: [at('left', height + 1)] })).to.deep.equal([])
+      }
+    })
+
+    it('are only sent on its own connection, with its next epoch, and until it is closed', async () => {
+      await create('own')
+      await fetch({ topics: [at('own', 0)] })
+      const other = await RawClient.connect(port)
+      expect(
+        await fetch({}, other).finally(() => {
+          other.close()
+        })
+      ).to.equal(KAFKA.fetchSessionIdNotFound)
+      expect(await fetch({ sessionEpoch: 2 })).to.equal(KAFKA.invalidFetchSessionEpoch)
+      expect(await fetch()).to.deep.equal([])
+
+      const closed = { sessionId, sessionEpoch }
+      expect(await fetch({ sessionEpoch: -1, topics: [at('own', 0)] })).to.deep.equal(['own:0:'])
+      expect([sessionId, await fetch(closed)]).to.deep.equal([0, KAFKA.fetchSessionIdNotFound])
+    })
   })
 })

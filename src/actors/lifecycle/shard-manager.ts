@@ -346,6 +346,13 @@ export class ShardManager {
       : readableOf(owner, catalog)
   }
 
+  /** Like `readable`, for a stream's newest segment. Returns undefined unless this node has an open shard of it. */
+  readableTail (stream: StreamId): Readable | undefined {
+    const owner = this.#shards.tail(stream)
+
+    return owner == null || owner.stopped ? undefined : readableOf(owner, this.#options.catalog)
+  }
+
   /**
    * Waits for a limited time while the segment after a sealed one is being opened on this node. Returns the peer id of
    * its master if this node has no shard of it.

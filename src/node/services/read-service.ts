@@ -65,7 +65,7 @@ const CATALOG_WAIT_MS = 10_000
 const PAUSE_MS_MAX = 2_000
 
 export interface NodeReadServiceOptions {
-  readonly shards: Pick<ShardManager, 'readable' | 'owner' | 'tail' | 'isLocked' | 'untilNextIsOpen'>
+  readonly shards: Pick<ShardManager, 'readable' | 'readableTail' | 'owner' | 'tail' | 'isLocked' | 'untilNextIsOpen'>
   readonly segments: SegmentList
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
   readonly catalog: Pick<CatalogActor, 'isNamed'>
@@ -226,6 +226,48 @@ export class NodeReadService implements ReadService {
         unchanged
       ])
     }
+  }
+
+  /**
+   * Returns committed frames of a stream's open segment immediately, for a caller that has checked the peer's
+   * permission. `to` is the end of a frame. They are valid until the next `await`. Returns undefined if they are more
+   * than `bytesMax`, or need anything else that `read` does: an earlier segment, a wait for the disk or for the
+   * catalog, or a pause for the quota.
+   *
+   * @throws {CorruptSegmentError}
+   */
+  readTail (
+    stream: StreamId,
+    { from, to, bytesMax }: { readonly from: Height, readonly to: Height, readonly bytesMax: number },
+    peer: string
+  ): readonly Uint8Array[] | undefined {
+    const { shards, access: { rates } } = this.#options
+    const readable = shards.readableTail(stream)
+    if (
+      readable == null || to > readable.commitEnd || this.#mayLackErasures || rates.over(peer, 'read', stream) != null
+    ) {
+      return undefined
+    }
+    const { store, read } = readable
+    const { segment } = store.header
+    const [first, last] = this.#looked(segment, () => [store.frameAt(from), store.frameAt(to - 1)])
+    const bytes = first == null || last == null ? Infinity : last.offset + last.length - first.offset
+    if (bytes > bytesMax) {
+      return undefined
+    }
+    const loading = store.load(from, to, bytes)
+    if (loading != null) {
+      loading.catch(() => {/* the caller's `read` gets the error */})
+      return undefined
+    }
+
+    const pieces = this.#looked(segment, () => read(from, to, bytes))
+    const blocks = this.#looked(segment, () => endOfPieces(pieces, from, segment)) - from
+    this.#blocks.add(blocks)
+    this.#bytes.add(bytes)
+    rates.count(peer, 'read', stream, { bytes, blocks })
+
+    return pieces
   }
 
   /** Lists the hashes of frames, and counts them for the quota: in a sealed segment, as the frames that were loaded. */

@@ -36,6 +36,19 @@ describe('recovery', () => {
     return store
   }
 
+  it('opens a later segment that is empty, or has frames of any size around the ends of its reads', async () => {
+    const later = segmentHeader({ number: 1, baseHeight: 7, capacity: 8 * 1024 * 1024 })
+    let opened = await storage.create(later)
+    for (const bytes of [16_000, 300, 70_000, BLOCK_BYTES_MAX, 1]) {
+      const { end } = opened
+      await opened.close()
+      opened = await storage.open(later.segment)
+      expect([opened.end, opened.cutAtOpen]).to.deep.equal([end, undefined])
+      append(opened, Buffer.alloc(bytes, 1))
+      await opened.sync()
+    }
+  })
+
   describe('of a torn tail', () => {
     it('finds all complete frames, wherever the last one was torn', async () => {
       append(store, 'first')

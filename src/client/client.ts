@@ -34,7 +34,14 @@ import { ConfirmedNames } from './routing/confirmed-names.js'
 import { MajorityVotes } from './routing/majority-votes.js'
 import { currentSettingsOf, MetadataCache } from './routing/metadata-cache.js'
 import { createTimeoutMs, Router } from './routing/router.js'
-import { CALL_OPTIONS, RECOVER_OPTIONS, resolveOptions, resolveSettings, SCRUB_OPTIONS } from './options.js'
+import {
+  CALL_OPTIONS,
+  RECOVER_OPTIONS,
+  REMOVE_OPTIONS,
+  resolveOptions,
+  resolveSettings,
+  SCRUB_OPTIONS
+} from './options.js'
 import { PartitionedStream } from './partitions/partitioned-stream.js'
 import { ProvenSegments } from './read/proven-segments.js'
 import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
@@ -60,6 +67,7 @@ import type {
   OpenStreamOptions,
   PartitionedStreamSettings,
   RecoverOptions,
+  RemoveStreamOptions,
   ScrubOptions,
   StreamSettings
 } from './options.js'
@@ -439,6 +447,30 @@ export class Client {
           { signal }
         )
     )
+  }
+
+  /**
+   * Removes a stream with all its partitions, as `Stream.remove` does. It needs only the catalog, so it also works for
+   * a stream that can't be opened because no node has it. Returns its id.
+   *
+   * @throws as `Stream.remove` does; {@link StreamNotFoundError}
+   */
+  async removeStream (nameOrId: string, options: RemoveStreamOptions = {}): Promise<StreamId> {
+    const { graceMs, signal } = REMOVE_OPTIONS.of(options)
+    const listed = (await this.listStreams({ signal })).find(({ name, stream }) => [name, stream].includes(nameOrId))
+    if (listed == null) {
+      throw new StreamNotFoundError(nameOrId)
+    }
+    const stream = isHashId(nameOrId)
+      ? nameOrId
+      : await this.#ask(
+        signal,
+        () => this.#context.metadata.unavailable(nameOrId),
+        async signal => await this.#names.confirm({ name: nameOrId, stream: listed.stream }, signal)
+      )
+    await this.#catalog.command({ streamRemoved: { streamId: idToHash(stream), graceMs } }, signal)
+
+    return stream
   }
 
   /**

@@ -238,6 +238,19 @@ describe('a restore in a living cluster', () => {
     expect(await verifyBackup(other)).to.deep.include({ holes: [], errors: [] })
   })
 
+  it('removes a stream that no node has, because its restore did not complete', async () => {
+    const ghost = await create('ghost', 1)
+    await purge(ghost)
+    await client.recoverer.bringBack({ genesisBytes: ghost.genesis! }, new AbortController().signal)
+
+    const { code, stderr } = await runCommand(cluster, ['stream', 'remove', 'ghost', '--grace', '0'], {
+      connect: async () =>
+        await cluster.connect(undefined, { keyFile: join(cluster.dir, OPERATOR_KEY_FILE), deadlineMs: 5_000 })
+    })
+    expect(code, stderr).to.equal(0)
+    expect(await failureOf(client.removeStream('ghost'))).to.have.property('name', 'StreamNotFoundError')
+  })
+
   it('signs each stream with the one of several keys that it names', async () => {
     const older = await create('older', 1)
     await backup(client, folder)

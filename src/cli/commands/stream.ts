@@ -319,9 +319,16 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             default: '24h'
           }),
       run: ({ name, grace: graceMs }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-        const stream = await openAny(client, name, signal)
-        checkWhole(stream, 'a removal')
-        await stream.remove({ graceMs, signal })
+        const stream = await openAny(client, name, signal).then(async stream => {
+          checkWhole(stream, 'a removal')
+          await stream.remove({ graceMs, signal })
+          return stream
+        }, async (err: unknown) => {
+          if (!(err instanceof StreamUnavailableError)) {
+            throw err
+          }
+          return { name, id: await client.removeStream(name, { graceMs, signal }) }
+        })
         await output.summary({ name: stream.name, stream: stream.id, graceMs }, [
           `removed ${stream.name}${
             graceMs === 0

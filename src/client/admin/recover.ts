@@ -376,7 +376,7 @@ export class Recoverer {
   }
 
   /** Names a purged stream again, so that it can be recovered. Its survey has shown that no member has any of it. */
-  async bringBack ({ genesisBytes: genesis }: Survey, signal: AbortSignal): Promise<void> {
+  async bringBack ({ genesisBytes: genesis }: Pick<Survey, 'genesisBytes'>, signal: AbortSignal): Promise<void> {
     await this.#catalog.command({ streamReturned: { genesis } }, signal)
   }
 

@@ -53,7 +53,9 @@ export class Partitions {
     const stream = this.#all[partition]
     if (stream == null) {
       throw new InvalidArgumentError(
-        `${this.first.name} has no partition ${partition}: its partitions are 0 to ${this.count - 1}`
+        `${this.first.name} has no partition ${partition}: its partitions are 0 to ${
+          this.count - 1
+        }. If some were added, call refresh()`
       )
     }
 

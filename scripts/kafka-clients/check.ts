@@ -66,7 +66,7 @@ const CLIENTS: Readonly<Record<string, ClientProgram>> = {
     command: `sh ${PROGRAMS}/kcat.sh`
   },
   tshark: {
-    version: 'tshark -v 2> /dev/null | head -1',
+    version: 'tshark -v 2> /dev/null | grep -m 1 TShark',
     example: 'sasl.username=',
     file: 'kcat.properties',
     command: `sh ${PROGRAMS}/tshark.sh`

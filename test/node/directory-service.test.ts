@@ -84,11 +84,12 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
     expect(catchUps).to.equal(4)
   })
 
-  it('gives the same answer to a node, including its own client, without reading the catalog', async () => {
+  it('gives the same answer to a node, including its own client, which may know more of the catalog', async () => {
     expect(await failure({ stream: ORDERS.stream }, 'a node')).to.be.instanceOf(StreamNotFoundError)
-    named = committed = [ORDERS]
+    committed = [ORDERS]
     expect(await failure({ stream: ORDERS.stream }, 'a node')).to.be.instanceOf(StreamUnavailableError)
-    expect(catchUps).to.equal(0)
+    expect(await failure({ stream: ORDERS.stream }, 'a node')).to.be.instanceOf(StreamUnavailableError)
+    expect(catchUps).to.equal(2)
   })
 })
 

@@ -1,11 +1,5 @@
 /** Checks of the commands for streams. Each returns the reason for a rejection, or undefined. */
-import {
-  CatalogFullError,
-  CatenaryError,
-  InvalidArgumentError,
-  NotAllowedError,
-  StreamExistsError
-} from '../../base/errors.js'
+import { CatalogFullError, InvalidArgumentError, NotAllowedError, StreamExistsError } from '../../base/errors.js'
 import {
   isGroupStreamName,
   isPeerId,
@@ -16,6 +10,7 @@ import {
 import { ALL, grantedPipelineName, isOperator, findGrant } from '../../access/rules.js'
 import { access } from './access.js'
 import { firstPartitionOf, partitionCount } from './partitions.js'
+import type { CatenaryError } from '../../base/errors.js'
 import type { ApplyContext } from './catalog-module.js'
 import type { NamedStream, Streams } from './named-stream.js'
 

@@ -235,10 +235,13 @@ export function connectionChanged (state: ShardState, from: ShardIndex): void {
   }
 }
 
-/** Returns true if all followers respond, and a tick at this time has nothing to repeat to any of them. */
+/** Returns true if all followers respond, and a tick at this time has nothing to repeat to them, or to settle. */
 export function isTickIdle (state: ShardState, nowMs: number): boolean {
-  const { electionTimeoutMs, progress } = state
+  const { electionTimeoutMs, progress, waitingMaster, waitingQuorum, waitingAll, confirms } = state
   const isBeat = nowMs - state.heartbeatMs >= state.settings.timing.heartbeatMs
+  if (isBeat && waitingMaster.length + waitingQuorum.length + waitingAll.length + confirms.length > 0) {
+    return false
+  }
 
   return state.claim == null && state.certificate == null && progress.every(follower =>
     follower == null ||

@@ -6,10 +6,11 @@ import type { BrokenName } from './profile.js'
 const SEEDS = 100
 const SEEDS_A_TEST = 50
 /**
- * 3384: a master believed what a shard in doubt had reported about its log before it lost it, and never found the place
- * to go on
+ * - 104: a tick that skipped the mailbox settled a repeated append, whose answer then stayed in the core
+ * - 3384: a master believed what a shard in doubt had reported about its log before it lost it, and never found the
+ *   place to go on
  */
-const FAILED_ONCE = [3384]
+const FAILED_ONCE = [104, 3384]
 
 describe('simulated clusters', () => {
   // whole clusters for seconds of their time: some tens of milliseconds a seed, on a machine that may be busy

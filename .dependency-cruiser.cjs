@@ -16,7 +16,7 @@ const folders = [
   ['placement'],
   ['protocols', 'storage'],
   ['access'],
-  ['replication', 'groups'],
+  ['replication', 'groups', 'compaction', 'transactions'],
   ['chain'],
   ['base']
 ]

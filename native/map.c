@@ -15,6 +15,9 @@
 #include <errno.h>
 #include <sys/mman.h>
 #include <unistd.h>
+#if defined(__GLIBC__)
+#include <malloc.h>
+#endif
 
 /* pages that one call asks about */
 #define PAGES_ASKED 1024
@@ -123,11 +126,23 @@ static napi_value use_huge_pages_call(napi_env env, napi_callback_info info) {
   return out;
 }
 
+/* trimHeap(): void. Gives freed memory back to the system. Only glibc keeps it otherwise. */
+static napi_value trim_heap_call(napi_env env, napi_callback_info info) {
+  (void) env;
+  (void) info;
+#if defined(__GLIBC__)
+  malloc_trim(0);
+#endif
+
+  return NULL;
+}
+
 bool add_maps(napi_env env, napi_value exports) {
   const napi_property_descriptor properties[] = {
     { "map", NULL, map_call, NULL, NULL, NULL, napi_enumerable, NULL },
     { "isInMemory", NULL, is_in_memory_call, NULL, NULL, NULL, napi_enumerable, NULL },
-    { "useHugePages", NULL, use_huge_pages_call, NULL, NULL, NULL, napi_enumerable, NULL }
+    { "useHugePages", NULL, use_huge_pages_call, NULL, NULL, NULL, napi_enumerable, NULL },
+    { "trimHeap", NULL, trim_heap_call, NULL, NULL, NULL, napi_enumerable, NULL }
   };
 
   return add_part(env, exports, "maps", properties, sizeof properties / sizeof properties[0]);

@@ -16,7 +16,9 @@ export type {
   PartitionedReadOptions,
   PartitionedStreamSettings,
   PipeOptions,
-  ReadOptions,
+  GetOptions,
+  PutOptions,
+  StreamOptions,
   StreamSettings,
   WriterOptions
 } from '../src/client/index.js'

@@ -43,7 +43,13 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/client/write/append-queue.js',
   'dist/src/client/groups/dead-letters.js',
   'dist/src/client/groups/member.js',
+  'dist/src/client/transactions/transactions.js',
   'dist/src/client/pipelines/erasure-forwarder.js',
+  'dist/src/client/pipelines/copy-writer.js',
+  'dist/src/client/pipelines/pipeline.js',
+  'dist/src/client/write/companion-writer.js',
+  'dist/src/client/tables/key-read.js',
+  'dist/src/client/tables/table.js',
   'dist/src/client/partitions/partitioned-stream.js'
 ]
 /** packages that load files from their own folders */
@@ -210,7 +216,9 @@ async function writeConsole () {
       name: 'compiled',
       setup (build) {
         build.onResolve(
-          { filter: /\/(append-queue|dead-letters|dialer|erasure-forwarder|member|partitioned-stream|recover)\.js$/ },
+          {
+            filter: new RegExp(`/(${LEFT_OUT_OF_CONSOLE.map(path => basename(path, '.js')).join('|')})\\.js$`)
+          },
           ({ path, resolveDir }) =>
             LEFT_OUT_OF_CONSOLE.includes(withSlashes(relative(root, join(resolveDir, path))))
               ? { path: join(consolePage, 'worker/left-out.ts') }

@@ -13,12 +13,16 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { startTestnet } from '../src/cli/testnet.js'
+import { connect } from '../src/connect.js'
+import { loadKey, OPERATOR_KEY_FILE } from '../src/transport/keys.js'
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Testnet } from '../src/cli/testnet.js'
 
 const SCRIPTS = join(import.meta.dirname, '../../scripts')
+const COMPACT_EVERY_MS = 5_000
 const PARTS: Readonly<Record<string, (args: readonly string[]) => Promise<number>>> = {
   differential: async args => await againstTestnet('kafka-differential/run.sh', ([first]) => first!, args),
   java: async args => await againstTestnet('kafka-java/run.sh', all => all.join(), args),
@@ -47,6 +51,21 @@ async function serveControl ({ nodes }: Testnet): Promise<Server> {
   return server
 }
 
+/** Stands in for Kafka's cleaner, which programs with `compacted` in their names wait for: it runs within seconds. */
+async function keepCompacting ({ peers }: Testnet, data: string, signal: AbortSignal): Promise<void> {
+  await using client = await connect({ peers, privateKey: await loadKey(join(data, OPERATOR_KEY_FILE)) })
+  while (await delay(COMPACT_EVERY_MS, true, { signal }).catch(() => false)) {
+    try {
+      for (const { name } of await client.listStreams({ signal })) {
+        const stream = /^[^/]*-compacted-[^/]*$/.test(name) ? await client.openPartitioned(name, { signal }) : undefined
+        await (stream?.settings.compact == null ? undefined : stream.compact({ signal }))
+      }
+    } catch {
+      // a program has deleted its topic, or killed a node. One that needs the compaction reports that itself
+    }
+  }
+}
+
 /** Runs a script with addresses of a new testnet as its first argument, and returns its exit code. */
 async function againstTestnet (
   script: string,
@@ -57,9 +76,13 @@ async function againstTestnet (
   const testnet = await startTestnet({ data, kafka: true })
   const control = await serveControl(testnet)
   const env = { ...process.env, NODE_CONTROL: `http://127.0.0.1:${(control.address() as AddressInfo).port}` }
+  const ending = new AbortController()
+  const compacting = keepCompacting(testnet, data, ending.signal)
   try {
     return await run(join(SCRIPTS, script), [servers(testnet.kafkaServers), ...args], env)
   } finally {
+    ending.abort()
+    await compacting
     control.close()
     await testnet.stop()
     await rm(data, { recursive: true })

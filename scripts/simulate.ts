@@ -8,7 +8,8 @@ import { BROKEN, findBroken, SEEDS_UNTIL_NOTICED } from '../test/simulation/core
 import {
   BROKEN_NODES,
   findBrokenNode,
-  SEEDS_UNTIL_NOTICED as NODE_SEEDS_UNTIL_NOTICED
+  SEEDS_UNTIL_NOTICED as NODE_SEEDS_UNTIL_NOTICED,
+  simulateMistake
 } from '../test/simulation/node/broken.js'
 import { simulate } from '../test/simulation/core/simulation.js'
 import { EVENTS, FAULTS } from '../test/simulation/node/coverage.js'
@@ -16,7 +17,7 @@ import { simulateNodes } from '../test/simulation/node/simulation.js'
 import { runInThreads } from '../test/simulation/threads.js'
 import { scriptArguments } from './script-arguments.js'
 import type { BrokenName, ProfileName } from '../test/simulation/core/profile.js'
-import type { BrokenNode } from '../test/simulation/node/world.js'
+import type { Mistake } from '../test/simulation/node/broken.js'
 import type { Task } from '../test/simulation/worker.js'
 
 const PROFILES: readonly ProfileName[] = [
@@ -71,7 +72,7 @@ async function replay (seed: number): Promise<number> {
     console.log(line)
   }
   const outcome = isOfNodes(args.broken)
-    ? await simulateNodes(seed, trace, [args.broken])
+    ? await simulateMistake(seed, args.broken, trace)
     : await replayRule(seed, trace, args.broken as BrokenName | undefined)
   console.log(outcome.violation ?? 'everything held')
   console.log(countsText({ ...outcome.counts }))
@@ -167,8 +168,8 @@ async function breakRules (): Promise<number> {
   return unnoticed === 0 ? 0 : 1
 }
 
-function isOfNodes (name?: string): name is BrokenNode {
-  return BROKEN_NODES.includes(name as BrokenNode)
+function isOfNodes (name?: string): name is Mistake {
+  return BROKEN_NODES.includes(name as Mistake)
 }
 
 function countsText (counts: Partial<Record<string, number>>): string {

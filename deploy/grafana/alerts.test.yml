@@ -105,6 +105,16 @@ tests:
         alertname: CatenaryErasureLate
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 still has data that should have been destroyed an hour ago", runbook: "docs/operations/runbooks.md#catenaryerasurelate" } }
+  - name: CatenaryTransactionStuck fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_transaction_decided_seconds{instance="a:9464",target="orders",error="NoRoomError"}'
+        values: '61x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryTransactionStuck
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", target: orders, error: NoRoomError, severity: critical }, exp_annotations: { summary: "A committed transaction can't be written to orders (NoRoomError)", runbook: "docs/operations/runbooks.md#catenarytransactionstuck" } }
   - name: CatenaryErasureUnusual fires
     interval: 1m
     input_series:
@@ -115,6 +125,26 @@ tests:
         alertname: CatenaryErasureUnusual
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "1 erasures of the last day could not be canceled, or were of over 10,000 blocks", runbook: "docs/operations/runbooks.md#catenaryerasureunusual" } }
+  - name: CatenaryCompactionLate fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_compaction_overdue_seconds{instance="a:9464"}'
+        values: '3601x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryCompactionLate
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 can't compact a stream", runbook: "docs/operations/runbooks.md#catenarycompactionlate" } }
+  - name: CatenaryGroupMissedDeletes fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_group_missed_deletes_total{instance="a:9464"}'
+        values: '0x10 1x20'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryGroupMissedDeletes
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a group on a:9464 may have missed deletes", runbook: "docs/operations/runbooks.md#catenarygroupmisseddeletes" } }
   - name: CatenaryRoomLow fires with a tenth of a large disk left
     interval: 1m
     input_series:

@@ -50,10 +50,23 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} still has data that should have been destroyed an hour ago", runbook: "docs/operations/runbooks.md#catenaryerasurelate" }
+      - alert: CatenaryTransactionStuck
+        expr: catenary_transaction_decided_seconds > 60
+        labels: { severity: critical }
+        annotations: { summary: "A committed transaction can't be written to {{ $labels.target }} ({{ $labels.error }})", runbook: "docs/operations/runbooks.md#catenarytransactionstuck" }
       - alert: CatenaryErasureUnusual
         expr: catenary_erasures_immediate > 0
         labels: { severity: warning }
         annotations: { summary: "{{ $value }} erasures of the last day could not be canceled, or were of over 10,000 blocks", runbook: "docs/operations/runbooks.md#catenaryerasureunusual" }
+      - alert: CatenaryCompactionLate
+        expr: catenary_compaction_overdue_seconds > 3600 or increase(catenary_compaction_failures_total[6h]) > 5
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} can't compact a stream", runbook: "docs/operations/runbooks.md#catenarycompactionlate" }
+      - alert: CatenaryGroupMissedDeletes
+        expr: increase(catenary_group_missed_deletes_total[1h]) > 0
+        labels: { severity: warning }
+        annotations: { summary: "a group on {{ $labels.instance }} may have missed deletes", runbook: "docs/operations/runbooks.md#catenarygroupmisseddeletes" }
       - alert: CatenaryRoomLow
         # A tenth of the disk, or not enough for one segment of the largest size. A new cluster promises much in its first hours:
         # what is left in a day is only predicted once half of the disk is promised.

@@ -4,7 +4,14 @@
  * catalog and the streams of groups. Other peers' permissions on a group's stream are those on the stream that the
  * group reads, except for anything that would change its content.
  */
-import { CREDENTIAL_MS_MAX, isGroupStreamName, isStreamName, sourceOfGroupStream } from '../chain/index.js'
+import {
+  CREDENTIAL_MS_MAX,
+  governingName,
+  isCompanionName,
+  isGroupStreamName,
+  isStreamName,
+  isTransactionStreamName
+} from '../chain/index.js'
 import { lruCache } from '../base/lru-cache.js'
 import { BusyError, InvalidArgumentError, NotAllowedError } from '../base/errors.js'
 import { NEEDED } from './rights.js'
@@ -52,6 +59,9 @@ const OF_NODES: readonly Right[] = [
 
 /** the rights to receive or change blocks: the cluster's initial permissions alone don't grant them */
 const OF_SHARDS: readonly Right[] = ['append', 'read', 'consume', 'audit', 'erase', 'lock', 'alter', 'trim', 'maintain']
+
+/** the rights that clients can have on a companion, which only nodes change */
+const OF_COMPANIONS: readonly Right[] = ['find', 'read', 'audit', 'restore']
 
 /** the rights that no longer apply to a removed stream */
 const OF_WHAT_IS_THERE: readonly Right[] = [
@@ -381,16 +391,25 @@ export class Access {
       // commands are judged by their content: a node that joins with a ticket has no permissions yet
       return true
     }
-    const isGroups = isGroupStreamName(name ?? (stream == null ? '' : rules.lists.get(stream)?.name ?? ''))
+    const own = name ?? (stream == null ? '' : rules.lists.get(stream)?.name ?? '')
+    const isCompanion = isCompanionName(own)
+    const isGroups = isGroupStreamName(own)
     if (
       members.has(peer) &&
       (OF_NODES.includes(right) || (right === 'append' && stream === cluster) ||
-        (isGroups && ['append', 'create'].includes(right)))
+        ((isGroups || isCompanion) && ['append', 'create'].includes(right)))
     ) {
       return true
     }
-    if (right === 'replicate' || (OF_SHARDS.includes(right) && !this.#isFollowed)) {
+    if (
+      right === 'replicate' || (isCompanion && !OF_COMPANIONS.includes(right)) ||
+      (OF_SHARDS.includes(right) && !this.#isFollowed)
+    ) {
       return false
+    }
+    if (isTransactionStreamName(own)) {
+      // every client has to find its coordinator, whose stream contains records of all others
+      return right === 'find' ? this.#judge(peer, 'describe', {}) : right !== 'append' && isOperator(rules, peer, at)
     }
     if (isGroups && (right === 'append' || right === 'create' || right === 'trim')) {
       return right !== 'trim' && isOperator(rules, peer, at) // to restore groups from a backup
@@ -414,9 +433,9 @@ export class Access {
         : this.#hasAnyRight(peer) || (shown != null && this.#hasAnyRight(shown.issuer))
     }
     // an unknown stream requires the permission on all streams
-    const pattern = sourceOfGroupStream(name ?? now.lists.get(stream!)?.name ?? ALL)
-    // a group's stream has no lists of its own: permissions on the source apply to its groups
-    const of = isGroups
+    const pattern = governingName(name ?? now.lists.get(stream!)?.name ?? ALL)
+    // the streams of groups and companions have no lists of their own: the permissions on their source apply
+    const of = isGroups || isCompanion
       ? [...now.lists].find(([, { name, isGone }]) => name === pattern && isGone == null)?.[0]
       : stream
     const whole = wholeOf(now, { pattern, stream: of })

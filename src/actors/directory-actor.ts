@@ -1,4 +1,5 @@
-import { encodeCertificate, idToHash, parseFrame } from '../chain/index.js'
+import { encodeCertificate } from '../chain/index.js'
+import { TAIL_BUNDLE_RECORDS_MAX } from '../chain/pb/options.pb.js'
 import { Actor } from './runtime/actor.js'
 import type { Clock } from '../base/clock.js'
 import type { Epoch, Height, SegmentId, Shard, StreamId, Timestamp } from '../chain/index.js'
@@ -12,10 +13,10 @@ const MAILBOX_MAX = 65_536
 /** number of times that the same state is announced, because a message may be lost */
 const TOLD_TIMES = 2
 /**
- * pause between the announcements of two streams, in ms: a node that gets thousands at the same time has no time for
- * anything else, and seems dead
+ * pause between two messages of announcements, in ms: a node that gets thousands of records at the same time has no
+ * time for anything else, and seems dead
  */
-const PACE_MS = 20
+const PACE_MS = 500
 
 /** A master's announcement of its stream's open segment. */
 export interface TailNews {
@@ -39,7 +40,7 @@ export interface TailNews {
 
 /** The part of the directory that the actor uses. */
 export interface TailAnnouncer {
-  announce(news: TailNews): Promise<void>
+  announce(...news: readonly TailNews[]): Promise<void>
   provide(segment: SegmentId, before: boolean): void
 }
 
@@ -97,12 +98,16 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
   }
 
   protected async receive (messages: DirectoryMessage[]): Promise<void> {
+    const owners = new Set<SegmentOwner>()
     for (const message of messages) {
       if (message.type === 'kept') {
         this.#options.directory.provide(message.segment, message.before)
       } else {
-        await this.#announce(message.owner)
+        owners.add(message.owner)
       }
+    }
+    for (const left = [...owners]; left.length > 0;) {
+      await this.#announce(left.splice(0, TAIL_BUNDLE_RECORDS_MAX))
     }
   }
 
@@ -111,42 +116,47 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
     this.#stopPace?.()
   }
 
-  /** Announces all segments with changes, one after the other, and completes before the next check begins. */
+  /** Announces all segments with changes, one message after the other, and completes before the next check begins. */
   #announceChanged (): void {
     const { clock, shards } = this.#options
     const { announceIntervalMs } = this.#times
     this.#stopPace?.()
     const due = [...shards.owners].filter(owner => owner.role === 'master' && this.#isNews(owner))
-    const paceMs = Math.min(PACE_MS, announceIntervalMs / (due.length + 1))
+    const paceMs = Math.min(PACE_MS, announceIntervalMs / (due.length / TAIL_BUNDLE_RECORDS_MAX + 1))
     const announceNext = (): void => {
-      const owner = due.pop()
-      this.#stopPace = owner == null ? undefined : clock.after(paceMs, announceNext)
-      if (owner != null) {
+      for (const owner of due.splice(-TAIL_BUNDLE_RECORDS_MAX)) {
         this.#say({ type: 'master', owner })
       }
+      this.#stopPace = due.length === 0 ? undefined : clock.after(paceMs, announceNext)
     }
     announceNext()
   }
 
   /**
    * Returns true if the segment has to be announced. After some repetitions, an unchanged one is only sent to the DHT,
-   * which forgets: idle streams cause no traffic.
+   * which forgets: idle streams cause no traffic. Nor do streams of which every node has a shard, once it was
+   * announced.
    */
   #isNews (owner: SegmentOwner): boolean {
     const { clock } = this.#options
     const before = this.#told.get(owner)
 
-    return before == null || !isSame(before, owner) || before.times < TOLD_TIMES ||
-      clock.nowMs() - before.atMs >= this.#times.putAgainMs
+    return before?.epoch !== owner.epoch || clock.nowMs() - before.atMs >= this.#times.putAgainMs ||
+      ((!isSame(before, owner) || before.times < TOLD_TIMES) && !this.#isEverywhere(owner))
   }
 
   /**
    * Returns true for the first master of a partition of which every node has a shard. Its announcement can wait for the
    * next interval: partitions are created by the hundred, and each one would cost every node two signatures.
    */
-  #isKnownToAll ({ epoch, descriptor: { number, firstEpoch, settings, shards } }: SegmentOwner): boolean {
-    return number === 0 && epoch === firstEpoch && settings.partitions != null &&
-      this.#options.members.all().every(({ peerId }) => shards.some(shard => shard.peerId === peerId))
+  #isKnownToAll (owner: SegmentOwner): boolean {
+    const { number, firstEpoch, settings } = owner.descriptor
+
+    return number === 0 && owner.epoch === firstEpoch && settings.partitions != null && this.#isEverywhere(owner)
+  }
+
+  #isEverywhere ({ descriptor: { shards } }: SegmentOwner): boolean {
+    return this.#options.members.all().every(({ peerId }) => shards.some(shard => shard.peerId === peerId))
   }
 
   /** Sends a message to itself. If the mailbox is full, the timer repeats the announcement. */
@@ -158,13 +168,19 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
     }
   }
 
-  async #announce (owner: SegmentOwner): Promise<void> {
-    if (owner.role !== 'master' || owner.stopped) {
-      return
+  async #announce (owners: readonly SegmentOwner[]): Promise<void> {
+    const news = owners.filter(({ role, stopped }) => role === 'master' && !stopped).map(owner => this.#newsOf(owner))
+    try {
+      await this.#options.directory.announce(...news)
+    } catch (err) {
+      this.log.error('could not announce %s: %e', news.map(({ segment }) => segment).join(', '), err)
     }
+  }
 
-    const { directory, addressesOf, clock } = this.#options
-    const { descriptor, openProof, store, epoch, commitEnd: end } = owner
+  /** Returns a segment's announcement, and records that it is made. */
+  #newsOf (owner: SegmentOwner): TailNews {
+    const { addressesOf, clock } = this.#options
+    const { descriptor, openProof, epoch, commitEnd: end } = owner
     const before = this.#told.get(owner)
     this.#told.set(owner, {
       epoch,
@@ -172,35 +188,24 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
       times: before != null && isSame(before, owner) ? before.times + 1 : 1,
       atMs: clock.nowMs()
     })
-    try {
-      await directory.announce({
-        stream: owner.stream,
-        segment: owner.segment,
-        number: descriptor.number,
-        epoch,
-        shards: descriptor.shards.map(shard => ({ ...shard, addresses: addressesOf(shard.peerId) })),
-        baseHeight: descriptor.baseHeight,
-        baseTimestamp: descriptor.baseTimestamp,
-        end,
-        hash: hashBelow(owner),
-        certificate: openProof.certificate == null ? new Uint8Array(0) : encodeCertificate(openProof.certificate),
-        locked: false,
-        keptFrom: descriptor.firstKept?.number
-      })
-    } catch (err) {
-      this.log.error('could not announce %s: %e', store.header.segment, err)
+
+    return {
+      stream: owner.stream,
+      segment: owner.segment,
+      number: descriptor.number,
+      epoch,
+      shards: descriptor.shards.map(shard => ({ ...shard, addresses: addressesOf(shard.peerId) })),
+      baseHeight: descriptor.baseHeight,
+      baseTimestamp: descriptor.baseTimestamp,
+      end,
+      hash: owner.commitHash,
+      certificate: openProof.certificate == null ? new Uint8Array(0) : encodeCertificate(openProof.certificate),
+      locked: false,
+      keptFrom: descriptor.firstKept?.number
     }
   }
 }
 
 function isSame (told: { readonly epoch: Epoch, readonly end: Height }, owner: SegmentOwner): boolean {
   return told.epoch === owner.epoch && told.end === owner.commitEnd
-}
-
-/** Returns the hash of the last committed block; the segment's id if there is none. */
-function hashBelow ({ commitEnd, store, segment }: SegmentOwner): Uint8Array {
-  const place = store.frameAt(commitEnd - 1)
-  const [piece] = place == null ? [] : store.read(place.height, place.end, place.length)
-
-  return piece == null ? idToHash(segment) : Uint8Array.from(parseFrame(piece).lastHash)
 }

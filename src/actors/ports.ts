@@ -58,7 +58,7 @@ export interface ShardCatalog {
   readonly end: Height
   /**
    * Returns the heights of a stream whose data must be destroyed, ascending, as of `end`: nothing else may be.
-   * Undefined if there are none.
+   * Undefined if there are none. For a companion, they are those of its stream.
    *
    * @param since - only those that became due at this height in the catalog or later @default 0
    */

@@ -11,7 +11,7 @@ import { members } from '../cluster/state/members.js'
 import { recoveryKeys } from '../cluster/state/recovery-keys.js'
 import { without } from '../chain/heights.js'
 import { BackupFolder } from './backup-folder.js'
-import { applyNew, copyOf, isGone, namedStreams, wasRemoved } from './catalog-replay.js'
+import { applyNew, copyOf, isGone, streamsToBackUp, wasRemoved } from './catalog-replay.js'
 import { checkHistory } from './check-history.js'
 import { copyStream, cutStream } from './copy-stream.js'
 import { inCutOrder } from './cut-order.js'
@@ -21,11 +21,14 @@ import { BACKUP_VERSION, countsOf, holesOf } from './manifest.js'
 import { newestStreams } from './newest-streams.js'
 import { Pace } from './pace.js'
 import { runsWithBlocksBelow } from './trimmed-records.js'
+import { copyWithCompanion } from './copy-compacted.js'
+import { companionOf } from './backed-up-survivors.js'
 import type { OptionTable } from '../base/options.js'
 import type { HeightRange, StreamId } from '../chain/index.js'
 import type { Client } from '../client/index.js'
 import type { BackedUpStream, BackupHole, Manifest } from './manifest.js'
 import type { CopyContext, StreamCut } from './copy-stream.js'
+import type { DescribedCut } from './copy-compacted.js'
 
 const RATE_DEFAULT = 16 * 1024 * 1024
 const KEPT_DEFAULT = 30
@@ -108,7 +111,8 @@ export async function backup (client: Client, directory: string, options: Backup
     const saved = await savedState(folder, catalog.genesis!, known.get(cluster)?.end ?? 0)
     const state = copyOf(saved)
     await applyNew(catalog, state, signal)
-    const named = namedStreams(state)
+    // a companion is copied with its stream
+    const named = streamsToBackUp(state).filter(({ genesis }) => genesis.companionOf == null)
     const unavailable = new Map<string, Error>()
     const removed: string[] = []
     /** Leaves out a stream that is unavailable, or is removed during the backup. */
@@ -144,29 +148,31 @@ export async function backup (client: Client, directory: string, options: Backup
     }
     const copy = async (cut: StreamCut): Promise<BackedUpStream> => {
       const stream = await copyStream(cut, known.get(cut.stream.id), context)
-      const { name, writers, readers, admins } = partOf(state, access).lists.get(stream.id)!
+      // a companion may be newer than the state
+      const { name, writers, readers, admins } = partOf(state, access).lists.get(stream.id) ?? cut.stream.settings
       return { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased: [] }
     }
     const { current } = partOf(state, recoveryKeys)
     const outdated: Array<BackupReport['outdated'][number]> = []
-    const cutNamed = async (id: StreamId): Promise<StreamCut> => {
+    const cutNamed = async (id: StreamId): Promise<DescribedCut> => {
       const stream = await client.openStream(id, { signal })
-      const { recoveryKeys = [] } = await stream.provenDescriptor(signal)
+      const descriptor = await stream.provenDescriptor(signal)
+      const { recoveryKeys = [] } = descriptor
       const cut = await cutStream(stream, known.get(id), signal)
-      if (!cut.isLocked && !areSameKeys(recoveryKeys, current)) {
+      if (!cut.isLocked && !areSameKeys(recoveryKeys, current) && outdated.every(({ name }) => name !== stream.name)) {
         outdated.push({ name: stream.name, recoveryKeys })
       }
-      return cut
+      return { ...cut, descriptor }
     }
     const { streams: unerased, catalog: copiedCatalog } = await inCutOrder(named, {
       cut: async ({ name, stream }) => await unlessMissing(name, stream, async () => await cutNamed(stream)),
       copy: async cut =>
-        await unlessMissing(cut.stream.name, cut.stream.id, async () => {
-          const stream = await copy(cut)
+        (await unlessMissing(cut.stream.name, cut.stream.id, async () => {
+          const streams = await copyWithCompanion(cut, { cut: cutNamed, copy }, signal)
           copied++
           report()
-          return stream
-        }),
+          return streams
+        })).flat(),
       catalog: async () => await copy(await cutNamed(cluster))
     })
     const erasures = await dueErasures(folder, copiedCatalog, saved, signal)
@@ -212,7 +218,7 @@ export async function backup (client: Client, directory: string, options: Backup
       bytes,
       removed,
       holes: holesOf(streams),
-      trimmed: await trimmedBeforeErasure(folder, streams, known),
+      trimmed: await trimmedBeforeErasure(folder, streams, known, manifest.run),
       recoveryKeys: current,
       outdated: outdated.sort((a, b) => a.name.localeCompare(b.name))
     }
@@ -226,14 +232,16 @@ export async function backup (client: Client, directory: string, options: Backup
 async function trimmedBeforeErasure (
   folder: BackupFolder,
   streams: readonly BackedUpStream[],
-  known: ReadonlyMap<StreamId, BackedUpStream>
+  known: ReadonlyMap<StreamId, BackedUpStream>,
+  current: number
 ): Promise<BackupReport['trimmed']> {
   const found = []
   for (const stream of streams) {
     const [first] = without(erasedIn(stream), erasedIn(known.get(stream.id)))
-    const runs = first == null || first.from < stream.from
+    const isCompacted = streams.some(other => companionOf(other) === stream.id)
+    const runs = first == null || (first.from < stream.from && !isCompacted)
       ? []
-      : await runsWithBlocksBelow(folder, stream.id, stream.from)
+      : (await runsWithBlocksBelow(folder, stream.id, stream.from)).filter(({ run }) => run < current)
     if (runs.length > 0) {
       found.push({ name: stream.name, runs: runs.map(({ run }) => run) })
     }

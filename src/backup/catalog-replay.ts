@@ -5,7 +5,7 @@ import {
   StreamRemovedError,
   StreamUnavailableError
 } from '../base/errors.js'
-import { BlockKind } from '../chain/index.js'
+import { BlockKind, isTransactionStreamName } from '../chain/index.js'
 import { commandOf } from '../cluster/catalog-store.js'
 import {
   applyBlock,
@@ -127,6 +127,11 @@ export function copyOf (state: CatalogState): CatalogState {
 /** Returns the streams that exist, without the catalog. */
 export function namedStreams (state: CatalogState): NamedStream[] {
   return [...partOf(state, streams).byName.values()].filter(({ stream }) => stream !== state.cluster)
+}
+
+/** Returns the streams that a backup copies. Those of transactions would keep records that were aborted or erased. */
+export function streamsToBackUp (state: CatalogState): NamedStream[] {
+  return namedStreams(state).filter(({ name }) => !isTransactionStreamName(name))
 }
 
 /** Returns true for the errors of a stream that was removed meanwhile. */

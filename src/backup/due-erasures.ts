@@ -7,6 +7,9 @@ import { decodeState, encodeState, foundCatalog, partOf } from '../cluster/state
 import { erasures } from '../cluster/state/erasures.js'
 import { copyOf, namedStreams, replayCatalog } from './catalog-replay.js'
 import { eraseInFiles } from './erase-files.js'
+import { newestStreams } from './newest-streams.js'
+import { companionOf } from './backed-up-survivors.js'
+import { streams } from '../cluster/state/streams.js'
 import type { Height, HeightRange, StreamId } from '../chain/index.js'
 import type { CatalogState } from '../cluster/state/catalog-state.js'
 import type { BackupFolder } from './backup-folder.js'
@@ -67,13 +70,17 @@ export async function dueErasures (
 export async function eraseDue (folder: BackupFolder, { state, due }: DueErasures, saved: CatalogState): Promise<void> {
   const done = partOf(saved, erasures).due
   const existing = new Set(namedStreams(state).map(({ stream }) => stream))
-  for (const [stream, runs] of due) {
-    await eraseInFiles(
-      folder,
-      stream,
-      without(runs, done.get(stream) ?? []),
-      existing.has(stream) ? 'report' : 'delete'
-    )
+  const fresh = new Map([...due].map(([stream, runs]) => [stream, without(runs, done.get(stream) ?? [])]))
+  const companions = new Map(
+    [...fresh.values()].every(({ length }) => length === 0) ? [] : [
+      ...[...(await newestStreams(folder)).values()].map(stream => [stream.id, companionOf(stream)] as const),
+      ...[...partOf(state, streams).byId.values()].map(({ stream, genesis }) => [stream, genesis.companionOf] as const)
+    ]
+  )
+  for (const [source, runs] of fresh) {
+    for (const stream of [source, ...[...companions].flatMap(([id, of]) => of === source ? id : [])]) {
+      await eraseInFiles(folder, stream, runs, existing.has(stream) ? 'report' : 'delete', stream !== source)
+    }
   }
   await folder.writeCatalog(encodeState(state))
 }

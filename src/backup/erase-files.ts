@@ -1,6 +1,6 @@
-import { rm } from 'node:fs/promises'
+import { rm, stat } from 'node:fs/promises'
 import { InvalidBackupError } from '../base/errors.js'
-import { eraseInPlace, rangesWithin } from '../chain/index.js'
+import { eraseInPlace, hasDataIn, rangesWithin } from '../chain/index.js'
 import { startOf } from './backup-folder.js'
 import { framesIn } from './frame-file.js'
 import type { Frame, Height, StreamId } from '../chain/index.js'
@@ -15,13 +15,15 @@ const WRITE_BYTES = 4 * 1024 * 1024
  *
  * @param damaged - what happens to a file that is too damaged to be rewritten: deleting it is the only remedy if no run
  *   will copy the stream again
+ * @param isCompanion - the runs are heights of its stream
  * @throws {InvalidBackupError} naming a damaged file
  */
 export async function eraseInFiles (
   folder: BackupFolder,
   stream: StreamId,
   runs: readonly Run[],
-  damaged: 'report' | 'delete'
+  damaged: 'report' | 'delete',
+  isCompanion = false
 ): Promise<void> {
   if (runs.length === 0) {
     return
@@ -32,8 +34,8 @@ export async function eraseInFiles (
     const [before, next] = [files[index - 1], files[index + 1]].map(other =>
       other?.timeline === file.timeline ? other : undefined
     )
-    if (await mayContain(runs, before?.end ?? 0, next)) {
-      await rewrite(folder, stream, file, runs).catch(async (err: unknown) => {
+    if (await (isCompanion ? hasSurvivorIn(file, runs) : mayContain(runs, before?.end ?? 0, next))) {
+      await rewrite(folder, stream, file, runs, isCompanion).catch(async (err: unknown) => {
         if (damaged === 'report' || !(err instanceof InvalidBackupError)) {
           throw err
         }
@@ -50,19 +52,36 @@ async function mayContain (runs: readonly Run[], from: Height, next: SegmentFile
   return next == null ? isBelow(Infinity) : isBelow(next.end) && isBelow(await startOf(next).catch(() => next.end))
 }
 
+/** Returns true unless a companion's file is known to lack data of these heights. */
+async function hasSurvivorIn (file: SegmentFile, runs: readonly Run[]): Promise<boolean> {
+  let bytes = 0
+  try {
+    for await (const frame of framesIn(file.path, file.end)) {
+      if (hasDataIn(frame, runs, true)) {
+        return true
+      }
+      bytes += frame.length
+    }
+    return bytes < (await stat(file.path)).size
+  } catch {
+    return true // rewriting it reports the damage
+  }
+}
+
 /** Replaces a file by a copy without the data. */
 async function rewrite (
   folder: BackupFolder,
   stream: StreamId,
   file: SegmentFile,
-  ranges: readonly Run[]
+  ranges: readonly Run[],
+  isCompanion: boolean
 ): Promise<void> {
   const writer = await folder.writeSegment(stream, file)
   let frames: Frame[] = []
   let bytes = 0
   try {
     for await (const frame of framesIn(file.path, file.end)) {
-      eraseInPlace(frame, ranges)
+      eraseInPlace(frame, ranges, isCompanion)
       frames.push(frame)
       bytes += frame.length
       if (bytes >= WRITE_BYTES) {

@@ -11,7 +11,7 @@ import { CLUSTER_VALUE, isInitialised, openFileStorage } from '../storage/index.
 import { verifySignature } from '../transport/signatures.js'
 import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
-import { namedStreams } from './catalog-replay.js'
+import { streamsToBackUp } from './catalog-replay.js'
 import { dataSource } from './data-source.js'
 import { dueErasures, eraseDue } from './due-erasures.js'
 import { lockFolder } from './folder-lock.js'
@@ -143,7 +143,7 @@ async function addRun (
 
   const streams: BackedUpStream[] = []
   const missing: Array<FromDataReport['missing'][number]> = []
-  for (const { stream: id, name, genesisBytes } of namedStreams(erasures.state)) {
+  for (const { stream: id, name, genesisBytes } of streamsToBackUp(erasures.state)) {
     if (!nodes.some(({ shards }) => shards.has(id))) {
       missing.push({ name, reason: 'these nodes have nothing of it' })
       continue

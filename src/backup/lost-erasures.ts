@@ -1,11 +1,12 @@
 import { hashToId } from '../chain/index.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import { hashAt } from '../client/read/hash-at.js'
+import { ANY_HORIZON } from '../client/read/stream-reads.js'
 import { joined, without } from '../chain/heights.js'
 import { blocksWithin, tokenOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { isGone } from './catalog-replay.js'
-import type { Height } from '../chain/index.js'
+import type { Height, HeightRange } from '../chain/index.js'
 import type { Client, Stream } from '../client/index.js'
 import type { BackedUpStream } from './manifest.js'
 
@@ -29,7 +30,7 @@ export async function lostErasures (
   signal: AbortSignal
 ): Promise<LostErasures[]> {
   const folder = await BackupFolder.open(directory)
-  const { cluster, streams } = await folder.manifest()
+  const { cluster, streams, moment } = await folder.manifest()
   const { cluster: own } = await client.cluster.catalog({ signal })
   if (own !== cluster) {
     throw new InvalidArgumentError(
@@ -52,7 +53,7 @@ export async function lostErasures (
       throw err
     })
     if (stream != null) {
-      lost.push({ stream, blocks: await lostIn(stream, backedUp, folder, signal) })
+      lost.push({ stream, blocks: await lostIn(stream, backedUp, { folder, moment }, signal) })
     }
   }
 
@@ -62,14 +63,16 @@ export async function lostErasures (
 async function lostIn (
   stream: Stream,
   backedUp: BackedUpStream,
-  folder: BackupFolder,
+  { folder, moment }: { readonly folder: BackupFolder, readonly moment: string },
   signal: AbortSignal
 ): Promise<LostErasures['blocks']> {
   const due = (await stream.erasures.list({ signal })).filter(erasure => erasure.due != null)
   const known = joined(due.flatMap(({ ranges }) => ranges).sort((a, b) => a.from - b.from))
   const missing = without(joined(backedUp.erased.map(([from, to]) => ({ from, to }))), known)
+  const horizon = Math.max(backedUp.from, (await stream.compaction({ signal }))?.horizon ?? 0)
+  const above = without(missing, [{ from: 0, to: horizon }])
   const blocks: Array<LostErasures['blocks'][number]> = []
-  for await (const { segment, cursor } of blocksWithin(folder, backedUp, missing)) {
+  for await (const { segment, cursor } of blocksWithin(folder, backedUp, above)) {
     blocks.push({ height: cursor.height, token: tokenOf(segment, cursor) })
   }
 
@@ -86,5 +89,28 @@ async function lostIn (
     }
   }
 
-  return blocks.slice(0, count)
+  return [...await writtenBefore(moment, stream, without(missing, above), signal), ...blocks.slice(0, count)]
+}
+
+/**
+ * Returns the blocks in some ranges that are older than a backup's run. Their time has to identify them, because a trim
+ * or a compaction has removed their chain from the backup or the cluster.
+ */
+async function writtenBefore (
+  moment: string,
+  stream: Stream,
+  ranges: readonly HeightRange[],
+  signal: AbortSignal
+): Promise<LostErasures['blocks']> {
+  const blocks: Array<LostErasures['blocks'][number]> = []
+  const start = ranges.length === 0 ? 0 : await stream.heightOf('start', { signal })
+  for (const { from, to: until } of without(ranges, [{ from: 0, to: start }])) {
+    for await (const { height, token, timestamp } of stream.stream({ from, until, horizon: ANY_HORIZON, signal })) {
+      if (timestamp < 1000 * Date.parse(moment)) {
+        blocks.push({ height, token })
+      }
+    }
+  }
+
+  return blocks
 }

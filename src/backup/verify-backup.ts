@@ -6,6 +6,7 @@ import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { backupSource } from './backup-source.js'
 import { countsOf, holesOf, timelineOf } from './manifest.js'
+import { generationIn } from './backed-up-survivors.js'
 import type { OptionTable } from '../base/options.js'
 import type { BackedUpStream, BackupHole } from './manifest.js'
 
@@ -83,6 +84,7 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
         onProgress?.(bytes)
       }
     }
+    await generationIn(folder, manifest, stream)
     // a stream without blocks still needs its seals
     if (recoveryKey != null || stream.receipt == null) {
       checkKey(stream, (await backupSource(folder, stream)).newest?.sealFrame, recoveryKey)

@@ -170,3 +170,43 @@ export class WitnessError extends CatenaryError {
     super(`${witness === '' ? 'No witness' : `Witness ${witness}`}: ${reason}`)
   }
 }
+
+/** A compaction has removed the block of a token. Its segment began at `height`: reading from there skips nothing. */
+export class CompactedError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'CompactedError',
+    wireCode: 120,
+    fields: { stream: 'text', height: 'number' }
+  }
+  constructor (readonly stream: string, readonly height: number) {
+    super(
+      `A compaction of stream ${stream} has removed this block. To continue without skipping a record, read from height ${height}, which may repeat some`
+    )
+  }
+}
+
+/** A compaction has dropped tombstones that a reader at `height` hasn't seen. Its state may have deleted keys. */
+export class MissedDeletesError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'MissedDeletesError',
+    wireCode: 121,
+    fields: { stream: 'text', height: 'number' }
+  }
+  constructor (readonly stream: string, readonly height: number) {
+    super(
+      `A compaction of stream ${stream} has dropped tombstones after height ${height}, so this reader may have missed deletes. Discard its state and read from the start, and consider a longer compact.tombstoneMs`
+    )
+  }
+}
+
+/** A compaction can't be done, or a shard has refused to vote for it. The stream is unchanged. */
+export class CompactionError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'CompactionError',
+    wireCode: 122,
+    fields: { reason: 'text' }
+  }
+  constructor (readonly reason: string, options?: ErrorOptions) {
+    super(`The compaction failed: ${reason}`, options)
+  }
+}

@@ -328,6 +328,23 @@ export class TailMismatchError extends CatenaryError {
 }
 
 /**
+ * The latest record of a key isn't the one that `ifHeight` or `ifAbsent` expects. Nothing was written. `height` is that
+ * of the key's latest record; undefined if the key is absent or deleted.
+ */
+export class KeyConflictError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'KeyConflictError',
+    wireCode: 110,
+    fields: { expected: 'number?', height: 'number?' }
+  }
+  /** @param expected - undefined if the key was expected to be absent */
+  constructor (readonly expected: number | undefined, readonly height: number | undefined) {
+    const words = (at: number | undefined): string => at == null ? 'absent' : `at height ${at}`
+    super(`Expected the key to be ${words(expected)}, but it is ${words(height)}. Read it again, and retry`)
+  }
+}
+
+/**
  * The stream has got more partitions since the records were routed, so their keys may belong to other ones now. Nothing
  * was written. `partitions` is the new count.
  */

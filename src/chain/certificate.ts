@@ -159,12 +159,27 @@ export async function verifyCertificate (
     verify.checkSeal?.(certificate, number)
     return
   }
+  await verifyMajority(certificate, shards, incarnation => claimBytes(certificate, incarnation), verify)
+}
+
+/**
+ * Verifies that a majority of a segment's shards has signed something.
+ *
+ * @param signedBy - returns the bytes that the shard with an incarnation signs
+ * @throws {InvalidCertificateError} as `verifyCertificate`
+ */
+export async function verifyMajority (
+  { segment, signatures }: Pick<Certificate, 'segment' | 'signatures'>,
+  shards: Descriptor['shards'],
+  signedBy: (incarnation: string) => Uint8Array,
+  verify: VerifySignature
+): Promise<void> {
   const signers = new Set<string>()
 
   // do these checks before verifying a signature: an invalid certificate then costs no curve arithmetic
-  for (const { peerId, incarnation, signature } of certificate.signatures) {
+  for (const { peerId, incarnation, signature } of signatures) {
     if (!shards.some(shard => shard.peerId === peerId && shard.incarnation === incarnation)) {
-      throw new InvalidCertificateError(`${peerId} (${incarnation}) is not a shard of ${certificate.segment}`)
+      throw new InvalidCertificateError(`${peerId} (${incarnation}) is not a shard of ${segment}`)
     }
     if (signers.has(peerId)) {
       throw new InvalidCertificateError(`${peerId} signed twice`)
@@ -180,8 +195,8 @@ export async function verifyCertificate (
     throw new InvalidCertificateError(`${signers.size} of ${shards.length} shards are no majority`)
   }
 
-  for (const { peerId, incarnation, signature } of certificate.signatures) {
-    if (!await verify(peerId, claimBytes(certificate, incarnation), signature)) {
+  for (const { peerId, incarnation, signature } of signatures) {
+    if (!await verify(peerId, signedBy(incarnation), signature)) {
       throw new InvalidCertificateError(`the signature of ${peerId} is wrong`)
     }
   }

@@ -12,14 +12,17 @@ import { RECOVERY_KEYS_MAX } from './pb/options.pb.js'
 import { checkSettings, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, SHARDS_MAX } from './settings.js'
 import type { SegmentId } from './ids.js'
 import type { Descriptor, FirstKept, Settings } from './pb/descriptor.pb.js'
+import type { Height } from './numbers.js'
 
 export { RECOVERY_KEYS_MAX }
-export type { Descriptor, FirstKept, LastRecovery, Shard } from './pb/descriptor.pb.js'
+export type { Compacted, Descriptor, FirstKept, LastRecovery, Shard } from './pb/descriptor.pb.js'
 
 /** most bytes of an encoded descriptor: it must fit a segment file's header */
 export const DESCRIPTOR_BYTES_MAX = 60 * 1024
 /** most bytes that an additional shard takes in a descriptor */
 export const SHARD_BYTES_MAX = 256
+/** most bytes that a generation and its horizon take in a descriptor */
+export const COMPACTED_BYTES_MAX = 288
 /** most bytes of a shard's zone */
 export const ZONE_BYTES_MAX = 255
 /** most bytes of a node's zone, and so of a shard's that a seal names: the size of a seal must be known in advance */
@@ -34,6 +37,11 @@ export const OWN_ID: SegmentId = hashToId(new Uint8Array(32))
 /** Returns where the stream starts according to the descriptor of `segment`, with the id of the segment there. */
 export function firstKeptBy ({ number, firstKept }: Descriptor, segment: SegmentId): FirstKept | undefined {
   return firstKept?.number === number ? { ...firstKept, id: segment } : firstKept
+}
+
+/** Returns the lowest height at which a stream can have records, including the survivors of a compaction. */
+export function startHeightOf ({ firstKept, compacted }: Descriptor): Height {
+  return compacted?.start ?? firstKept?.height ?? 0
 }
 
 /**
@@ -126,6 +134,7 @@ function checkDescriptor (descriptor: Descriptor): void {
   checkPlace(descriptor)
   checkShards(descriptor)
   checkRecovery(descriptor)
+  checkCompacted(descriptor)
   if (descriptor.capacity < SEGMENT_BYTES_MIN || descriptor.capacity > SEGMENT_BYTES_MAX) {
     throw new InvalidDescriptorError(
       `capacity ${descriptor.capacity} is not from ${SEGMENT_BYTES_MIN} to ${SEGMENT_BYTES_MAX}`
@@ -200,5 +209,15 @@ function checkRecovery ({ recoveryKeys, lastRecovery, number, baseHeight }: Desc
     throw new InvalidDescriptorError(
       `segment ${number} at height ${baseHeight} can't follow a recovery before segment ${lastRecovery.number} with gaps of ${lastRecovery.gaps}`
     )
+  }
+}
+
+function checkCompacted ({ compacted, firstKept }: Descriptor): void {
+  if (
+    compacted != null &&
+    !(firstKept != null && Math.max(compacted.start, compacted.deletesEnd, compacted.agedBelow) <= firstKept.height &&
+      compacted.planHeight < compacted.manifestHeight)
+  ) {
+    throw new InvalidDescriptorError(`the generation doesn't fit the horizon at height ${firstKept?.height ?? 0}`)
   }
 }

@@ -1,6 +1,9 @@
 /**
  * Replaces the data of blocks by its hash, as on disk after an erasure. Hashes, offsets and lengths don't change, so
  * the chain stays valid.
+ *
+ * In a companion, the erasures of its stream apply: with `isCompanion`, heights are those of the original blocks, which
+ * are the sequences minus one.
  */
 import { AT, FLAG_ERASED, LENGTH_ERASED } from './frame-layout.js'
 import { BlockCursor, BlockKind, Frame } from './frame.js'
@@ -35,17 +38,18 @@ export function withErasedFlag ({ bytes }: Frame): Frame {
  *
  * @param ranges - ascending
  */
-export function eraseInPlace (frame: Frame, ranges: readonly HeightRange[]): number {
-  let index = firstRange(frame, ranges)
+export function eraseInPlace (frame: Frame, ranges: readonly HeightRange[], isCompanion = false): number {
+  let index = firstRange(frame, ranges, isCompanion)
   let erased = 0
   if (index === -1) {
     return 0
   }
   for (const cursor = new BlockCursor(frame); cursor.next();) {
-    while (index < ranges.length && ranges[index]!.to <= cursor.height) {
+    const height = heightAt(cursor, isCompanion)
+    while (index < ranges.length && ranges[index]!.to <= height) {
       index++
     }
-    if (index < ranges.length && ranges[index]!.from <= cursor.height && !cursor.isErased) {
+    if (index < ranges.length && ranges[index]!.from <= height && !cursor.isErased) {
       eraseBlock(cursor, cursor.dataHash)
       erased++
     }
@@ -63,35 +67,49 @@ export function eraseInPlace (frame: Frame, ranges: readonly HeightRange[]): num
  *
  * @param ranges - ascending
  */
-export function withoutData (frames: Uint8Array, ranges: readonly HeightRange[]): Uint8Array {
-  if ([...headersOf(frames)].every(frame => firstRange(frame, ranges) === -1)) {
+export function withoutData (frames: Uint8Array, ranges: readonly HeightRange[], isCompanion = false): Uint8Array {
+  if (![...headersOf(frames)].some(frame => hasDataIn(frame, ranges, isCompanion))) {
     return frames
   }
   const copy = Uint8Array.from(frames)
   for (const frame of headersOf(copy)) {
-    eraseInPlace(frame, ranges)
+    eraseInPlace(frame, ranges, isCompanion)
   }
 
   return copy
 }
 
+/** Returns true if the frame still has data at one of these heights, ascending. */
+export function hasDataIn (frame: Frame, ranges: readonly HeightRange[], isCompanion = false): boolean {
+  const cursor = firstRange(frame, ranges, isCompanion) === -1 ? undefined : new BlockCursor(frame)
+  while (cursor?.next() === true) {
+    const height = heightAt(cursor, isCompanion)
+    if (!cursor.isErased && (ranges[indexAt(ranges, height)]?.from ?? Infinity) <= height) {
+      return true
+    }
+  }
+
+  return false
+}
+
 /** Returns true if all erased blocks of the frame are at these heights, ascending. */
-export function isErasedIn (frame: Frame, ranges: readonly HeightRange[]): boolean {
-  return erasedRanges(frame).every(({ from, to }) => {
+export function isErasedIn (frame: Frame, ranges: readonly HeightRange[], isCompanion = false): boolean {
+  return erasedRanges(frame, isCompanion).every(({ from, to }) => {
     const range = ranges[indexAt(ranges, from)]
     return range != null && range.from <= from && to <= range.to
   })
 }
 
 /** Returns the heights of the frame's blocks whose data is erased. */
-export function erasedRanges (frame: Frame): HeightRange[] {
+export function erasedRanges (frame: Frame, isCompanion = false): HeightRange[] {
   const ranges: Array<{ from: Height, to: Height }> = []
   for (const cursor = new BlockCursor(frame); frame.hasErased && cursor.next();) {
     const last = ranges.at(-1)
-    if (cursor.isErased && last?.to === cursor.height) {
+    const height = heightAt(cursor, isCompanion)
+    if (cursor.isErased && last?.to === height) {
       last.to++
     } else if (cursor.isErased) {
-      ranges.push({ from: cursor.height, to: cursor.height + 1 })
+      ranges.push({ from: height, to: height + 1 })
     }
   }
 
@@ -109,11 +127,17 @@ export function rangesWithin (ranges: readonly HeightRange[], from: Height, to: 
 }
 
 /** Returns the index of the first range that contains one of the frame's blocks, -1 if none does. */
-function firstRange ({ kind, height, end }: Frame, ranges: readonly HeightRange[]): number {
-  const index = indexAt(ranges, height)
+function firstRange (frame: Frame, ranges: readonly HeightRange[], isCompanion: boolean): number {
+  const index = indexAt(ranges, isCompanion ? frame.sequence - 1 : frame.height)
   const range = ranges[index]
 
-  return kind === BlockKind.data && range != null && range.from < end ? index : -1
+  return frame.kind === BlockKind.data && range != null && range.from < (isCompanion ? frame.lastSequence : frame.end)
+    ? index
+    : -1
+}
+
+function heightAt ({ height, sequence }: BlockCursor, isCompanion: boolean): Height {
+  return isCompanion ? sequence - 1 : height
 }
 
 /** Returns the index of the first range that ends after a height. */

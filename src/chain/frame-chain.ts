@@ -3,6 +3,7 @@ import { InvariantError } from '../base/errors.js'
 import { bytesEqual } from './bytes.js'
 import { linksLater, linksOf } from './frame-hashes.js'
 import { AT } from './frame-layout.js'
+import { allocate } from './native.js'
 import { writeUint64 } from './numbers.js'
 import { HASH_BYTES } from './sha256.js'
 import type { Frame } from './frame.js'
@@ -55,6 +56,18 @@ export function verifyFrame (frame: Frame): boolean {
   }
 
   return true
+}
+
+/** Like `verifyFrame`, but keeps the whole hashes, which would otherwise be computed again when one is used. */
+export function verifyFrameWithHashes (frame: Frame): boolean {
+  const hashes = allocate(frame.count * HASH_BYTES)
+  const { prefixes, lastHash, leaves } = linksOf(frame.bytes, frame.height, frame.count, hashes)
+  const isValid = bytesEqual(frame.lastHash, lastHash)
+  if (isValid) {
+    Object.assign(frame, { prefixes, leaves, hashes })
+  }
+
+  return isValid
 }
 
 /**

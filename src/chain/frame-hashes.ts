@@ -33,10 +33,10 @@ export function noteHashesUsed (): void {
   framesToKeep = KEPT_FRAMES
 }
 
-/** Computes the chain from the frame's own header. */
-export function linksOf (frame: Uint8Array, height: Height, count: number): Links {
+/** Computes the chain from the frame's own header. @param hashes - receives the whole hash of each block */
+export function linksOf (frame: Uint8Array, height: Height, count: number, hashes?: Uint8Array): Links {
   const links = newLinks(height, count)
-  link(frame, links.lastHash, links.prefixes, undefined, links.leaves)
+  link(frame, links.lastHash, links.prefixes, hashes, links.leaves)
 
   return links
 }

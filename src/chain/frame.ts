@@ -281,15 +281,20 @@ export class BlockCursor {
   }
 }
 
+/** The part of a cursor that describes its current block. */
+export interface BlockPlace extends Pick<BlockCursor, 'height' | 'sequence' | 'data' | 'index' | 'isErased'> {
+  readonly frame: Pick<Frame, 'kind' | 'timestamp' | 'producer' | 'hashBefore' | 'hashOf'>
+}
+
 /** The block at a cursor's position. Rarely used fields (hashes, producer, time) are computed on demand. */
 export class FrameBlock implements Block {
   readonly height: Height
   readonly sequence: Sequence
   readonly data: Uint8Array
-  readonly #frame: Frame
+  readonly #frame: BlockPlace['frame']
   readonly #index: number
 
-  constructor (cursor: BlockCursor) {
+  constructor (cursor: BlockPlace) {
     this.height = cursor.height
     this.sequence = cursor.sequence
     this.data = cursor.data

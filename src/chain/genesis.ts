@@ -6,7 +6,7 @@ import { decodeDescriptor, encodeDescriptor } from './descriptor.js'
 import { hashToId, isPeerId } from './ids.js'
 import { isNodeName } from './node-name.js'
 import { Genesis as PbGenesis } from './pb/descriptor.pb.js'
-import { PEERS_MAX } from './settings.js'
+import { isCompanionName, PEERS_MAX } from './settings.js'
 import { sha256 } from './sha256.js'
 import type { Descriptor } from './descriptor.js'
 import type { StreamId } from './ids.js'
@@ -49,6 +49,11 @@ function checkGenesis (genesis: Omit<Genesis, 'descriptorBytes'>): void {
   if ((partitionOf != null) !== (descriptor.settings.partition ?? 0) > 0) {
     throw new InvalidDescriptorError(
       'the id of partition 0 belongs to the genesis of every later partition, and no other'
+    )
+  }
+  if ((genesis.companionOf != null) !== isCompanionName(descriptor.settings.name)) {
+    throw new InvalidDescriptorError(
+      'the id of a compacted stream belongs to the genesis of its companion, and no other'
     )
   }
   if (descriptor.number !== 0) {

@@ -1,4 +1,4 @@
-import { fromText } from './bytes.js'
+import { fromHex, fromText, toHex } from './bytes.js'
 import { PRODUCER_BYTES } from './frame.js'
 import { sha256 } from './sha256.js'
 import type { StreamId } from './ids.js'
@@ -9,6 +9,11 @@ import type { StreamId } from './ids.js'
  */
 export function producerIdOf (peerId: string, name: string): Uint8Array {
   return sha256(fromText(`${peerId}\0${name}`)).subarray(0, PRODUCER_BYTES)
+}
+
+/** Returns the id of the producer of a generation's survivors, which is the same on all nodes. */
+export function compactorProducerId (producerName: string): Uint8Array {
+  return producerIdOf('compactor', producerName)
 }
 
 const PIPELINE = 'pipeline'
@@ -28,4 +33,34 @@ export function pipelineOfProducer (producerName: string): string | undefined {
 /** Returns the id of a pipeline's producer, given the name that `pipelineProducerName` returns. */
 export function pipelineProducerId (producerName: string): Uint8Array {
   return producerIdOf(PIPELINE, producerName.slice(PIPELINE.length + 1))
+}
+
+const TRANSACTIONS = 'transactions'
+const TRANSACTIONS_HEX = toHex(fromText(TRANSACTIONS))
+const COORDINATOR_NAME = new RegExp(`^${TRANSACTIONS}\0(${TRANSACTIONS_HEX}[0-9a-f]{8})$`)
+
+/**
+ * Returns the id of the producer as which a coordinator of transactions writes, as hex digits.
+ *
+ * @param random - three bytes as hex digits
+ */
+export function coordinatorProducer (coordinator: number, random: string): string {
+  return TRANSACTIONS_HEX + toHex(Uint8Array.of(coordinator)) + random
+}
+
+/** Returns true for the id of a coordinator's producer, given as hex digits. */
+export function isCoordinatorProducer (id: string): boolean {
+  return id.startsWith(TRANSACTIONS_HEX)
+}
+
+/** Returns the name under which a node appends as a coordinator's producer. */
+export function coordinatorProducerName (id: string): string {
+  return `${TRANSACTIONS}\0${id}`
+}
+
+/** Returns the id in the name of a coordinator's producer; undefined for any other name. */
+export function coordinatorProducerOf (producerName: string): Uint8Array | undefined {
+  const id = producerName.startsWith(TRANSACTIONS) ? COORDINATOR_NAME.exec(producerName)?.[1] : undefined
+
+  return id == null ? undefined : fromHex(id)
 }

@@ -37,7 +37,7 @@ export interface ProvenBlock {
  * are the high bytes of the timestamp, the sequence and the kind, which are always zero. Then the proof of a record of
  * 1 KiB fits into 5 KB.
  */
-const PROVEN = { producer: 0, timestamp: 16, sequence: 23, length: 30, kind: 34, body: 35 } as const
+export const PROVEN = { producer: 0, timestamp: 16, sequence: 23, length: 30, kind: 34, body: 35 } as const
 
 /** Encodes the block at a cursor's position for a proof: with its data and salt, or only with their hash. */
 export function encodeProofBlock (cursor: BlockCursor, hasData: boolean): Uint8Array {
@@ -62,7 +62,12 @@ export function hashedHeaderOf (cursor: BlockCursor): Uint8Array {
 }
 
 /** Completes a block's fields from a proof to the header that its hash covers. */
-function hashedHeader (fields: Uint8Array, height: Height, dataHash: Uint8Array, prevHash: Uint8Array): Uint8Array {
+export function hashedHeader (
+  fields: Uint8Array,
+  height: Height,
+  dataHash: Uint8Array,
+  prevHash: Uint8Array
+): Uint8Array {
   const header = new Uint8Array(HASHED_HEADER_BYTES)
   const view = new DataView(header.buffer)
   header.set(dataHash, HASHED.dataHash)
@@ -74,6 +79,11 @@ function hashedHeader (fields: Uint8Array, height: Height, dataHash: Uint8Array,
   header.set(prevHash, HASHED.prevHash)
 
   return header
+}
+
+/** Returns the sequence of the first of a verified proof's blocks. */
+export function firstSequenceOf (blocksBytes: Uint8Array): number {
+  return blocksBytes.subarray(PROVEN.sequence, PROVEN.length).reduceRight((value, byte) => value * 0x100 + byte, 0)
 }
 
 function flaggedLengthOf (fields: Uint8Array): number {

@@ -62,7 +62,7 @@ export function receiptToJson ({ segment, epoch, end, hash, root, signatures, re
 
 /** Encodes a proof as a file. */
 export function encodeProof (proof: Proof): Uint8Array {
-  const { genesisBytes, seals, receipt, recoveryFrame, from, to, prevHash, blocksBytes, path } = proof
+  const { genesisBytes, seals, receipt, recoveryFrame, from, to, prevHash, blocksBytes, path, compacted } = proof
   return encodeFile({
     version: VERSION,
     stream: receipt.stream,
@@ -74,7 +74,8 @@ export function encodeProof (proof: Proof): Uint8Array {
     to,
     prevHash: hashToId(prevHash),
     blocks: toBase64(blocksBytes),
-    path: toBase64(concat(path))
+    path: toBase64(concat(path)),
+    compacted: compacted && { genesis: toBase64(compacted.genesisBytes), seals: compacted.seals.map(sealToJson) }
   })
 }
 
@@ -291,8 +292,15 @@ function proofOf (file: Fields): Proof {
     to: file.integer('to'),
     prevHash: idToHash(file.id('prevHash')),
     blocksBytes: file.bytes('blocks'),
-    path: pathOf(file.bytes('path'))
+    path: pathOf(file.bytes('path')),
+    ...file.has('compacted') ? { compacted: chainIn(file.fields('compacted')) } : {}
   }
+}
+
+function chainIn (fields: Fields): Pick<Proof, 'genesisBytes' | 'seals'> {
+  const genesisBytes = fields.bytes('genesis')
+
+  return { genesisBytes, seals: sealsOf(fields, firstSegment(genesisBytes).stream) }
 }
 
 export function sealsOf (file: Fields, stream: StreamId): CertifiedSeal[] {

@@ -9,10 +9,14 @@ import { verifyAnchor } from './anchor.js'
 import { trusting, verifyCertificate } from './certificate.js'
 import { firstSegment, verifySeal, verifySkip } from './seal-chain.js'
 import { acceptedRecoveries } from './recovery.js'
+import { bytesEqual } from './bytes.js'
+import { Survivor } from './compacted.js'
+import { survivorProducerOf } from './generation.js'
+import { firstSequenceOf } from './proof-blocks.js'
 import type { Anchor } from './anchor.js'
 import type { Receipt, VerifySignature } from './certificate.js'
 import type { SegmentId, StreamId } from './ids.js'
-import type { Epoch, Height } from './numbers.js'
+import type { Epoch, Height, Timestamp } from './numbers.js'
 import type { ProvenBlock, ProvenRange } from './proof-blocks.js'
 import type { CertifiedSeal, DescribedSegment } from './seal-chain.js'
 import type { Content } from './settings.js'
@@ -28,6 +32,11 @@ export interface Proof extends ProvenRange, Anchor {
   readonly receipt: Receipt
   /** the seal's frame, if the receipt is a recovery's certificate: for blocks that the shards didn't certify */
   readonly recoveryFrame?: Uint8Array
+  /**
+   * only for a survivor: leads to the descriptor of the compacted stream that names its generation. The rest of the
+   * proof is then for the survivor's block in the companion
+   */
+  readonly compacted?: Pick<Proof, 'genesisBytes' | 'seals'>
 }
 
 /** What a proof establishes. */
@@ -59,6 +68,11 @@ export interface Proven {
   readonly blocks: readonly ProvenBlock[]
   /** the accepted recoveries on which the proof rests, the oldest first */
   readonly recoveries: readonly Recovery[]
+  /**
+   * only for a survivor: a majority of the stream's shards confirmed the record in the compaction at this time. The
+   * segment, the end and the signers are then those of the companion
+   */
+  readonly compactedAt?: Timestamp
 }
 
 export interface VerifyProofOptions {
@@ -90,6 +104,9 @@ export async function verifyProof (
     throw new InvalidArgumentError(
       'verifyProof: verify is what checks signatures, as verifySignature does, and was not given'
     )
+  }
+  if (proof.compacted != null) {
+    return await verifySurvivor(proof, verifySignature, { stream, recoveries: accepted, trustKeys })
   }
   const verify = trusting(verifySignature, trustKeys)
   const { receipt, recoveryFrame } = proof
@@ -132,6 +149,45 @@ export async function verifyProof (
     to: proof.to,
     blocks,
     recoveries
+  }
+}
+
+/** Verifies the proof of a companion's block, and that the block is a survivor of the generation that a seal names. */
+async function verifySurvivor (
+  { compacted: chain, ...proof }: Proof,
+  verify: VerifySignature,
+  { stream, recoveries: accepted, trustKeys }: VerifyProofOptions
+): Promise<Proven> {
+  const first = firstSegment(chain!.genesisBytes)
+  if (stream != null && stream !== first.stream) {
+    throw new InvalidProofError(`it is of stream ${first.stream}, not of ${stream}`)
+  }
+  const { compacted } = (await verifySeals(first, chain!.seals, trusting(verify, trustKeys))).descriptor
+  if (compacted == null) {
+    throw new InvalidProofError(`its seals of stream ${first.stream} lead to no compaction`)
+  }
+  const proven = await verifyProof(proof, verify, { stream: compacted.companion, recoveries: accepted, trustKeys })
+  const [block] = proven.blocks
+  if (
+    block == null || proven.to !== proven.from + 1 || block.height <= compacted.planHeight ||
+    block.height >= compacted.manifestHeight ||
+    !bytesEqual(block.producer, survivorProducerOf(compacted.planHash).producer)
+  ) {
+    throw new InvalidProofError('it is not for one survivor of the generation that its seals name')
+  }
+  const { token, height, timestamp, producer, data } = new Survivor(block.data, firstSequenceOf(proof.blocksBytes) - 1)
+
+  return {
+    ...proven,
+    stream: first.stream,
+    isStreamConfirmed: stream != null,
+    name: first.descriptor.settings.name,
+    content: 'records',
+    from: height,
+    to: height + 1,
+    blocks: [{ token, height, timestamp, producer, data }],
+    recoveries: [...acceptedRecoveries(chain!.seals, accepted), ...proven.recoveries],
+    compactedAt: compacted.time
   }
 }
 

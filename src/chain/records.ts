@@ -3,7 +3,7 @@
  * knowing the application. `docs/formats.md` describes the bytes.
  */
 import { MalformedRecordError } from '../base/errors.js'
-import { concat, fromText, toText } from './bytes.js'
+import { bytesEqual, concat, fromText, toText } from './bytes.js'
 import { sha256 } from './sha256.js'
 
 /** most bytes of a header's name, in UTF-8 */
@@ -102,12 +102,24 @@ export function keyOfRecord (bytes: Uint8Array): Uint8Array | undefined {
   return new RecordCursor(bytes).optional('the key')
 }
 
+/** Returns true if a record has this key. @throws as `keyOfRecord` */
+export function hasKey (bytes: Uint8Array, key: Uint8Array): boolean {
+  const own = keyOfRecord(bytes)
+
+  return own != null && bytesEqual(own, key)
+}
+
 /** Returns where the key of a record is, if it has one: that is faster than a view. @throws as `keyOfRecord` */
 export function keyRangeOfRecord (bytes: Uint8Array): { readonly from: number, readonly to: number } | undefined {
   const cursor = new RecordCursor(bytes)
   const from = cursor.skipOptional('the key')
 
   return from === ABSENT ? undefined : { from, to: cursor.at }
+}
+
+/** Returns true if a record that was checked has no value. */
+export function isTombstone (bytes: Uint8Array): boolean {
+  return (bytes[0]! & NO_VALUE) !== 0
 }
 
 /** Returns only the time of a record that was checked, if it has one. */
@@ -125,9 +137,12 @@ export function timeOfRecord (bytes: Uint8Array): number | undefined {
 
 /** Returns the hash by which keys are compared: the first 4 bytes of the key's SHA-256, or 1 if these are zero. */
 export function hashOfKey (key: Uint8Array): number {
-  const hash = sha256(key)
+  return hashOfDigest(sha256(key))
+}
 
-  return new DataView(hash.buffer, hash.byteOffset).getInt32(0) || 1
+/** Like `hashOfKey`, given the key's SHA-256. */
+export function hashOfDigest (digest: Uint8Array): number {
+  return new DataView(digest.buffer, digest.byteOffset).getInt32(0) || 1
 }
 
 /**

@@ -17,6 +17,7 @@ import { parseFrame } from './frame-parser.js'
 import { decodeGenesis, streamIdOf } from './genesis.js'
 import { hashToId, isHashId } from './ids.js'
 import { decodeSealFrame } from './seal.js'
+import { checkGeneration, newGenerationOf, verifyVotes } from './generation.js'
 import type { Certificate, VerifySignature } from './certificate.js'
 import type { Descriptor } from './descriptor.js'
 import type { Frame } from './frame.js'
@@ -80,6 +81,10 @@ export async function verifySeal (
   const { seal, segment } = readSealFrame(before, frame)
   await verifySealCertificate(before, frame, certificate, verify)
   await verifyRecovery(before, seal, certificate, verify)
+  const generation = newGenerationOf(before, seal)
+  if (generation != null) {
+    await verifyVotes(before, generation, verify)
+  }
 
   return seal.successor == null || seal.successorBytes == null
     ? undefined
@@ -248,6 +253,7 @@ export function readSealFrame (
   if (successor != null) {
     checkGap(descriptor, frame, successor, seal.recovery)
   }
+  checkGeneration({ segment, descriptor }, seal, frame.timestamp)
 
   return { seal, segment: hashToId(frame.lastHash) }
 }

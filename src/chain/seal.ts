@@ -6,7 +6,7 @@ import { isPeerId } from './ids.js'
 import { Seal as PbSeal } from './pb/descriptor.pb.js'
 import type { Descriptor } from './descriptor.js'
 import type { Frame } from './frame.js'
-import type { SealRecovery } from './pb/descriptor.pb.js'
+import type { SealRecovery, Signature } from './pb/descriptor.pb.js'
 
 export type { SealRecovery }
 
@@ -18,7 +18,11 @@ export enum SealReason {
   trimmed = 5,
   erased = 6,
   recovered = 7,
-  partitions = 8
+  partitions = 8,
+  memory = 9,
+  /** so that the segment can be compacted, or a generation begins with the next one */
+  compacting = 10,
+  compacted = 11
 }
 
 export interface Seal {
@@ -30,6 +34,8 @@ export interface Seal {
   readonly producersHash?: Uint8Array
   /** present if, and only if, the reason is `recovered` */
   readonly recovery?: SealRecovery
+  /** for the successor's new generation */
+  readonly votes?: readonly Signature[]
 }
 
 /** Uses the successor's committed bytes unchanged. */

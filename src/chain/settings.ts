@@ -6,12 +6,14 @@ import { PARTITIONS_MAX, PEERS_MAX, SHARDS_MAX } from './pb/options.pb.js'
 import type { Settings } from './pb/descriptor.pb.js'
 
 export { PARTITIONS_MAX, PEERS_MAX, SHARDS_MAX }
-export type { Retention, Settings } from './pb/descriptor.pb.js'
+export type { Compact, Retention, Settings } from './pb/descriptor.pb.js'
 export type { Content, Durability } from './pb/field-types.js'
 
 export const SEGMENT_BYTES_MIN = 64 * 1024
 export const SEGMENT_BYTES_MAX = 1024 * 1024 * 1024
 export const SEGMENT_BYTES_DEFAULT = 64 * 1024 * 1024
+/** the lowest `compact.minLagMs`: a writer's retry must still find its blocks */
+export const COMPACT_LAG_MS_MIN = 120_000
 /** most bytes of a stream's name */
 export const STREAM_NAME_BYTES_MAX = 255
 /** name of a cluster's own first stream */
@@ -26,6 +28,7 @@ export function isStreamName (name: string): boolean {
 
 const GROUPS = '/groups/'
 const PIPELINES = '/pipelines/'
+const COMPANION = '/compacted'
 
 /** Returns the name of the stream in which a consumer group keeps its state. */
 export function groupStreamName (source: string, group: string): string {
@@ -59,17 +62,40 @@ export function isGroupStreamName (name: string): boolean {
   return name.includes(GROUPS)
 }
 
-/** Returns true for the name of a stream that a group or a pipeline keeps its own state in. */
+/** the streams of the coordinators of transactions have a number after this */
+export const TRANSACTION_STREAM_PREFIX = groupStreamName('', 'transactions-')
+
+/** Returns true for the name of a stream in which transactions stage their records. */
+export function isTransactionStreamName (name: string): boolean {
+  return name.startsWith(TRANSACTION_STREAM_PREFIX)
+}
+
+/** Returns the name of a stream's companion, which has the survivors of its compactions. */
+export function companionName (stream: string): string {
+  return `${stream}${COMPANION}`
+}
+
+/** Returns true for the name of a companion, which only nodes create and write. */
+export function isCompanionName (name: string): boolean {
+  return name.endsWith(COMPANION) && !isGroupStreamName(name) && targetOfPipelineStream(name) == null
+}
+
+/** Returns the name of the stream whose permissions and quota apply to a group or a companion; others unchanged. */
+export function governingName (name: string): string {
+  return isCompanionName(name) ? name.slice(0, -COMPANION.length) : sourceOfGroupStream(name)
+}
+
+/** Returns true for the name of a companion, or of a stream that a group or a pipeline keeps its own state in. */
 export function isInternalStreamName (name: string): boolean {
-  return isGroupStreamName(name) || targetOfPipelineStream(name) != null
+  return isGroupStreamName(name) || targetOfPipelineStream(name) != null || isCompanionName(name)
 }
 
 /**
- * Returns true if `name` is an internal stream that belongs to `stream`: that of one of its groups, or of a pipeline
- * that writes to it.
+ * Returns true if `name` is an internal stream that belongs to `stream`: its companion, that of one of its groups, or
+ * that of a pipeline that writes to it.
  */
 export function belongsTo (name: string, stream: string): boolean {
-  return [GROUPS, PIPELINES].some(kind => name.startsWith(`${stream}${kind}`))
+  return name === companionName(stream) || [GROUPS, PIPELINES].some(kind => name.startsWith(`${stream}${kind}`))
 }
 
 /**
@@ -137,6 +163,35 @@ export function whyNotPartitions (name: string, count: number, { withGroups = tr
     : undefined
 }
 
+/** Returns why a stream can't have a key index; undefined if it can. */
+export function whyNotKeyIndex ({ name, content }: Pick<Settings, 'name' | 'content'>): string | undefined {
+  if (name === CATALOG_NAME || isInternalStreamName(name)) {
+    return `keyIndex is not available for ${name}, which is the state of a cluster, a group or a pipeline`
+  }
+
+  return content === 'records' ? undefined : `keyIndex needs content records, and the blocks of ${name} have no keys`
+}
+
+/** Returns why a stream can't have its setting `compact`; undefined if it can, or doesn't have it. */
+export function whyNotCompact (
+  settings: Pick<Settings, 'name' | 'content' | 'keyIndex' | 'compact' | 'partition' | 'partitions'>
+): string | undefined {
+  const { name, keyIndex, compact } = settings
+  if (compact == null) {
+    return undefined
+  }
+  const companion = companionName(partitionName(wholeNameOf(settings), partitionCountOf(settings) - 1))
+  if (compact.minLagMs < COMPACT_LAG_MS_MIN || compact.minLagMs > compact.maxLagMs) {
+    return `compact.minLagMs must be from ${COMPACT_LAG_MS_MIN} to maxLagMs, ${compact.maxLagMs}, not ${compact.minLagMs}`
+  }
+
+  return whyNotKeyIndex(settings)?.replace('keyIndex', 'compact') ?? (keyIndex !== true
+    ? 'compact needs keyIndex: turn both on or off'
+    : isStreamName(companion) && isCompanionName(companionName(name))
+    ? undefined
+    : `compact is not available for ${name}, because its survivors need a stream with the name ${companion}, which is too long or reserved`)
+}
+
 /** @throws {InvalidDescriptorError} naming the setting that is out of range */
 export function checkSettings (settings: Settings): void {
   if (!isStreamName(settings.name)) {
@@ -151,10 +206,15 @@ export function checkSettings (settings: Settings): void {
   if (settings.content != null && settings.content !== 'bytes' && settings.content !== 'records') {
     throw new InvalidDescriptorError(`content ${String(settings.content)} is neither bytes nor records`)
   }
-  if (settings.erasable === true && (settings.name === CATALOG_NAME || isInternalStreamName(settings.name))) {
+  const isState = settings.name === CATALOG_NAME || isInternalStreamName(settings.name)
+  if (settings.erasable === true && isState && !isCompanionName(settings.name)) {
     throw new InvalidDescriptorError(
       `the data of ${settings.name} can't be erased: it is the state of a cluster, a group or a pipeline`
     )
+  }
+  const obstacle = whyNotCompact(settings) ?? (settings.keyIndex === true ? whyNotKeyIndex(settings) : undefined)
+  if (obstacle != null) {
+    throw new InvalidDescriptorError(obstacle)
   }
   for (const [role, peers] of Object.entries({
     writers: settings.writers,

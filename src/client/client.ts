@@ -48,6 +48,7 @@ import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
 import { Reader } from './read/reader.js'
 import { Sessions } from './write/sessions.js'
 import { Stream } from './stream.js'
+import { Transactions } from './transactions/transactions.js'
 import { LISTED_MAX } from '../chain/pb/options.pb.js'
 import type { SegmentId, Settings, StreamId } from '../chain/index.js'
 import type { ListPage, RemovedStream, StreamCreated, StreamSummary } from '../protocols/admin/service.js'
@@ -56,6 +57,8 @@ import type { NodeReport, ScrubReport } from './admin/node-reports.js'
 import type { RecoveredStream } from './admin/recover.js'
 import type { StreamBlock } from './read/block.js'
 import type { FetchBlockOptions } from './read/read-options.js'
+import type { Transaction } from './transactions/transaction.js'
+import type { TransactionResult } from './transactions/transactions.js'
 import type { Trust } from './validators.js'
 import type { CloseOptions } from './closing.js'
 import type { ClientContext } from './client-context.js'
@@ -100,6 +103,7 @@ export class Client {
   readonly cluster: Cluster
   /** the cluster's permissions */
   readonly access: ClusterAccess
+  #transactions: Transactions | undefined
   #closing: Promise<void> | undefined
 
   /** Takes over the connector and closes it in `close`. */
@@ -195,6 +199,30 @@ export class Client {
     }
 
     return existing
+  }
+
+  /** the parts that its streams share, for a node that asks others @internal */
+  get context (): ClientContext {
+    return this.#context
+  }
+
+  /**
+   * Writes to several streams, and acknowledges a group's blocks, completely or not at all. `work` collects that, and
+   * nothing is sent if it throws. Resolves when all records can be read. A reader may see those of one stream a moment
+   * before those of another.
+   *
+   * @throws {LeaseLostError} if another transaction or member has acknowledged one of the blocks
+   * @throws {StreamLockedError} {@link NotAllowedError} {@link TooLargeError} {@link BusyError} {@link QuotaError}:
+   * nothing was written
+   * @throws {DeadlineError} if the outcome is unknown: all of it may be written, also later
+   */
+  async transaction (work: (tx: Transaction) => unknown, options?: CallOptions): Promise<TransactionResult> {
+    return await this.transactions.commit(work, options)
+  }
+
+  /** the cluster's unfinished transactions */
+  get transactions (): Transactions {
+    return this.#transactions ??= new Transactions(this.#context, async options => await this.listStreams(options))
   }
 
   /** peer ids of the option `trustKeys` @internal */

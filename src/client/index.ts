@@ -4,10 +4,18 @@ import '../base/polyfill.js'
 export { AckedFrame } from './write/acked-frame.js'
 export { StreamBlock, toBlocks, VerifiedBatch } from './read/block.js'
 export type { BlockJson, PlainBlock } from './read/block.js'
+export { SurvivorBatch } from './read/survivor-batch.js'
+export type { ReadBatch } from './read/survivor-batch.js'
+export type { CompactOptions } from './options.js'
+export type { CompactionState } from './stream.js'
+export type { CompactionResult } from '../protocols/admin/service.js'
 export { Client } from './client.js'
 export { Cluster } from './admin/cluster.js'
 export { Delivery } from './groups/delivery.js'
 export { Group } from './groups/group.js'
+export type { Transaction, TransactionAppendOptions } from './transactions/transaction.js'
+export type { TransactionResult, Transactions } from './transactions/transactions.js'
+export type { TransactionReport } from '../protocols/transaction/transaction.pb.js'
 export { ClusterAccess } from './admin/access.js'
 export type {
   AccessListOptions,
@@ -46,6 +54,11 @@ export type {
 export { partitionOfKey } from './partitions/partitioner.js'
 export type { Position } from './partitions/position.js'
 export { Stream } from './stream.js'
+export { Table } from './tables/table.js'
+export type { ProvenRecord, TableData } from './tables/table.js'
+export type { DeleteOptions, GetOptions, PutOptions, UpdateOptions, WatchOptions } from './tables/table-options.js'
+export type { TableView } from './tables/table-view.js'
+export type { TableChange, TableKey } from './tables/table-watch.js'
 export { StreamErasures } from './admin/erasures.js'
 export type { EraseOptions, ErasureProgress, ErasureReport, GoneOptions } from './admin/erasures.js'
 export { toLines, toRecords } from './read/transforms.js'
@@ -111,6 +124,7 @@ export type {
   PollOptions,
   ProveOptions,
   ReadOptions,
+  StreamOptions,
   TailOptions,
   VerifyOptions,
   VerifyProgress

@@ -1,5 +1,6 @@
 /** The options of a client, of the streams that it creates, and of calls that take only a signal. */
 import {
+  COMPACT_LAG_MS_MIN,
   FRAME_BYTES_MAX,
   FRAME_HEADER_BYTES,
   isInternalStreamName,
@@ -11,6 +12,8 @@ import {
   SEGMENT_BYTES_MIN,
   SHARDS_MAX,
   STREAM_NAME_WORDS,
+  whyNotCompact,
+  whyNotKeyIndex,
   whyNotPartitions
 } from '../chain/index.js'
 import { systemClock } from '../base/clock.js'
@@ -36,7 +39,7 @@ import type { From, Trust } from './validators.js'
 import type { BackoffOptions } from '../base/backoff.js'
 import type { Clock } from '../base/clock.js'
 import type { OptionTable } from '../base/options.js'
-import type { Checkpoint, Content, Recovery, Settings, Signer, StreamId } from '../chain/index.js'
+import type { Checkpoint, Compact, Content, Recovery, Settings, Signer, StreamId } from '../chain/index.js'
 import type { ScrubProgress, SettingsChange } from '../protocols/admin/service.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 
@@ -227,9 +230,16 @@ export interface StreamSettings {
   readonly durability?: 'sync' | 'interval' | undefined
   /**
    * `bytes`: a block holds arbitrary bytes; `records`: it has a key, headers and a value, which groups and tools
-   * understand. It never changes @default 'bytes'
+   * understand. It never changes @default 'bytes', or 'records' with `keyIndex`
    */
   readonly content?: Content | undefined
+  /**
+   * whether nodes index the keys of records, for tables and reads by key. The stream can't get more partitions then
+   * @default false
+   */
+  readonly keyIndex?: boolean | undefined
+  /** keep only the latest record of each key. It implies `keyIndex` @default false */
+  readonly compact?: boolean | CompactOptions | undefined
   /**
    * whether the data of single blocks may be erased later. A segment keeps what it was created with @default true
    */
@@ -242,6 +252,19 @@ export interface StreamSettings {
   readonly admins?: readonly string[] | undefined
   /** minimum retention @default everything */
   readonly retention?: RetentionOptions | undefined
+}
+
+/** When a stream is compacted. A change replaces all three values. */
+export interface CompactOptions {
+  /** younger records aren't compacted, in ms @default 2 minutes, which is also the minimum */
+  readonly minLagMs?: number | undefined
+  /**
+   * a compaction starts at the latest when a record or an expired tombstone has waited this long, in ms
+   * @default 7 days, or `minLagMs` if that is longer
+   */
+  readonly maxLagMs?: number | undefined
+  /** a tombstone stays at least this long after its first compaction, in ms @default 1 day */
+  readonly tombstoneMs?: number | undefined
 }
 
 /** The settings of a new stream with partitions. Each of them has all settings, and keeps what `retention` says. */
@@ -268,12 +291,39 @@ export interface RetentionOptions {
 
 const streamName = custom<string>(STREAM_NAME_WORDS, value => typeof value === 'string' && isStreamName(value)).needed
 
+const DAY_MS = 24 * 3_600_000
+const COMPACT_OPTIONS = new Options(
+  'compact',
+  {
+    minLagMs: whole(COMPACT_LAG_MS_MIN).or(COMPACT_LAG_MS_MIN),
+    maxLagMs: whole(COMPACT_LAG_MS_MIN),
+    tombstoneMs: whole(0).or(DAY_MS)
+  } satisfies OptionTable<CompactOptions>
+)
+
+/** Applies the defaults of the setting `compact`. @throws {InvalidArgumentError} naming the invalid value */
+export function resolveCompact (given: true | CompactOptions): Compact {
+  const { minLagMs, maxLagMs = Math.max(7 * DAY_MS, minLagMs), tombstoneMs } = COMPACT_OPTIONS.of(
+    given === true ? {} : given
+  )
+  if (minLagMs > maxLagMs) {
+    throw new InvalidArgumentError(`compact: minLagMs is ${minLagMs}, which is more than maxLagMs, ${maxLagMs}`)
+  }
+
+  return { minLagMs, maxLagMs, tombstoneMs }
+}
+
 const SETTINGS_TABLE = {
   replication: whole(1, SHARDS_MAX),
   segmentBytes: whole(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX),
   frameBytesMax: whole(FRAME_HEADER_BYTES + 8, FRAME_BYTES_MAX),
   durability: oneOf('sync', 'interval'),
   erasable: flag,
+  keyIndex: flag,
+  compact: custom<boolean | CompactOptions>(
+    'true, false or an object',
+    value => ['boolean', 'object'].includes(typeof value)
+  ),
   writers: peersOrAll,
   readers: peersOrAll,
   admins: peersOrAll,
@@ -289,7 +339,7 @@ export const STREAM_SETTINGS = new Options(
     frameBytesMax: SETTINGS_TABLE.frameBytesMax.or(FRAME_BYTES_MAX),
     durability: SETTINGS_TABLE.durability.or('sync'),
     erasable: flag.or(true),
-    content: oneOf('bytes', 'records').or('bytes'),
+    content: oneOf('bytes', 'records'),
     writers: peersOrAll.or([]),
     readers: peersOrAll.or([]),
     admins: peersOrAll,
@@ -308,9 +358,23 @@ export function resolveSettings (
   settings: Partial<PartitionedStreamSettings>,
   creator: string
 ): Settings {
-  const { retention, admins = [creator], erasable, partitions = 1, ...resolved } = STREAM_SETTINGS.of(settings)
+  const {
+    retention,
+    admins = [creator],
+    erasable,
+    compact: compacting = false,
+    keyIndex = compacting !== false,
+    partitions = 1,
+    ...resolved
+  } = STREAM_SETTINGS.of(
+    settings
+  )
+  const { content = keyIndex ? 'records' : 'bytes' } = resolved
+  const compact = compacting === false ? undefined : resolveCompact(compacting)
   streamName.check(name, 'createStream: name')
-  const obstacle = partitions > 1 ? whyNotPartitions(name, partitions) : undefined
+  const obstacle = (partitions > 1 ? whyNotPartitions(name, partitions) : undefined) ??
+    whyNotCompact({ name, content, keyIndex, compact, partitions }) ??
+    (keyIndex ? whyNotKeyIndex({ name, content }) : undefined)
   if (obstacle != null) {
     throw new InvalidArgumentError(`createStream: ${obstacle}`)
   }
@@ -321,6 +385,9 @@ export function resolveSettings (
   return {
     name,
     ...resolved,
+    content,
+    ...keyIndex ? { keyIndex } : {},
+    ...compact == null ? {} : { compact },
     ...partitions > 1 ? { partitions } : {},
     ...erasable && !isInternalStreamName(name) ? { erasable } : {},
     admins,
@@ -332,7 +399,10 @@ export function resolveSettings (
  * Validates a change of a stream's settings. @throws {InvalidArgumentError} if a setting is invalid or none is given
  */
 export function resolveChange (settings: ChangeableSettings): SettingsChange {
-  const { retention, ...resolved } = CHANGED_SETTINGS.of(settings)
+  const { retention, compact, ...others } = CHANGED_SETTINGS.of(settings)
+  const resolved = compact == null ? others : compact === false
+    ? { ...others, compact: { minLagMs: 0, maxLagMs: 0, tombstoneMs: 0 } }
+    : { ...others, keyIndex: others.keyIndex ?? true, compact: resolveCompact(compact) }
   const change = Object.fromEntries(
     Object.entries(resolved).filter(([, value]) => value !== undefined)
   ) as SettingsChange
@@ -386,6 +456,7 @@ export const CALL_OPTIONS = {
   info: new Options('info', CALL_TABLE),
   recoveries: new Options('recoveries', CALL_TABLE),
   alter: new Options('alter', CALL_TABLE),
+  compact: new Options('compact', CALL_TABLE),
   delete: new Options('delete', CALL_TABLE),
   group: new Options('group', CALL_TABLE),
   lock: new Options('lock', CALL_TABLE)

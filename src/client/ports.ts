@@ -3,12 +3,14 @@ import type { Signer, VerifySignature } from '../chain/index.js'
 import type { AdminDialer } from '../protocols/admin/calls.js'
 import type { AppendSession } from '../protocols/append/service.js'
 import type { DirectoryDialer } from '../protocols/directory/calls.js'
+import type { FindDialer } from '../protocols/find/calls.js'
 import type { GroupDialer } from '../protocols/group/calls.js'
 import type { SubscriptionEvent, SubscriberMessage, CreditRequest } from '../protocols/group/service.js'
 import type { ObserveDialer } from '../protocols/observe/calls.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { ReadEvent, ReadRequest } from '../protocols/read/service.js'
 import type { RecoverDialer } from '../protocols/recover/calls.js'
+import type { TransactionDialer } from '../protocols/transaction/calls.js'
 
 /**
  * Connects a client to nodes: the calls of `directory/1` and `admin/1`, appends and reads. A node that is its own
@@ -17,7 +19,9 @@ import type { RecoverDialer } from '../protocols/recover/calls.js'
  * Every call ends when its signal aborts, with the signal's reason. Errors that a node reports arrive as the classes of
  * `errors.ts`; transport failures (refused, reset, unreachable) may be any `Error`.
  */
-export interface NodeConnector extends DirectoryDialer, AdminDialer, GroupDialer, ObserveDialer, RecoverDialer {
+export interface NodeConnector
+  extends DirectoryDialer, AdminDialer, FindDialer, GroupDialer, ObserveDialer, RecoverDialer, TransactionDialer
+{
   /** the client's identity */
   readonly peerId: string
   /** signs the client's commands with the key of `peerId` */

@@ -5,14 +5,22 @@ import {
   decodeGenesis,
   frameBytesMax,
   idToHash,
+  NONCE_BYTES,
   parseToken,
   partitionCountOf,
   pipelineStreamName,
   producerIdOf,
+  startHeightOf,
   wholeNameOf
 } from '../chain/index.js'
 import { AnySignal } from '../base/abort.js'
-import { BlockNotFoundError, ErasedError, InvalidArgumentError, StreamLockedError } from '../base/errors.js'
+import {
+  BlockNotFoundError,
+  ErasedError,
+  InvalidArgumentError,
+  StreamLockedError,
+  TrimmedError
+} from '../base/errors.js'
 import { shown } from '../base/options.js'
 import { StreamErasures } from './admin/erasures.js'
 import { Appender } from './write/appender.js'
@@ -29,6 +37,7 @@ import { CALL_OPTIONS, REMOVE_OPTIONS, resolveChange, TRIM_OPTIONS } from './opt
 import { timestampOf } from './read/place.js'
 import { Prover } from './read/prover.js'
 import {
+  BATCHES_OPTIONS,
   checkedRange,
   checkStart,
   FETCH_BATCH_OPTIONS,
@@ -41,16 +50,24 @@ import {
   TAIL_OPTIONS,
   VERIFY_OPTIONS
 } from './read/read-options.js'
-import { StreamReads } from './read/stream-reads.js'
+import { ANY_HORIZON, StreamReads } from './read/stream-reads.js'
 import { currentSettingsOf } from './routing/metadata-cache.js'
 import { listSegments } from './routing/segment-listing.js'
+import { readByKey } from './tables/key-read.js'
+import { Table } from './tables/table.js'
 import { verifyStream } from './read/verify.js'
 import { witnessedEnd } from './read/witnessed-end.js'
 import { ANSWER_TIMEOUT_MS, DEADLINE_MS } from './write/write-options.js'
 import { Writer } from './write/writer.js'
+import { RecordReads } from './read/record-reads.js'
+import { GenerationReader } from './read/generation-reader.js'
+import { CompanionWriter } from './write/companion-writer.js'
+import { proveSurvivor } from './read/survivor-proof.js'
 import type {
   CatalogChange,
   CertifiedSeal,
+  Compacted,
+  DescribedSegment,
   Descriptor,
   Height,
   Proof,
@@ -60,7 +77,7 @@ import type {
   StreamId,
   Timestamp
 } from '../chain/index.js'
-import type { Erasure } from '../protocols/admin/service.js'
+import type { CompactionResult, Erasure } from '../protocols/admin/service.js'
 import type { PeerAddresses, SegmentInfo } from '../protocols/directory/service.js'
 import type { EraseOptions } from './admin/erasures.js'
 import type { Calls } from './calls.js'
@@ -83,14 +100,17 @@ import type {
   PollOptions,
   ProveOptions,
   ReadOptions,
+  StreamOptions,
   TailOptions,
   VerifyOptions
 } from './read/read-options.js'
 import type { ReaderContext } from './read/read-plan.js'
 import type { FramesPlan, Tail } from './read/stream-reads.js'
+import type { TablePartition } from './tables/table.js'
 import type { VerifyResult } from './read/verify.js'
 import type { AppendOptions, WriterOptions } from './write/write-options.js'
 import type { Routing } from './write/writer.js'
+import type { ReadBatch } from './read/survivor-batch.js'
 
 /**
  * limit of unacknowledged bytes for single appends: unlike a writer's, these calls can be slowed down only by an error
@@ -113,6 +133,12 @@ export interface StreamInfo {
   readonly master?: PeerAddresses
   readonly epoch: number
   readonly segments: readonly SegmentInfo[]
+}
+
+/** The compacted part of a stream. */
+export interface CompactionState extends Pick<Compacted, 'records' | 'bytes' | 'time' | 'start' | 'deletesEnd'> {
+  /** the height below which only survivors are left */
+  readonly horizon: Height
 }
 
 type StreamContext = ClientContext & ReaderContext & AppendContext & {
@@ -144,6 +170,7 @@ export class Stream {
   readonly #context: StreamContext
   readonly #calls: Calls
   readonly #appender: Appender
+  readonly #tableAppenders: Record<number, Appender> = {}
   readonly #prover: Prover
   /** followers share a read only if they have the same trust */
   readonly #reads: Partial<Record<Trust, StreamReads>> = {}
@@ -154,24 +181,20 @@ export class Stream {
 
   constructor (context: StreamContext, settings: Settings) {
     this.id = context.stream
-    this.#first = context.genesisBytes == null ? settings : decodeGenesis(context.genesisBytes).descriptor.settings
+    const { descriptor, companionOf } = context.genesisBytes == null ? {} : decodeGenesis(context.genesisBytes)
+    this.#first = descriptor?.settings ?? settings
     this.name = this.#first.name
     this.#settings = withFixed(settings, this.#first)
     this.#context = {
       ...context,
       kept: this.#kept,
+      companionOf: companionOf == null ? undefined : { ...context, stream: companionOf, genesisBytes: undefined },
       recoveries: async signal => await context.proven.recoveries(context, signal)
     }
     this.#calls = context.calls
     this.#prover = new Prover({ ...context, trust: 'majority' })
     this.erasures = new StreamErasures(context, this, this.#prover)
-    const { clock, appendDeadlineMs: deadlineMs } = context.options
-    this.#appender = new Appender(
-      () => this.#makeWriter(appendingOptions(context.options)),
-      bytesFor(this.#first.content),
-      async () => (await this.tail()).token == null,
-      { clock, deadlineMs }
-    )
+    this.#appender = this.#makeAppender()
   }
 
   /** the encoded genesis, whose hash is the stream's id; undefined if no node has returned it */
@@ -194,6 +217,7 @@ export class Stream {
    * frame.
    *
    * @throws {TailMismatchError} if `expectTail` isn't the stream's last data block
+   * @throws {KeyConflictError} if the key's latest record isn't as `ifHeight` or `ifAbsent` expects
    * @throws {AckTimeoutError} if `ack: 'all'` wasn't reached in time; the block stays in the stream
    * @throws {DeadlineError} if no acknowledgement arrived in time; the block may have been written
    * @throws {InvalidArgumentError} if the data can't be written, or an option is invalid
@@ -224,17 +248,56 @@ export class Stream {
    * Yields the stream's data blocks in order. A majority of each segment's shards vouches for them.
    *
    * @throws {LostBlocksError} if a recovery has cut off the block of the token, or blocks that were already yielded
+   * @throws {CompactedError} if a compaction has removed the block of the token
+   * @throws {MissedDeletesError} if a compaction has dropped tombstones that the reader hasn't seen
    * @throws {UnconfirmedError} after the last confirmed block, if until the deadline too few shards are available
    * @throws {NotKnownYetError} after the last block that is known to be committed, if until the deadline no reachable
    * node knew whether more blocks follow, because the nodes have just started or lost contact with the others
    */
-  stream (options: ReadOptions = {}): AsyncGenerator<StreamBlock, void, undefined> {
-    return toBlocks(this.#frames(STREAM_OPTIONS.of(options)))
+  stream (options: StreamOptions = {}): AsyncGenerator<StreamBlock, void, undefined> {
+    const checked = STREAM_OPTIONS.of(options)
+    const { key, signal } = checked
+    if (key != null) {
+      checkStart(checkedRange(checked, 'until'))
+      return this.#calls.iterate(signal, signal => readByKey(this.#context, this, { ...checked, key }, signal))
+    }
+
+    return toBlocks(this.#batches(checked))
+  }
+
+  /**
+   * Returns the stream as a table: the latest record of each key.
+   *
+   * @throws {InvalidArgumentError} if the stream has no `keyIndex`, or is one of several partitions
+   */
+  table (): Table {
+    if (partitionCountOf(this.settings) > 1) {
+      throw new InvalidArgumentError(
+        `table: each partition has only some of the keys. Open ${wholeNameOf(this.settings)} with openPartitioned`
+      )
+    }
+
+    return new Table([this.tablePartition])
+  }
+
+  /** what a table needs from the stream @internal */
+  get tablePartition (): TablePartition {
+    return {
+      stream: this,
+      context: this.#context,
+      appender: index => this.#tableAppenders[index] ??= this.#makeAppender()
+    }
+  }
+
+  /** Like `stream`, but yields many blocks at a time: verified frames, and below the horizon survivors. */
+  batches (options: ReadOptions = {}): AsyncGenerator<ReadBatch, void, undefined> {
+    return this.#batches(BATCHES_OPTIONS.of(options))
   }
 
   /**
    * Like `stream`, but yields the verified frames without decoding blocks, for maximum throughput. Includes frames of
-   * all kinds; `blocks()` returns data blocks only.
+   * all kinds; `blocks()` returns data blocks only. The frames below the horizon of a compacted stream count as
+   * trimmed: use `batches` to get their survivors.
    */
   frames (options: ReadOptions = {}): AsyncGenerator<VerifiedBatch, void, undefined> {
     return this.#frames(FRAMES_OPTIONS.of(options))
@@ -293,8 +356,9 @@ export class Stream {
     const until = last == null ? undefined : last.height + 1
     try {
       for await (const block of toBlocks(
-        this.#frames({
+        this.#batches({
           from,
+          horizon: ANY_HORIZON,
           after: undefined,
           last: undefined,
           until,
@@ -406,7 +470,7 @@ export class Stream {
    * Creates a proof that blocks are in this stream and on the disks of a majority of their shards. It can be verified
    * without a cluster: see `verifyProof`, and `encodeProof` for the file format. Pass a block's token, the result of an
    * `append`, or the heights of blocks. The proof contains the data of these blocks, and no other data. It is verified
-   * before it is returned.
+   * before it is returned. Below the horizon of a compacted stream, it proves one survivor at a time.
    *
    * @throws {BlockNotFoundError} {@link TrimmedError} if the block doesn't exist, or no longer; also if the block at
    *   the height isn't the one that was appended
@@ -420,7 +484,23 @@ export class Stream {
 
     return this.#calls.run(
       checked.signal,
-      async signal => this.#context.router.repeat(signal, async signal => this.#prover.prove({ ...checked, signal }))
+      async signal =>
+        this.#context.router.repeat(
+          signal,
+          async signal =>
+            await this.#prover.prove({ ...checked, signal }).catch(async (err: unknown) => {
+              const isOneRecord = this.#first.content === 'records' && checked.count === 1 &&
+                checked.producer == null && checked.token == null
+              const context = { ...this.#context, trust: 'majority' } as const
+              const proof = err instanceof TrimmedError && isOneRecord
+                ? await proveSurvivor(context, checked.height, signal)
+                : undefined
+              if (proof == null) {
+                throw err
+              }
+              return proof
+            })
+        )
     )
   }
 
@@ -488,9 +568,84 @@ export class Stream {
       async (master, signal) => connector.trimStream(master, { stream: this.id, before: height }, signal)
     )
 
-    this.#kept.height = Math.max(this.#kept.height, decodeDescriptor(descriptorBytes).firstKept?.height ?? 0)
+    this.#kept.height = Math.max(this.#kept.height, startHeightOf(decodeDescriptor(descriptorBytes)))
 
     return this.#kept.height
+  }
+
+  /**
+   * Compacts everything that the stream has now, despite `minLagMs`, and resolves when that is committed.
+   *
+   * @throws {InvalidArgumentError} if the stream doesn't have the setting `compact`
+   * @throws {CompactionError} if a disk is too full, or no majority of the shards confirms the result
+   * @throws {NotAllowedError} {@link StreamLockedError} {@link StreamUnavailableError}
+   */
+  async compact (options: CallOptions = {}): Promise<CompactionResult> {
+    const { signal } = CALL_OPTIONS.compact.of(options)
+    const { connector, options: { clock } } = this.#context
+    const request = { stream: this.id, nonce: clock.randomHex(NONCE_BYTES) }
+    while (true) {
+      const result = await this.#change(
+        signal,
+        async (master, signal) => connector.compactStream(master, request, signal)
+      )
+      if (result != null) {
+        return result
+      }
+    }
+  }
+
+  /** Returns the stream's horizon and generation, as seals prove them; undefined if it was never compacted. */
+  async compaction (options: CallOptions = {}): Promise<CompactionState | undefined> {
+    const { signal } = CALL_OPTIONS.compact.of(options)
+    const { descriptor: { firstKept, compacted } } = await this.#ask(
+      signal,
+      async signal => this.#context.proven.newest(this.#context, signal)
+    )
+    if (compacted == null) {
+      return undefined
+    }
+    const { records, bytes, time, start, deletesEnd } = compacted
+
+    return { horizon: firstKept!.height, records, bytes, time, start, deletesEnd }
+  }
+
+  /** Keeps the master from compacting the stream for three minutes, or ends that. @internal */
+  async holdCompaction (release: boolean, signal: AbortSignal): Promise<void> {
+    const { connector } = this.#context
+    await this.#change(
+      signal,
+      async (master, signal) => connector.holdCompaction(master, { stream: this.id, release }, signal)
+    )
+  }
+
+  /** Makes the master of this companion trim it. Only nodes may. @internal */
+  async tendCompanion (beforePlan: boolean, signal: AbortSignal): Promise<void> {
+    const { connector } = this.#context
+    await this.#change(
+      signal,
+      async (master, signal) => connector.tendCompanion(master, { stream: this.id, beforePlan }, signal)
+    )
+  }
+
+  /** Returns a reader of the generation that a proven segment names. @internal */
+  generationOf (segment: DescribedSegment): GenerationReader {
+    return new GenerationReader(this.#context, segment)
+  }
+
+  /** Returns the segment with a number, by default the newest one, as certified seals prove it. @internal */
+  async provenSegment (signal: AbortSignal, number?: number): Promise<DescribedSegment> {
+    const { proven } = this.#context
+
+    return this.#calls.run(
+      signal,
+      async signal => number == null ? proven.newest(this.#context, signal) : proven.at(this.#context, number, signal)
+    )
+  }
+
+  /** Creates a writer of generations to this companion. @internal */
+  companionWriter (): CompanionWriter {
+    return new CompanionWriter(this, this.#context)
   }
 
   /**
@@ -534,6 +689,7 @@ export class Stream {
    *
    * @throws {PipelineStoppedError} with the token of a block for which `map` fails repeatedly
    * @throws {TrimmedError} if the next block was trimmed
+   * @throws {MissedDeletesError} if a compaction has dropped tombstones that the pipeline hasn't copied
    * @throws {InvalidArgumentError} {@link NotAllowedError} {@link StreamLockedError} if the target has ended
    */
   async pipe (target: Stream, options: PipeOptions): Promise<void> {
@@ -572,7 +728,7 @@ export class Stream {
     const { backoff, clock } = this.#context.options
     const queue = { backoff, clock, partitions: routing.partitions }
 
-    return new Writer(this.#context, this.#frameBytesMax, options, queue, undefined, routing)
+    return new Writer(this.#context, this.frameBytesMax, options, queue, undefined, routing)
   }
 
   /** Returns the last sequence of this client's producer with this name; 0 if the master knows none. @internal */
@@ -585,21 +741,24 @@ export class Stream {
     return await lastSequenceOf({ context, producerName, producer, ...limits }, signal)
   }
 
-  /** Like `frames`, but throws a `PartitionsChangedError` at the first segment with more partitions. @internal */
+  /**
+   * Like `frames` or `batches`, but throws a `PartitionsChangedError` at the first segment with more partitions.
+   * @internal
+   */
   framesToFence (
     options: ReadOptions,
-    limits: Pick<ReaderContext, 'partitions' | 'windowBytes'>
-  ): AsyncGenerator<VerifiedBatch, void, undefined> {
+    limits: Pick<ReaderContext, 'partitions' | 'windowBytes'>,
+    call: 'frames' | 'batches' = 'frames'
+  ): AsyncGenerator<ReadBatch, void, undefined> {
     const plan = FRAMES_OPTIONS.of(options)
-    const reads = new StreamReads({ ...this.#context, ...limits, trust: plan.trust ?? this.#context.options.trust })
+    const reads = this.#newReads({ ...limits, trust: plan.trust ?? this.#context.options.trust })
 
-    return this.#calls.iterate(plan.signal, signal => reads.frames(plan, signal))
+    return this.#calls.iterate<ReadBatch>(plan.signal, signal => reads[call](plan, signal))
   }
 
   /** Returns the descriptor of the newest segment, as certified seals prove it. @internal */
   async provenDescriptor (signal: AbortSignal): Promise<Descriptor> {
-    return (await this.#calls.run(signal, async signal => this.#context.proven.newest(this.#context, signal)))
-      .descriptor
+    return (await this.provenSegment(signal)).descriptor
   }
 
   /**
@@ -711,7 +870,7 @@ export class Stream {
     const writers = [...this.#writers]
     this.#writers.clear()
     const results = await Promise.allSettled([
-      this.#appender.close(signal),
+      ...[this.#appender, ...Object.values(this.#tableAppenders)].map(async appender => appender.close(signal)),
       ...writers.map(async writer => writer.end({ signal }))
     ])
     limit.release()
@@ -719,6 +878,16 @@ export class Stream {
     if (failed != null) {
       throw failed.reason
     }
+  }
+
+  /** what a queue of appends needs of this handle @internal */
+  get appendContext (): AppendContext & Pick<StreamContext, 'options' | 'partitions'> {
+    return this.#context
+  }
+
+  /** @internal */
+  get frameBytesMax (): number {
+    return frameBytesMax({ capacity: this.settings.segmentBytes, settings: this.settings })
   }
 
   /** Calls the stream's master to change the stream. Repeats the call if its answer is lost. */
@@ -735,8 +904,15 @@ export class Stream {
     return this.#calls.run(signal, async signal => router.complete(signal, () => metadata.unavailable(this.id), work))
   }
 
-  get #frameBytesMax (): number {
-    return frameBytesMax({ capacity: this.settings.segmentBytes, settings: this.settings })
+  #makeAppender (): Appender {
+    const { options } = this.#context
+
+    return new Appender(
+      () => this.#makeWriter(appendingOptions(options)),
+      bytesFor(this.#first.content),
+      async () => (await this.tail()).token == null,
+      { clock: options.clock, deadlineMs: options.appendDeadlineMs }
+    )
   }
 
   #makeWriter (options: WriterOptions | undefined): Writer {
@@ -745,7 +921,7 @@ export class Stream {
 
     return new Writer(
       this.#context,
-      this.#frameBytesMax,
+      this.frameBytesMax,
       options,
       { backoff, clock, partitions },
       bytesFor(this.settings.content)
@@ -753,7 +929,18 @@ export class Stream {
   }
 
   #readsWith (trust = this.#context.options.trust): StreamReads {
-    return this.#reads[trust] ??= new StreamReads({ ...this.#context, trust })
+    return this.#reads[trust] ??= this.#newReads({ trust })
+  }
+
+  #newReads (changes: Partial<ReaderContext>): StreamReads {
+    return new (this.#first.content === 'records' ? RecordReads : StreamReads)({ ...this.#context, ...changes })
+  }
+
+  #batches (options: FramesPlan): AsyncGenerator<ReadBatch, void, undefined> {
+    const checked = checkedRange(options, 'until')
+    checkStart(checked)
+
+    return this.#calls.iterate(checked.signal, signal => this.#readsWith(checked.trust).batches(checked, signal))
   }
 
   /** Yields verified frames; starts with the first `next()`. */

@@ -2,6 +2,7 @@
 import { isHashId, isPeerId, parseToken, PEERS_MAX } from '../chain/index.js'
 import { custom, listOf, oneOf, whole } from '../base/options.js'
 import { parseFuture, parsePast } from '../base/times.js'
+import { bytesOf } from './write/block-data.js'
 import type { Validator } from '../base/options.js'
 import type { Height, SegmentId, StreamId, Timestamp } from '../chain/index.js'
 import type { Ack } from '../replication/types.js'
@@ -47,6 +48,15 @@ export const futureTime = custom<Date | Timestamp>(
   given => typeof given === 'string' ? parseFuture(given) ?? given : given
 )
 export const expectedTail = custom<string>("'empty' or a token", value => value === 'empty' || isToken(value))
+/** copies a key, and converts text to UTF-8 */
+export const recordKey = custom<Uint8Array>(
+  'text or bytes',
+  value => value instanceof Uint8Array,
+  given =>
+    typeof given === 'string' || ArrayBuffer.isView(given) || given instanceof ArrayBuffer
+      ? Uint8Array.from(bytesOf(given))
+      : given
+)
 export const clusterId = custom<StreamId>("a cluster's id", isId)
 export const segmentId = custom<SegmentId>("a segment's id", isId)
 export const peer = custom<string>('a peer id', isPeer)

@@ -1,10 +1,12 @@
 import { ADMIN } from '../protocols/admin/calls.js'
 import { dialAppend } from '../protocols/append/dialer.js'
 import { DIRECTORY } from '../protocols/directory/calls.js'
+import { FIND } from '../protocols/find/calls.js'
 import { SUBSCRIBE, GROUP } from '../protocols/group/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
 import { HASHES, READ } from '../protocols/read/calls.js'
 import { RECOVER } from '../protocols/recover/calls.js'
+import { TRANSACTION } from '../protocols/transaction/calls.js'
 import { dialCalls } from '../protocols/wire/calls.js'
 import { callStreaming } from '../protocols/wire/streaming-rpc.js'
 import { IdleStreamPool } from '../protocols/wire/idle-stream-pool.js'
@@ -35,11 +37,13 @@ export function wireConnector (
     appendSession: async (peer, signal) => await dialAppend(network, peer, signal),
     read: (peer, request, signal) =>
       callStreaming(network, request.hashesOnly === true ? HASHES : READ, peer, request, signal),
+    ...dialCalls(network, FIND),
     ...dialCalls(network, DIRECTORY),
     ...dialCalls(network, ADMIN),
     ...dialCalls(network, GROUP),
     ...dialCalls(network, OBSERVE),
     ...dialCalls(network, RECOVER),
+    ...dialCalls(network, TRANSACTION),
     subscribe: (peer, request, signal, onOpen) => callStreaming(network, SUBSCRIBE, peer, request, signal, onOpen),
     close: async signal => {
       IdleStreamPool.of(network).endAll()

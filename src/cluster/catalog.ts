@@ -279,7 +279,12 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
   }
 
   dueErasures (stream: StreamId, since = 0): readonly HeightRange[] | undefined {
-    return dueSince(partOf(this.state, erasures), stream, since)
+    return dueSince(partOf(this.state, erasures), this.byStream(stream)?.genesis.companionOf ?? stream, since)
+  }
+
+  /** for each stream with erased data: the last height in the catalog at which some became due */
+  get lastDue (): ReadonlyMap<StreamId, Height> {
+    return partOf(this.state, erasures).lastDue
   }
 
   /** the defaults for the topics of Kafka clients */

@@ -45,6 +45,8 @@ export class Removal extends Job {
   readonly #options: RemovalOptions
   /** the purged streams that were reported */
   readonly #announced = new Set<StreamId>()
+  /** the stores of removed streams */
+  readonly #shrunk = new WeakSet()
   /** number of removed streams at the last run */
   #removed = 0
 
@@ -101,10 +103,18 @@ export class Removal extends Job {
     const { catalog, shards, log } = this.#options
     const { byId, byName } = catalog.allStreams
     this.#removed = byId.size - byName.size
-    for (const { stream, store } of [...shards.owners]) {
+    const isRemoved = (stream: StreamId): boolean => byId.get(stream)?.purgeAt != null
+    const due = [...shards.owners].filter(({ stream, store }) => isRemoved(stream) || this.#shrunk.has(store))
+    for (const { stream, store } of due) {
       this.signal.throwIfAborted()
       try {
-        await (byId.get(stream)?.purgeAt == null ? store.extend() : store.shrink())
+        if (isRemoved(stream)) {
+          this.#shrunk.add(store)
+          await store.shrink()
+        } else {
+          await store.extend()
+          this.#shrunk.delete(store)
+        }
       } catch (err) {
         log('could not resize the open segment of stream %s: %e', stream, err)
       }

@@ -9,6 +9,7 @@ import { tailCheck } from './check-tail-record.js'
 import { TooLargeError } from '../base/errors.js'
 import { DHT_TIMEOUT_MS, Lookup } from './lookup.js'
 import { PacedQueue } from './paced-queue.js'
+import { recordsIn, toBundles } from './tail-bundle.js'
 import { ADDRESSES_MAX, compareTails, signTailRecord } from './tail-record.js'
 import type { Clock } from '../base/clock.js'
 import type { Certificate, SegmentId, Signer, StreamId, VerifySignature } from '../chain/index.js'
@@ -113,7 +114,7 @@ export class Directory {
 
   start (): void {
     this.#options.content?.checkBy(this.#check)
-    this.#options.news?.onRecord(async record => this.#onNews(record))
+    this.#options.news?.onRecord(async message => this.#onNews(message))
     this.#queue.start()
   }
 
@@ -127,25 +128,31 @@ export class Directory {
   }
 
   /**
-   * Announces a stream that this node is master of. Call it when the node wins an epoch, opens a segment, and every
-   * {@link ANNOUNCE_INTERVAL_MS}. Gossip distributes it immediately; the DHT gets it later, and only if epoch or
-   * segment have changed or {@link PUT_AGAIN_MS} have passed. Failures of either are reported, not thrown: the next
-   * call makes up for them.
+   * Announces streams that this node is master of. Call it when the node wins an epoch, opens a segment, and every
+   * {@link ANNOUNCE_INTERVAL_MS}. Gossip distributes them immediately, many in one message; the DHT gets each later,
+   * and only if epoch or segment have changed or {@link PUT_AGAIN_MS} have passed. Failures of either are reported, not
+   * thrown: the next call makes up for them.
    *
-   * @throws {InvalidRecordError} if this node has no shard of the segment, or the announcement is invalid
+   * @throws {InvalidRecordError} if this node has no shard of a segment, or an announcement is invalid
    */
-  async announce (announcement: Announcement): Promise<void> {
+  async announce (...announcements: readonly Announcement[]): Promise<void> {
     const { clock, news, signer } = this.#options
-    // other nodes use the record with the latest time, even after this node's clock was set back
-    this.#issuedAt = Math.max(this.#issuedAt + 1, clock.nowMicros())
-    const { tail, record } = await signedToFit({ ...announcement, master: this.self, issuedAt: this.#issuedAt }, signer)
-    this.#keep(tail, record)
-    this.#put(tail, record)
+    const records = []
+    for (const announcement of announcements) {
+      // other nodes use the record with the latest time, even after this node's clock was set back
+      const issuedAt = this.#issuedAt = Math.max(this.#issuedAt + 1, clock.nowMicros())
+      const { tail, record } = await signedToFit({ ...announcement, master: this.self, issuedAt }, signer)
+      this.#keep(tail, record)
+      this.#put(tail, record)
+      records.push(record)
+    }
 
     try {
-      await news?.publish(record)
+      for (const bundle of toBundles(records)) {
+        await news?.publish(bundle)
+      }
     } catch (err) {
-      this.#onError(err, `gossip about ${tail.stream}`)
+      this.#onError(err, `gossip about ${announcements.map(({ stream }) => stream).join(', ')}`)
     }
   }
 
@@ -332,13 +339,19 @@ export class Directory {
     })
   }
 
-  async #onNews (record: Uint8Array): Promise<Verdict> {
-    const { standing } = await this.learn(record)
-    if (standing === 'good') {
-      return 'accept'
+  /** A message is forwarded if any of its records is news, and counts against its sender if any is bad. */
+  async #onNews (message: Uint8Array): Promise<Verdict> {
+    const records = recordsIn(message)
+    let verdict: Verdict = records.length === 0 ? 'reject' : 'ignore'
+    for (const record of records) {
+      const { standing } = await this.learn(record)
+      if (standing === 'bad') {
+        return 'reject'
+      }
+      verdict = standing === 'good' ? 'accept' : verdict
     }
 
-    return standing === 'bad' ? 'reject' : 'ignore'
+    return verdict
   }
 
   /**

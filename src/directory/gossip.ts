@@ -5,13 +5,12 @@
  */
 import { gossipsub, TopicValidatorResult } from '@libp2p/gossipsub'
 import { ClosedError, InternalError, TooLargeError } from '../base/errors.js'
+import { NEWS_BYTES_MAX } from './ports.js'
 import type { GossipSub, Message } from '@libp2p/gossipsub'
 import type { PeerId } from '@libp2p/interface'
 import type { StreamId } from '../chain/index.js'
 import type { News, RecordHandler, Verdict } from './ports.js'
 
-/** maximum size of a message: gossip is for hints, not for data */
-export const NEWS_BYTES_MAX = 16 * 1024
 /**
  * Maximum size of a gossipsub packet, which contains many messages, and lists of thousands more. It must not be
  * smaller: a peer that sends more than its neighbour accepts gets no messages until its next connection.

@@ -3,6 +3,9 @@ import type { SegmentId, Shard, StreamId } from '../chain/index.js'
 import type { LookupAnswer, LookupRequest, PeerAddresses } from '../protocols/directory/service.js'
 import type { Tail } from './tail-record.js'
 
+/** maximum size of a message of gossip, which is for hints, not for data */
+export const NEWS_BYTES_MAX = 32 * 1024
+
 /** accept: valid, forward it; ignore: old or impossible to judge; reject: the sender is at fault */
 export type Verdict = 'accept' | 'ignore' | 'reject'
 

@@ -227,7 +227,8 @@ function commandFromPb (
 }
 
 function snapshotToPb (
-  { settings, next, leases, failedInRow, suspension, paused, entries, lost, deadLetters, deferred }: GroupSnapshot
+  { settings, next, leases, leasesAtMove, failedInRow, suspension, paused, entries, lost, deadLetters, deferred }:
+    GroupSnapshot
 ): PbSnapshot {
   const sessions = [...new Set(entries.map(({ session }) => session))].filter(session => session !== '')
   const indexes = new Map(sessions.map((session, index) => [session, index + 1]))
@@ -256,6 +257,7 @@ function snapshotToPb (
     settings: settingsToPb(settings),
     next: placeToPb(next),
     leases,
+    leasesAtMove,
     failedInRow,
     suspension,
     paused,
@@ -288,6 +290,7 @@ function snapshotFromPb (
     settings: pbSettings,
     next,
     leases,
+    leasesAtMove,
     failedInRow,
     suspension,
     paused,
@@ -305,6 +308,7 @@ function snapshotFromPb (
     settings,
     next: placeFromPb(next),
     leases,
+    ...leasesAtMove == null ? {} : { leasesAtMove },
     failedInRow,
     suspension,
     paused,
@@ -383,8 +387,8 @@ function settingsFromPb (settings: PbSettings | undefined): GroupSettings {
   }
 }
 
-function placeToPb ({ height, hash }: SourcePosition): PbPlace {
-  return { height, hash: Buffer.from(hash, 'hex') }
+function placeToPb ({ height, hash, horizon }: SourcePosition): PbPlace {
+  return { height, hash: Buffer.from(hash, 'hex'), horizon }
 }
 
 function placeFromPb (place: PbPlace | undefined): SourcePosition {
@@ -392,7 +396,9 @@ function placeFromPb (place: PbPlace | undefined): SourcePosition {
     throw new InvalidArgumentError('a place is missing')
   }
 
-  return { height: place.height, hash: hex(place.hash) }
+  const { height, hash, horizon } = place
+
+  return { height, hash: hex(hash), ...horizon == null ? {} : { horizon } }
 }
 
 function tokenToPb (token: string): Uint8Array {

@@ -62,6 +62,8 @@ export class GroupState {
   leases = 0
   /** number of the last lease before the group was moved, or before this state began: older leases are invalid */
   leasesBeforeMove = 0
+  /** number of the last lease before the group was moved: transactions can't acknowledge blocks of older ones */
+  leasesAtMove = 0
   /**
    * the different blocks that failed since the last acknowledgement, at most `FAILED_IN_ROW_MAX`, and how often each
    * had failed before
@@ -125,6 +127,7 @@ export class GroupState {
       this.settings = created.snapshot.settings
       this.next = created.snapshot.next
       this.#keys = new KeyIndex(this.settings.order)
+      this.leasesAtMove = created.snapshot.leasesAtMove ?? 0
       this.#restore(created.snapshot)
     }
     this.windowBlocks = this.settings.order === 'any' ? WINDOW_BLOCKS : KEYED_WINDOW_BLOCKS
@@ -157,7 +160,7 @@ export class GroupState {
   get knownEnd (): SourcePosition {
     const last = this.backlog.at(-1)
 
-    return last == null ? this.next : { height: last.to, hash: last.hash }
+    return last == null ? this.next : positionAfter(last)
   }
 
   /** Applies a command that is committed, or about to be. */
@@ -228,7 +231,7 @@ export class GroupState {
         for (const height of [...this.deadLetters.keys()].filter(height => height >= command.to.height)) {
           this.deadLetters.delete(height)
         }
-        this.leasesBeforeMove = this.leases
+        this.leasesBeforeMove = this.leasesAtMove = this.leases
         this.next = command.to
         this.backlog = []
         this.sourceEnded = false
@@ -462,7 +465,7 @@ export class GroupState {
 
   #restore ({ leases, failedInRow, suspension, paused, entries, lost, deadLetters, deferred }: GroupSnapshot): void {
     this.leases = leases
-    this.leasesBeforeMove = leases // the state doesn't contain when the group was last moved
+    this.leasesBeforeMove = leases
     this.lost = lost
     deadLetters.forEach(letter => {
       this.deadLetters.set(letter.height, letter)
@@ -604,6 +607,10 @@ export class GroupState {
     }
     this.#keys.letGo(span)
   }
+}
+
+export function positionAfter ({ to: height, hash, horizon }: SourceBlocks): SourcePosition {
+  return horizon == null ? { height, hash } : { height, hash, horizon }
 }
 
 /** Returns how many blocks of a span are held or have been held. */

@@ -5,7 +5,7 @@
  */
 import { mayHoldUpKey } from './failures.js'
 import { countOf, joined, without } from '../chain/heights.js'
-import { SPANS_MAX } from './group-state.js'
+import { positionAfter, SPANS_MAX } from './group-state.js'
 import { NO_KEY } from './key-index.js'
 import { partOf } from './span-list.js'
 import { groupedBy, heldBy, put } from './work.js'
@@ -463,7 +463,7 @@ function take (work: Work, session: Session, credit: number): boolean {
       keys.push(next.keys ?? new Int32Array(0))
       count += size
     }
-    to = { height: next.to, hash: next.hash }
+    to = positionAfter(next)
   }
   if (to === state.next) {
     return false

@@ -38,6 +38,7 @@ export function snapshotOf (state: GroupState): GroupSnapshot {
   }
 
   return {
+    ...state.leasesAtMove === 0 ? {} : { leasesAtMove: state.leasesAtMove },
     settings,
     next,
     leases,

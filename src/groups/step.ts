@@ -15,7 +15,7 @@ import type { GroupState } from './group-state.js'
 import type { Run } from '../chain/heights.js'
 import type { Span } from './span-list.js'
 import type { Session } from './session.js'
-import type { GroupAnswer, GroupEvent, GroupReady, KeyedDeadLetter, SettledLease } from './types.js'
+import type { GroupAnswer, GroupEvent, GroupReady, HandledBlock, KeyedDeadLetter, SettledLease } from './types.js'
 import type { GroupRule, Work } from './work.js'
 
 /** most blocks that one member may hold */
@@ -76,6 +76,9 @@ export function step (state: GroupState, event: GroupEvent, broken?: GroupRule):
     case 'recall':
       put(work, { ...event, type: 'recalled' })
       break
+    case 'handled':
+      acknowledgeHandled(work, event.blocks)
+      break
     case 'move':
       move(work, event)
       break
@@ -110,6 +113,52 @@ export function step (state: GroupState, event: GroupEvent, broken?: GroupRule):
  */
 export function needsProof (answers: readonly GroupAnswer[]): boolean {
   return answers.some(answer => answer.type === 'settled' && answer.lost.length > 0)
+}
+
+/** Returns why a transaction must not commit for a delivery; undefined if it may. */
+export function whyNotUnhandled (state: GroupState, block: HandledBlock): string | undefined {
+  const { height, fence } = block
+  const [span] = state.within([{ from: height, to: height + 1 }])
+  if (!isSinceMove(state, block)) {
+    return 'the group was moved'
+  }
+  if (span == null) {
+    return 'it was already handled, or the group has taken it back'
+  }
+
+  // earlier blocks of its key may have been returned with it
+  return state.settings.order !== 'any' && (!span.isLeased || span.lease !== fence - state.settings.fenceBase)
+    ? 'the group has taken it back'
+    : undefined
+}
+
+/** Returns true if a block may have left the state to be read again later: it can't be acknowledged until then. */
+export function mayBeDeferred (state: GroupState, block: HandledBlock): boolean {
+  return isSinceMove(state, block) && (state.deferred.get(block.key | 0)?.from ?? Infinity) <= block.height
+}
+
+function isSinceMove ({ settings, leasesAtMove }: GroupState, { fence }: HandledBlock): boolean {
+  return fence - settings.fenceBase > leasesAtMove
+}
+
+/** Acknowledges blocks whichever member has them now, also if they have become dead letters. */
+function acknowledgeHandled (work: Work, blocks: readonly HandledBlock[]): void {
+  const { state } = work
+  const leases = new Map(
+    blocks.filter(block => isSinceMove(state, block)).map((
+      { height, fence }
+    ) => [height, fence - state.settings.fenceBase])
+  )
+  const heights = [...leases.keys()].sort((a, b) => a - b)
+  const letters = heights.filter(height => state.deadLetters.has(height))
+  if (letters.length > 0) {
+    put(work, { type: 'skipped', runs: runsOf(letters) })
+  }
+  const spans = state.within(runsOf(heights))
+  if (spans.length > 0) {
+    notifyLost(work, blocksWhere(spans, ({ lease }, height) => lease !== leases.get(height)))
+    acknowledge(work, spans)
+  }
 }
 
 /** Gives members time to contact the new coordinator. Call this once all earlier commands are applied. */

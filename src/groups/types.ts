@@ -32,6 +32,8 @@ export interface SourcePosition {
   readonly height: Height
   /** 64 hex digits */
   readonly hash: string
+  /** among the survivors of a compacted source: deletes below this height don't concern the group, or were reported */
+  readonly horizon?: Height | undefined
 }
 
 /** A committed command. The group's state follows from these alone. */
@@ -173,6 +175,8 @@ export interface GroupSnapshot {
   readonly settings: GroupSettings
   readonly next: SourcePosition
   readonly leases: number
+  /** number of the last lease before the group was last moved; undefined if there was none */
+  readonly leasesAtMove?: number | undefined
   /** different blocks that failed since the last acknowledgement */
   readonly failedInRow: readonly FailedBlock[]
   readonly suspension?: Suspension
@@ -201,12 +205,20 @@ export interface SettledLease {
 }
 
 /** Consecutive blocks of the source: either all data, or none. */
-export interface SourceBlocks extends Run {
+export interface SourceBlocks extends Run, Pick<SourcePosition, 'horizon'> {
   readonly isData: boolean
   /** key of each block, 0 for none, if the group's order is `key` */
   readonly keys?: Int32Array
   /** hash of the last block */
   readonly hash: string
+}
+
+/** A delivery that a transaction acknowledges. */
+export interface HandledBlock {
+  readonly height: Height
+  readonly fence: number
+  /** the hash of its key, as an unsigned number */
+  readonly key: number
 }
 
 export type GroupEvent =
@@ -234,6 +246,8 @@ export type GroupEvent =
   }
   /** deferred blocks were read again */
   | Omit<Extract<GroupCommand, { type: 'recalled' }>, 'type'> & { readonly type: 'recall' }
+  /** a transaction that is committed has handled these blocks */
+  | { readonly type: 'handled', readonly blocks: readonly HandledBlock[] }
   | { readonly type: 'move', readonly to: SourcePosition }
   /** dead letters are redelivered, or any block is skipped */
   | { readonly type: 'retry' | 'skip', readonly heights: readonly Height[] }

@@ -1,7 +1,11 @@
 /** The APIs of Kafka that the gateway serves, and the types of their requests and responses. */
+import { AddOffsetsToTxnApi } from './messages/add-offsets-to-txn.js'
+import { AddPartitionsToTxnApi } from './messages/add-partitions-to-txn.js'
 import { AlterClientQuotasApi } from './messages/alter-client-quotas.js'
 import { AlterConfigsApi } from './messages/alter-configs.js'
 import { ApiVersionsApi } from './messages/api-versions.js'
+import { ConsumerGroupDescribeApi } from './messages/consumer-group-describe.js'
+import { ConsumerGroupHeartbeatApi } from './messages/consumer-group-heartbeat.js'
 import { CreateAclsApi } from './messages/create-acls.js'
 import { CreatePartitionsApi } from './messages/create-partitions.js'
 import { CreateTopicsApi } from './messages/create-topics.js'
@@ -17,7 +21,9 @@ import { DescribeGroupsApi } from './messages/describe-groups.js'
 import { DescribeLogDirsApi } from './messages/describe-log-dirs.js'
 import { DescribeProducersApi } from './messages/describe-producers.js'
 import { DescribeTopicPartitionsApi } from './messages/describe-topic-partitions.js'
+import { DescribeTransactionsApi } from './messages/describe-transactions.js'
 import { ElectLeadersApi } from './messages/elect-leaders.js'
+import { EndTxnApi } from './messages/end-txn.js'
 import { FetchApi } from './messages/fetch.js'
 import { FindCoordinatorApi } from './messages/find-coordinator.js'
 import { HeartbeatApi } from './messages/heartbeat.js'
@@ -29,6 +35,7 @@ import { ListConfigResourcesApi } from './messages/list-config-resources.js'
 import { ListGroupsApi } from './messages/list-groups.js'
 import { ListOffsetsApi } from './messages/list-offsets.js'
 import { ListPartitionReassignmentsApi } from './messages/list-partition-reassignments.js'
+import { ListTransactionsApi } from './messages/list-transactions.js'
 import { MetadataApi } from './messages/metadata.js'
 import { OffsetCommitApi } from './messages/offset-commit.js'
 import { OffsetDeleteApi } from './messages/offset-delete.js'
@@ -37,6 +44,7 @@ import { ProduceApi } from './messages/produce.js'
 import { SaslAuthenticateApi } from './messages/sasl-authenticate.js'
 import { SaslHandshakeApi } from './messages/sasl-handshake.js'
 import { SyncGroupApi } from './messages/sync-group.js'
+import { TxnOffsetCommitApi } from './messages/txn-offset-commit.js'
 import type { Api, Decoded, Encodable } from './schema.js'
 
 const ALL = [
@@ -59,6 +67,10 @@ const ALL = [
   DeleteTopicsApi,
   DeleteRecordsApi,
   InitProducerIdApi,
+  AddPartitionsToTxnApi,
+  AddOffsetsToTxnApi,
+  EndTxnApi,
+  TxnOffsetCommitApi,
   DescribeAclsApi,
   CreateAclsApi,
   DeleteAclsApi,
@@ -76,6 +88,10 @@ const ALL = [
   AlterClientQuotasApi,
   DescribeClusterApi,
   DescribeProducersApi,
+  DescribeTransactionsApi,
+  ListTransactionsApi,
+  ConsumerGroupHeartbeatApi,
+  ConsumerGroupDescribeApi,
   ListConfigResourcesApi,
   DescribeTopicPartitionsApi
 ]

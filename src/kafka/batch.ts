@@ -18,7 +18,7 @@ import {
 } from '../chain/index.js'
 import { unpack } from './compression.js'
 import { KAFKA, KafkaError } from './errors.js'
-import type { Content, Frame, Sequence } from '../chain/index.js'
+import type { Content, Frame, Sequence, Survivor } from '../chain/index.js'
 
 interface NativeBatches {
   /**
@@ -58,6 +58,7 @@ const CRC_END = 21
 const MAGIC = 2
 const CODEC_BITS = 7
 const APPEND_TIME_BIT = 0x08
+const TRANSACTIONAL_BIT = 0x10
 const CONTROL_BIT = 0x20
 
 const NO_VALUE = 1
@@ -69,6 +70,8 @@ const SALT_BYTES_MAX = 32
 const BLOCK_EXTRA_BYTES = 64
 /** some clients misread batches with times further apart, in ms */
 const TIME_SPAN_MS_MAX = 2 ** 31 - 1
+/** A batch of survivors ends once it has this size, so that small responses fit several. */
+const SURVIVORS_BATCH_BYTES = 16 * 1024
 /**
  * Sizes in a batch are twice as large, and may take one more byte, but a block's salt isn't part of a batch: in nearly
  * all cases, this times the size of the frame is enough
@@ -93,6 +96,7 @@ export interface Batch {
   readonly count: number
   /** undefined if the records aren't numbered */
   readonly producer?: BatchProducer
+  readonly isTransactional?: boolean
   readonly codec: number
   /** time of the first record, from which the others are counted, in ms */
   readonly baseTime: number
@@ -126,6 +130,7 @@ export function parseBatch (bytes: Uint8Array): Batch {
   return {
     count,
     producer: producerOf(bytes),
+    isTransactional: (attributes & TRANSACTIONAL_BIT) !== 0,
     codec: attributes & CODEC_BITS,
     baseTime: Number(view.getBigInt64(27)),
     records: bytes.subarray(HEADER_BYTES)
@@ -509,6 +514,48 @@ export function convertEach (frame: Frame, content: Content): Uint8Array {
   } else {
     endBatch(output, batch, frame.end)
   }
+
+  return output.bytes.subarray(0, output.at)
+}
+
+/**
+ * Returns one batch with survivors from an index on, and the index after its last one. It ends with its last record,
+ * because some clients take their next offset from the one and some from the other.
+ */
+export function batchOfSurvivors (
+  survivors: readonly Survivor[],
+  from: number,
+  hasAppendTime: boolean
+): { readonly batch: Uint8Array, readonly to: number } {
+  const timeOf = ({ data, timestamp }: Survivor): number =>
+    (hasAppendTime ? undefined : timeOfRecord(data)) ?? Math.floor(timestamp / 1000)
+  const output = new Scratch()
+  const [offset, base] = [survivors[from]!.height, timeOf(survivors[from]!)]
+  let [to, earliest, latest] = [from, base, base]
+  output.reserve(2 * SURVIVORS_BATCH_BYTES)
+  for (output.at = HEADER_BYTES; to < survivors.length && output.at < SURVIVORS_BATCH_BYTES; to++) {
+    const survivor = survivors[to]!
+    const time = timeOf(survivor)
+    const spanMs = Math.max(latest, time) - Math.min(earliest, time)
+    if (spanMs > (hasAppendTime ? 0 : TIME_SPAN_MS_MAX) || survivor.height - offset >= 2 ** 31) {
+      break
+    }
+    earliest = Math.min(earliest, time)
+    latest = Math.max(latest, time)
+    addRecord(output, survivor.data, 'records', time - base, survivor.height - offset)
+  }
+  const header = { start: 0, offset, count: to - from, base, latest }
+  endBatch(output, header, survivors[to - 1]!.height + 1, hasAppendTime ? APPEND_TIME_BIT : 0)
+
+  return { batch: output.bytes.slice(0, output.at), to }
+}
+
+/** Returns a batch with a control record, which takes a client past an offset whose record is gone. */
+export function markerBatch (offset: number): Uint8Array {
+  const output = new Scratch()
+  output.at = HEADER_BYTES
+  addRecord(output, encodeRecord(MARKER), 'records', 0, 0)
+  endBatch(output, { start: 0, offset, count: 1, base: 0, latest: 0 }, offset + 1, CONTROL_BIT)
 
   return output.bytes.subarray(0, output.at)
 }

@@ -9,6 +9,8 @@ import { adminFailure, KAFKA, KafkaError } from './errors.js'
 import { allowedPartition, awaitTopic, demandAdmin } from './topic-access.js'
 import {
   checkConfigs,
+  cleanupOf,
+  COMPACT_CONFIGS,
   configsFrom,
   describeNode,
   describeTopic,
@@ -247,9 +249,12 @@ export class ConfigAdmin {
     }
     const isNamed = (names: readonly string[]): boolean =>
       replacesAll || changes.some(({ name }) => names.includes(name))
-    const { retention, segmentBytes } = settingsFor(configs)
+    const { retention, segmentBytes, compact } = settingsFor(configs)
     const settings = {
       ...isNamed(RETENTION_CONFIGS) ? { retention } : {},
+      ...isNamed(COMPACT_CONFIGS) ? { compact } : {},
+      // so that the topic can get more partitions again
+      ...compact === false && cleanupOf(stored).includes('compact') ? { keyIndex: false, compact } : {},
       ...isNamed(['segment.bytes']) ? { segmentBytes } : {}
     }
     if (Object.keys(settings).length > 0) {

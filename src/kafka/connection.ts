@@ -68,6 +68,8 @@ export interface ConnectionOptions {
 }
 
 export class Connection {
+  /** when it was opened, by the monotonic clock */
+  readonly openedMs: number
   /** peer id that the client has proven */
   #peer: string
   readonly #host: string
@@ -75,6 +77,7 @@ export class Connection {
   readonly #options: ConnectionOptions
   readonly #end = new AbortController()
   #hasHadRequest = false
+  #closesAfterResponse = false
   #interrupt = (): void => {}
   readonly #received = new ReceivedBytes()
   #inFlight = 0
@@ -94,6 +97,7 @@ export class Connection {
 
   constructor (options: ConnectionOptions) {
     const { socket, clock, peer } = options
+    this.openedMs = clock.nowMs()
     this.#options = options
     this.#peer = peer
     this.#host = socket.remoteAddress ?? ''
@@ -137,6 +141,11 @@ export class Connection {
     socket.pause()
     await unlessAborted(this.#sent, clock.timeout(LAST_RESPONSES_MS)).catch(() => {})
     socket.destroy()
+  }
+
+  /** Closes the connection once the next response is sent. */
+  closeAfterResponse (): void {
+    this.#closesAfterResponse = true
   }
 
   #logIn (peer: string, lifetimeMs: number): void {
@@ -294,6 +303,7 @@ export class Connection {
       logIn: (peer, lifetimeMs) => {
         this.#logIn(peer, lifetimeMs)
       },
+      connection: this,
       signal: this.#end.signal,
       onInterruption: call => {
         this.#interrupt = call
@@ -347,6 +357,9 @@ export class Connection {
         )
         onResponse(api.name, errors)
         await this.#write(parts)
+        if (this.#closesAfterResponse) {
+          this.#options.socket.destroySoon()
+        }
       }
     }).catch((err: unknown) => {
       this.#fail(err as Error)

@@ -64,8 +64,13 @@ export const KAFKA = {
   policyViolation: 44,
   outOfOrderSequence: 45,
   invalidProducerEpoch: 47,
+  invalidTxnState: 48,
+  invalidProducerIdMapping: 49,
+  invalidTransactionTimeout: 50,
+  concurrentTransactions: 51,
   transactionalIdAuthorizationFailed: 53,
   securityDisabled: 54,
+  operationNotAttempted: 55,
   kafkaStorageError: 56,
   saslAuthenticationFailed: 58,
   nonEmptyGroup: 68,
@@ -81,9 +86,17 @@ export const KAFKA = {
   electionNotNeeded: 84,
   groupSubscribedToTopic: 86,
   invalidRecord: 87,
+  unstableOffsetCommit: 88,
+  producerFenced: 90,
   unknownTopicId: 100,
+  transactionalIdNotFound: 105,
+  fencedMemberEpoch: 110,
+  unreleasedInstanceId: 111,
+  unsupportedAssignor: 112,
+  staleMemberEpoch: 113,
   mismatchedEndpointType: 114,
-  unsupportedEndpointType: 115
+  unsupportedEndpointType: 115,
+  invalidRegularExpression: 128
 } as const
 
 /** A message may quote a request, and must fit into a string of the protocol. */
@@ -155,7 +168,12 @@ export function adminFailure (err: unknown, invalid: number): { errorCode: numbe
     [InvalidDescriptorError, invalid]
   ]) ?? KAFKA.requestTimedOut
 
-  return { errorCode, errorMessage: (err as Error).message.slice(0, MESSAGE_LENGTH_MAX) }
+  return { errorCode, errorMessage: messageOf(err) }
+}
+
+/** Returns an error's message, cut to a length that a response can have. */
+export function messageOf (err: unknown): string {
+  return (err as Error).message.slice(0, MESSAGE_LENGTH_MAX)
 }
 
 /** Returns a `KafkaError`'s own code, or that of the first class in the list that the error has. */

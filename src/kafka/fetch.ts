@@ -5,7 +5,7 @@ import { lruCache } from '../base/lru-cache.js'
 import { onAbort } from '../base/abort.js'
 import { ClosedError, NotAllowedError, QuotaError } from '../base/errors.js'
 import { countOf } from '../chain/heights.js'
-import { markAppendTime, timesOf, toBatches } from './batch.js'
+import { batchOfSurvivors, markAppendTime, markerBatch, timesOf, toBatches } from './batch.js'
 import { distinctPartitions } from './distinct.js'
 import { KAFKA, readCode } from './errors.js'
 import { FetchSessions } from './fetch-sessions.js'
@@ -14,6 +14,8 @@ import { firstSince, withGreatestTime } from './time-search.js'
 import { allowedPartition, awaitGrants, startOf } from './topic-access.js'
 import { policyOf } from './topic-policy.js'
 import { partitionOf } from './topics.js'
+import { ANY_HORIZON } from '../client/read/stream-reads.js'
+import { SurvivorBatch } from '../client/read/survivor-batch.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Counter } from '../base/meter.js'
 import type { Content, Frame, Height, StreamId } from '../chain/index.js'
@@ -35,6 +37,7 @@ const CACHED_BYTES_MIN = 4 * 1024
 /** a consumer that is at most this many bytes behind gets its records without waiting for anything */
 const NEAR_BYTES_MAX = 64 * 1024
 const ENDS_MAX = 65_536
+const CONFIRM_TIMEOUT_MS = 5_000
 /** searching this many bytes costs a client's budget as much as one byte of a request */
 const SEARCHED_BYTES_PER_BYTE = 16
 /** what a partition that doesn't exist costs a client's budget, besides its error */
@@ -351,7 +354,12 @@ export class Fetch {
 
   async #read (served: Served, taken: Taken, session: Session): Promise<Found> {
     try {
-      for await (const frame of this.#frames(served.stream, { from: taken.from, to: taken.found.end, session })) {
+      const from = await this.#takeSurvivors(served, taken, session)
+      for await (
+        const frame of taken.found.isFull
+          ? []
+          : this.#frames(served.stream, { from, to: taken.found.end, session })
+      ) {
         if (!this.#take(served, frame, taken)) {
           break
         }
@@ -364,6 +372,50 @@ export class Fetch {
     }
 
     return taken.found
+  }
+
+  /** Adds the records below the horizon of a compacted partition. Returns the offset at which frames continue. */
+  async #takeSurvivors ({ stream, format }: Served, taken: Taken, { peer, signal }: Session): Promise<Height> {
+    const { segments, client, access } = this.#runtime
+    const { found, from, bytesMax } = taken
+    const { compacted, firstKept } = segments.newest(stream) ?? {}
+    const until = compacted == null ? 0 : Math.min(firstKept!.height, found.end)
+    if (from >= until) {
+      return from
+    }
+    const over = access.rates.over(peer, 'read', stream)
+    if (over != null) {
+      throw over
+    }
+    let next = from
+    for await (
+      const read of (await client.openStream(stream, { signal })).batches({ from, until, horizon: ANY_HORIZON, signal })
+    ) {
+      if (!(read instanceof SurvivorBatch)) {
+        return read.from // a node that doesn't know of the compaction yet still has all frames
+      }
+      const { survivors } = read
+      for (let at = 0; at < survivors.length;) {
+        const { batch, to } = batchOfSurvivors(survivors, at, format.hasAppendTime)
+        if (!taken.needsRecord && found.bytes + batch.length > bytesMax) {
+          found.isFull = true
+          return next
+        }
+        found.batches.push(batch)
+        found.bytes += batch.length
+        taken.needsRecord = false
+        access.rates.count(peer, 'read', stream, { bytes: batch.length, blocks: to - at })
+        this.#sent.add(to - at)
+        ;[at, next] = [to, survivors[to - 1]!.height + 1]
+      }
+    }
+    if (until === found.end && next < until) {
+      // the last record was erased, or has expired
+      found.batches.push(markerBatch(until - 1))
+      found.bytes += found.batches.at(-1)!.length
+    }
+
+    return until
   }
 
   /** Adds a frame's records to those of a partition. Returns false if they don't fit. */
@@ -458,14 +510,15 @@ export class Fetch {
         continue
       }
       const handle = await client.openStream(stream, { signal })
-      for await (const { frames } of handle.frames({ from: at, until: to, signal })) {
-        for (const frame of frames.filter(({ end }) => end > at)) {
+      for await (const batch of handle.batches({ from: at, until: to, horizon: ANY_HORIZON, signal })) {
+        for (const frame of batch.frames.filter(({ end }) => end > at)) {
           at = frame.end
           access.rates.count(peer, 'read', stream, { bytes: frame.length, blocks: frame.count })
           if (frame.kind === BlockKind.data) {
             yield frame
           }
         }
+        at = Math.max(at, batch.to)
       }
       if (at === before) {
         return
@@ -488,7 +541,7 @@ export class Fetch {
     // data may have been erased since the frame was converted
     const key = frame.length < CACHED_BYTES_MIN
       ? undefined
-      : `${stream} ${frame.height} ${countOf(erasedRanges(frame))} ${hasAppendTime}`
+      : `${stream} ${frame.height} ${frame.count} ${countOf(erasedRanges(frame))} ${hasAppendTime}`
     const known = key == null ? undefined : this.#cache.get(key)
     if (known != null) {
       return known
@@ -507,12 +560,22 @@ export class Fetch {
   async #list ({ topics }: RequestOf<'ListOffsets'>, session: Session): Promise<ResponseOf<'ListOffsets'>> {
     const unseen = distinctPartitions<ListPartition>(({ partitionIndex }) => partitionIndex)
     const isReady = await awaitGrants(this.#runtime, session.peer, 'read', topics.map(({ name }) => name))
+    // a replaced master may lack the last records, and a client that restores its state up to the end would miss them
+    const isConfirmed = async ({ owner }: Served): Promise<boolean> =>
+      owner == null || await owner.confirm(CONFIRM_TIMEOUT_MS).then(() => true, () => false)
+    const asked = topics.map(({ name: topic, partitions }) => ({
+      topic,
+      partitions: unseen(topic, partitions).map(async ({ partitionIndex, timestamp }) => {
+        const served = isReady ? this.#served({ topic, partition: partitionIndex }, session) : KAFKA.notLeader
+        const isKnown = typeof served === 'number' || timestamp !== LATEST || await isConfirmed(served)
+        return { partitionIndex, timestamp, served: isKnown ? served : KAFKA.notLeader }
+      })
+    }))
     const listed = []
     // one after the other, because a search by time reads megabytes
-    for (const { name: topic, partitions } of topics) {
+    for (const { topic, partitions } of asked) {
       const offsets: ListedPartition[] = []
-      for (const { partitionIndex, timestamp } of unseen(topic, partitions)) {
-        const served = isReady ? this.#served({ topic, partition: partitionIndex }, session) : KAFKA.notLeader
+      for (const { partitionIndex, timestamp, served } of await Promise.all(partitions)) {
         offsets.push({
           partitionIndex,
           ...typeof served === 'number'

@@ -21,6 +21,8 @@ import { withRecentGrants } from './recent-grants.js'
 import { RequestBudget } from './request-budget.js'
 import { RequestMemory } from './request-memory.js'
 import { TopicAdmin } from './topic-admin.js'
+import { Staging } from './transactions/staging.js'
+import { TransactionalProducers } from './transactions/transactional-producers.js'
 import type { Socket } from 'node:net'
 import type { Logger } from '../base/log.js'
 import type { CertificateFiles } from './certificate-files.js'
@@ -114,25 +116,36 @@ export class KafkaGateway {
         await topicAdmin.createNamed(topic, session)
       }
     })
+    this.#groups = new Groups(runtime, metadata)
+    const transactional = new TransactionalProducers(runtime, async (group, session) => {
+      await this.#groups.check(group, session)
+    })
+    runtime.services.transaction.offsetsCommitter = async request => {
+      await this.#groups.commitPending(request)
+    }
     this.#produce = new Produce(runtime, {
+      staging: new Staging(runtime),
+      transactional,
       written: counter('written'),
       budget: this.#budget,
       onError: (err, topic) => {
         this.#log.error('could not write to topic %s: %e', topic, err)
       }
     })
-    this.#groups = new Groups(runtime, metadata)
     runtime.positions.add(() => this.#groups.positions())
     this.#nodes = new NodeWatch(runtime.clock, () => metadata.nodes(0).keys())
     const fetch = new Fetch(runtime, { sent: counter('read'), nodes: this.#nodes, budget: this.#budget })
-    runtime.events.on('erasure:due', () => {
-      fetch.clearCache()
-    })
+    for (const event of ['erasure:due', 'node:idle'] as const) {
+      runtime.events.on(event, () => {
+        fetch.clearCache()
+      })
+    }
     this.#handlers = withRecentGrants(runtime, {
       ...metadata.handlers,
       ...this.#produce.handlers,
       ...fetch.handlers,
       ...this.#groups.handlers,
+      ...transactional.handlers,
       ...topicAdmin.handlers,
       ...new ConfigAdmin(runtime).handlers,
       ...new DeleteRecords(runtime).handlers,

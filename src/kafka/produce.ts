@@ -1,6 +1,7 @@
 /** Appends the record batches that clients produce. */
-import { frameBytesMax, majority, splitFrame } from '../chain/index.js'
+import { checkRecordFrame, frameBytesMax, majority, splitFrame } from '../chain/index.js'
 import { BusyError, NotMasterError, StreamLockedError, TrimmedError } from '../base/errors.js'
+import { stagedFrameBytesMax } from '../transactions/limits.js'
 import { parseBatch, producerOf, toFrames } from './batch.js'
 import { BatchTurns } from './batch-turns.js'
 import { UNPACKED_BYTES_MAX, windowWork } from './compression.js'
@@ -24,6 +25,8 @@ import type { RequestBudget } from './request-budget.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
+import type { Staging } from './transactions/staging.js'
+import type { TransactionalProducers } from './transactions/transactional-producers.js'
 
 const PRODUCER_ID_BYTES = 6
 /** least time for a write that waits for no other replica, in ms: a request's timeout only covers that wait */
@@ -51,6 +54,8 @@ export interface ProduceOptions {
   /** counts records that were written */
   readonly written: Counter
   readonly budget: Pick<RequestBudget, 'charge' | 'pauseMs'>
+  readonly staging: Pick<Staging, 'stage' | 'unfinished'>
+  readonly transactional: Pick<TransactionalProducers, 'init'>
   /** called with errors that clients can do nothing about */
   readonly onError: (err: Error, topic: string) => void
 }
@@ -59,6 +64,7 @@ type PartitionResponse = ItemOf<ItemOf<ResponseOf<'Produce'>['responses']>['part
 
 /** What the batches of one request share. */
 interface Writing {
+  readonly transactionalId: string | null
   readonly ack: Ack
   readonly timeoutMs: number
   readonly session: Session
@@ -71,8 +77,8 @@ interface Writing {
 export class Produce {
   readonly handlers: Handlers<'Produce' | 'InitProducerId' | 'DescribeProducers'> = {
     Produce: async (request, session) => await this.#produce(request, session),
-    InitProducerId: request => this.#init(request),
-    DescribeProducers: (request, session) => this.#describe(request, session)
+    InitProducerId: async (request, session) => await this.#init(request, session),
+    DescribeProducers: async (request, session) => await this.#describe(request, session)
   }
 
   readonly #runtime: Runtime
@@ -99,13 +105,20 @@ export class Produce {
   }
 
   /** Without a transactional id, a client always gets a new id, and its former one stays valid. */
-  #init ({ transactionalId }: RequestOf<'InitProducerId'>): ResponseOf<'InitProducerId'> {
-    return transactionalId != null
-      ? { errorCode: KAFKA.transactionalIdAuthorizationFailed }
+  async #init (request: RequestOf<'InitProducerId'>, session: Session): Promise<ResponseOf<'InitProducerId'>> {
+    return request.transactionalId != null
+      ? await this.#options.transactional.init(request.transactionalId, request, session)
       : { producerId: Number.parseInt(this.#runtime.clock.randomHex(PRODUCER_ID_BYTES), 16), producerEpoch: 0 }
   }
 
-  #describe ({ topics }: RequestOf<'DescribeProducers'>, { peer }: Session): ResponseOf<'DescribeProducers'> {
+  async #describe (
+    { topics }: RequestOf<'DescribeProducers'>,
+    { peer, signal }: Session
+  ): Promise<ResponseOf<'DescribeProducers'>> {
+    // Flink aborts the transactions that it finds here, so an incomplete list must be an error
+    const unfinished = this.#runtime.access.may(peer, 'describe')
+      ? await this.#options.staging.unfinished(signal).catch(() => undefined)
+      : []
     const unseen = distinctPartitions<number>(index => index)
     const byStream = this.#producers.byStream()
 
@@ -114,7 +127,8 @@ export class Produce {
         name,
         partitions: unseen(name, partitionIndexes).map(partitionIndex => {
           const named = allowedPartition(this.#runtime, peer, 'read', { topic: name, partition: partitionIndex })
-          if (typeof named === 'number' || this.#runtime.shards.tail(named.stream)?.role !== 'master') {
+          const owner = typeof named === 'number' ? undefined : this.#runtime.shards.tail(named.stream)
+          if (typeof named === 'number' || owner?.role !== 'master' || unfinished == null) {
             return { partitionIndex, errorCode: typeof named === 'number' ? named : KAFKA.notLeader }
           }
           const activeProducers = (byStream.get(named.stream) ?? []).map(({ id, epoch, sequence, atMs }) => ({
@@ -124,7 +138,15 @@ export class Produce {
             lastTimestamp: atMs,
             coordinatorEpoch: -1
           }))
-          return { partitionIndex, activeProducers }
+          const transactional = unfinished.flatMap(({ producer, targets }) =>
+            producer == null || !targets.includes(named.stream) ? [] : {
+              producerId: producer.id,
+              producerEpoch: producer.epoch,
+              coordinatorEpoch: -1,
+              currentTxnStartOffset: owner.commitEnd
+            }
+          )
+          return { partitionIndex, activeProducers: [...activeProducers, ...transactional] }
         })
       }))
     }
@@ -143,17 +165,11 @@ export class Produce {
     const awaitAll = async (): Promise<boolean> =>
       await (granted ??= awaitGrants(this.#runtime, session.peer, 'append', topicData.map(({ name }) => name)))
     const deadline = new RequestDeadline(this.#runtime.clock)
-    const writing = { ack: ack!, timeoutMs, session, turns, deadline, awaitGrants: awaitAll }
+    const writing = { transactionalId, ack: ack!, timeoutMs, session, turns, deadline, awaitGrants: awaitAll }
     const results = topicData.map(({ name, partitionData }) => ({
       name,
       partitions: partitionData.map(async ({ index, records }): Promise<PartitionResponse> => {
         try {
-          if (transactionalId != null && transactionalId !== '') {
-            throw new KafkaError(
-              KAFKA.transactionalIdAuthorizationFailed,
-              'Transactions are not supported. A pipeline reads and writes exactly once'
-            )
-          }
           if (ack == null) {
             throw new KafkaError(KAFKA.invalidRequiredAcks, `acks is ${acks}, not 0, 1 or all`)
           }
@@ -244,12 +260,14 @@ export class Produce {
       ? request.timeoutMs
       : Math.max(request.timeoutMs, OWN_WRITE_MS)
     const batch = parseBatch(records)
-    const numbers: Numbers = batch.producer == null
+    const numbers: Numbers = batch.producer == null || batch.isTransactional
       ? { name: '', sequence: 0 }
       : this.#producers.numbersOf(batch.producer, owner, place)
     const frames = this.#toFrames(batch, request, {
       content: settings.content ?? 'bytes',
-      frameBytesMax: frameBytesMax(owner.descriptor),
+      frameBytesMax: batch.isTransactional
+        ? stagedFrameBytesMax(frameBytesMax(owner.descriptor))
+        : frameBytesMax(owner.descriptor),
       producer: numbers.producer,
       sequence: numbers.sequence
     })
@@ -261,6 +279,10 @@ export class Produce {
     } catch (err) {
       this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch
       throw err
+    }
+    if (batch.isTransactional) {
+      const baseOffset = await this.#stage(owner, batch, frames, request)
+      return policy.hasAppendTime ? { baseOffset, logAppendTimeMs: nowMs } : { baseOffset }
     }
     const writing = Promise.all(
       frames.map(async (frame, index) =>
@@ -298,6 +320,35 @@ export class Produce {
     const time = this.#runtime.shards.tail(stream)?.store.frameAt(first!)?.timestamp
 
     return { baseOffset: first!, logAppendTimeMs: time == null ? nowMs : Math.floor(time / 1000) }
+  }
+
+  /** Passes a batch to its transaction's coordinator. Returns a lower bound for its offset. */
+  async #stage (owner: SegmentOwner, batch: Batch, frames: readonly Frame[], request: Writing): Promise<Height> {
+    const { transactionalId: id, ack, session } = request
+    const { producer, count } = batch
+    try {
+      if (id == null || producer == null || ack !== 'quorum') {
+        throw new KafkaError(
+          KAFKA.invalidRequest,
+          'A transactional batch needs a transactional id, a producer and acks=all'
+        )
+      }
+      for (const frame of owner.descriptor.settings.compact == null ? [] : frames) {
+        checkRecordFrame(frame, true)
+      }
+      const offset = await this.#options.staging.stage({
+        id,
+        producer,
+        target: owner.stream,
+        end: owner.commitEnd,
+        frames
+      }, session)
+      this.#options.written.add(count)
+      return offset
+    } catch (err) {
+      this.#options.budget.charge(session, batch.codec === 0 ? 0 : frames.reduce((sum, { length }) => sum + length, 0))
+      throw err
+    }
   }
 
   /** Converts a batch, and counts the work of its decompression. */

@@ -32,9 +32,12 @@ const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
   DeleteRecords: ({ topics }) => ['find', namesOf(topics)],
   DescribeProducers: ({ topics }) => ['read', namesOf(topics)],
   OffsetCommit: ({ topics }) => ['read', namesOf(topics)],
+  TxnOffsetCommit: ({ topics }) => ['read', namesOf(topics)],
+  AddPartitionsToTxn: ({ topics }) => ['append', namesOf(topics)],
   OffsetDelete: ({ topics }) => ['read', namesOf(topics)],
   OffsetFetch: ({ topics, groups }) => ['read', [topics, ...groups.map(({ topics }) => topics)].flatMap(namesOf)],
   ListGroups: onCluster,
+  ListTransactions: onCluster,
   ListConfigResources: onCluster,
   ListPartitionReassignments: onCluster,
   DescribeClientQuotas: onCluster

@@ -19,7 +19,9 @@ import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '.
 import type { AppendRequest, StoredFrame } from '../protocols/append/service.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { ReadService } from '../protocols/read/service.js'
+import type { CommitOffsetsRequest } from '../protocols/transaction/transaction.pb.js'
 import type { Storage } from '../storage/segment-store.js'
+import type { Coordinating } from '../transactions/ports.js'
 
 export interface GatewayRuntime {
   /** peer id of this node */
@@ -30,7 +32,7 @@ export interface GatewayRuntime {
   readonly access: Access
   readonly catalog: Pick<
     CatalogActor,
-    'streams' | 'byName' | 'byStream' | 'partitionCount' | 'partitionsOf' | 'member' | 'rules' | 'kafkaDefaults'
+    'end' | 'streams' | 'byName' | 'byStream' | 'partitionCount' | 'partitionsOf' | 'member' | 'rules' | 'kafkaDefaults'
   >
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
@@ -46,11 +48,19 @@ export interface GatewayRuntime {
   }
   readonly storage: Pick<Storage, 'capacityBytes' | 'roomBytes'>
   readonly shards: Pick<ShardManager, 'tail' | 'isLocked' | 'bytesOf'>
-  readonly segments: Pick<SegmentList, 'firstKept' | 'at' | 'descriptorOf'>
+  readonly segments: Pick<SegmentList, 'firstKept' | 'newest' | 'at' | 'descriptorOf'>
   readonly directory: Pick<Directory, 'masterOf' | 'cache'>
   /** the node's own client */
   readonly client: Client
   readonly services: {
+    readonly transaction: {
+      /** Returns the stream of the coordinator with this number, and creates it if necessary. */
+      findCoordinator(number: number): Promise<StreamId>,
+      /** @throws {NotMasterError} if another node has the coordinator; {@link BusyError} while it is loading */
+      coordinator(stream: StreamId, peer: string): Promise<Coordinating>,
+      /** the gateway sets it */
+      offsetsCommitter: ((request: CommitOffsetsRequest) => Promise<void>) | undefined
+    },
     readonly append: {
       /**
        * Appends a frame of `peer` like `append`, but returns the frame of blocks that were written before.
@@ -84,7 +94,7 @@ export interface GatewayRuntime {
   findMaster(stream: StreamId, peer: string): Promise<PeerAddresses | undefined>
   /** functions that return the positions of groups, for the metrics */
   readonly positions: Set<() => Iterable<CommittedPosition>>
-  readonly events: Pick<Events<{ 'erasure:due': unknown }>, 'on'>
+  readonly events: Pick<Events<{ 'erasure:due': unknown, 'node:idle': unknown }>, 'on'>
   readonly verify: VerifySignature
   readonly clock: Clock
   readonly meter: Meter

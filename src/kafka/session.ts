@@ -17,6 +17,13 @@ export interface Session {
   readonly isPrivate: boolean
   /** Makes the connection that of a peer, until it has to log in again. */
   readonly logIn: (peer: string, lifetimeMs: number) => void
+  /** the same object for all requests of a connection */
+  readonly connection: {
+    /** when it was opened, by the monotonic clock */
+    readonly openedMs: number,
+    /** Closes it once the next response is sent. */
+    closeAfterResponse(): void
+  }
   /** aborts when the connection or the node ends */
   readonly signal: AbortSignal
   /**

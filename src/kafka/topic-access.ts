@@ -163,5 +163,7 @@ export function startOf (
   { catalog, segments }: Pick<GatewayRuntime, 'catalog' | 'segments'>,
   stream: StreamId
 ): Height {
-  return Math.max(segments.firstKept(stream)?.height ?? 0, catalog.byStream(stream)?.kafkaStart ?? 0)
+  const kept = segments.newest(stream)?.compacted?.start ?? segments.firstKept(stream)?.height ?? 0
+
+  return Math.max(kept, catalog.byStream(stream)?.kafkaStart ?? 0)
 }

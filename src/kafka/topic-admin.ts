@@ -1,6 +1,7 @@
 /** Creates, extends and removes topics for clients. */
+import { Backoff } from '../base/backoff.js'
 import { withDeadline } from '../base/deadline.js'
-import { BusyError } from '../base/errors.js'
+import { BusyError, StreamUnavailableError } from '../base/errors.js'
 import { SHARDS_MAX, whyNotPartitions } from '../chain/index.js'
 import { resolveSettings } from '../client/options.js'
 import { ANONYMOUS } from './anonymous.js'
@@ -18,6 +19,8 @@ import type { Configs } from './topic-configs.js'
 
 /** how long a client that has only named a topic waits for it, in ms */
 const NAMED_TIMEOUT_MS = 2_000
+/** how long a change is repeated, in ms; less than the clients' usual timeouts */
+const RETRY_MS = 10_000
 const NONCE_BYTES = 16
 
 type Runtime = Pick<
@@ -165,11 +168,27 @@ export class TopicAdmin {
 
   async #create (settings: Settings, count: number, configs: Configs, peer: string): Promise<void> {
     const { creator, clock } = this.#runtime
-    await creator.create(
-      { settings: { ...settings, ...count > 1 ? { partitions: count } : {} }, nonce: clock.randomHex(NONCE_BYTES) },
-      peer,
-      configs.size === 0 ? undefined : storedConfigs(configs)
+    const nonce = clock.randomHex(NONCE_BYTES)
+    const request = { settings: { ...settings, ...count > 1 ? { partitions: count } : {} }, nonce }
+    await this.#retrying(async () =>
+      await creator.create(request, peer, configs.size === 0 ? undefined : storedConfigs(configs))
     )
+  }
+
+  /** Repeats a change while other nodes are briefly unavailable, which most Kafka clients don't do themselves. */
+  async #retrying (change: () => Promise<unknown>): Promise<void> {
+    const { clock } = this.#runtime
+    const backoff = new Backoff()
+    for (const endMs = clock.nowMs() + RETRY_MS;; await clock.delay(backoff.next())) {
+      try {
+        await change()
+        return
+      } catch (err) {
+        if (!(err instanceof StreamUnavailableError) || clock.nowMs() >= endMs) {
+          throw err
+        }
+      }
+    }
   }
 
   async #createPartitions (
@@ -217,7 +236,7 @@ export class TopicAdmin {
       this.#checkAssignments(assignments, Math.min(replication, members.all().length))
     }
     if (!validateOnly) {
-      await creator.addPartitions({ stream, partitions: count }, peer)
+      await this.#retrying(async () => await creator.addPartitions({ stream, partitions: count }, peer))
     }
   }
 

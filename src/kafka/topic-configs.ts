@@ -1,9 +1,10 @@
 /** Checks the configs of topics, turns them into settings of streams, and describes them. */
-import { majority, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX } from '../chain/index.js'
+import { COMPACT_LAG_MS_MIN, majority, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX } from '../chain/index.js'
 import { checkConfigsSize } from '../cluster/state/kafka-configs.js'
 import { CONFIG_TYPE, itemsOf, TOPIC_CONFIGS } from './config-definitions.js'
 import { KAFKA, KafkaError } from './errors.js'
-import type { Settings } from '../chain/index.js'
+import { resolveCompact } from '../client/options.js'
+import type { Compact, Settings } from '../chain/index.js'
 import type { KafkaConfigs } from '../chain/pb/catalog.pb.js'
 import type { RetentionOptions } from '../client/options.js'
 import type { KafkaDefaults } from '../protocols/admin/service.js'
@@ -13,6 +14,13 @@ export const REPLICATION_DEFAULT = 3
 export const SOURCE = { topic: 1, cluster: 3, default: 5 } as const
 /** the configs from which a stream's retention follows */
 export const RETENTION_CONFIGS: readonly string[] = ['cleanup.policy', 'retention.bytes', 'retention.ms']
+/** the configs from which the setting `compact` follows */
+export const COMPACT_CONFIGS: readonly string[] = [
+  'cleanup.policy',
+  'delete.retention.ms',
+  'max.compaction.lag.ms',
+  'min.compaction.lag.ms'
+]
 const OFFSETS_RETENTION_MINUTES = 7 * 24 * 60
 
 /** The values of the configs that are set on a topic, by name. */
@@ -60,7 +68,9 @@ export function cleanupOf (configs: Configs): string[] {
 }
 
 /** Returns the settings of a topic's streams. As in Kafka, a retention only applies with the policy `delete`. */
-export function settingsFor (configs: Configs): { retention: RetentionOptions, segmentBytes: number } {
+export function settingsFor (
+  configs: Configs
+): { retention: RetentionOptions, segmentBytes: number, compact: Compact | false } {
   const limit = (name: string): number | undefined => {
     const value = Number(configs.get(name))
     return cleanupOf(configs).includes('delete') && Number.isSafeInteger(value) && value >= 0
@@ -70,12 +80,27 @@ export function settingsFor (configs: Configs): { retention: RetentionOptions, s
 
   return {
     retention: { ageMs: limit('retention.ms'), bytes: limit('retention.bytes') },
-    segmentBytes: Math.min(SEGMENT_BYTES_MAX, Number(configs.get('segment.bytes') ?? SEGMENT_BYTES_DEFAULT))
+    segmentBytes: Math.min(SEGMENT_BYTES_MAX, Number(configs.get('segment.bytes') ?? SEGMENT_BYTES_DEFAULT)),
+    compact: cleanupOf(configs).includes('compact') && compactFor(configs)
   }
 }
 
+/** Raises lags to the minimum. Kafka's default for the maximum lag, which is infinite, becomes Catenary's. */
+function compactFor (configs: Configs): Compact {
+  const ms = (name: string): number | undefined =>
+    configs.has(name) ? Math.min(Number(configs.get(name)), Number.MAX_SAFE_INTEGER) : undefined
+  const minLagMs = Math.max(COMPACT_LAG_MS_MIN, ms('min.compaction.lag.ms') ?? 0)
+  const maxLagMs = ms('max.compaction.lag.ms')
+
+  return resolveCompact({
+    minLagMs,
+    maxLagMs: maxLagMs && Math.max(minLagMs, maxLagMs),
+    tombstoneMs: ms('delete.retention.ms')
+  })
+}
+
 /** Returns the configs that a stream's settings contradict, with their true values. Native clients change settings. */
-export function overriddenBy (configs: Configs, { retention, segmentBytes }: Settings): Configs {
+export function overriddenBy (configs: Configs, { retention, segmentBytes, compact }: Settings): Configs {
   const wanted = settingsFor(configs)
   const overridden = new Map<string, string>()
   for (
@@ -89,8 +114,22 @@ export function overriddenBy (configs: Configs, { retention, segmentBytes }: Set
       overridden.set(name, `${actual === 0 ? -1 : actual}`)
     }
   }
-  if (retention != null && !cleanupOf(configs).includes('delete')) {
-    overridden.set('cleanup.policy', [...cleanupOf(configs), 'delete'].join())
+  const lags = compactFor(configs)
+  for (
+    const [name, field] of [
+      ['delete.retention.ms', 'tombstoneMs'],
+      ['max.compaction.lag.ms', 'maxLagMs'],
+      ['min.compaction.lag.ms', 'minLagMs']
+    ] as const
+  ) {
+    if (compact != null && compact[field] !== lags[field]) {
+      overridden.set(name, `${compact[field]}`)
+    }
+  }
+  if (
+    (retention != null && !cleanupOf(configs).includes('delete')) || (compact != null) !== (wanted.compact !== false)
+  ) {
+    overridden.set('cleanup.policy', compact == null ? 'delete' : retention == null ? 'compact' : 'compact,delete')
   }
 
   return overridden

@@ -16,6 +16,8 @@ export interface NodeEvents extends Omit<ShardManagerEvents, keyof CatalogEvents
   'members:changed': readonly Member[]
   /** the catalog was read to its end for the first time in this run */
   'catalog:read': Height | undefined
+  /** the node has had little to do for some seconds, so caches should give up their memory */
+  'node:idle': undefined
   /** the catalog has removed this node */
   'node:removed': string
   /** a removed stream is permanently deleted, whether this node had any of its data or not */

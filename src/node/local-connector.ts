@@ -1,9 +1,11 @@
 import { ClosedError } from '../base/errors.js'
 import { ADMIN } from '../protocols/admin/calls.js'
 import { DIRECTORY } from '../protocols/directory/calls.js'
+import { FIND } from '../protocols/find/calls.js'
 import { GROUP } from '../protocols/group/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
 import { RECOVER } from '../protocols/recover/calls.js'
+import { TRANSACTION } from '../protocols/transaction/calls.js'
 import { callsBy, localCalls } from '../protocols/wire/calls.js'
 import { Client } from '../client/index.js'
 import { wireConnector } from '../client/wire-connector.js'
@@ -17,9 +19,11 @@ import type { AppendService, AppendSession } from '../protocols/append/service.j
 import type { InvalidDataLog } from './invalid-data-log.js'
 import type { NodeAppendService } from './services/append-service.js'
 import type { DirectoryService } from '../protocols/directory/calls.js'
+import type { FindService } from '../protocols/find/calls.js'
 import type { NodeGroupService } from './services/group-service.js'
 import type { NodeObserveService } from './services/observe-service.js'
 import type { NodeReadService } from './services/read-service.js'
+import type { NodeTransactionService } from './transactions/transaction-service.js'
 import type { ReadService } from '../protocols/read/service.js'
 import type { RecoverService } from '../protocols/recover/calls.js'
 import type { Guard } from '../protocols/wire/calls.js'
@@ -27,12 +31,14 @@ import type { Network } from '../protocols/wire/network.js'
 
 export interface NodeServices {
   readonly append: Pick<NodeAppendService, 'append' | 'place'>
-  readonly read: ReadService & Pick<NodeReadService, 'readTail'>
+  readonly read: ReadService & Pick<NodeReadService, 'readTail' | 'knowErasures'>
+  readonly find: FindService
   readonly directory: DirectoryService
   readonly admin: AdminService
   readonly group: NodeGroupService
   readonly observe: NodeObserveService
   readonly recover: RecoverService
+  readonly transaction: NodeTransactionService
 }
 
 export interface OwnClientOptions {
@@ -72,7 +78,7 @@ export function clientOf (
  * Connects a node's own client: calls to this node skip the network, calls to other nodes use it.
  */
 function localConnector (
-  { append, read, directory, admin, group, observe, recover }: NodeServices,
+  { append, read, find, directory, admin, group, observe, recover, transaction }: NodeServices,
   guard: Guard,
   members: Members,
   wire: NodeConnector,
@@ -90,11 +96,13 @@ function localConnector (
       isLocal(peer.peerId) ? new LocalAppendSession(append, self) : await wire.appendSession(peer, signal),
     read: (peer, request, signal) =>
       isLocal(peer.peerId) ? read.read(request, self, signal) : wire.read(peer, request, signal),
+    ...callsBy(localCalls(FIND, find, self, guard), wire, isLocal),
     ...callsBy(localCalls(DIRECTORY, directory, self, guard), wire, isLocal),
     ...callsBy(localCalls(ADMIN, admin, self, guard), wire, isLocal),
     ...callsBy(localCalls(GROUP, group, self, guard), wire, isLocal),
     ...callsBy(localCalls(OBSERVE, observe, self, guard), wire, isLocal),
     ...callsBy(localCalls(RECOVER, recover, self, guard), wire, isLocal),
+    ...callsBy(localCalls(TRANSACTION, transaction, self, guard), wire, isLocal),
     subscribe: (peer, request, signal, onOpen) =>
       isLocal(peer.peerId)
         ? group.subscribe(request, self, signal, hear => {

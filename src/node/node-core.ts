@@ -13,6 +13,7 @@ import { serveProtocols } from './protocols.js'
 import { NodeRuntime } from './runtime.js'
 import { ServiceList } from './service-list.js'
 import { GroupMonitor } from './services/group-monitor.js'
+import { ResidueEraser } from './transactions/residue-eraser.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Client } from '../client/index.js'
 import type { NodeParts } from './node-parts.js'
@@ -111,9 +112,12 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
       await group.stop()
     }
   }),
+  ({ services: { transaction } }) => transaction,
+  runtime => new ResidueEraser(runtime),
   runtime => new GroupMonitor(runtime),
   ({ services: { observe } }) => observe,
   ({ finder }) => finder,
+  ({ keyIndexer }) => keyIndexer,
   ({ catalog }) => ({
     name: 'catalog',
     start: () => {
@@ -128,6 +132,8 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
   runtime => new LostWatch(runtime),
   runtime => new OutageLog(runtime),
   ({ removal }) => removal,
+  ({ compactionVoter }) => compactionVoter,
+  ({ compactor }) => compactor,
   ({ gate }) => ({
     name: 'gate',
     stop: async () => {
@@ -161,7 +167,7 @@ export class NodeCore {
     this.#services = new ServiceList([
       ...parts.endpoint == null ? [] : [parts.endpoint],
       ...SERVICES.map(create => create(runtime)),
-      ...parts.beside ?? [],
+      ...parts.beside?.(runtime) ?? [],
       ...parts.console == null ? [] : [parts.console(runtime)],
       ...parts.kafka == null ? [] : [parts.kafka.create(runtime)],
       {

@@ -14,6 +14,7 @@ import type { MetricHistory } from '../observe/metric-history.js'
 import type { RecentLines } from '../observe/recent-lines.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { ClusterFile } from './cluster-file.js'
+import type { IdleMemoryOptions } from './idle-memory.js'
 import type { NodeConsoleRuntime } from '../console/node-console.js'
 import type { GatewayRuntime } from '../kafka/runtime.js'
 import type { RuntimeOptions } from './options.js'
@@ -74,5 +75,5 @@ export interface NodeParts {
   /** serves the web console @default no */
   readonly console?: (runtime: NodeConsoleRuntime) => Service
   /** additional services that run while the node serves requests @default none */
-  readonly beside?: readonly Service[]
+  readonly beside?: (runtime: IdleMemoryOptions) => readonly Service[]
 }

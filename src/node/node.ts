@@ -4,6 +4,7 @@ import { openTelemetry } from '../base/open-telemetry.js'
 import { Options } from '../base/options.js'
 import { dialable } from '../bootstrap/addresses.js'
 import { DiskWatch } from './disk-watch.js'
+import { IdleMemory } from './idle-memory.js'
 import { trusting } from '../chain/index.js'
 import { MemberList } from '../cluster/member-list.js'
 import { HttpEndpoint } from '../observe/http.js'
@@ -123,8 +124,9 @@ export async function createNode (options: NodeOptions): Promise<Node> {
       nodeOptions,
       logger,
       recentLines,
-      beside: [
+      beside: runtime => [
         disk,
+        new IdleMemory(runtime),
         metricHistory,
         ...firstPeers == null
           ? []

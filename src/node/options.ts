@@ -61,6 +61,8 @@ export interface NodeOptions {
   readonly lostAfterMs?: number | undefined
   /** delay before trimmed segments are deleted, in ms @default one hour */
   readonly trimDelayMs?: number | undefined
+  /** memory for the indexes of open segments in bytes, above which the largest are sealed early @default 256 MiB */
+  readonly indexMemoryBytes?: number | undefined
   /** run a Kademlia DHT @default true */
   readonly dht?: boolean | undefined
   /** run gossipsub @default true */
@@ -237,6 +239,12 @@ export const NODE_OPTIONS = {
     max: '7d',
     default: '1h',
     help: 'time until the files of trimmed segments are deleted, unless their disk space is needed earlier'
+  }),
+  indexMemoryBytes: size({
+    flag: 'index-memory',
+    min: MIB,
+    default: 256 * MIB,
+    help: 'memory for the indexes of open segments, above which the largest ones are sealed early'
   }),
   dht: toggle({ flag: 'dht', default: true, help: 'store and look up the masters of streams in a Kademlia DHT' }),
   gossip: toggle({ flag: 'gossip', default: true, help: 'announce the masters of streams by gossipsub' }),

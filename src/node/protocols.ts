@@ -4,11 +4,13 @@ import { ADMIN } from '../protocols/admin/calls.js'
 import { serveAppend } from '../protocols/append/handler.js'
 import { COPY } from '../protocols/copy/calls.js'
 import { DIRECTORY } from '../protocols/directory/calls.js'
+import { FIND } from '../protocols/find/calls.js'
 import { SUBSCRIBE, GROUP } from '../protocols/group/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
 import { OPEN } from '../protocols/open/calls.js'
 import { HASHES, READ } from '../protocols/read/calls.js'
 import { RECOVER } from '../protocols/recover/calls.js'
+import { TRANSACTION } from '../protocols/transaction/calls.js'
 import { ReplicateHub } from '../protocols/replicate/hub.js'
 import { RESERVE } from '../protocols/reserve/calls.js'
 import { serveCalls } from '../protocols/wire/calls.js'
@@ -88,11 +90,12 @@ export function createHub (
 }
 
 export async function serveProtocols ({ gate, services, traffic, guard, hub }: ProtocolsOptions): Promise<void> {
-  const { append, read, directory, admin, group, observe, recover } = services
+  const { append, read, find, directory, admin, group, observe, recover, transaction } = services
   await serveAppend(gate, append)
   for (const protocol of [READ, HASHES]) {
     await serveStreaming(gate, protocol, (request, peer, signal) => read.read(request, peer, signal))
   }
+  await serveCalls(gate, FIND, find, guard)
   await serveCalls(gate, DIRECTORY, directory, guard)
   await serveCalls(gate, ADMIN, admin, guard)
   await serveCalls(gate, GROUP, group, guard)
@@ -103,6 +106,7 @@ export async function serveProtocols ({ gate, services, traffic, guard, hub }: P
   )
   await serveCalls(gate, OBSERVE, observe, guard)
   await serveCalls(gate, RECOVER, recover, guard)
+  await serveCalls(gate, TRANSACTION, transaction, guard)
   await serveCalls(gate, OPEN, traffic, guard)
   await serveCalls(gate, RESERVE, traffic, guard)
   await serveStreaming(gate, COPY, (request, peer, signal) => traffic.copy(request, peer, signal))

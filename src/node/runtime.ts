@@ -18,6 +18,10 @@ import { createDirectory } from './create-directory.js'
 import { DataDirGenerations } from './data-dir-generations.js'
 import { guardOf } from './guard.js'
 import { InvalidDataLog } from './invalid-data-log.js'
+import { NodeFindService } from './keys/find-service.js'
+import { KeyConditions } from './keys/key-conditions.js'
+import { KeyIndexer } from './keys/key-indexer.js'
+import { KeySearch } from './keys/key-search.js'
 import { clientOf } from './local-connector.js'
 import { networkPeers } from './node-peers.js'
 import { createGate, createHub } from './protocols.js'
@@ -34,6 +38,9 @@ import { StreamCreator } from './services/stream-creator.js'
 import { StopCheck } from './services/stop-check.js'
 import { tracedAppends } from './services/traced-appends.js'
 import { ShardRuntime } from './shard-runtime.js'
+import { Compactor } from './compaction/compactor.js'
+import { CompactionVoter } from './compaction/compaction-voter.js'
+import { NodeTransactionService } from './transactions/transaction-service.js'
 import type { Logger } from '../base/log.js'
 import type { Tracer } from '../base/tracer.js'
 import type { StreamId } from '../chain/index.js'
@@ -88,8 +95,14 @@ export class NodeRuntime extends ShardRuntime {
   readonly directoryActor: DirectoryActor
   readonly existence: StreamExistenceCache
 
+  readonly keyIndexer: KeyIndexer
+  readonly keySearch: KeySearch
+  readonly keyConditions: KeyConditions
+
   readonly changeQuota: ChangeQuota
   readonly creator: StreamCreator
+  readonly compactor: Compactor
+  readonly compactionVoter: CompactionVoter
   readonly guard: Guard
   readonly services: NodeServices
   readonly invalidData: InvalidDataLog
@@ -134,16 +147,24 @@ export class NodeRuntime extends ShardRuntime {
     })
     this.existence = new StreamExistenceCache(this)
 
+    this.keyIndexer = new KeyIndexer(this)
+    this.keySearch = new KeySearch(this)
+    this.keyConditions = new KeyConditions(this)
+
     this.changeQuota = new ChangeQuota(this)
     this.creator = new StreamCreator(this)
+    this.compactor = new Compactor(this)
+    this.compactionVoter = new CompactionVoter(this)
     this.guard = guardOf(this)
     this.services = {
       append: tracedAppends(this.tracer, new NodeAppendService(this)),
       read: new NodeReadService(this),
+      find: new NodeFindService(this),
       directory: new NodeDirectoryService(this),
       group: new NodeGroupService(this),
       admin: new NodeAdminService(this),
       recover: new NodeRecoverService(this),
+      transaction: new NodeTransactionService(this),
       observe: new NodeObserveService(this)
     }
     this.stopCheck = new StopCheck(this)

@@ -13,6 +13,7 @@ import { ShardTicker } from '../actors/lifecycle/shard-ticker.js'
 import { ShardTraffic } from '../actors/lifecycle/shard-traffic.js'
 import { ClockCheck } from '../actors/maintenance/clock-check.js'
 import { Eraser } from '../actors/maintenance/eraser.js'
+import { IndexBudget } from '../actors/maintenance/index-budget.js'
 import { MasterBalancer } from '../actors/maintenance/master-balancer.js'
 import { RecoveryFollower } from '../actors/maintenance/recovery-follower.js'
 import { Repairer } from '../actors/maintenance/repairer.js'
@@ -129,6 +130,7 @@ export abstract class ShardRuntime {
       this.trimmer,
       this.eraser,
       new SurplusCopyCollector(this),
+      new IndexBudget(this),
       new MasterBalancer(this)
     ]
   }

@@ -9,11 +9,13 @@ export const PROTOCOLS: readonly string[] = [
   '/catenary/bootstrap/1',
   '/catenary/copy/1',
   '/catenary/directory/1',
+  '/catenary/find/1',
   '/catenary/group/1',
   '/catenary/observe/1',
   '/catenary/open/1',
   '/catenary/read/1',
   '/catenary/recover/1',
   '/catenary/replicate/1',
-  '/catenary/reserve/1'
+  '/catenary/reserve/1',
+  '/catenary/transaction/1'
 ]

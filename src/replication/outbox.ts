@@ -8,6 +8,9 @@ import type { Frame, Height } from '../chain/index.js'
 import type { Pending, ShardState } from './shard-state.js'
 import type { HardState, OutboundMessage, Ready, ShardIndex } from './types.js'
 
+/** never changed */
+const NO_OUTPUT = newOutbox()
+
 /** Returns the id that this step's Ready will have if it has something to make durable. */
 function currentId (state: ShardState): number {
   return state.writeId + 1
@@ -153,15 +156,17 @@ export function raiseCommitEnd (state: ShardState, end: Height): void {
 
 /** Returns this step's requests to the driver. */
 export function takeReady (state: ShardState): Ready {
-  const { out } = state
-  const writes = out.cut != null || out.write.length !== 0 || out.hardState || out.certificate != null
+  const writes = state.out.cut != null || state.out.write.length !== 0 || state.out.hardState ||
+    state.out.certificate != null
+  // most steps have no output, and then the outbox serves the next one
+  const out = writes || hasOutput(state.out) ? state.out : NO_OUTPUT
   if (out.certificate != null) {
     state.hardWriteId = currentId(state)
   }
 
   const waits = out.promises.length !== 0 && !isPromised(state)
   const writeId = writes || waits ? ++state.writeId : 0
-  state.out = newOutbox()
+  state.out = out === NO_OUTPUT ? state.out : newOutbox()
 
   return {
     writeId,
@@ -170,13 +175,17 @@ export function takeReady (state: ShardState): Ready {
     write: out.write,
     hardState: out.hardState ? state.hard : undefined,
     sendNow: waits ? out.now : join(out.now, out.promises),
-    sendAfterSync: waits ? out.promises : [],
+    sendAfterSync: waits ? out.promises : NO_OUTPUT.promises,
     committed: state.commitEnd,
     settled: out.settled,
     certificate: out.certificate,
     sign: out.sign,
     behind: out.behind
   }
+}
+
+function hasOutput ({ now, promises, settled, sign, behind }: ShardState['out']): boolean {
+  return now.length + promises.length + settled.length > 0 || sign != null || behind != null
 }
 
 /**

@@ -4,9 +4,16 @@
  * the same table.
  */
 import { lruCache } from '../base/lru-cache.js'
+import { isCoordinatorProducer } from '../chain/index.js'
 import type { LRUCache } from '../base/lru-cache.js'
 import type { Height, ProducerEntry, Sequence } from '../chain/index.js'
 import type { LogTable } from './log-table.js'
+
+/**
+ * The newest so many producers of coordinators of transactions are never evicted by others. A coordinator learns from
+ * the table what its predecessor has written, however long ago that was.
+ */
+const COORDINATORS_MAX = 64
 
 interface Last {
   readonly sequence: Sequence
@@ -18,6 +25,8 @@ export class ProducersTable {
   readonly #limit: number
   /** The least recently active producer is evicted first. */
   readonly #last: LRUCache<string, Last>
+  /** undefined until a coordinator has written */
+  #coordinators: LRUCache<string, Last> | undefined
   /** number of the log's rows that are in the table */
   #rows = 0
 
@@ -30,11 +39,11 @@ export class ProducersTable {
   }
 
   get size (): number {
-    return this.#last.size
+    return this.#last.size + (this.#coordinators?.size ?? 0)
   }
 
   get (id: string): Last | undefined {
-    return this.#last.peek(id)
+    return this.#last.peek(id) ?? this.#coordinators?.peek(id)
   }
 
   /** Adds the frames that were appended to the log since the last call. */
@@ -42,7 +51,7 @@ export class ProducersTable {
     for (; this.#rows < log.rows; this.#rows++) {
       const id = log.producer(this.#rows)
       if (id != null) {
-        this.#last.set(id, { sequence: log.lastSequence(this.#rows), height: log.boundary(this.#rows + 1) - 1 })
+        this.#set(id, { sequence: log.lastSequence(this.#rows), height: log.boundary(this.#rows + 1) - 1 })
       }
     }
   }
@@ -57,15 +66,18 @@ export class ProducersTable {
 
   /** Returns the entries in the order of their heights, then ids. */
   entries (): ProducerEntry[] {
-    return Array.from(this.#last, ([id, { sequence, height }]) => ({ id, sequence, height })).sort(byHeight)
+    return [...this.#last, ...this.#coordinators ?? []].map(([id, last]) => ({ id, ...last })).sort(byHeight)
   }
 
   clone (): ProducersTable {
     const copy = new ProducersTable(this.#base, this.#limit)
     copy.#last.clear()
-    this.#last.rforEach((last, id) => {
-      copy.#last.set(id, last)
-    })
+    copy.#coordinators = undefined
+    for (const producers of [this.#last, this.#coordinators]) {
+      producers?.rforEach((last, id) => {
+        copy.#set(id, last)
+      })
+    }
     copy.#rows = this.#rows
 
     return copy
@@ -74,8 +86,17 @@ export class ProducersTable {
   #reset (): void {
     this.#rows = 0
     this.#last.clear()
+    this.#coordinators = undefined
     for (const { id, sequence, height } of this.#base) {
-      this.#last.set(id, { sequence, height })
+      this.#set(id, { sequence, height })
+    }
+  }
+
+  #set (id: string, last: Last): void {
+    const producers = isCoordinatorProducer(id) ? this.#coordinators ??= lruCache(COORDINATORS_MAX) : this.#last
+    producers.set(id, last)
+    if (this.#coordinators != null && this.size > this.#limit) {
+      ;(this.#last.size > 0 ? this.#last : this.#coordinators).pop()
     }
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { Epoch, Height } from '../chain/index.js'
 
-/** heartbeats without progress after which messages in flight are considered lost */
+/** heartbeats without progress after which a follower is asked about the frames in flight */
 const PATIENCE_HEARTBEATS = 3
 /** most heartbeats between requests to a follower that answers late, or not yet: it may be starting */
 const PAUSE_HEARTBEATS_MAX = 16
@@ -103,6 +103,7 @@ export function matched (progress: Progress, height: Height): void {
   if (height > progress.matched) {
     progress.matched = height
     progress.silentBeats = 0
+    askSoon(progress)
   }
   if (progress.probing) {
     progress.probing = false
@@ -125,19 +126,18 @@ export function matched (progress: Progress, height: Height): void {
 
 /**
  * Handles a heartbeat: repeats requests without an answer, each time after twice as many heartbeats. An overloaded
- * follower would otherwise receive more with each heartbeat, and never catch up.
+ * follower would otherwise receive more with each heartbeat, and never catch up. For the same reason, a repetition is
+ * an empty Append: frames are only sent again once the follower reports that it lacks them.
  */
 export function beat (progress: Progress): void {
-  const { probing, inFlight } = progress
-  const isSilent = probing || progress.round < progress.toldRound
+  const { probing, inFlight, answered } = progress
+  if (probing || inFlight.length !== 0) {
+    progress.silentBeats++
+  }
+  const isWriting = answered && inFlight.length !== 0 && progress.silentBeats < PATIENCE_HEARTBEATS
+  const isSilent = isAwaited(progress) && !isWriting
   if (!isSilent) {
     askSoon(progress)
-  }
-  if (probing) {
-    progress.silentBeats++
-  } else if (inFlight.length !== 0 && ++progress.silentBeats >= PATIENCE_HEARTBEATS) {
-    probe(progress, progress.matched)
-    return
   }
   if (isSilent && --progress.beatsLeft > 0) {
     return

@@ -26,6 +26,12 @@ export function propose (state: ShardState, event: Propose): void {
   if (isSettledByProducer(state, event) || rejectsForPartitions(state, event) || rejectsForTail(state, event)) {
     return
   }
+  if (event.conflict != null) {
+    // the conflicting block may not be committed yet
+    settleConfirmed(state, state.log.end, { id, refused: event.conflict })
+    advance(state)
+    return
+  }
   // an empty segment takes what fits of a batch: the next one wouldn't have more room
   const needed = state.log.rows === 0 ? frame.length : event.batchBytes ?? frame.length
   if (needed > room(state)) {

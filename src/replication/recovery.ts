@@ -272,6 +272,7 @@ function successorOf (
     master: plan.master,
     settings: plan.settings ?? descriptor.settings,
     firstKept: firstKeptBy(descriptor, segment),
+    compacted: descriptor.compacted,
     recoveryKeys: plan.recoveryKeys ?? descriptor.recoveryKeys,
     lastRecovery: { number, gaps: (descriptor.lastRecovery?.gaps ?? 0) + gap }
   }

@@ -249,6 +249,13 @@ export function isTickIdle (state: ShardState, nowMs: number): boolean {
   )
 }
 
+/** Returns true if this master waits for an answer of that follower, and asks again with its heartbeats. */
+export function awaits ({ progress }: ShardState, shard: ShardIndex): boolean {
+  const follower = progress[shard]
+
+  return follower != null && isAwaited(follower)
+}
+
 /** Sends heartbeats, and checks that a majority still responds. */
 export function tickMaster (state: ShardState): void {
   const { nowMs, electionTimeoutMs } = state

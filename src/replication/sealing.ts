@@ -35,7 +35,10 @@ const PRODUCERS_FRAME_BYTES = FRAME_HEADER_BYTES + 32
  * ids that segment 0 lacks
  */
 const DESCRIPTOR_GROWTH_BYTES = SHARDS_MAX * SHARD_BYTES_MAX + 256
-/** most bytes of other recovery keys, and of what a recovery adds to a seal besides the signatures of its receipt */
+/**
+ * most bytes of other recovery keys, and of what a recovery adds to a seal besides the signatures of its receipt. A
+ * seal with a new generation and its votes is smaller
+ */
 const RECOVERY_BYTES = 576
 /** most bytes of a signature in a receipt */
 const SIGNATURE_ENTRY_BYTES = 144
@@ -85,7 +88,12 @@ export function seal (state: ShardState, request: SealRequest): void {
   appendControl(
     state,
     BlockKind.seal,
-    encodeSeal({ reason: request.reason, successorBytes, producersHash }),
+    encodeSeal({
+      reason: request.reason,
+      successorBytes,
+      producersHash,
+      votes: generationOf(request.successor)?.votes
+    }),
     request.now
   )
 }
@@ -151,6 +159,8 @@ function successorOf (
   { timestamp, endOfData }: { readonly timestamp: Timestamp, readonly endOfData: Height }
 ): Descriptor {
   const { descriptor, stream, segment } = settings
+  const generation = generationOf(plan)
+  const kept = plan.firstKept == null ? descriptor.compacted : undefined
   for (const { zone } of plan.shards) {
     invariant(
       Buffer.byteLength(zone) <= NODE_ZONE_BYTES_MAX,
@@ -169,10 +179,16 @@ function successorOf (
     shards: plan.shards,
     master: plan.master,
     settings: plan.settings ?? descriptor.settings,
-    firstKept: firstKeptAfter(descriptor, segment, plan, { baseHeight: log.end + 1, endOfData }),
+    firstKept: generation?.horizon ?? firstKeptAfter(descriptor, segment, plan, { baseHeight: log.end + 1, endOfData }),
+    compacted: generation == null ? kept : { ...generation.compacted, time: timestamp },
     recoveryKeys: plan.recoveryKeys ?? descriptor.recoveryKeys,
     lastRecovery: descriptor.lastRecovery
   }
+}
+
+/** A trim removes the generation, which is older than all segments, and wins over a new one. */
+function generationOf (plan: SuccessorPlan | undefined): SuccessorPlan['generation'] {
+  return plan?.firstKept == null ? plan?.generation : undefined
 }
 
 /** Blocks appended after the decision to trim are kept. */

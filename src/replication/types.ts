@@ -16,7 +16,8 @@ import type {
   Sequence,
   Settings,
   StreamId,
-  Timestamp
+  Timestamp,
+  VotedGeneration
 } from '../chain/index.js'
 
 /** index into the descriptor's shards */
@@ -201,6 +202,8 @@ export interface Propose {
   readonly proof?: boolean
   /** hash of the last data block, including appended ones; `empty` in a stream without data */
   readonly expectTail?: Uint8Array | 'empty'
+  /** the driver has found that the frame's condition on its key fails; a repeat is acknowledged anyway */
+  readonly conflict?: KeyConflict
   /** the number of partitions by which the frame was routed, which must be the segment's @default any */
   readonly partitions?: number
   /** the driver's clock */
@@ -224,6 +227,8 @@ export interface SuccessorPlan {
   readonly settings?: Settings
   /** where the stream starts @default unchanged */
   readonly firstKept?: FirstKept | AllBefore
+  /** replaces the segments before its horizon, unless the seal trims the stream */
+  readonly generation?: VotedGeneration
   /** the keys that may recover that segment @default unchanged */
   readonly recoveryKeys?: readonly string[]
 }
@@ -294,7 +299,14 @@ export interface Placed {
   readonly lastHash: Uint8Array
 }
 
+/** `height` is that of the key's latest record, undefined if it is absent or deleted. */
+export interface KeyConflict {
+  readonly reason: 'keyConflict'
+  readonly height: Height | undefined
+}
+
 export type Refusal =
+  | KeyConflict
   /**
    * this shard isn't master. `isTaken`: it was when the frame arrived, and whether the frame stays in the log is
    * unknown

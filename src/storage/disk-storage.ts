@@ -15,6 +15,7 @@ import { MapCache } from './disk/map-cache.js'
 import { NodeState } from './database/node-state.js'
 import { RESERVED_FOLDER, Reservations } from './room/reservations.js'
 import { Room } from './room/room.js'
+import { KeyFiles } from './segments/key-files.js'
 import { SegmentFile } from './segments/segment-file.js'
 import { Quarantine } from './segments/quarantine.js'
 import { SyncWatch } from './segments/sync-watch.js'
@@ -106,6 +107,7 @@ export class DiskStorage implements Storage, SegmentContext {
   readonly #check: DiskCheck
   readonly #reservations: Reservations
   readonly #quarantine: Quarantine
+  readonly #keys: KeyFiles
   readonly #onWarning: (warning: Error) => void
   readonly #markIntervalMs: number
   /** all data files, by the first half of the segment's hash, which is in their names */
@@ -135,6 +137,7 @@ export class DiskStorage implements Storage, SegmentContext {
     this.#room = new Room(options.roomBytes ?? Infinity, () => this.#diskRoom(parts.disk), now)
     this.#reservations = new Reservations(this.disk, this.#room, now)
     this.#quarantine = new Quarantine(this.disk, this.#room)
+    this.#keys = new KeyFiles(parts.disk, this.#clock)
     this.#markIntervalMs = options.markIntervalMs ?? MARK_INTERVAL_MS
     this.#onWarning = options.onWarning ?? (warning => {
       process.emitWarning(warning)
@@ -260,6 +263,7 @@ export class DiskStorage implements Storage, SegmentContext {
       await this.#close(segment)
       const files = this.#files.get(keyOf(segment))
       if (files != null) {
+        await this.#removeKeys(files)
         await this.#quarantine.take(files)
         this.#files.delete(keyOf(segment))
       }
@@ -288,6 +292,7 @@ export class DiskStorage implements Storage, SegmentContext {
       if (files == null || place == null) {
         throw new UnknownSegmentError(segment)
       }
+      await this.#removeKeys(files)
       const finish = await eraseSealed(this.disk, {
         path: `${files.path}.data`,
         copy: `${RESERVED_FOLDER}/erasing.${keyOf(segment)}`,
@@ -299,6 +304,29 @@ export class DiskStorage implements Storage, SegmentContext {
 
       return finish
     })
+  }
+
+  hasKeys (segment: SegmentId): boolean {
+    const files = this.#files.get(keyOf(segment))
+
+    return files != null && this.#keys.has(files.path)
+  }
+
+  async indexKeys (segment: SegmentId, hashesOf: () => Promise<Int32Array>): Promise<void> {
+    this.#checkOpen()
+    await this.#inTurn(segment, async () => {
+      const files = this.#files.get(keyOf(segment))
+      if (files == null) {
+        throw new UnknownSegmentError(segment)
+      }
+      await this.#keys.write(files.path, await hashesOf())
+    })
+  }
+
+  async searchKeys (segment: SegmentId, hash: number, newestFirst: boolean): Promise<Iterable<number> | undefined> {
+    const files = this.#files.get(keyOf(segment))
+
+    return files && await this.#keys.search(files.path, hash, newestFirst)
   }
 
   async wipeJournal (): Promise<boolean> {
@@ -315,6 +343,10 @@ export class DiskStorage implements Storage, SegmentContext {
       await this.#state.beginRemoving(segment)
       await this.#removeFiles(segment)
     })
+  }
+
+  dropCaches (): void {
+    this.tailCache.release()
   }
 
   async close (): Promise<void> {
@@ -396,6 +428,9 @@ export class DiskStorage implements Storage, SegmentContext {
       for (const { name, bytes, writtenBytes } of entries) {
         const named = /^(\d{10,}-([0-9a-f]{16}))\.data$/.exec(name)
         if (named != null) {
+          if (sizes.has(`${named[1] as string}.keys`)) {
+            this.#keys.add(`${STREAMS_FOLDER}/${folder.name}/${named[1] as string}`)
+          }
           // a sealed segment has an index and no longer grows, even if a compressing file system reports fewer bytes in
           // use
           const indexBytes = sizes.get(`${named[1] as string}.index`)
@@ -514,6 +549,7 @@ export class DiskStorage implements Storage, SegmentContext {
   async #removeFiles (segment: SegmentId): Promise<void> {
     const files = this.#files.get(keyOf(segment))
     if (files != null) {
+      await this.#removeKeys(files)
       try {
         // the folder may be gone, too: with the stream, or deleted by a person
         await this.disk.remove(`${files.path}.data`).catch(orIfMissing(undefined))
@@ -525,6 +561,12 @@ export class DiskStorage implements Storage, SegmentContext {
       this.#room.release(files)
     }
     await this.#state.remove(segment)
+  }
+
+  async #removeKeys ({ path }: SegmentFiles): Promise<void> {
+    await this.#keys.remove(path).catch((err: unknown) => {
+      throw refusal(`${path}.keys`, err)
+    })
   }
 
   #mark (marks: Map<SegmentId, Height>, segment: SegmentId, end: Height): void {

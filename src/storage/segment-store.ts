@@ -221,6 +221,8 @@ export interface Storage {
    * call succeeds.
    */
   checkDisk(): Promise<string | undefined>
+  /** Gives up the memory that keeps recent writes for readers. */
+  dropCaches(): void
 
   /** Returns every record, ordered by stream and number. */
   shards(): Promise<ShardRecord[]>
@@ -326,6 +328,22 @@ export interface Storage {
     ranges: readonly HeightRange[],
     pace?: (bytes: number) => Promise<void>
   ): Promise<(() => Promise<void>) | undefined>
+  /** Returns true if a sealed segment has a key index. */
+  hasKeys(segment: SegmentId): boolean
+  /**
+   * Writes the key index of a sealed segment. An erasure or a removal of the segment waits for it, and removes it.
+   *
+   * @param hashesOf - returns the key hash of each block, 0 for those without a key
+   * @throws {StorageError} {@link UnknownSegmentError}, and what `hashesOf` throws
+   */
+  indexKeys(segment: SegmentId, hashesOf: () => Promise<Int32Array>): Promise<void>
+  /**
+   * Returns the ordinals of a sealed segment's blocks with a key hash; undefined if its key index is missing or
+   * damaged.
+   *
+   * @throws {StorageError}
+   */
+  searchKeys(segment: SegmentId, hash: number, newestFirst: boolean): Promise<Iterable<number> | undefined>
   /**
    * Destroys all copies of blocks outside of segment files, which exist to speed up small writes. Returns false if that
    * isn't possible yet.

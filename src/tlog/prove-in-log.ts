@@ -17,6 +17,7 @@ import { logAt } from './log-files.js'
 import { KEY_FILE, readCheckpoint } from './publish.js'
 import { TileTree } from './tiles.js'
 import { indexOf, readRecoveries } from './logged-recoveries.js'
+import { ANY_HORIZON } from '../client/read/stream-reads.js'
 import type { OptionTable } from '../base/options.js'
 import type { Height } from '../chain/index.js'
 import type { Stream } from '../client/index.js'
@@ -117,7 +118,7 @@ async function readBlock (
   height: Height,
   signal: AbortSignal | undefined
 ): Promise<{ readonly entry: Uint8Array, readonly extra: Uint8Array, readonly data: Uint8Array }> {
-  for await (const { frames } of stream.frames({ from: height, until: height + 1, signal })) {
+  for await (const { frames } of stream.batches({ from: height, until: height + 1, horizon: ANY_HORIZON, signal })) {
     for (const frame of frames) {
       for (const cursor = frame.cursor(); frame.kind === BlockKind.data && cursor.next();) {
         if (cursor.height === height && !cursor.isErased) {

@@ -54,6 +54,8 @@ export const KEY_FILE = 'log.vkey'
  * much at most
  */
 const ROUND_BLOCKS = 1_000_000
+/** the lowest `minLagMs` of a compacted stream that is published */
+const COMPACT_LAG_MS = 3_600_000
 const ORIGIN_BYTES_MAX = 255
 const PATH_LENGTH_MAX = 4096
 const POLICY_LENGTH_MAX = 1_000_000
@@ -153,6 +155,11 @@ export async function publish (stream: Stream, options: PublishOptions): Promise
   if (stream.settings.durability === 'interval') {
     throw new InvalidArgumentError(
       `publish: ${stream.name} has the durability interval, so a power failure could undo what was published. Change it to sync first`
+    )
+  }
+  if ((stream.settings.compact?.minLagMs ?? Infinity) < COMPACT_LAG_MS) {
+    throw new InvalidArgumentError(
+      `publish: ${stream.name} could be compacted before its blocks are published. First run: catenary stream alter ${stream.name} --min-lag 1h`
     )
   }
   const policy = policyText == null ? undefined : parsePolicy(policyText)

@@ -23,8 +23,7 @@ function mastered (number: number): SegmentOwner {
     stream: segment,
     segment,
     openProof: {},
-    descriptor: { number: 0, shards: [], baseHeight: 0, baseTimestamp: 0 },
-    store: { frameAt: () => undefined }
+    descriptor: { number: 0, shards: [], baseHeight: 0, baseTimestamp: 0 }
   } as unknown as SegmentOwner
 }
 
@@ -33,16 +32,18 @@ describe("the announcements of a node's masterships", () => {
     const clock = new ManualClock()
     const owners = Array.from({ length: 200 }, (_, number) => mastered(number))
     const told: TailNews[] = []
+    const sizes: number[] = []
     const actor = new DirectoryActor(
       {
         directory: {
-          announce: async news => {
-            told.push(news)
+          announce: async (...news) => {
+            told.push(...news)
+            sizes.push(news.length)
           },
           provide: () => {}
         },
         shards: { owners },
-        members: { all: () => [] },
+        members: { all: () => [{ peerId: 'without a shard' }] as Member[] },
         events: new Events(),
         addressesOf: () => [],
         clock,
@@ -51,9 +52,8 @@ describe("the announcements of a node's masterships", () => {
       { announceIntervalMs: INTERVAL_MS, putAgainMs: 100 * INTERVAL_MS }
     )
     await clock.advance(INTERVAL_MS)
-    expect(told).to.have.length.at.most(1)
-    await clock.advance(1_000)
-    expect(told.length).to.be.within(40, 60)
+    await clock.advance(1_100)
+    expect(sizes).to.deep.equal([32, 32, 32])
     await clock.advance(INTERVAL_MS - 2_000)
     expect(new Set(told.map(({ segment }) => segment)).size).to.equal(200)
 
@@ -62,12 +62,44 @@ describe("the announcements of a node's masterships", () => {
     await actor.stop()
   })
 
+  it('are made once per epoch if every node has a shard, and again when another node joins', async () => {
+    const clock = new ManualClock()
+    const nodes = [{ peerId: 'a' }] as Member[]
+    const owner = Object.assign(mastered(0), { descriptor: { number: 0, shards: [...nodes] }, epoch: 1, commitEnd: 0 })
+    const told: string[] = []
+    const announce = async (...news: TailNews[]): Promise<void> => {
+      told.push(...news.map(({ epoch, end }) => `epoch ${epoch} end ${end}`))
+    }
+    const actor = new DirectoryActor(
+      {
+        directory: { announce, provide: () => {} },
+        shards: { owners: [owner] },
+        members: { all: () => nodes },
+        events: new Events(),
+        addressesOf: () => [],
+        clock,
+        log: memoryLog()
+      },
+      { announceIntervalMs: INTERVAL_MS, putAgainMs: 100 * INTERVAL_MS }
+    )
+    for (
+      const change of [() => {}, () => {}, () => owner.epoch++, () => {}, () => nodes.push({ peerId: 'b' } as Member)]
+    ) {
+      change()
+      owner.commitEnd++
+      await clock.advance(INTERVAL_MS + 1)
+    }
+
+    expect(told).to.deep.equal(['epoch 1 end 1', 'epoch 2 end 3', 'epoch 2 end 5'])
+    await actor.stop()
+  })
+
   it("leave out a partition's first master at first, if every node has a shard", async () => {
     const [clock, events] = [new ManualClock(), new Events<ShardManagerEvents>()]
     const told: number[] = []
     const nodes = [{ peerId: 'a' }, { peerId: 'b' }] as Member[]
-    const announce = async ({ baseTimestamp }: TailNews): Promise<void> => {
-      told.push(baseTimestamp)
+    const announce = async (...news: TailNews[]): Promise<void> => {
+      told.push(...news.map(({ baseTimestamp }) => baseTimestamp))
     }
     const actor = new DirectoryActor(
       {

@@ -70,7 +70,7 @@ describe('a node with data that must be destroyed', () => {
           quarantined = []
         }
       },
-      segments: { get: () => ({ baseHeight: 0 }) },
+      segments: { newest: () => undefined, isTrimmed: () => false, get: () => ({ baseHeight: 0 }) },
       sealedSegments: {
         get records () {
           return [...others, record]
@@ -184,7 +184,7 @@ describe('a node with data that must be destroyed', () => {
     const header = {
       stream: 'stream',
       segment: 'segment',
-      descriptor: { baseHeight: 0, settings: { erasable: true } }
+      descriptor: { baseHeight: 0, settings: { name: 'orders', erasable: true } }
     } as unknown as QuarantinedFile['header']
     quarantined = [{ name: 'a.data', header }, { name: 'b.data' }]
     expect((await eraser.state()).left).to.deep.equal(['stream/quarantined/a.data', 'quarantined/b.data'])

@@ -14,6 +14,7 @@ import { appendNumbers, setup } from '../client/support.js'
 import { eventually } from '../cluster/eventually.js'
 import { giveUpSignal } from '../patience.js'
 import { memoryLog } from './fixtures.js'
+import { NO_METER } from '../../src/base/meter.js'
 import type { Stream } from '../../src/client/index.js'
 import type { GroupSourceOptions } from '../../src/node/services/group-source.js'
 import type { Setup } from '../client/support.js'
@@ -44,7 +45,13 @@ describe('a group after a recovery', () => {
     const read = (): never => {
       throw new UnknownSegmentError('on this node')
     }
-    sourceOptions = { client, catalog: { dueErasures: () => undefined }, services: { read: { read } } }
+    sourceOptions = {
+      client,
+      meter: NO_METER,
+      logger: memoryLog,
+      catalog: { dueErasures: () => undefined },
+      services: { read: { read } }
+    }
     await start()
     await holds(0, 1, 2, 3, 4)
   })

@@ -23,7 +23,6 @@ import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
 import type { SegmentId, StreamId } from '../../src/chain/index.js'
 import type { NamedStream } from '../../src/cluster/catalog.js'
 
-const SEAL_TIMEOUT_MS = 60_000
 const { peerId, privateKey, incarnation, zone } = signer(0)
 
 /** A cluster of one: no other node is asked. */
@@ -96,7 +95,7 @@ describe('a shard manager', () => {
       return await create(header)
     }
 
-    await shards.tail(stream)!.seal(SealReason.moved, SEAL_TIMEOUT_MS)
+    await shards.tail(stream)!.seal(SealReason.moved)
     await until(() => shards.tail(stream)?.descriptor.number === 1)
     await until(() => shards.owner(stream) == null)
 
@@ -113,7 +112,7 @@ describe('a shard manager', () => {
       throw new NoRoomError(1, 0)
     }
 
-    await shards.tail(stream)!.seal(SealReason.moved, SEAL_TIMEOUT_MS)
+    await shards.tail(stream)!.seal(SealReason.moved)
     await until(() => runtime.sealedSegments.record(stream)?.state === 'sealed')
 
     expect(shards.owner(stream)).to.equal(undefined)

@@ -219,7 +219,7 @@ export class ShardWorld {
   readonly asked: string[] = []
   readonly #beats: NodeJS.Timeout
   /** of the one producer, so that a block that is tried again is written once */
-  #sequence = 0
+  readonly #sequences = new Map<StreamId, number>()
 
   private constructor (count: number, readonly options: WorldOptions) {
     this.nodes = Array.from({ length: count }, (_, index) => new WorldNode(this, index))
@@ -324,7 +324,8 @@ export class ShardWorld {
 
   /** Appends a block, at the current master, until it is acknowledged. */
   async append (stream: StreamId, text: string): Promise<void> {
-    const sequence = ++this.#sequence
+    const sequence = (this.#sequences.get(stream) ?? 0) + 1
+    this.#sequences.set(stream, sequence)
     await eventually(`${text} is appended`, async () => {
       const frame = unplacedFrame([Buffer.from(text)], { producer, sequence })
       const master = this.masterOf(stream)?.tail(stream)

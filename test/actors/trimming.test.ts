@@ -12,7 +12,6 @@ import type { WorldNode, WorldOptions } from './shard-world.js'
 
 const DAY_MS = 86_400_000
 const WEEK = { bytes: 0, ageMs: 7 * DAY_MS, segments: 0 }
-const SEAL_TIMEOUT_MS = 60_000
 
 describe('expired data', () => {
   let world: ShardWorld
@@ -46,7 +45,7 @@ describe('expired data', () => {
       const master = world.masterOf(stream)
       const owner = master?.tail(stream)
       try {
-        await owner?.seal(SealReason.trimmed, SEAL_TIMEOUT_MS, {
+        await owner?.seal(SealReason.trimmed, {
           firstKept: master!.runtime.trimmer.place(owner, number)
         })
         return owner != null
@@ -259,7 +258,7 @@ describe('expired data', () => {
         'a master',
         () => world.masterOf(stream)?.tail(stream)?.descriptor.number === number ? world.masterOf(stream) : undefined
       )
-      await master.tail(stream)!.seal(SealReason.moved, SEAL_TIMEOUT_MS)
+      await master.tail(stream)!.seal(SealReason.moved)
     }
     await eventually('the last one is open', () => nodes.every(node => newest(node) === 4))
 

@@ -13,7 +13,9 @@ import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { PROTOCOLS } from '../../src/protocols/ids.js'
 import { SUBSCRIBE, GROUP } from '../../src/protocols/group/calls.js'
 import { OBSERVE } from '../../src/protocols/observe/calls.js'
+import { FIND } from '../../src/protocols/find/calls.js'
 import { RECOVER } from '../../src/protocols/recover/calls.js'
+import { TRANSACTION } from '../../src/protocols/transaction/calls.js'
 import { OPEN } from '../../src/protocols/open/calls.js'
 import { READ } from '../../src/protocols/read/calls.js'
 import { REPLICATE_PROTOCOL } from '../../src/protocols/replicate/codec.js'
@@ -46,13 +48,15 @@ describe('what is quick to start', () => {
       BOOTSTRAP.protocol,
       COPY.protocol,
       DIRECTORY.protocol,
+      FIND.protocol,
       GROUP.protocol,
       OBSERVE.protocol,
       OPEN.protocol,
       READ.protocol,
       RECOVER.protocol,
       REPLICATE_PROTOCOL,
-      RESERVE.protocol
+      RESERVE.protocol,
+      TRANSACTION.protocol
     ])
   })
 

@@ -15,7 +15,7 @@ describe('the copies of dead letters', () => {
       return Object.assign(builder.finish(), { hashOf: () => new Uint8Array(32) })
     })
     const target = {
-      async *frames () {
+      async *batches () {
         yield { frames, segment: source } as unknown as VerifiedBatch
       }
     }

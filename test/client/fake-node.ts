@@ -31,7 +31,10 @@ import { runOf } from '../chain/signed-stream.js'
 import { patientClock } from '../patient-clock.js'
 import { fakePeerId, fakeSigner } from './fake-keys.js'
 import { FakeLog, RECOVERY_KEY } from './fake-log.js'
+import { FIND } from '../../src/protocols/find/calls.js'
+import type { FindDialer } from '../../src/protocols/find/calls.js'
 import { RECOVER } from '../../src/protocols/recover/calls.js'
+import { TRANSACTION } from '../../src/protocols/transaction/calls.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
 import { LISTED_MAX } from '../../src/chain/pb/options.pb.js'
@@ -63,6 +66,7 @@ import type {
   TrimStreamRequest,
   AttestRequest
 } from '../../src/protocols/admin/service.js'
+import type { TransactionDialer } from '../../src/protocols/transaction/calls.js'
 import type { RecoverDialer } from '../../src/protocols/recover/calls.js'
 import type { AdminDialer } from '../../src/protocols/admin/calls.js'
 import type { ListPage, StreamCopies, StreamSummary } from '../../src/protocols/admin/service.js'
@@ -882,8 +886,10 @@ export function garbled (frame: Frame, change: (bytes: Buffer) => void): Buffer 
 }
 
 // Admin calls that the class doesn't implement fail, so that a new call needs no fake until a test uses it.
-export interface FakeConnector extends AdminDialer, RecoverDialer {}
-for (const name of Object.keys({ ...ADMIN.calls, ...RECOVER.calls }) as Array<keyof (AdminDialer & RecoverDialer)>) {
+export interface FakeConnector extends AdminDialer, FindDialer, RecoverDialer, TransactionDialer {}
+for (const name of Object.keys({ ...ADMIN.calls, ...FIND.calls, ...RECOVER.calls, ...TRANSACTION.calls }) as Array<
+  keyof (AdminDialer & FindDialer & RecoverDialer & TransactionDialer)
+>) {
   FakeConnector.prototype[name] ??= async (): Promise<never> => {
     throw new InternalError(`a fake node doesn't implement ${name}`)
   }

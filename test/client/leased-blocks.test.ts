@@ -48,6 +48,7 @@ describe('the leased blocks of a group member', () => {
     isKeyTogether?: boolean
   ): { readonly holdings: LeasedBlocks, readonly next: () => number[] } => {
     const holdings = new LeasedBlocks(order, {
+      groupStream: '',
       nowMs: () => 1,
       settle: async () => ({ lost: [] }),
       fail: async () => {}

@@ -26,10 +26,13 @@ export class ProcessCluster {
     this.#testnet = testnet
   }
 
-  static async start (nodes: number): Promise<ProcessCluster> {
+  static async start (nodes: number, { isOptimized = false } = {}): Promise<ProcessCluster> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-processes-'))
     try {
-      return new ProcessCluster(dir, await startTestnet({ nodes, data: dir, command: () => UNOPTIMIZED }))
+      return new ProcessCluster(
+        dir,
+        await startTestnet({ nodes, data: dir, command: () => isOptimized ? [] : UNOPTIMIZED })
+      )
     } catch (err) {
       await rm(dir, { recursive: true, force: true })
       throw err

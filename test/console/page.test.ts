@@ -220,6 +220,9 @@ describe("the console's page", () => {
       syncSeconds: 1,
       refused: 3,
       erasureSeconds: 4_000,
+      compactionSeconds: 4_000,
+      missedDeletes: 1,
+      decidedSeconds: 61,
       unusualErasures: 1
     }
     expect(
@@ -270,7 +273,10 @@ describe("the console's page", () => {
       ['Node …a lacks 2 segments.', 'CatenarySegmentsMissing'],
       ['Node …a has a slow disk.', 'CatenaryDiskSlow'],
       ['Node …a has rejected 3 appends within five minutes.', 'CatenaryAppendsRefused'],
+      ["Node …a can't finish a committed transaction.", 'CatenaryTransactionStuck'],
       ['Node …a still has data that should be erased.', 'CatenaryErasureLate'],
+      ["Node …a can't compact a stream.", 'CatenaryCompactionLate'],
+      ['Node …a has a group that may have missed deletes.', 'CatenaryGroupMissedDeletes'],
       ['Node …b is running out of disk space.', 'CatenaryRoomLow'],
       ['Node …c is running out of disk space.', 'CatenaryRoomLow'],
       ['An unusual erasure was requested within the last 24 hours.', 'CatenaryErasureUnusual'],

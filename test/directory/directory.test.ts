@@ -12,6 +12,9 @@ import { AHEAD_MAX_MS } from '../../src/base/peer-claims.js'
 import { readTailRecord } from '../../src/directory/tail-record.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { ManualClock } from '../manual-clock.js'
+import { TailBundle } from '../../src/directory/pb/tail-record.pb.js'
+import { NEWS_BYTES_MAX } from '../../src/directory/ports.js'
+import { recordsIn, toBundles } from '../../src/directory/tail-bundle.js'
 import { giveUpSignal } from '../patience.js'
 import { firstTail, makeNode, nextTail, randomId, record, settled } from './world.js'
 import type { DirectoryOptions } from '../../src/directory/directory.js'
@@ -36,8 +39,8 @@ class FakeNews implements News {
     this.handler = handler
   }
 
-  async hear (bytes: Uint8Array): Promise<Verdict> {
-    return this.handler(bytes, 'somebody')
+  async hear (...records: Uint8Array[]): Promise<Verdict> {
+    return this.handler(TailBundle.encode({ records }), 'somebody')
   }
 }
 
@@ -139,6 +142,41 @@ describe('the directory', () => {
       await settled()
     }
   }
+
+  it('gossips many announcements in one message, which another node learns completely', async () => {
+    const tails = Array.from({ length: 40 }, () => firstTail(nodes))
+    const heard = new FakeNews()
+    const receiver = make({ signer: other, news: heard })
+    receiver.start()
+    await directory.announce(...tails)
+
+    expect(news.published.map(message => recordsIn(message).length)).to.deep.equal([32, 8])
+    for (const message of news.published) {
+      expect(await heard.handler(message, self.peerId)).to.equal('accept')
+    }
+    expect(tails.map(({ stream }) => receiver.masterOf(stream)?.peerId)).to.deep.equal(tails.map(() => self.peerId))
+    await receiver.stop()
+  })
+
+  it('splits large records so that each message fits into gossip', () => {
+    const bundles = toBundles(Array.from({ length: 9 }, () => new Uint8Array(NEWS_BYTES_MAX / 4 - 3)))
+
+    expect(bundles.map(({ length }) => length / NEWS_BYTES_MAX)).to.deep.equal([1, 1, 0.25])
+  })
+
+  it('forwards a message with any good record, and rejects one with any bad record, none or too many', async () => {
+    const good = await record(firstTail([other, self]), [other])
+    const foreign = await record(firstTail(strangers), strangers)
+
+    expect([
+      await news.hear(foreign, good),
+      await news.hear(foreign, foreign),
+      await news.hear(good, Buffer.from('garbage')),
+      await news.hear(),
+      await news.handler(Buffer.concat(Array.from({ length: 33 }, () => toBundles([good])[0]!)), 'somebody'),
+      await news.handler(Buffer.from([0xff]), 'somebody')
+    ]).to.deep.equal(['accept', 'ignore', 'reject', 'reject', 'reject', 'reject'])
+  })
 
   it('announces to gossip immediately, and to the DHT when the epoch or the segment changes', async () => {
     const tail = firstTail(nodes)

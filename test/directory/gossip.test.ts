@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { GossipNews, NEWS_BYTES_MAX } from '../../src/directory/gossip.js'
+import { GossipNews } from '../../src/directory/gossip.js'
+import { NEWS_BYTES_MAX } from '../../src/directory/ports.js'
 import { eventually } from '../cluster/eventually.js'
 import { startCluster } from './hosts.js'
 import type { GossipSub } from '@libp2p/gossipsub'

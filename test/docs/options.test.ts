@@ -16,7 +16,7 @@ describe('docs/api/options.md', () => {
     GroupOptions: GROUP_OPTIONS.of({}),
     PartitionedStreamSettings: STREAM_SETTINGS.of({}),
     PipeOptions: PIPE_OPTIONS.of({ name: 'any' }),
-    ReadOptions: STREAM_OPTIONS.of({}),
+    StreamOptions: STREAM_OPTIONS.of({}),
     WriterOptions: resolveWriterOptions({})
   }
   for (const [section, checked] of Object.entries(sections)) {

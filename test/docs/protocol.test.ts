@@ -10,7 +10,9 @@ import { COPY } from '../../src/protocols/copy/calls.js'
 import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { SUBSCRIBE, GROUP } from '../../src/protocols/group/calls.js'
 import { OBSERVE } from '../../src/protocols/observe/calls.js'
+import { FIND } from '../../src/protocols/find/calls.js'
 import { RECOVER } from '../../src/protocols/recover/calls.js'
+import { TRANSACTION } from '../../src/protocols/transaction/calls.js'
 import { OPEN } from '../../src/protocols/open/calls.js'
 import { HASHES, READ } from '../../src/protocols/read/calls.js'
 import { RESERVE } from '../../src/protocols/reserve/calls.js'
@@ -27,7 +29,7 @@ describe('docs/protocol.md and its reference', () => {
   it('has every field of every message', () => {
     const folder = join(ROOT, 'src/protocols')
     const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.proto'))
-    expect(files).to.have.length(14)
+    expect(files).to.have.length(16)
 
     for (const file of files) {
       const proto = readFileSync(join(folder, file), 'utf8')
@@ -56,7 +58,9 @@ describe('docs/protocol.md and its reference', () => {
       GROUP,
       BOOTSTRAP,
       OBSERVE,
+      FIND,
       RECOVER,
+      TRANSACTION,
       READ,
       HASHES,
       COPY,
@@ -72,9 +76,9 @@ describe('docs/protocol.md and its reference', () => {
     const rows = [...REFERENCE.matchAll(/^\| `(\w+)` \| `(\S+)` \| ([^|]+) \|/gm)].map((
       [, call, protocol, right]
     ) => `${call} ${protocol} ${right}`)
-    const calls = [ADMIN, DIRECTORY, OPEN, RESERVE, GROUP, BOOTSTRAP, OBSERVE, RECOVER].flatMap(({ protocol, calls }) =>
-      Object.entries(calls).map(([name, { right }]) => `${name} ${protocol} ${right}`)
-    )
+    const calls = [ADMIN, DIRECTORY, OPEN, RESERVE, GROUP, BOOTSTRAP, OBSERVE, RECOVER, FIND, TRANSACTION].flatMap((
+      { protocol, calls }
+    ) => Object.entries(calls).map(([name, { right }]) => `${name} ${protocol} ${right}`))
 
     expect(rows).to.have.members([
       ...calls,

@@ -42,6 +42,15 @@ describe('the examples in the documents', () => {
     expect(printed).to.have.length(6).and.deep.equal(snippetsOf('docs/tutorial.md', 'text'))
   })
 
+  for (const page of ['docs/tables.md', 'docs/event-sourcing.md']) {
+    it(`print what ${page} shows`, async () => {
+      const file = join(FOLDER, 'page.mjs')
+      await writeFile(file, snippetsOf(page, 'js')[0]!)
+
+      expect(`${(await outputOf(cluster, [file])).join('\n')}\n`).to.equal(snippetsOf(page, 'text')[0])
+    })
+  }
+
   it('compile and run as pasted from docs/library.md', async () => {
     const file = join(FOLDER, 'example.ts')
     await writeFile(file, snippetsOf('docs/library.md', 'ts')[0]!)

@@ -1,15 +1,17 @@
 /**
  * Holds the list "Copies of a block's data" in `docs/architecture.md`. A capability that copies data adds itself here.
  */
-import { open, readFile } from 'node:fs/promises'
+import { open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
+import { hashOfKey } from '../../src/chain/index.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
+import { brokersAt, TransactionalClient } from '../kafka/transactional-client.js'
 import type { Client, Group, Stream } from '../../src/client/index.js'
 
 const MARKER = 'ada@example.org'
@@ -32,6 +34,7 @@ describe('erasing a record', () => {
   let orders: Stream
   let kafkaPorts: number[]
   let marked = 0
+  let refunding: TransactionalClient | undefined
 
   const catenary = async (line: string): Promise<string> => {
     const { code, stdout, stderr } = await runCommand(cluster, line.split(' '))
@@ -79,6 +82,16 @@ describe('erasing a record', () => {
       },
       read: async () => await inFiles(/node-\d.*journal/)
     },
+    'key indexes': {
+      copy: async () => await catenary('read orders --record-key ada'),
+      // they have no data, but the hash of the key
+      read: async () => {
+        const hash = Buffer.from(Int32Array.of(hashOfKey(Buffer.from('ada'))).buffer)
+        const names = (await readdir(cluster.dir, { recursive: true })).filter(name => /\.keys/.test(name))
+        const files = await Promise.all(names.map(async name => await readFile(join(cluster.dir, name))))
+        return files.some(file => file.includes(hash)) ? MARKER : ''
+      }
+    },
     'the tail cache': { read: async () => await textOf('orders') },
     "the Kafka gateway's cache": { read: readWithKafka },
     'repair and quarantine': {
@@ -89,6 +102,17 @@ describe('erasing a record', () => {
         await client.scrub()
       },
       read: async () => await inFiles(/quarantined/)
+    },
+    'survivors of compactions': {
+      copy: async () => {
+        await catenary('stream create users --compact --segment-size 64KiB')
+        const users = await client.openStream('users')
+        for (const version of ['superseded', 'surviving']) {
+          await users.append({ key: 'ada', value: `${version}: ${MARKER}` }, { ack: 'all' })
+          await users.compact()
+        }
+      },
+      read: async () => await textOf('users')
     },
     pipelines: {
       copy: async () => {
@@ -123,6 +147,27 @@ describe('erasing a record', () => {
       },
       read: async () => await catenary('group info orders shipping')
     },
+    'records that transactions have staged': {
+      copy: async () => {
+        marked++
+        await client.transaction(tx => {
+          tx.append(orders, { key: 'ada', value: `an order of ${MARKER}.` })
+        })
+        // an open transaction is kept, and an aborted one is not
+        await client.createStream('refunds', { content: 'records', ...SMALL })
+        refunding = new TransactionalClient(brokersAt(kafkaPorts), 'refunding')
+        await refunding.init({ timeoutMs: 600_000 })
+        await refunding.add('refunds')
+        await refunding.produce('refunds', [MARKER])
+        await refunding.end('abort')
+        await refunding.add('refunds')
+        await refunding.produce('refunds', [LAST])
+      },
+      read: async () => {
+        const staging = (await client.listStreams()).filter(({ name }) => name.includes('/transactions-'))
+        return await inFiles(new RegExp(staging.map(({ stream }) => stream).join('|')))
+      }
+    },
     backups: {
       copy: async () => await catenary('backup backup'),
       read: async () => await inFiles(/backup/)
@@ -155,7 +200,7 @@ describe('erasing a record', () => {
     kafkaPorts = await freePorts(3)
     cluster = await LocalCluster.start(3, { kafkaPorts, onLog: ({ message }) => logged.push(message) })
     client = await cluster.operator()
-    orders = await client.createStream('orders', { content: 'records', ...SMALL })
+    orders = await client.createStream('orders', { keyIndex: true, ...SMALL })
     // this one is in a sealed segment, and later ones are in the open segment
     await appendMarked()
     for (let count = 0; count < 10; count++) {
@@ -163,6 +208,7 @@ describe('erasing a record', () => {
     }
   })
   after(async () => {
+    refunding?.close()
     await cluster.stop()
   })
 
@@ -178,8 +224,9 @@ describe('erasing a record', () => {
       expect(await read(), `${name}, before`).to.contain(MARKER)
     }
 
-    await catenary('stream erase orders --record-key ada --derived --now')
-    await Promise.all(['orders', 'invoices', 'orders.dead', 'old/orders'].map(async name => {
+    await catenary('stream erase orders --record-key ada --derived --now --no-tombstone')
+    await catenary('stream erase users --record-key ada --now')
+    await Promise.all(['orders', 'users', 'invoices', 'orders.dead', 'old/orders'].map(async name => {
       await catenary(`stream erasures ${name} --wait`)
     }))
     await catenary('backup backup')
@@ -188,6 +235,9 @@ describe('erasing a record', () => {
       expect(await read(), `${name}, afterwards`).not.to.contain(MARKER)
     }
     expect(await filesWith(cluster.dir, MARKER)).to.deep.equal([])
+    expect(await refunding!.end('commit')).to.equal(0)
+    // a commit is answered after five seconds, even if its records are still being written
+    await eventually('the open transaction is written', async () => (await textOf('refunds')).includes(LAST))
     expect(logged.filter(line => line.includes(MARKER))).to.deep.equal([])
     // a manifest has the state of each group in base64
     for (const manifest of await filesWith(join(cluster.dir, 'backup'), '"groups"')) {

@@ -20,6 +20,7 @@ const printed: Readonly<Record<string, readonly string[]>> = {
   'compare-and-set.js': ['the balance is 540'],
   'follow.js': ['0: good morning', '1: nothing happened', '2: good night', 'stopped'],
   'partitions.js': ['2000 orders from 5 partitions, 0 out of order'],
+  'transactions.js': ['ada: -55 in 10 entries', 'alan: 55 in 10 entries'],
   'proofs.js': ['proven: "the house belongs to Ada" at height 0, signed by 2 of 3', 'changed: rejected'],
   'test-your-program.js': ['ok 1 - counts the orders', '# pass 1', '# fail 0'],
   'raw-libp2p.js': ['0: one', '1: two', '2: three', `refused with 12: Stream b${'a'.repeat(52)} not found`]

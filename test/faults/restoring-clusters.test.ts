@@ -1,5 +1,5 @@
 /** New nodes continue a lost cluster from its backup. `test/end-to-end/disaster.test.ts` has the applications. */
-import { copyFile, mkdtemp, rm } from 'node:fs/promises'
+import { copyFile, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -79,6 +79,35 @@ describe('a restore of a whole cluster', () => {
       }
     }
     expect((await verifyBackup(folder)).errors).to.deep.equal([])
+  })
+
+  it('has no staged records, and continues with empty coordinators of transactions', async () => {
+    const commit = async (text: string): Promise<void> => {
+      const orders = await client.openStream('orders')
+      // the same group, so the same coordinator
+      const stop = new AbortController()
+      await orders.group('billing', { from: 'start' }).consume(async delivery => {
+        await client.transaction(tx => {
+          tx.append(orders, text)
+          tx.ack(delivery)
+        })
+        stop.abort()
+      }, { signal: stop.signal })
+    }
+    await (await client.createStream('orders', SETTINGS)).append('first')
+    await commit('before')
+    await backup(client, folder)
+    const staging = (await client.listStreams()).filter(({ name }) => name.includes('/transactions-'))
+    expect((await readdir(folder, { recursive: true })).filter(path => path.includes(staging[0]!.stream))).to.deep
+      .equal([])
+    await lose(3)
+
+    const { stderr, code } = await runCommand(cluster, ['restore', folder, '--yes'])
+    expect(code, stderr).to.equal(0)
+    expect(stderr).to.contain('restored only in part')
+    await commit('after')
+    const blocks = await collect((await client.openStream('orders')).stream({ fresh: true }))
+    expect(blocks.slice(0, 3).map(block => block.text())).to.deep.equal(['first', 'before', 'after'])
   })
 
   it('makes one recovery of each stream if it is interrupted, runs twice concurrently, and is repeated', async () => {

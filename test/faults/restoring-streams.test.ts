@@ -140,6 +140,7 @@ describe('a restore in a living cluster', () => {
     await wide.alter({ partitions: 11 })
     await append(wide, 30)
     await wide.group('billing', { from: 'start' }).create()
+    await wide.group('billing').info() // waits for the groups of all partitions
     const kept = await valuesOf(wide)
     await backup(client, folder)
     await purge(wide)

@@ -139,7 +139,11 @@ describe('a node that joins under the name of a member', () => {
         )
     )
 
+    // otherwise the member may hand its data over, and be removed, before it has cancelled the takeover
+    await stop('successor')
     await start(folder)
+    await eventually('the takeover is cancelled', async () => (await listed()).includes(`4 ${name}-2 right`))
+    await start('successor')
     await ready('successor')
     expect(await listed()).to.deep.equal([...members, `4 ${name}-2 right`])
     expect(client.cluster.nameOf(holder)).to.equal(name)

@@ -52,6 +52,7 @@ describe('the Kafka gateway', () => {
       members: { all: () => [] },
       directory: { cache: { readTail: () => undefined } },
       positions: new Set(),
+      services: { transaction: {} },
       events: new Events(),
       shards: { isLocked: () => true, tail: () => undefined },
       access: {
@@ -81,7 +82,13 @@ describe('the Kafka gateway', () => {
     handlers = withRecentGrants(runtime, {
       ...new Metadata(runtime, { listenersOf: () => [], create: async () => {} }).handlers,
       ...new Fetch(runtime, { sent: counter, budget: { charge: () => {} }, nodes: { lost: session.signal } }).handlers,
-      ...new Produce(runtime, { written: counter, budget: { charge: () => {}, pauseMs: () => 0 }, onError: () => {} })
+      ...new Produce(runtime, {
+        written: counter,
+        budget: { charge: () => {}, pauseMs: () => 0 },
+        onError: () => {},
+        staging: { unfinished: async () => [] } as never,
+        transactional: {} as never
+      })
         .handlers,
       ...new TopicAdmin(runtime).handlers,
       ...new ConfigAdmin(runtime).handlers,
@@ -91,6 +98,20 @@ describe('the Kafka gateway', () => {
 
   const ask = async <Name extends ApiName>(api: Name, request: SomeOf<Name>): Promise<ResponseOf<Name>> =>
     await askHandler(handlers, api, request, { ...session, onInterruption: () => {} })
+
+  it('reports the end of a partition only after a majority has confirmed its master', async () => {
+    isAllowed = true
+    const endIf = async (confirm: () => Promise<void>): Promise<unknown> => {
+      const shards = { isLocked: () => false, tail: () => ({ role: 'master', dataEnd: 7, confirm }) }
+      Object.assign(runtime, { shards, segments: { firstKept: () => undefined, newest: () => undefined } })
+      const partitions = [{ partitionIndex: 0, timestamp: -1 }]
+      return (await ask('ListOffsets', { topics: [{ name: 'single', partitions }] })).topics![0]!.partitions![0]
+    }
+
+    expect(await endIf(async () => {})).to.deep.equal({ partitionIndex: 0, offset: 7 })
+    expect(await endIf(async () => await Promise.reject(new Error('replaced'))))
+      .to.deep.equal({ partitionIndex: 0, errorCode: KAFKA.notLeader })
+  })
 
   it('finds the partitions of topics, and no other streams', () => {
     const found = (topic: string, index: number): string | undefined => partitionOf(runtime.catalog, topic, index)?.name
@@ -160,7 +181,7 @@ describe('the Kafka gateway', () => {
       unchanged: session.signal
     })
     Object.assign(runtime, {
-      segments: { firstKept: () => undefined },
+      segments: { firstKept: () => undefined, newest: () => undefined },
       client: { openStream: async () => ({ tail: async () => ({}) }) }
     })
     const topics = [{ topic: 'single', partitions: [{ partition: 0, fetchOffset: 0 }] }]

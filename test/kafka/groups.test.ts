@@ -3,7 +3,7 @@ import { BusyError, NotAllowedError } from '../../src/base/errors.js'
 import { KAFKA } from '../../src/kafka/errors.js'
 import { GROUP_BYTES_MAX } from '../../src/kafka/groups/coordinator.js'
 import { Groups } from '../../src/kafka/groups/groups.js'
-import { KeyedLog } from '../../src/kafka/groups/keyed-log.js'
+import { KeyedLog } from '../../src/client/keyed-log.js'
 import { KafkaGroup } from '../../src/kafka/groups/pb/kafka-group.pb.js'
 import { SHARED_BYTES } from '../../src/kafka/groups/state-shares.js'
 import { ManualClock } from '../manual-clock.js'
@@ -31,12 +31,15 @@ describe('groups of Kafka clients', () => {
   /** how far the time of day has jumped */
   let aheadMs: number
   let refusal: Error | undefined
+  let restart: () => void
+  let confirmation: () => Promise<void>
 
   /** The group `team` has one member. */
   beforeEach(async () => {
     clock = new ManualClock()
     aheadMs = 0
     refusal = undefined
+    confirmation = async () => {}
     const nowMicros = clock.nowMicros.bind(clock)
     clock.nowMicros = () => nowMicros() + aheadMs * 1000
     const stream = new MemoryStream()
@@ -51,10 +54,14 @@ describe('groups of Kafka clients', () => {
       client: { openStream: async () => stream },
       clock,
       logger: () => () => {},
-      shards: { tail: () => ({ role: 'master', isServed: true, epoch: 2 }) }
+      shards: { tail: () => ({ role: 'master', isServed: true, epoch: 2, confirm: async () => await confirmation() }) }
     }
     groups = new Groups(runtime as never, {} as never)
     groups.start()
+    restart = () => {
+      groups.stop()
+      groups = new Groups(runtime as never, {} as never)
+    }
   })
   afterEach(() => {
     groups.stop()
@@ -103,6 +110,13 @@ describe('groups of Kafka clients', () => {
     expect(fetched).to.have.nested.property('groups[0].topics[0].partitions').with.length(1)
   })
 
+  it('report no offsets unless a majority confirms their coordinator', async () => {
+    confirmation = async () => await Promise.reject(new Error('another node is the master'))
+
+    expect(await ask('OffsetFetch', { groups: [{ groupId: 'team', topics: null }] }))
+      .to.have.nested.property('groups[0].errorCode', KAFKA.notCoordinator)
+  })
+
   it('are refused for lack of a permission only once the node has loaded the permissions', async () => {
     refusal = new BusyError('it has just started')
     expect(await join('team')).to.include({ errorCode: KAFKA.coordinatorNotAvailable })
@@ -148,7 +162,7 @@ describe('groups of Kafka clients', () => {
 
     expect(count).to.be.closeTo(SHARED_BYTES / 2 / (4_000 + 1_024 + 64), 10)
     // the next coordinator knows whose they are
-    groups.stop()
+    restart()
     expect(await errorOf('greedy', 'one more')).to.equal(KAFKA.invalidCommitOffsetSize)
     expect([await errorOf('greedy', '0'), await errorOf('modest', 'new')]).to.deep.equal([KAFKA.none, KAFKA.none])
   })
@@ -171,7 +185,7 @@ describe('groups of Kafka clients', () => {
 
     expect(await passed(8)).to.equal(-2)
     await ask('LeaveGroup', { groupId: 'team', members: [member] })
-    groups.stop()
+    restart()
     expect([await offset(), await passed(6), await passed(1)]).to.deep.equal([-2, -2, -1])
   })
 })

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { KeyedLog } from '../../src/kafka/groups/keyed-log.js'
-import { KeyedBlock } from '../../src/kafka/groups/pb/kafka-group.pb.js'
+import { KeyedLog } from '../../src/client/keyed-log.js'
+import { KeyedBlock } from '../../src/client/pb/keyed-log.pb.js'
 import { MemoryStream } from './memory-stream.js'
-import type { LogStream } from '../../src/kafka/groups/keyed-log.js'
+import type { LogStream } from '../../src/client/keyed-log.js'
 
 const clock = { timeout: () => new AbortController().signal }
 const { signal } = new AbortController()
@@ -73,6 +73,44 @@ describe('a log of keys and values', () => {
     expect(most).to.be.lessThan(3.5 * log.liveBytes + 3 * 1024 * 1024)
     expect(Math.max(...Array.from(stream.blocks.values(), data => data.length))).to.be.lessThan(900_000)
     expect([...(await load(stream)).entries()]).to.have.length(502)
+  })
+
+  it('reads large values from the stream once the cache has lost them, also to repeat them', async () => {
+    const stream = new MemoryStream()
+    const cache = new Map<object, Uint8Array>()
+    const options = { large: { has: (key: string) => key.startsWith('large'), cache } }
+    const log = await KeyedLog.load(stream, clock, signal, options)
+    const values = Array.from({ length: 30 }, (_, n) => new Uint8Array(100_000).fill(n))
+    await log.write([['small', Buffer.from('1')], ...values.map((value, n) => [`large ${n}`, value] as const)])
+    await log.write([['large 0', undefined]])
+    expect(cache.size).to.equal(29)
+
+    cache.clear()
+    const end = (await stream.tail()).height! + 1
+    await log.moveTo(end)
+    expect(log.from).to.equal(end)
+    for (const height of [...stream.blocks.keys()].filter(height => height < end)) {
+      stream.blocks.delete(height)
+    }
+    cache.clear()
+    for (const each of [log, await KeyedLog.load(stream, clock, signal, options)]) {
+      expect(stateOf(each)).to.deep.equal({ small: '1' })
+      expect([...each.largeEntries()]).to.deep.equal(values.map((_, n) => [`large ${n}`, 100_000]).slice(1))
+      for (const [n, value] of values.entries()) {
+        const found = await each.get(`large ${n}`)
+        expect(found && Buffer.compare(found, value)).to.equal(n === 0 ? undefined : 0)
+      }
+      each.close()
+    }
+    expect(cache.size).to.equal(0)
+  })
+
+  it('starts empty if its last block is below a given height', async () => {
+    const stream = new MemoryStream()
+    await (await load(stream)).write([['a', Buffer.from('1')]])
+    const log = await KeyedLog.load(stream, clock, signal, { since: 2 })
+    await log.write([['b', Buffer.from('2')]])
+    expect(stateOf(await load(stream))).to.deep.equal({ b: '2' })
   })
 
   it('writes what arrives during a write in one block', async () => {

@@ -58,7 +58,7 @@ describe('Produce requests with compressed batches', () => {
         byStream: () => undefined,
         partitionCount: () => 1
       },
-      segments: { firstKept: () => undefined },
+      segments: { firstKept: () => undefined, newest: () => undefined },
       access: { may: () => true },
       shards: {
         tail: () => ({ role: 'master', descriptor: { ...descriptor, capacity: 64 * 1024 * 1024 } }),
@@ -81,6 +81,8 @@ describe('Produce requests with compressed batches', () => {
       }
     } as unknown as GatewayRuntime
     handlers = new Produce(runtime, {
+      staging: {} as never,
+      transactional: {} as never,
       written: { add: () => {} },
       budget: {
         charge: (_, bytes) => {

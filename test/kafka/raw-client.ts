@@ -15,13 +15,18 @@ import type { Api } from '../../src/kafka/schema.js'
 const HEADER = Buffer.from('0000000000000001ffff', 'hex')
 
 /** Returns a record batch with these values, and their times in ms. */
-export function batchOf (values: readonly string[], producer?: BatchProducer, times: readonly number[] = []): Buffer {
+export function batchOf (
+  values: readonly string[],
+  producer?: BatchProducer & { readonly isTransactional?: boolean },
+  times: readonly number[] = []
+): Buffer {
   const builder = new FrameBuilder()
   values.forEach((value, index) => {
     builder.add(encodeRecord({ headers: [], value: Buffer.from(value), time: times[index] ?? Date.now() }))
   })
   const batch = Buffer.from(toBatches(builder.finish(), 'records'))
   if (producer != null) {
+    batch.writeInt16BE(producer.isTransactional === true ? 0x10 : 0, 21)
     batch.writeBigInt64BE(BigInt(producer.id), 43)
     batch.writeInt16BE(producer.epoch, 51)
     batch.writeInt32BE(producer.sequence, 53)
@@ -31,18 +36,46 @@ export function batchOf (values: readonly string[], producer?: BatchProducer, ti
   return batch
 }
 
+/**
+ * Encodes a request, and decodes its response.
+ *
+ * @param send - gets the request with its length, and returns the response after its length and correlation id
+ */
+export async function exchange<Name extends ApiName> (
+  name: Name,
+  version: number,
+  request: object,
+  send: (request: Buffer, api: Api) => Promise<Buffer>
+): Promise<ResponseOf<Name>> {
+  const api: Api = [...APIS.values()].find(api => api.name === name)!
+  const exchanged = { ...api, request: api.response, response: api.request }
+  const body = Buffer.concat(encodeResponse(exchanged, version, 0, request).parts).subarray(8)
+  const bytes = Buffer.concat([Buffer.alloc(4), HEADER, body])
+  bytes.writeInt32BE(bytes.length - 4)
+  bytes.writeInt16BE(api.key, 4)
+  bytes.writeInt16BE(version, 6)
+
+  return decodeRequest(exchanged, version, Buffer.concat([HEADER, await send(bytes, api)])) as ResponseOf<Name>
+}
+
 export class RawClient {
   readonly #socket: Socket
-  readonly #waiting: Array<(response: Buffer) => void> = []
+  readonly #waiting: Array<PromiseWithResolvers<Buffer>> = []
 
   private constructor (socket: Socket) {
     this.#socket = socket
     let received = Buffer.alloc(0)
+    socket.on('error', () => {/* `close` follows */})
+    socket.on('close', () => {
+      this.#waiting.splice(0).forEach(({ reject }) => {
+        reject(new Error('The connection was closed'))
+      })
+    })
     socket.on('data', chunk => {
       received = Buffer.concat([received, chunk])
       while (received.length >= 4 && received.length >= 4 + received.readInt32BE()) {
         const end = 4 + received.readInt32BE()
-        this.#waiting.shift()!(received.subarray(8, end))
+        this.#waiting.shift()!.resolve(received.subarray(8, end))
         received = received.subarray(end)
       }
     })
@@ -57,17 +90,15 @@ export class RawClient {
 
   /** @param request - its fields, with records as a list of batches */
   async ask<Name extends ApiName> (name: Name, version: number, request: object): Promise<ResponseOf<Name>> {
-    const api: Api = [...APIS.values()].find(api => api.name === name)!
-    const exchanged = { ...api, request: api.response, response: api.request }
-    const body = Buffer.concat(encodeResponse(exchanged, version, 0, request).parts).subarray(8)
-    const bytes = Buffer.concat([Buffer.alloc(4), HEADER, body])
-    bytes.writeInt32BE(bytes.length - 4)
-    bytes.writeInt16BE(api.key, 4)
-    bytes.writeInt16BE(version, 6)
-    const response = new Promise<Buffer>(resolve => this.#waiting.push(resolve))
-    this.#socket.write(bytes)
-
-    return decodeRequest(exchanged, version, Buffer.concat([HEADER, await response])) as ResponseOf<Name>
+    return await exchange(name, version, request, async bytes => {
+      if (this.#socket.destroyed) {
+        throw new Error('The connection is closed')
+      }
+      const response = Promise.withResolvers<Buffer>()
+      this.#waiting.push(response)
+      this.#socket.write(bytes)
+      return await response.promise
+    })
   }
 
   close (): void {

@@ -18,7 +18,7 @@ describe('the source of a group', () => {
       id: STREAM,
       recoveries: async () => [],
       // as a stream reads on where only a seal is gone
-      async *frames ({ from }: { readonly from: number }) {
+      async *batches ({ from }: { readonly from: number }) {
         if (from < frame.end) {
           yield { frames: [frame], commitEnd: frame.end }
         }

@@ -35,6 +35,7 @@ import type { CopyEvent } from '../../src/protocols/copy/service.js'
 import { partsOf } from './parts.js'
 import type { ShardManager } from '../../src/actors/lifecycle/shard-manager.js'
 import { memoryLog } from '../actors/fixtures.js'
+import { NO_METER } from '../../src/base/meter.js'
 
 const HEADER = segmentHeader()
 const { stream, segment } = HEADER
@@ -121,6 +122,7 @@ describe('a node without a shard of the segment that contains a repeated append'
       }
     }
     const service = new NodeAppendService({
+      members: new Set(),
       ...partsOf(shards),
       access: openAccess(),
       self: 'this node',
@@ -184,6 +186,7 @@ describe('the master of a stream of records', () => {
       })
     }
     const service = new NodeAppendService({
+      members: new Set(),
       ...partsOf(shards),
       access: openAccess(),
       self: 'this node',
@@ -226,6 +229,7 @@ describe('the quota of a client that appends', () => {
       })
     }
     const service = new NodeAppendService({
+      members: new Set(),
       ...partsOf(shards),
       access,
       self: 'this node',
@@ -258,6 +262,7 @@ describe('the quota of a client that appends', () => {
 describe('a node whose segment is damaged', () => {
   it('makes the producer of a repeated append retry elsewhere, where its blocks can be found', async () => {
     const service = new NodeAppendService({
+      members: new Set(),
       ...partsOf(damaged([])),
       access: openAccess(),
       self: 'this node',
@@ -314,6 +319,7 @@ describe('the group service', () => {
       }
     },
     events: new Events(),
+    meter: NO_METER,
     findMaster: async () => undefined,
     catalog: {
       whyGone: () => undefined,
@@ -399,6 +405,7 @@ describe('the group service', () => {
 describe('an append with erased data', () => {
   it('is rejected', async () => {
     const service = new NodeAppendService({
+      members: new Set(),
       ...partsOf(damaged([])),
       access: openAccess(),
       self: 'this node',

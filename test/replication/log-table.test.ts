@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { FrameBuilder, fillFrame } from '../../src/chain/index.js'
+import { coordinatorProducer, FrameBuilder, fillFrame } from '../../src/chain/index.js'
 import { LogTable } from '../../src/replication/log-table.js'
 import { ProducersTable } from '../../src/replication/producers-table.js'
 import type { Frame } from '../../src/chain/index.js'
@@ -127,6 +127,17 @@ describe('the table of producers', () => {
         expect(producers.entries()).to.deep.equal(kept)
       })
     )
+  })
+
+  it('keeps the 64 newest coordinators of transactions, however many other producers have written since', () => {
+    const coordinators = Array.from({ length: 65 }, (_, number) => coordinatorProducer(number, 'abcdef'))
+    const others = Array.from({ length: 200 }, (_, number) => `${number}`.padStart(32, '0'))
+    const handedOver = [...coordinators, ...others].map((id, height) => ({ id, sequence: 1, height }))
+    const producers = new ProducersTable(handedOver, 100)
+
+    for (const table of [producers, producers.clone()]) {
+      expect(table.entries().map(({ id }) => id)).to.deep.equal([...coordinators.slice(1), ...others.slice(-36)])
+    }
   })
 
   it("keeps as many of the previous segment's producers as fit", () => {

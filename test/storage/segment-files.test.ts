@@ -399,7 +399,8 @@ eachMaps(maps => {
           expect(length).to.be.below(701 * 1024)
           expect(Math.max(...disk.mappedBytes)).to.be.at.most(WINDOW_BYTES + FRAME_BYTES_MAX)
         } else {
-          expect(disk.mappedBytes, 'of all').to.have.length(4)
+          expect(length, 'of the first frame').to.equal(1024 * 1024)
+          expect(disk.mappedBytes, 'of all').to.have.length(1 + 4)
           expect(Math.max(...disk.mappedBytes)).to.equal(WINDOW_BYTES + FRAME_BYTES_MAX)
         }
         if (!isSealed) {

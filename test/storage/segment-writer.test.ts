@@ -121,11 +121,11 @@ describe('SegmentWriter', () => {
     writer = made(false)
   })
 
-  const made = (lazy: boolean): SegmentWriter => {
+  const made = (lazy: boolean, writtenBytes = FILE_BYTES): SegmentWriter => {
     const room = new FileRoom({
       lazy,
       fileBytes: FILE_BYTES,
-      writtenBytes: FILE_BYTES,
+      writtenBytes,
       open: async () => file,
       grew: () => {}
     })
@@ -151,6 +151,19 @@ describe('SegmentWriter', () => {
       writer.append(frames[index] as Frame)
     }
   }
+
+  it('writes zeros ahead only for writes that sync the file itself', async () => {
+    let isJournaled = true
+    Object.assign(file, { isJournaled: () => isJournaled, datasync: async () => {} })
+    writer = made(false, START)
+    stage(0)
+    await writer.sync()
+    isJournaled = false
+    writer.append(frameAfter(tipAfter(frames[0]!), ['x'.repeat(5000)]))
+    await writer.sync()
+
+    expect(file.writes.map(({ bytes }) => Math.floor(bytes / 1024))).to.deep.equal([0, 263])
+  })
 
   it('shares one write and one fsync among all calls that arrived during the previous one', async () => {
     stage(0)

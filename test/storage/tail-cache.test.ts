@@ -88,6 +88,26 @@ describe('the tail cache', () => {
     }))
   })
 
+  it('gives up its memory, but not during a write, and then works again', async () => {
+    let rings = 0
+    const cache = new TailCache({ alignedMemory: bytes => (rings++, disk.alignedMemory(bytes)) }, SMALL)
+    const [file, tail] = [await fileOf('a'), new SegmentTail(cache)]
+    const [first, second] = [{ from: 0, to: 5000 }, { from: 5000, to: 9000 }]
+    const writeDirect = file.writeDirect.bind(file)
+    file.writeDirect = async (pages, at) => {
+      cache.release()
+      return await writeDirect(pages, at)
+    }
+    await tail.write(file, [Buffer.alloc(5000, 1)], first)
+    expect(tail.has(first)).to.equal(true)
+    cache.release()
+    expect(tail.has(first)).to.equal(false)
+    await tail.write(file, [Buffer.alloc(4000, 2)], second)
+
+    expect([rings, tail.read(second)]).to.deep.equal([2, Buffer.alloc(4000, 2)])
+    expect(disk.bytes('a').subarray(0, 9000)).to.deep.equal(Buffer.concat([Buffer.alloc(5000, 1), tail.read(second)!]))
+  })
+
   it("doesn't reuse memory that the disk is still reading", async () => {
     const cache = new TailCache(disk, SMALL)
     const [slow, fast] = [await fileOf('slow'), await fileOf('fast')]

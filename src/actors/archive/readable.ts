@@ -1,4 +1,4 @@
-import { endOfFrames, withoutData } from '../../chain/index.js'
+import { endOfFrames, isCompanionName, withoutData } from '../../chain/index.js'
 import { CorruptSegmentError } from '../../base/errors.js'
 import type { Certificate, Height, SegmentId } from '../../chain/index.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
@@ -75,7 +75,9 @@ function readerOf (store: SegmentStore, catalog: CatalogErasures): SegmentStore[
     const due = descriptor.settings.erasable === true ? catalog.dueErasures(stream) : undefined
     const pieces = store.read(from, to, maxBytes)
 
-    return due == null ? pieces : pieces.map(piece => withoutData(piece, due))
+    return due == null
+      ? pieces
+      : pieces.map(piece => withoutData(piece, due, isCompanionName(descriptor.settings.name)))
   }
 }
 

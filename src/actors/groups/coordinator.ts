@@ -1,6 +1,6 @@
-import { BusyError, ClosedError, InvalidArgumentError, NotMasterError } from '../../base/errors.js'
+import { BusyError, ClosedError, InvalidArgumentError, LeaseLostError, NotMasterError } from '../../base/errors.js'
 import { RateLimiter } from '../../base/rate-limiter.js'
-import { holdings, nextDueMs, step, takeOver } from '../../groups/step.js'
+import { holdings, mayBeDeferred, nextDueMs, step, takeOver, whyNotUnhandled } from '../../groups/step.js'
 import { DeadLetterBlocks } from './dead-letter-blocks.js'
 import { GroupLogWriter, readHistory, stateOf } from './group-log.js'
 import { MemberSessions } from './member-sessions.js'
@@ -8,7 +8,7 @@ import { SourceFeed } from './source-feed.js'
 import type { Height, StreamId, Timestamp } from '../../chain/index.js'
 import type { GroupState } from '../../groups/group-state.js'
 import type { Run } from '../../chain/heights.js'
-import type { GroupAnswer, GroupEvent, SettledLease } from '../../groups/types.js'
+import type { GroupAnswer, GroupEvent, HandledBlock, SettledLease } from '../../groups/types.js'
 import type { SubscriberMessage, DeadLetter, SettleRequest } from '../../protocols/group/service.js'
 import type { Listen } from '../../protocols/wire/streaming-rpc.js'
 import type { GroupHistory, GroupLog } from './group-log.js'
@@ -211,6 +211,28 @@ export class GroupCoordinator {
     }
     if (meant.length > 0) {
       await this.submit({ type: given, heights: meant })
+    }
+  }
+
+  /** @throws {LeaseLostError} unless a transaction may commit for all of these deliveries */
+  async checkUnhandled (blocks: readonly HandledBlock[]): Promise<void> {
+    this.#checkOpen()
+    const lost = blocks.find(block => whyNotUnhandled(this.state, block) != null)
+    const refusal = lost == null ? undefined : new LeaseLostError(lost.height, whyNotUnhandled(this.state, lost)!)
+    await this.#writer.committed(true)
+    if (refusal != null) {
+      throw refusal
+    }
+  }
+
+  /** Acknowledges the deliveries of a committed transaction. @throws {BusyError} if that must be repeated later */
+  async acknowledge (blocks: readonly HandledBlock[]): Promise<void> {
+    this.#checkOpen()
+    const deferred = blocks.find(block => mayBeDeferred(this.state, block))
+    this.happen({ type: 'handled', blocks })
+    await this.#writer.committed(true)
+    if (deferred != null) {
+      throw new BusyError(`Block ${deferred.height} waits for earlier blocks of its key`)
     }
   }
 

@@ -17,8 +17,8 @@ export const REASON_GONE = 'unknown: the block was erased or trimmed, or could n
 
 /** The part of a client's `Stream` that is used. */
 interface StreamOfFrames {
-  frames(
-    options: { readonly from: Height, readonly until: Height, readonly signal: AbortSignal }
+  batches(
+    options: { readonly from: Height, readonly until: Height, readonly horizon: Height, readonly signal: AbortSignal }
   ): AsyncIterable<{ readonly segment: SegmentId, readonly frames: readonly Frame[] }>
 }
 
@@ -107,14 +107,19 @@ export class DeadLetterBlocks {
   }
 }
 
-/** Reads what a dead letter needs of its block. Returns undefined if the block was erased or trimmed. */
+/** Reads what a dead letter needs of its block. Returns undefined if the block was erased, compacted or trimmed. */
 export async function failedBlockOf (
   source: StreamOfFrames,
   height: Height,
   signal: AbortSignal
 ): Promise<FailedSourceBlock | undefined> {
   try {
-    for await (const { segment, frames } of source.frames({ from: height, until: height + 1, signal })) {
+    for await (const { segment, frames } of source.batches({
+      from: height,
+      until: height + 1,
+      horizon: Number.MAX_SAFE_INTEGER,
+      signal
+    })) {
       const frame = frames.find(frame => frame.height <= height && height < frame.end)
       for (const cursor = frame?.cursor(); cursor?.next() === true;) {
         if (cursor.height === height && !cursor.isErased) {

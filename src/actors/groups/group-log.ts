@@ -128,6 +128,8 @@ function isStart ({ type }: GroupCommand): boolean {
 }
 
 interface CommitListener {
+  /** it needs a block of its own as proof */
+  readonly isProven?: boolean
   readonly answers: readonly GroupAnswer[]
   /** called once the commands are committed */
   readonly then: () => void
@@ -176,14 +178,19 @@ export class GroupLogWriter {
     this.#waiting.push({ answers, then })
   }
 
-  /** Resolves once everything that was added is committed. @throws the reason if the writer ends before that */
-  async committed (): Promise<void> {
+  /**
+   * Resolves once everything that was added is committed.
+   *
+   * @param isProven - a block is written in any case, which proves that no other coordinator has written before
+   * @throws the reason if the writer ends before that
+   */
+  async committed (isProven = false): Promise<void> {
     const { signal } = this.#options
     const committed = Promise.withResolvers<void>()
     const stop = onAbort(signal, () => {
       committed.reject(signal.reason)
     })
-    this.afterCommit(committed.resolve)
+    this.#waiting.push({ answers: [], isProven, then: committed.resolve })
     this.write()
     try {
       await committed.promise
@@ -210,7 +217,7 @@ export class GroupLogWriter {
       for (const part of inBlocks(commands)) {
         await this.#append(part, part.length === commands.length)
       }
-      if (commands.length === 0 && waiting.some(({ answers }) => needsProof(answers))) {
+      if (commands.length === 0 && waiting.some(({ answers, isProven }) => isProven === true || needsProof(answers))) {
         await this.#append([], false)
       }
       waiting.forEach(({ then }) => {

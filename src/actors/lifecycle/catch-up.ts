@@ -3,6 +3,7 @@ import {
   bytesEqual,
   follows,
   framesOf,
+  isCompanionName,
   isErasedIn,
   parseFrame,
   verifyAhead,
@@ -112,6 +113,7 @@ export async function copyFrames ({ store, certificate, peer, catalog, events }:
 }): Promise<void> {
   const { stream, segment, descriptor: { settings } } = store.header
   const isErasable = settings.erasable === true
+  const isCompanion = isCompanionName(settings.name)
   let timestamp = lastTimestamp(store)
   let staged = 0
 
@@ -122,9 +124,9 @@ export async function copyFrames ({ store, certificate, peer, catalog, events }:
 
     const due = isErasable ? catalog.dueErasures(stream) ?? [] : []
     for (const sent of framesOf(event.bytes)) {
-      const bytes = withoutData(sent.bytes, due)
+      const bytes = withoutData(sent.bytes, due, isCompanion)
       const frame = bytes === sent.bytes ? sent : parseFrame(bytes)
-      if (frame.hasErased && !isErasedIn(frame, due)) {
+      if (frame.hasErased && !isErasedIn(frame, due, isCompanion)) {
         throw isErasable
           ? new BusyError(`${peer} has erased data of segment ${segment} that isn't due here yet`)
           : new BrokenChainError(

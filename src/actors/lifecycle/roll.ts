@@ -3,8 +3,8 @@
  * `docs/architecture.md`. The `ShardManager` knows which shards exist.
  */
 import { Backoff } from '../../base/backoff.js'
-import { withTimeout } from '../../base/deadline.js'
-import { StorageError, StreamRemovedError, TrimmedError } from '../../base/errors.js'
+import { withDeadline, withTimeout } from '../../base/deadline.js'
+import { DeadlineError, StorageError, StreamRemovedError, TrimmedError } from '../../base/errors.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { holdersOf } from '../../placement/holders.js'
 import { successorOpenProof } from './open-proof.js'
@@ -21,6 +21,8 @@ const HANDOVER_DELAY_MS = 3_000
 const OPEN_TIMEOUT_MS = 10_000
 const RETRY = { firstMs: 100, maxMs: 5_000 }
 const POLL_MS = 50
+/** how long the answer to a change of a stream waits for the other shards, in ms */
+const KNOWN_WAIT_MS = 1_000
 /** maximum wait of writers at a sealed segment's master until the next master has opened its shard, in ms */
 const WRITERS_WAIT_MS = 200
 /**
@@ -152,6 +154,31 @@ export class Roll {
     if (isSealer) {
       manager.background(this.#notifyHolders(store, successor, request))
     }
+  }
+
+  /**
+   * Waits for a limited time until the reachable shards report what a certified seal has changed. Otherwise a client
+   * could miss its own change, because any of them may answer its next request.
+   */
+  async untilKnown (owner: SegmentOwner, certificate: Certificate): Promise<void> {
+    const { self, peers, clock } = this.#options
+    const limit = { signal: this.#manager.signal, late: () => new DeadlineError('a shard is slow') }
+
+    await withDeadline(clock, KNOWN_WAIT_MS, limit, async signal => {
+      const next = await successorOpenProof(owner.store, owner.openProof, certificate)
+      if (next == null) {
+        await waitUntilPropagated(owner, peers, clock, signal)
+        return
+      }
+      const request = { segment: next.segment, openProof: next.openProof }
+      await Promise.allSettled(next.successor.shards.map(async ({ peerId }) => {
+        if (peerId === self) {
+          await this.#manager.open(request)
+        } else if (peers.isUp(peerId)) {
+          await peers.open(peerId, request, signal)
+        }
+      }))
+    }).catch(() => {/* the change is committed anyway */})
   }
 
   /**

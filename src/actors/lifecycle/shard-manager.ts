@@ -373,6 +373,13 @@ export class ShardManager {
     return undefined
   }
 
+  /** Waits briefly until the other shards report what an owner's seal has changed. Does nothing without a seal. */
+  async untilSealIsKnown (owner: SegmentOwner): Promise<void> {
+    if (owner.certificate != null) {
+      await this.#roll.untilKnown(owner, owner.certificate)
+    }
+  }
+
   /** @throws {TrimmedError} if this node knows that the segment was trimmed, even if its files still exist here */
   async checkKept (segment: SegmentId): Promise<void> {
     this.#options.segments.checkKept(segment)

@@ -34,7 +34,7 @@ export class StreamBytes {
    * @param isGrowing - count the newest segment with its full capacity @default true
    */
   of (
-    { stream, store, descriptor: { number, capacity, settings } }: SegmentOwner,
+    { stream, store, descriptor: { number, capacity, settings, firstKept, compacted } }: SegmentOwner,
     keptFrom = this.#options.segments.firstKept(stream)?.number ?? 0,
     isGrowing = true
   ): number {
@@ -43,8 +43,9 @@ export class StreamBytes {
     const others = segments.of(stream).filter(other => other.number >= keptFrom && other.segment !== newest)
       .map(({ segment }) => shards.get(segment)?.store.usedBytes ?? storage.fileBytes(segment) ?? settings.segmentBytes)
     const own = number < keptFrom ? 0 : isGrowing ? capacity : store.usedBytes
+    const generation = keptFrom <= (firstKept?.number ?? 0) ? compacted?.bytes ?? 0 : 0
 
-    return others.reduce((sum, bytes) => sum + bytes, own)
+    return others.reduce((sum, bytes) => sum + bytes, own + generation)
   }
 
   /**

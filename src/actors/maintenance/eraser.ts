@@ -5,7 +5,7 @@
 import { Job } from '../runtime/job.js'
 import { paceBetweenAppends } from './pace.js'
 import { CorruptSegmentError } from '../../base/errors.js'
-import { rangesWithin, SealReason } from '../../chain/index.js'
+import { hasDataIn, hashToId, isCompanionName, rangesWithin, SealReason } from '../../chain/index.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
@@ -18,6 +18,7 @@ import type { ShardManager } from '../lifecycle/shard-manager.js'
 import type { ShardCatalog } from '../ports.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ClockCheck } from './clock-check.js'
+import type { Trimmer } from './trimmer.js'
 
 const LOOK_EVERY_MS = 10_000
 /** how long readers may use a file after it was replaced, in ms: then the data is overwritten there, too */
@@ -26,7 +27,6 @@ export const READERS_MS = 10_000
 const SEGMENTS_AT_ONCE = 64
 /** share of the rate for repairs: unlike a repair, this work slows all shards of a stream at the same time */
 const RATE_SHARE = 0.5
-const SEAL_TIMEOUT_MS = 30_000
 /** pause after an error, such as that of a full disk, in ms: each attempt reads whole segments */
 const RETRY_MS = 60_000
 /** minimum age of a segment that is sealed early, in ms: all erasures that become due meanwhile share one seal */
@@ -34,7 +34,8 @@ const SEAL_PAUSE_MS = 60_000
 
 export interface EraserOptions {
   readonly storage: Storage
-  readonly segments: Pick<SegmentList, 'get'>
+  readonly segments: Pick<SegmentList, 'get' | 'newest' | 'isTrimmed'>
+  readonly trimmer: Pick<Trimmer, 'removeNow'>
   readonly sealedSegments: SealedSegments
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
   readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'unopened'>
@@ -88,6 +89,11 @@ export class Eraser extends Job {
   readonly #replaced = new Set<ReplacedFile>()
   /** segments whose last attempt failed: the others come first, so that these can't keep them waiting forever */
   readonly #failed = new Set<SegmentId>()
+  /** open segments of companions, and the state in which they had no such data */
+  readonly #searched = new WeakMap<SegmentOwner, string>()
+  /** segments that were deleted because of an erasure, and whose data the journal may still have */
+  readonly #unwiped = new Set<ShardRecord>()
+  readonly #copies: Array<() => Promise<readonly string[]>> = []
 
   constructor (options: EraserOptions) {
     super('erasures', LOOK_EVERY_MS, options)
@@ -110,6 +116,15 @@ export class Eraser extends Job {
     return { count, ms: count === 0 ? 0 : this.#options.clock.nowMs() - sinceMs }
   }
 
+  /**
+   * Adds copies of data that another component destroys.
+   *
+   * @param left - names those that may contain data that is due, each after the id of the data's stream and a slash
+   */
+  addCopies (left: () => Promise<readonly string[]>): void {
+    this.#copies.push(left)
+  }
+
   /** Returns what is destroyed here, and where data is left. */
   async state (): Promise<ErasureState> {
     // first: what becomes due meanwhile isn't stated
@@ -124,16 +139,20 @@ export class Eraser extends Job {
     this.#late = { count, sinceMs: this.#late.count === 0 ? clock.nowMs() : this.#late.sinceMs }
     // in the same turn: what becomes due later isn't destroyed by this run
     const { end } = catalog
-    const sealed = this.#sealed()
+    const superseded = this.#superseded()
+    const sealed = this.#sealed().filter(({ record }) => !superseded.includes(record))
     const open = this.#open()
     const quarantined = (await this.#quarantined()).filter(({ header }) => header != null)
     // a node with a wrong clock may have ended the time in which an erasure can be canceled
     if (
-      sealed.length + open.length + quarantined.length + this.#replaced.size === 0 || clock.nowMs() < this.#retryAtMs ||
+      superseded.length + this.#unwiped.size + sealed.length + open.length + quarantined.length +
+          this.#replaced.size === 0 ||
+      clock.nowMs() < this.#retryAtMs ||
       !await clockCheck.confirm()
     ) {
       return
     }
+    await this.#removeSuperseded(superseded)
     for (const owner of open) {
       await this.#seal(owner)
     }
@@ -152,9 +171,12 @@ export class Eraser extends Job {
       // after a start, it isn't known yet what these contain
       ...this.#options.shards.unopened.size > 0 ? ['segments that are being opened'] : [],
       ...this.#sealed().map(({ record: { stream, segment } }) => `${stream}/${segment}`),
-      ...this.#incomplete().map(({ stream, segment }) => `${stream}/${segment}`),
+      ...[...this.#incomplete(), ...this.#superseded(), ...this.#unwiped].map(({ stream, segment }) =>
+        `${stream}/${segment}`
+      ),
       ...[...this.#replaced].map(({ record: { stream, segment } }) => `${stream}/${segment}`),
       ...this.#open().map(({ stream, segment }) => `${stream}/${segment}`),
+      ...(await Promise.all(this.#copies.map(async left => await left()))).flat(),
       ...(await this.#quarantined()).map(({ name, header }) =>
         `${header == null ? '' : `${header.stream}/`}quarantined/${name}`
       )
@@ -253,13 +275,44 @@ export class Eraser extends Job {
     }
     this.#sealedMs.set(owner.stream, nowMs)
     try {
-      // if no disk has space for the next segment, this one continues
-      await owner.sealing.prepare()
       log('sealing segment %d of %s early, because data in it must be erased', owner.descriptor.number, owner.stream)
-      await owner.seal(SealReason.erased, SEAL_TIMEOUT_MS)
+      await owner.sealEarly(SealReason.erased)
     } catch (err) {
       log('could not seal segment %s: %e', owner.segment, err)
     }
+  }
+
+  async #removeSuperseded (records: readonly ShardRecord[]): Promise<void> {
+    const { trimmer, storage, log } = this.#options
+    for (const record of records) {
+      try {
+        this.#unwiped.add(record)
+        await trimmer.removeNow(record)
+      } catch (err) {
+        this.#unwiped.delete(record)
+        log.error('could not delete the compacted segment %s, will retry: %e', record.segment, err)
+      }
+    }
+    if (this.#unwiped.size > 0 && await storage.wipeJournal()) {
+      this.#unwiped.clear()
+    }
+  }
+
+  /**
+   * Returns the trimmed segments of compacted streams with erasures. They may have earlier values of an erased key,
+   * which no request can name any longer.
+   */
+  #superseded (): ShardRecord[] {
+    const { sealedSegments, segments, catalog } = this.#options
+
+    return [...sealedSegments.records].filter(({ stream, number }) =>
+      segments.isTrimmed(stream, number) && (segments.newest(stream)?.compacted != null || this.#isCompanion(stream)) &&
+      catalog.dueErasures(stream) != null
+    )
+  }
+
+  #isCompanion (stream: StreamId): boolean {
+    return isCompanionName(this.#options.segments.newest(stream)?.settings.name ?? '')
   }
 
   async #removeQuarantined (files: readonly QuarantinedFile[]): Promise<void> {
@@ -302,10 +355,33 @@ export class Eraser extends Job {
   #open (): SegmentOwner[] {
     const { catalog, shards } = this.#options
 
-    return [...shards.owners].filter(({ stream, store, descriptor: { baseHeight, settings } }) =>
-      settings.erasable === true &&
-      rangesWithin(catalog.dueErasures(stream) ?? [], baseHeight, store.end).length > 0
-    )
+    return [...shards.owners].filter(owner => {
+      const { stream, store, descriptor: { baseHeight, settings } } = owner
+      const due = settings.erasable === true ? catalog.dueErasures(stream) : undefined
+
+      return due != null && (isCompanionName(settings.name)
+        ? this.#hasSurvivorIn(owner, due)
+        : rangesWithin(due, baseHeight, store.end).length > 0)
+    })
+  }
+
+  /** Searches the open segment of a companion, unless neither it nor the erasures have changed. */
+  #hasSurvivorIn (owner: SegmentOwner, due: readonly HeightRange[]): boolean {
+    const { store } = owner
+    const state = `${hashToId(store.lastHash)} ${this.#options.catalog.end}`
+    if (this.#searched.get(owner) === state) {
+      return false
+    }
+    try {
+      if ([...store.frames()].some(frame => hasDataIn(frame, due, true))) {
+        return true
+      }
+    } catch {
+      return true // its file is closed or damaged, so the next search finds it among the other segments
+    }
+    this.#searched.set(owner, state)
+
+    return false
   }
 
   /** Returns the damaged files that may contain such data. */
@@ -314,11 +390,11 @@ export class Eraser extends Job {
 
     return (await storage.quarantined()).filter(({ header }) =>
       header == null || (header.descriptor.settings.erasable === true &&
-        rangesWithin(
+        (isCompanionName(header.descriptor.settings.name) ? catalog.dueErasures(header.stream) != null : rangesWithin(
           catalog.dueErasures(header.stream) ?? [],
           header.descriptor.baseHeight,
           this.#endOf(header.segment)
-        ).length > 0)
+        ).length > 0))
     )
   }
 
@@ -326,8 +402,9 @@ export class Eraser extends Job {
     const { catalog, segments } = this.#options
     const from = segments.get(segment)?.baseHeight ?? 0
     const to = this.#endOf(segment)
+    const due = catalog.dueErasures(stream, erasedTo) ?? []
 
-    return rangesWithin(catalog.dueErasures(stream, erasedTo) ?? [], from, to)
+    return this.#isCompanion(stream) ? due : rangesWithin(due, from, to)
   }
 
   #endOf (segment: SegmentId): Height {

@@ -20,7 +20,6 @@ const PACE_MS = 100
 const GAP_PART = 0.5
 const GAP_MIN = 5
 const ROOM_TIMEOUT_MS = 1_000
-const SEAL_TIMEOUT_MS = 30_000
 /** how long to wait for the next master, and the interval of checks, in ms */
 const HEIR_TIMEOUT_MS = 1_000
 const HEIR_LOOK_MS = 10
@@ -157,7 +156,7 @@ export class MasterBalancer extends Job {
         await owner.sealing.release()
         return undefined
       }
-      await owner.seal(SealReason.moved, SEAL_TIMEOUT_MS)
+      await owner.seal(SealReason.moved)
       return least
     } catch (err) {
       log('could not move the master of segment %s: %e', owner.segment, err)

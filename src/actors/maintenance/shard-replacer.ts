@@ -29,7 +29,6 @@ const RETRY_MS = 5_000
  * node's replacement is often about to connect
  */
 const LEAVER_PATIENCE_MS = 10_000
-const SEAL_TIMEOUT_MS = 30_000
 /** how long a planned move can keep the next one waiting, in ms */
 const TURN_MS = 1_000
 
@@ -243,8 +242,7 @@ export class ShardReplacer extends Job {
     }
     if (this.#hasOtherKeys(owner) && owner.role === 'master' && owner.certificate == null) {
       this.#options.log('sealing segment %s, so that the stream gets the new recovery keys', owner.segment)
-      await owner.sealing.prepare() // without a reservation, the seal would block appends until there is space
-      await owner.seal(SealReason.moved, SEAL_TIMEOUT_MS)
+      await owner.sealEarly(SealReason.moved)
       return
     }
     if (this.shortage(owner) == null) {
@@ -268,7 +266,7 @@ export class ShardReplacer extends Job {
       now.missing.length === 0 ? '' : ` (without ${now.missing.join(', ')})`,
       promised
     )
-    await owner.seal(SealReason.moved, SEAL_TIMEOUT_MS)
+    await owner.seal(SealReason.moved)
   }
 
   /** Returns true if the nodes that have reserved disk space would serve the stream better than the current ones. */

@@ -28,7 +28,6 @@ import type { ShardManager } from '../lifecycle/shard-manager.js'
 const LOOK_EVERY_MS = 60_000
 /** pause between two files, in ms */
 const PACE_MS = 50
-const SEAL_TIMEOUT_MS = 30_000
 /** minimum and maximum pause between two early seals of a stream, in ms; it doubles each time */
 const EARLY_PAUSE_MIN_MS = 60_000
 const EARLY_PAUSE_MAX_MS = 24 * 60 * 60_000
@@ -100,7 +99,8 @@ export class Trimmer extends Job {
   ): SealChange['firstKept'] {
     const { descriptor, segment, stream } = owner
     if (number <= (present?.number ?? 0)) {
-      return undefined
+      // a generation counts as the segment before its horizon
+      return number === present?.number && descriptor.compacted != null ? present : undefined
     }
     if (number > descriptor.number) {
       return { allBefore: owner.store.end }
@@ -148,6 +148,20 @@ export class Trimmer extends Job {
     }
   }
 
+  /** Deletes a trimmed segment, even before its delay is over. */
+  async removeNow (record: ShardRecord): Promise<void> {
+    await this.#inTurn(async () => {
+      await this.#remove(record)
+    })
+  }
+
+  /** Deletes the trimmed segments of some streams without the usual delay. */
+  async removeTrimmed (streams: ReadonlySet<StreamId>): Promise<void> {
+    for (const record of this.#trimmed().filter(({ stream }) => streams.has(stream))) {
+      await this.removeNow(record)
+    }
+  }
+
   /** Deletes the oldest trimmed segment immediately; returns false if there is none. */
   async #removeOldest (): Promise<boolean> {
     const [oldest] = this.#trimmed()
@@ -155,9 +169,7 @@ export class Trimmer extends Job {
       return false
     }
     this.#options.log('deleting segment %d of %s immediately to free disk space', oldest.number, oldest.stream)
-    await this.#inTurn(async () => {
-      await this.#remove(oldest)
-    })
+    await this.removeNow(oldest)
 
     return true
   }
@@ -199,7 +211,7 @@ export class Trimmer extends Job {
   async #sealIfDue (owner: SegmentOwner): Promise<void> {
     const { clock, log, segments } = this.#options
     const { store, stream, descriptor: { baseHeight, baseTimestamp, number, settings } } = owner
-    const since = number > (segments.firstKept(stream)?.number ?? 0)
+    const since = number > (segments.firstKept(stream)?.number ?? 0) || owner.descriptor.compacted != null
       ? baseTimestamp
       : store.frameAt(baseHeight)?.timestamp
     if (since == null || owner.role !== 'master' || owner.sealing.isOn) {
@@ -216,10 +228,8 @@ export class Trimmer extends Job {
     }
 
     try {
-      // if no disk has space for the next segment, this one continues: a segment that is being sealed accepts no blocks
-      await owner.sealing.prepare()
       log('sealing segment %d of %s early, because its blocks have expired', owner.descriptor.number, owner.stream)
-      await owner.seal(SealReason.trimmed, SEAL_TIMEOUT_MS)
+      await owner.sealEarly(SealReason.trimmed)
     } catch (err) {
       log('could not seal segment %s: %e', owner.segment, err)
     }
@@ -263,6 +273,10 @@ export class Trimmer extends Job {
         isFull: this.#endedFull(next.segment, owner)
       }
       next = listed
+    }
+    const { firstKept, compacted } = owner.descriptor
+    if (firstKept != null && compacted != null) {
+      yield { number: firstKept.number - 1, bytes: compacted.bytes, lastTimestamp: next.baseTimestamp, isFull: true }
     }
   }
 
@@ -318,9 +332,7 @@ export class Trimmer extends Job {
     const { clock, segments } = this.#options
     for (const record of records) {
       this.signal.throwIfAborted()
-      await this.#inTurn(async () => {
-        await this.#remove(record)
-      })
+      await this.removeNow(record)
       await clock.delay(PACE_MS, this.signal)
     }
     if (this.#forgotten.get(stream) !== before) {

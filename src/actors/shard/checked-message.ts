@@ -1,6 +1,13 @@
-import { claimBytes, verifyCertificate } from '../../chain/index.js'
+import {
+  BlockKind,
+  claimBytes,
+  decodeSealFrame,
+  newGenerationOf,
+  verifyCertificate,
+  verifyVotes
+} from '../../chain/index.js'
 import { InvalidCertificateError } from '../../base/errors.js'
-import type { Certificate, Descriptor, Height, SegmentId, StreamId } from '../../chain/index.js'
+import type { Certificate, Descriptor, Frame, Height, SegmentId, StreamId, VotedGeneration } from '../../chain/index.js'
 import type { InboundMessage, ShardIndex } from '../../replication/types.js'
 import type { CertificateVerifier } from '../ports.js'
 
@@ -17,7 +24,8 @@ export interface CheckContext {
  * Verifies all proofs in another shard's message, which the core relies on. Removes an invalid signature from an
  * answer. Returns a message without proofs immediately and unchanged.
  *
- * @throws {InvalidCertificateError} for a certificate that doesn't belong to this segment, or contradicts the known one
+ * @throws {InvalidCertificateError} for a certificate that doesn't belong to this segment, or contradicts the known
+ *   one, and for a seal with a generation that no majority has voted for
  */
 export function checkedMessage (
   from: ShardIndex,
@@ -27,11 +35,35 @@ export function checkedMessage (
   if (message.type === 'appendAnswer' && message.proof != null) {
     return checkedAnswer(from, message, context)
   }
-  if ((message.type === 'append' || message.type === 'sealed') && message.certificate != null) {
-    return checkCertificate(message.certificate, context).then(() => message)
+  if (message.type !== 'append' && message.type !== 'sealed') {
+    return message
+  }
+  const { certificate } = message
+  const generations = message.type === 'append' && message.frames.some(isSeal)
+    ? message.frames.filter(isSeal).flatMap(frame => generationIn(frame, context) ?? [])
+    : NONE
+  if (certificate == null && generations.length === 0) {
+    return message
   }
 
-  return message
+  return Promise.all([
+    certificate == null ? undefined : checkCertificate(certificate, context),
+    ...generations.map(async generation => await verifyVotes(context, generation, context.certificateVerifier.verify))
+  ]).then(() => message)
+}
+
+const NONE: readonly VotedGeneration[] = []
+
+function isSeal ({ kind }: Frame): boolean {
+  return kind === BlockKind.seal
+}
+
+function generationIn (seal: Frame, context: CheckContext): VotedGeneration | undefined {
+  try {
+    return newGenerationOf(context, decodeSealFrame(seal))
+  } catch {
+    return undefined // the core rejects a seal that can't be decoded
+  }
 }
 
 type AppendAnswer = Extract<InboundMessage, { type: 'appendAnswer' }>

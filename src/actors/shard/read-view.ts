@@ -8,6 +8,11 @@ import type { Role, ShardIndex } from '../../replication/types.js'
 import type { SegmentStore } from '../../storage/segment-store.js'
 import type { ActorOptions } from '../runtime/actor.js'
 
+/** a row of the core's `LogTable`, and one of the store's `OpenIndex` */
+const FRAME_INDEX_BYTES = 77 + 17
+/** the prefix of its hash, and its share of the hash tree */
+const BLOCK_INDEX_BYTES = 8 + 4
+
 export interface ReadViewOptions extends ActorOptions {
   readonly store: SegmentStore
   readonly core: ShardState
@@ -49,6 +54,13 @@ export abstract class ReadView<Message> extends Actor<Message> {
     return this.core.commitEnd
   }
 
+  /** hash of the last committed block; the segment's id if there is none */
+  get commitHash (): Uint8Array {
+    const { log, commitEnd } = this.core
+
+    return log.copyHash(log.indexOf(commitEnd))
+  }
+
   /**
    * false if more of this shard's blocks than `commitEnd` may be committed, because it has just started or lost its
    * master
@@ -83,6 +95,13 @@ export abstract class ReadView<Message> extends Actor<Message> {
   /** height after the last data block that is known to be committed; undefined if the segment has none */
   get dataEnd (): Height | undefined {
     return dataEnd(this.core)
+  }
+
+  /** bytes of memory that describe the log's frames and blocks, until the segment is sealed */
+  get indexBytes (): number {
+    const { log } = this.core
+
+    return log.rows * FRAME_INDEX_BYTES + (log.end - log.base) * BLOCK_INDEX_BYTES
   }
 
   /** Returns the last sequence that a producer has appended, 0 if it is unknown. */

@@ -2,6 +2,7 @@ import { formatToken, idToHash, toHex, wholeNameOf } from '../../chain/index.js'
 import {
   BusyError,
   InvalidArgumentError,
+  KeyConflictError,
   MasterReplacedError,
   NotMasterError,
   PartitionsChangedError,
@@ -50,6 +51,8 @@ export function refusalError (refusal: Refusal, shard: RefusingShard, request?: 
         : new PartitionsChangedError(wholeNameOf(shard.descriptor.settings), refusal.partitions)
     case 'tailMismatch':
       return new TailMismatchError(tailToken(shard, request?.expectTail), tailToken(shard, refusal.tail))
+    case 'keyConflict':
+      return new KeyConflictError(request?.expectKey === 'absent' ? undefined : request?.expectKey, refusal.height)
     case 'tooLarge':
       return new TooLargeError('A frame', request?.frame.length ?? 0, refusal.limit)
     case 'invalid':

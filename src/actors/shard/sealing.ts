@@ -24,10 +24,15 @@ const RESERVE_PATIENCE_MS = 3_000
 
 /** reasons that still allow a seal if no disk has space for a successor, or if a quota forbids one */
 const WITHOUT_ROOM: readonly SealReason[] = [SealReason.locked]
-const OVER_QUOTA: readonly SealReason[] = [SealReason.moved, SealReason.locked, SealReason.settings]
+const OVER_QUOTA: readonly SealReason[] = [
+  SealReason.moved,
+  SealReason.locked,
+  SealReason.settings,
+  SealReason.compacted
+]
 
 /** Changes of the stream that a seal contains, effective from the next segment. */
-export type SealChange = Pick<SuccessorPlan, 'settings' | 'firstKept'>
+export type SealChange = Pick<SuccessorPlan, 'settings' | 'firstKept' | 'generation'>
 
 /** An append that waits for the next segment. */
 export interface ParkedAppend {
@@ -110,8 +115,8 @@ export class Sealing<A extends ParkedAppend> {
       this.#waiters.push({ reason, reply, change })
     }
     this.#firstKept = change.firstKept ?? this.#firstKept
-    // a quota rejects writes, but never a seal that moves a segment to safe copies, ends a stream or shortens its
-    // retention
+    // a quota rejects writes, but never a seal that moves a segment to safe copies, ends a stream, compacts it or
+    // shortens its retention
     if ((this.#reason != null && !this.#instead.includes(reason)) || this.#options.isSealAppended()) {
       return
     }
@@ -137,7 +142,8 @@ export class Sealing<A extends ParkedAppend> {
     } else if (plan != null) {
       this.#appendSeal(reason, { ...plan, ...change })
     } else {
-      this.#sealWhenReserved(reason, change, isSettings || (this.#isFull && reason !== SealReason.moved)).catch(
+      const grows = isSettings || (this.#isFull && reason !== SealReason.moved && reason !== SealReason.compacted)
+      this.#sealWhenReserved(reason, change, grows).catch(
         (err: unknown) => {
           this.#options.onError(err as Error)
         }
@@ -164,6 +170,11 @@ export class Sealing<A extends ParkedAppend> {
     })
 
     return master == null || plan.shards[plan.master]?.peerId === master.peerId ? this.#planner.promised : 0
+  }
+
+  /** Checks that the stream's quota allows another segment besides this one. @throws {QuotaError} */
+  async checkQuota (): Promise<void> {
+    await this.#options.mayGrow(this.#keptFrom(this.#options.keptAfter(SealReason.memory)), undefined)
   }
 
   /** Releases the reservation, unless the segment is being sealed. */

@@ -17,7 +17,7 @@ import {
 } from '../../chain/index.js'
 import { AckTimeoutError, BusyError, ClosedError } from '../../base/errors.js'
 import { isPlausible, LEAP_MAX } from '../../base/peer-claims.js'
-import { absorb, hasCommitNotice, needsSeal, step } from '../../replication/index.js'
+import { absorb, awaits, hasCommitNotice, needsSeal, step } from '../../replication/index.js'
 import { AppendCounts } from './append-counts.js'
 import { checkCertificate, checkedMessage } from './checked-message.js'
 import { PendingAppends } from './pending-appends.js'
@@ -47,6 +47,7 @@ import type { AppendRequest } from '../../protocols/append/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type {
   InboundMessage,
+  KeyConflict,
   Outbound,
   Ready,
   Settlement,
@@ -71,6 +72,8 @@ const UNSYNCED_BYTES_MAX = 64 * 1024 * 1024
 /** minimum interval between receipts for readers, in ms */
 const CERTIFY_EVERY_MS = 1_000
 const CERTIFY_TIMEOUT_MS = 5_000
+/** how long a caller waits for a seal, in ms: less than a client waits for the answer to a change */
+export const SEAL_TIMEOUT_MS = 25_000
 
 export type { ShardAppendResult } from './pending-appends.js'
 
@@ -118,6 +121,12 @@ export interface SegmentOwnerOptions {
   readonly onSealed: (owner: SegmentOwner, certificate: Certificate) => void
   /** called when the seal is committed and this shard lacks blocks before it, which must be copied */
   readonly onBehind: (owner: SegmentOwner, certificate: Certificate) => void
+}
+
+/** An append with a condition that only its caller can decide. */
+export interface JudgedAppend extends AppendRequest {
+  /** is called by the master in the turn in which it places the frame; what it throws rejects the append */
+  readonly judge?: (owner: SegmentOwner) => KeyConflict | undefined
 }
 
 type OwnerMessage =
@@ -450,7 +459,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
    * @throws {NotMasterError} and other errors that `refusalError` creates from the core's refusals; {@link BusyError};
    * for `ack: 'all'` {@link AckTimeoutError}
    */
-  async append (request: AppendRequest): Promise<ShardAppendResult> {
+  async append (request: JudgedAppend): Promise<ShardAppendResult> {
     if (this.#groupCommit.unsyncedBytes > UNSYNCED_BYTES_MAX) {
       this.#counts.busy.add()
       throw new BusyError(`Segment ${this.segment} has ${UNSYNCED_BYTES_MAX} bytes waiting for the disk`)
@@ -499,8 +508,17 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   /**
    * Seals the segment, and resolves once the seal is certified. If a seal is already in progress, waits for that one.
    */
-  async seal (reason: SealReason, timeoutMs: number, change?: SealChange): Promise<void> {
-    await this.ask<undefined>(reply => ({ type: 'seal', reason, change, reply }), { timeoutMs })
+  async seal (reason: SealReason, change?: SealChange): Promise<void> {
+    await this.ask<undefined>(reply => ({ type: 'seal', reason, change, reply }), { timeoutMs: SEAL_TIMEOUT_MS })
+  }
+
+  /**
+   * Like `seal`, but reserves the next segment first. So this one continues if no disk has space, whereas a pending
+   * seal would stop its writers. @throws {NoRoomError}
+   */
+  async sealEarly (reason: SealReason, change?: SealChange): Promise<void> {
+    await this.sealing.prepare()
+    await this.seal(reason, change)
   }
 
   /** Removes and returns the appends that didn't fit into the segment, in order, for the successor's owner. */
@@ -589,7 +607,10 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     }
     const there = [...this.descriptor.shards.keys()].filter(shard => shard !== this.self && this.#isReachable(shard))
 
-    return there.length + 1 >= majority(this.descriptor.shards.length) ? there : undefined
+    // on an overloaded node, the pause before a repetition can be longer than the quiet time
+    const isWaiting = there.some(shard => awaits(this.core, shard))
+
+    return !isWaiting && there.length + 1 >= majority(this.descriptor.shards.length) ? there : undefined
   }
 
   #isReachable (shard: ShardIndex): boolean {
@@ -611,7 +632,15 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       return
     }
 
-    const { frame, batchBytes, follows, mayIntroduce, ack, expectTail, proof, partitions } = message.request
+    const request: JudgedAppend = message.request
+    const { frame, batchBytes, follows, mayIntroduce, ack, expectTail, proof, partitions, judge } = request
+    let conflict: KeyConflict | undefined
+    try {
+      conflict = judge != null && this.role === 'master' ? judge(this) : undefined
+    } catch (err) {
+      message.reply.reject(err as Error)
+      return
+    }
     this.#step({
       type: 'propose',
       id: this.#pending.add(message),
@@ -621,6 +650,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       mayIntroduce,
       ack,
       expectTail,
+      conflict,
       proof,
       partitions,
       now: this.#options.clock.nowMicros()

@@ -19,6 +19,7 @@ import { framesOfSegment, segmentsOf } from '../backed-up-frames.js'
 import { backedUpCatalog } from '../backup-source.js'
 import { currentCatalog, isGone } from '../catalog-replay.js'
 import { inParallel } from '../../base/in-parallel.js'
+import { generationIn, survivorsOf } from '../backed-up-survivors.js'
 import type { Height, HeightRange, StreamId } from '../../chain/index.js'
 import type { Client, Stream } from '../../client/index.js'
 import type { CatalogState } from '../../cluster/state/catalog-state.js'
@@ -134,7 +135,8 @@ async function targetsOf (
   { prefix, exists }: { readonly prefix: string, readonly exists: boolean },
   signal: AbortSignal
 ): Promise<readonly Stream[]> {
-  const { name, settings: { content = 'bytes', erasable = false, retention, ...others } } = partitions[0]!.backedUp
+  const { name, settings: { content = 'bytes', erasable = false, retention, compact: _, ...others } } =
+    partitions[0]!.backedUp
   const settings = {
     ...others,
     ...retention == null ? {} : { retention },
@@ -169,9 +171,19 @@ async function copyBlocks (
         `${target.name} was restored before, and so many clients have written to it since that it isn't known how far. Remove it, or choose another prefix`
       )
     }
+    const generation = await generationIn(folder, manifest, backedUp)
+    for await (const survivors of generation == null ? [] : survivorsOf(folder, generation)) {
+      for (const { height, data, bytes } of survivors) {
+        if (height >= writer.next && !isIn(erased, height)) {
+          await writer.write(data, height, signal)
+          await onRead(bytes.length)
+        }
+      }
+    }
+    const from = Math.max(writer.next, generation?.horizon ?? 0)
     const files = await folder.segments(backedUp.id)
     for (
-      const segment of (await segmentsOf(folder, backedUp)).filter(({ end, isLost }) => !isLost && end > writer.next)
+      const segment of (await segmentsOf(folder, backedUp)).filter(({ end, isLost }) => !isLost && end > from)
     ) {
       for await (const frame of framesOfSegment(files, segment, backedUp)) {
         if (frame.kind === BlockKind.data && frame.end > writer.next) {
@@ -283,8 +295,12 @@ async function finish (
   { target, copier }: { readonly target: Stream, readonly copier: string },
   signal: AbortSignal
 ): Promise<void> {
-  const { writers, readers, admins } = settings
+  const { writers, readers, admins, compact } = settings
   const now = target.settings
+  // only now, because records from before the setting may have no keys
+  if (compact != null && now.compact == null && !isLocked) {
+    await target.alter({ compact }, { signal })
+  }
   if (
     [...now.writers, ...now.readers, ...now.admins].length === 0 && [...writers, ...readers, ...admins].length > 0
   ) {

@@ -5,12 +5,11 @@ import { CatenaryError, InvalidArgumentError, InvalidBackupError, NotAllowedErro
 import {
   decodeSealFrame,
   fromBase64,
-  isGroupStreamName,
+  governingName,
   isInternalStreamName,
   parseFrame,
   partitionName,
   SealReason,
-  sourceOfGroupStream,
   targetOfPipelineStream
 } from '../../chain/index.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
@@ -154,9 +153,9 @@ function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogSt
   ]
 }
 
-/** Returns the name of the stream that a group reads or a pipeline writes to; any other name unchanged. */
+/** Returns the name of the stream that a group, a pipeline or a companion belongs to; others unchanged. */
 function ownerOf (name: string): string {
-  return isGroupStreamName(name) ? sourceOfGroupStream(name) : targetOfPipelineStream(name) ?? name
+  return governingName(name) === name ? targetOfPipelineStream(name) ?? name : governingName(name)
 }
 
 async function stepOf (restoring: Restoring, candidate: Candidate): Promise<Step & { readonly isNeeded: boolean }> {

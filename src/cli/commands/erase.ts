@@ -3,8 +3,8 @@ import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { lostErasures } from '../../backup/lost-erasures.js'
 import { trimmedRecords } from '../../backup/trimmed-records.js'
-import { CatenaryError } from '../../base/errors.js'
-import { bytesEqual, fromText } from '../../chain/index.js'
+import { CatenaryError, NotAllowedError, StreamLockedError } from '../../base/errors.js'
+import { fromText, hasKey } from '../../chain/index.js'
 import { PartitionedStream } from '../../client/index.js'
 import { dueOf } from '../../client/admin/erasures.js'
 import { rangesOfErasures } from '../../client/read/erasure-pages.js'
@@ -31,6 +31,7 @@ interface EraseArguments {
   readonly blocks?: readonly string[]
   readonly list?: string
   readonly recordKey?: string
+  readonly tombstone: boolean
   readonly backup?: string
   readonly again?: string
   readonly reference?: string
@@ -55,6 +56,12 @@ export const eraseCommand = defineCommand<EraseArguments>(
           'record-key',
           textOption('all records with this key up to now, in all partitions')
         )
+        .option('tombstone', {
+          type: 'boolean',
+          default: true,
+          describe:
+            'with --record-key in a stream with a key index: first delete the key, so that views drop its value. The tombstone contains the key; --no-tombstone omits it'
+        })
         .option('backup', textOption('with --record-key: also the trimmed records that only this backup still has'))
         .option(
           'again',
@@ -148,6 +155,10 @@ async function eraseBlocks (
     throw new Error('nothing was requested: it was not confirmed')
   }
 
+  if (given.recordKey != null && given.tombstone) {
+    await deleteKey(found, given.recordKey, signal, output)
+  }
+
   const requested: NamedErasure[] = []
   for (const part of wanted) {
     try {
@@ -164,6 +175,34 @@ async function eraseBlocks (
   await output.summary({ erasures: requested, withCopies, trimmed, left }, requested.map(nextStepOf))
   if (left.length > 0) {
     throw new Error(`the erasure is incomplete. ${left.join('. ')}`)
+  }
+}
+
+/** Writes a tombstone wherever a table may have the key, because an erasure itself doesn't reach its views. */
+async function deleteKey (
+  found: readonly FoundBlocks[],
+  key: string,
+  signal: AbortSignal,
+  output: Output
+): Promise<void> {
+  for (
+    const { stream } of found.filter(({ stream, blocks }) => stream.settings.keyIndex === true && blocks.length > 0)
+  ) {
+    try {
+      const { height } = await stream.append({ key }, { signal })
+      output.note(
+        `deleted the key in ${nameOf(stream)}: its tombstone at height ${height} still contains the key itself`
+      )
+    } catch (err) {
+      if (err instanceof NotAllowedError) {
+        throw new Error(`nothing was requested: ${err.message}. To erase without a tombstone, add --no-tombstone`, {
+          cause: err
+        })
+      }
+      if (!(err instanceof StreamLockedError)) {
+        throw err
+      }
+    }
   }
 }
 
@@ -273,9 +312,8 @@ async function blocksOfKey (stream: Stream, key: Uint8Array, signal: AbortSignal
     throw new UsageError(`--record-key: ${stream.name} is a stream of bytes, whose blocks have no keys`)
   }
   const blocks = []
-  for await (const block of stream.stream({ signal })) {
-    const own = block.record().key
-    if (own != null && bytesEqual(own, key)) {
+  for await (const block of stream.stream({ key: stream.settings.keyIndex === true ? key : undefined, signal })) {
+    if (hasKey(block.data, key)) {
       blocks.push({ height: block.height, token: block.token })
     }
   }

@@ -60,6 +60,9 @@ export const command = defineCommand(
           return
         }
         const proof = await stream.prove(typeof wanted === 'string' ? wanted : { ...wanted, signal })
+        if (seals != null && proof.compacted != null) {
+          throw new InvalidArgumentError('--seals: the proof of a survivor of a compaction contains its own seals')
+        }
         if (seals != null) {
           await written('--seals', async () => {
             await writeFile(resolve(cwd, seals), encodeSeals(stream.id, await stream.seals(0, undefined, signal)))

@@ -1,7 +1,7 @@
 import { BlockNotFoundError, ClosedError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { describeTime } from '../../base/times.js'
-import { PartitionedStream } from '../../client/index.js'
+import { PartitionedStream, partitionOfKey } from '../../client/index.js'
 import { formatHeights } from '../../client/partitions/position.js'
 import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, positionOption, textOption } from '../arguments.js'
@@ -15,10 +15,10 @@ import type {
   From,
   PartitionedRead,
   PartitionedReadOptions,
+  ReadBatch,
   ReadOptions,
   Stream,
-  StreamBlock,
-  VerifiedBatch
+  StreamBlock
 } from '../../client/index.js'
 import type { Definition } from '../command.js'
 import type { AnyStream } from '../open-stream.js'
@@ -33,6 +33,10 @@ export function readingCommand (words: string, describe: string, follow: boolean
       cli
         .positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
         .option('partition', partitionOption)
+        .option(
+          'record-key',
+          textOption('only the records with this key, without a scan; the stream needs --key-index')
+        )
         .option('from', {
           ...positionOption('first block to read'),
           defaultDescription: follow ? 'end' : 'start'
@@ -65,7 +69,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
           describe: 'print raw blocks, each preceded by its length (4 bytes, little-endian)'
         })
         .option('format', textOption(`format of a line: ${FORMAT_WORDS}`, checkFormat)),
-    run: ({ name, partition, from, until, after, last, limit, tokens, binary, format, json }) => {
+    run: ({ name, partition, recordKey, from, until, after, last, limit, tokens, binary, format, json }) => {
       if (format != null && (tokens || binary || json)) {
         throw new UsageError(`--format can't be combined with ${tokens ? '--tokens' : binary ? '--binary' : '--json'}`)
       }
@@ -79,7 +83,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
       return async ({ client, terminal, output }) => {
         await read(
           client,
-          { name, partition, from, until, after, last, limit, tokens, binary, format, follow },
+          { name, partition, recordKey, from, until, after, last, limit, tokens, binary, format, follow },
           terminal,
           output
         )
@@ -91,6 +95,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
 interface ReadArguments {
   readonly name: string
   readonly partition?: number
+  readonly recordKey?: string
   /** where to start @default the start; the end with `follow` */
   readonly from?: From
   /** where to stop; that block is not read */
@@ -114,14 +119,17 @@ const ASKED_AT_ONCE = 16
 
 /** Prints the blocks of a stream as lines, as raw blocks preceded by their lengths, or as JSON objects. */
 async function read (client: Client, options: ReadArguments, terminal: Terminal, output: Output): Promise<void> {
-  const { until, after, last, limit, follow } = options
+  const { recordKey, until, after, last, limit, follow } = options
   const from = after != null || last != null ? undefined : options.from ?? (follow ? 'end' : 'start')
   const { interrupt: signal } = terminal
 
-  let merged: PartitionedRead<VerifiedBatch> | undefined
+  let merged: PartitionedRead<ReadBatch> | undefined
 
   try {
-    const stream = await openAny(client, options.name, signal, options.partition)
+    const opened = await openAny(client, options.name, signal, options.partition)
+    const stream = recordKey != null && opened instanceof PartitionedStream
+      ? opened.partitions[partitionOfKey(Buffer.from(recordKey), opened.partitions.length)]!
+      : opened
     if (after != null || last != null || typeof from === 'number' || typeof until === 'number') {
       onePartition(stream, after != null ? '--after' : last != null ? '--last' : 'A height')
     }
@@ -136,8 +144,10 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
     let isEmpty = true
     const range = { from: place, until, limit, follow, signal }
     const batches = stream instanceof PartitionedStream
-      ? merged = stream.frames(range as PartitionedReadOptions)
-      : framesOf(stream, { ...range, after, last })
+      ? merged = stream.batches(range as PartitionedReadOptions)
+      : recordKey == null
+      ? batchesOf(stream, { ...range, after, last })
+      : oneByOne(stream.stream({ ...range, after, last, key: recordKey }))
     for await (const batch of batches) {
       const parts: Uint8Array[] = []
       for (const block of batch.blocks()) {
@@ -160,7 +170,8 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
         `no blocks after the end of ${stream.name}. To print the last ones, use --last ${limit}`
       ])
     } else if (
-      isEmpty && (typeof place === 'number' || place instanceof Date) && !(stream instanceof PartitionedStream)
+      isEmpty && recordKey == null && (typeof place === 'number' || place instanceof Date) &&
+      !(stream instanceof PartitionedStream)
     ) {
       const { end, timestamp } = await stream.tail({ signal })
       const at = typeof place === 'number' ? `height ${place}` : describeTime(place)
@@ -184,14 +195,20 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
   }
 }
 
-/** Reads frames. A position beyond the end yields nothing, whether the stream is locked or not. */
-async function* framesOf (stream: Stream, options: ReadOptions): AsyncGenerator<VerifiedBatch> {
+/** Reads batches. A position beyond the end yields nothing, whether the stream is locked or not. */
+async function* batchesOf (stream: Stream, options: ReadOptions): AsyncGenerator<ReadBatch> {
   try {
-    yield* stream.frames(options)
+    yield* stream.batches(options)
   } catch (err) {
     if (!(err instanceof BlockNotFoundError) || typeof options.from === 'string' || options.after != null) {
       throw err
     }
+  }
+}
+
+async function* oneByOne (blocks: AsyncIterable<StreamBlock>): AsyncGenerator<{ blocks: () => StreamBlock[] }> {
+  for await (const block of blocks) {
+    yield { blocks: () => [block] }
   }
 }
 

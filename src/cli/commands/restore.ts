@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { restore } from '../../backup/index.js'
 import { textOption } from '../arguments.js'
+import { isTransactionStreamName } from '../../chain/index.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
 import { Progress } from '../progress.js'
@@ -95,7 +96,9 @@ function describePlan ({ run, moment, streams, skipped }: RestorePlan): string[]
           ? 'provide the segments that no node has'
           : `${action === 'return' ? 'bring back' : 'recover'} with its blocks below height ${cut}`
       }`,
-      ...from === run ? [] : [from == null ? 'no run has it' : `from run ${from}`],
+      ...from === run
+        ? []
+        : [from == null ? isTransactionStreamName(name) ? 'it starts empty' : 'no run has it' : `from run ${from}`],
       ...trimmedBytes === 0 ? [] : [`its retention will trim ${formatSize(trimmedBytes)} unless you pass --keep-all`]
     ].join('; ')
 
@@ -105,7 +108,10 @@ function describePlan ({ run, moment, streams, skipped }: RestorePlan): string[]
     ...skipped.map(({ name }) => `  ${name}: skip`),
     ...streams.every(({ action }) => action === 'complete') ? [] : [
       'Writes and locks after the backup are lost, and groups repeat their later work. If the whole cluster was restored, so are later revocations and erasure requests.'
-    ]
+    ],
+    ...streams.some(({ name }) => isTransactionStreamName(name))
+      ? ['Unfinished transactions are lost, and the latest ones may be restored only in part.']
+      : []
   ]
 }
 

@@ -33,6 +33,7 @@ import { UsageError } from '../usage-error.js'
 import { eraseCommand } from './erase.js'
 import { erasuresCommand } from './erasures.js'
 import { verifyPipelines } from './pipeline.js'
+import { compactCommand, compactOf, describeCompact, describeCompaction, withCompact } from './compact.js'
 import type { Client, From, Position, Stream } from '../../client/index.js'
 import type { Settings } from '../../chain/index.js'
 import type { AnyStream } from '../open-stream.js'
@@ -64,7 +65,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
   commands: [
     defineCommand('create <name>', 'create a stream', {
       options: cli =>
-        cli
+        withCompact(cli)
           .positional('name', {
             type: 'string',
             demandOption: true,
@@ -96,8 +97,12 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           })
           .option('content', {
             choices: ['bytes', 'records'] as const,
-            default: 'bytes' as const,
-            describe: 'records: blocks have a key, headers and a value'
+            describe:
+              'records: blocks have a key, headers and a value. The default is bytes, or records with --key-index'
+          })
+          .option('key-index', {
+            type: 'boolean',
+            describe: "index the keys of records, for tables and reads by key; partitions can't be added then"
           })
           .option('erasable', {
             type: 'boolean',
@@ -117,11 +122,13 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           frameSize,
           durability,
           content,
+          keyIndex,
           erasable,
           writers,
           readers,
           admins,
-          retention
+          retention,
+          ...given
         }
       ) => {
         checkNewName(name)
@@ -131,11 +138,13 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           frameBytesMax: frameSize,
           durability,
           content,
+          keyIndex,
           erasable,
           writers,
           readers,
           admins,
-          retention
+          retention,
+          compact: compactOf(given)
         }
         return async ({ client, keyFile, terminal, output }) => {
           const options = { signal: terminal.interrupt }
@@ -166,7 +175,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
     defineCommand('settings <name>', "show a stream's settings, or change those that are given", {
       alias: 'alter',
       options: cli =>
-        withName(cli)
+        withCompact(withName(cli))
           .option(
             'partitions',
             partitionsOption('number of partitions, which can only grow; most keys move to another one')
@@ -203,6 +212,10 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             type: 'boolean',
             describe: 'the data of single blocks in new segments may be erased, or with --no-erasable not'
           })
+          .option('key-index', {
+            type: 'boolean',
+            describe: "index the keys of all records, for tables and reads by key; partitions can't be added then"
+          })
           .option(
             'writers',
             peers('peer id that can append, or * for everyone; can be repeated, and replaces the previous list')
@@ -221,14 +234,17 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             frameSize,
             durability,
             erasable,
+            keyIndex,
             writers,
             readers,
             admins,
-            retention
+            retention,
+            ...flags
           }
         ) =>
         async ({ client, terminal, output }) => {
           const signal = terminal.interrupt
+          let stream = await openAny(client, name, signal)
           const given = {
             partitions,
             replication,
@@ -236,13 +252,14 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             frameBytesMax: frameSize,
             durability,
             erasable,
+            keyIndex,
             writers,
             readers,
             admins,
-            retention
+            retention,
+            compact: compactOf(flags, stream.settings.compact)
           }
           const change = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
-          let stream = await openAny(client, name, signal)
           if (writers != null || readers != null || admins != null || partitions != null) {
             checkWhole(stream, partitions == null ? 'a list of peers' : '--partitions')
           }
@@ -275,6 +292,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
         await trimStream(client, { name, before, yes }, terminal, output)
       }
     }),
+    compactCommand,
     eraseCommand,
     erasuresCommand,
     defineCommand('list', 'list the streams of the cluster', {
@@ -283,7 +301,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           .option('all', {
             type: 'boolean',
             default: false,
-            describe: 'include internal streams: the catalog, and those of groups and pipelines'
+            describe: 'include internal streams: the catalog, companions, and those of groups and pipelines'
           })
           .option('removed', {
             type: 'boolean',
@@ -475,8 +493,9 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
   // the newest end would require a majority, and a recent one is enough here
   const tail = await stream.tail({ fresh: false, signal })
   const recoveries = await stream.recoveries({ signal })
+  const compaction = info.settings.content === 'records' ? await stream.compaction({ signal }) : undefined
   if (output.isJson) {
-    await output.result({ ...info, tail, recoveries: recoveries.map(recoveryJson) }, '')
+    await output.result({ ...info, tail, compaction, recoveries: recoveries.map(recoveryJson) }, '')
     return
   }
 
@@ -491,6 +510,7 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
     { end: tail.end },
     { 'last block': tail.token ?? 'none' },
     ...recoveries.map(recovery => ({ recovery: describeRecovery(recovery) })),
+    ...compaction == null ? [] : [{ compacted: describeCompaction(compaction) }],
     ...settingsRows(info.settings)
   )
   const segments = makeTable(['segment', 'from height', 'since', 'state', 'shards'])
@@ -512,6 +532,8 @@ function settingsRows (
     segmentBytes,
     durability,
     content = 'bytes',
+    keyIndex,
+    compact,
     erasable = false,
     retention,
     writers,
@@ -526,6 +548,8 @@ function settingsRows (
     { 'segment size': formatSize(segmentBytes) },
     { durability },
     { content },
+    ...keyIndex === true ? [{ 'key index': 'yes' }] : [],
+    ...compact == null ? [] : [{ compact: describeCompact(compact) }],
     { erasable: erasable ? 'yes' : 'no' },
     { retention: formatRetention(retention) },
     { writers: writers.join('\n') },

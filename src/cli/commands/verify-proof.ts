@@ -176,7 +176,7 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
     await writeFile(resolve(terminal.cwd, out), valueOf(first[0]!, isRecord))
   }
   const contents = first.map(block => contentOf(block.data, isRecord))
-  const { name, isStreamConfirmed, segment, number, epoch, end, hash, signers, shardCount } = proven!
+  const { name, isStreamConfirmed, segment, number, epoch, end, hash, signers, shardCount, compactedAt } = proven!
   const isByKey = proven!.recoveries.some(recovery => recovery.segment === segment)
   await output.result(
     {
@@ -191,15 +191,16 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
       signers,
       shards: shardCount,
       proofs,
+      compactedAt,
       recoveries: [...used.values()].map(recoveryJson),
       blocks: shown.map((block, index) => ({ ...block, ...contents[index] }))
     },
     [
       `${file} is ${isStreamConfirmed ? 'valid' : 'consistent'}: ${formatCount(count, 'block')} of ${
         isStreamConfirmed ? name : `a stream that its creator named ${name}`
-      }, ${isByKey ? 'vouched for by a recovery key' : `stored by ${signers.length} of ${shardCount} shards`}${
-        proofs > 1 ? `, in ${proofs} proofs` : ''
-      }`,
+      }, ${compactedAt == null ? '' : `confirmed by a majority in the compaction of ${formatTime(compactedAt)}, `}${
+        isByKey ? 'vouched for by a recovery key' : `stored by ${signers.length} of ${shardCount} shards`
+      }${proofs > 1 ? `, in ${proofs} proofs` : ''}`,
       ...isStreamConfirmed
         ? []
         : [

@@ -13,9 +13,11 @@ import {
   bytesEqual,
   digestOfErasures,
   idToHash,
+  keyOfRecord,
   NONCE_BYTES,
   parseToken,
-  readErasureStatement
+  readErasureStatement,
+  startHeightOf
 } from '../../chain/index.js'
 import { runsOf } from '../../chain/heights.js'
 import { encodeRuns } from '../../chain/run-codec.js'
@@ -23,17 +25,26 @@ import { allErasures, erasuresAt, erasureVotes } from '../read/erasure-pages.js'
 import { hashAt } from '../read/hash-at.js'
 import { blockToErase } from '../validators.js'
 import { NodeReports } from './node-reports.js'
+import { ANY_HORIZON } from '../read/stream-reads.js'
 import type { OptionTable } from '../../base/options.js'
-import type { CatalogChange, ErasureEvidence, ErasureStatement, Height, StreamId } from '../../chain/index.js'
+import type {
+  Block,
+  CatalogChange,
+  ErasureEvidence,
+  ErasureStatement,
+  Height,
+  Settings,
+  StreamId
+} from '../../chain/index.js'
 import type { Erasure, StreamCopies } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { CallOptions } from '../options.js'
-import type { VerifiedBatch } from '../read/block.js'
 import type { Prover } from '../read/prover.js'
-import type { ReadOptions } from '../read/read-options.js'
+import type { ReadOptions, StreamOptions } from '../read/read-options.js'
 import type { ReaderContext } from '../read/read-plan.js'
 import type { BlockToErase } from '../validators.js'
+import type { ReadBatch } from '../read/survivor-batch.js'
 
 /** how long an erasure can be canceled, unless the caller chooses another time: 24 hours, in ms */
 export const DELAY_MS = 24 * 3_600_000
@@ -118,7 +129,9 @@ export interface ProvenChain {
 /** The parts of a stream that find its blocks. */
 interface BlocksOfStream {
   fetch(token: string, options: CallOptions): Promise<{ readonly height: Height }>
-  frames(options: ReadOptions): AsyncIterable<VerifiedBatch>
+  readonly settings: Settings
+  batches(options: ReadOptions): AsyncIterable<ReadBatch>
+  stream(options: StreamOptions): AsyncIterable<Pick<Block, 'height' | 'data'>>
 }
 
 /** The erasures of one stream. */
@@ -147,7 +160,8 @@ export class StreamErasures {
         : block
       found.set(height, token ?? found.get(height))
     }
-    const heights = [...found.keys()].sort((a, b) => a - b)
+    const named = [...found.keys()].sort((a, b) => a - b)
+    const heights = [...new Set([...named, ...await this.#earlierRecords(named, signal)])].sort((a, b) => a - b)
     const last = heights.at(-1)
     if (last == null) {
       throw new InvalidArgumentError('erase: no blocks given')
@@ -169,6 +183,39 @@ export class StreamErasures {
     const [erasure] = await this.#page(height - 1, signal)
 
     return erasure!
+  }
+
+  /**
+   * In a compacted stream, returns the heights of all earlier records with the keys of these blocks. An erased record
+   * has no key, so the one before it would become the latest again.
+   *
+   * @param named - ascending
+   */
+  async #earlierRecords (named: readonly Height[], signal: AbortSignal | undefined): Promise<Height[]> {
+    const { calls, proven } = this.#context
+    const descriptor = this.#blocks.settings.content !== 'records' || named.length === 0
+      ? undefined
+      : (await calls.run(signal, async signal => await proven.newest(this.#context, signal))).descriptor
+    if (descriptor?.settings.compact == null) {
+      return []
+    }
+    const earlier = new Set<Height>()
+    const options = { horizon: ANY_HORIZON, signal }
+    for (const height of named.filter(height => height >= startHeightOf(descriptor)).reverse()) {
+      // the blocks are often all records of one key, which one search finds
+      for await (
+        const { data } of earlier.has(height)
+          ? []
+          : this.#blocks.stream({ ...options, from: height, until: height + 1 })
+      ) {
+        const key = keyOfRecord(data)
+        for await (const block of key == null ? [] : this.#blocks.stream({ ...options, key, until: height })) {
+          earlier.add(block.height)
+        }
+      }
+    }
+
+    return [...earlier]
   }
 
   /** Returns no bytes if the client may not read: then the height alone names the block. */

@@ -19,6 +19,7 @@ import { pause } from '../../base/deadline.js'
 import { warn } from '../../base/warn.js'
 import {
   BlockNotFoundError,
+  CompactedError,
   ErasedError,
   HasPartitionsError,
   InvalidArgumentError,
@@ -282,7 +283,7 @@ export class DeadLetters {
     } catch (err) {
       if (
         err instanceof TrimmedError || err instanceof LostBlocksError || err instanceof BlockNotFoundError ||
-        err instanceof ErasedError
+        err instanceof ErasedError || err instanceof CompactedError
       ) {
         return undefined
       }

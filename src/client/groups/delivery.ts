@@ -1,7 +1,7 @@
 import { InvalidArgumentError, LeaseLostError } from '../../base/errors.js'
 import { custom, milliseconds, Options } from '../../base/options.js'
 import type { OptionTable } from '../../base/options.js'
-import type { HeightRange } from '../../chain/index.js'
+import type { HeightRange, StreamId } from '../../chain/index.js'
 import type { SubscriptionEvent, Settlement } from '../../protocols/group/service.js'
 import type { StreamBlock } from '../read/block.js'
 
@@ -42,6 +42,8 @@ export interface SettleOptions extends NackOptions {
 
 /** The member that delivers blocks. */
 export interface Holder {
+  /** the group's own stream */
+  readonly groupStream: StreamId
   readonly nowMs: () => number
   /** Settles blocks, once each. Resolves when that is committed. */
   readonly settle: (

@@ -10,13 +10,13 @@ import type { GroupPause } from '../../groups/types.js'
 import type { GroupReport } from '../../protocols/group/service.js'
 import type { Calls } from '../calls.js'
 import type { PipedStream, StreamsOfCluster } from '../pipelines/streams.js'
-import type { VerifiedBatch } from '../read/block.js'
 import type { ReaderContext } from '../read/read-plan.js'
 import type { CallLimits } from '../routing/router.js'
 import type { From } from '../validators.js'
 import type { AppendContext } from '../write/append-queue.js'
 import type { Pool } from './member.js'
 import type { CONSUME_OPTIONS, GROUP_OPTIONS } from './group-options.js'
+import type { ReadBatch } from '../read/survivor-batch.js'
 
 /** how long a member that has left continues to copy dead letters */
 const LAST_DEAD_LETTERS_MS = 5_000
@@ -35,8 +35,8 @@ export interface GroupStream {
     from: Height,
     until: Height | undefined,
     signal: AbortSignal,
-    last?: VerifiedBatch
-  ) => AsyncIterable<VerifiedBatch>
+    last?: ReadBatch
+  ) => AsyncIterable<ReadBatch>
 }
 
 /** How a member takes part. */

@@ -10,8 +10,8 @@ import { Delivery } from './delivery.js'
 import type { BlockCursor, Frame, Height, SegmentId } from '../../chain/index.js'
 import type { Run } from '../../chain/heights.js'
 import type { GroupOrder } from '../../groups/types.js'
-import type { VerifiedBatch } from '../read/block.js'
 import type { Holder, Lease } from './delivery.js'
+import type { ReadBatch, SurvivorBatch } from '../read/survivor-batch.js'
 
 /** Consecutive blocks of one lease. */
 export interface Part extends Run {
@@ -164,7 +164,7 @@ export class LeasedBlocks {
   }
 
   /** Adds frames that were read, in order. */
-  fill ({ segment, descriptorBytes, frames }: VerifiedBatch): void {
+  fill ({ segment, descriptorBytes, frames }: ReadBatch): void {
     for (const frame of frames) {
       if (frame.kind === BlockKind.data) {
         this.#bytesPerBlock = frame.length / frame.count
@@ -184,6 +184,15 @@ export class LeasedBlocks {
       to: Math.min(part.to, height)
     }))
     this.#forget([{ from: 0, to: height }])
+
+    return gone
+  }
+
+  /** Removes and returns the leased blocks in a batch's range that a compaction has removed. */
+  forgetMissing ({ from, to, survivors }: SurvivorBatch): Part[] {
+    const present = runsOf(survivors.map(({ height }) => height))
+    const gone = partsWithout(this.#parts, [{ from: 0, to: from }, ...present, { from: to, to: Infinity }])
+    this.#forget(gone)
 
     return gone
   }
@@ -380,33 +389,30 @@ export class LeasedBlocks {
 
   /** Uses kept frames. In an ordered group it skips none: a later block would be delivered before it. */
   #fillByKept (): void {
-    if (this.#order === 'any') {
-      this.#kept.forEach(kept => {
+    // survivors have a frame each, so there may be thousands
+    const [first, end] = [this.#parts[0]?.from ?? Infinity, this.#parts.at(-1)?.to ?? 0]
+    const near = this.#kept.filter(({ frame }) => frame.height < end && first < frame.end)
+    for (const kept of near.sort((a, b) => a.frame.height - b.frame.height)) {
+      if (this.#order === 'any' || kept.frame.height <= (this.#parts[0]?.from ?? 0)) {
         this.#fillBy(kept)
-      })
-      return
-    }
-    const next = (): ReadFrame | undefined => {
-      const from = this.#parts[0]?.from
-      return from == null ? undefined : this.#kept.find(({ frame }) => frame.height <= from && from < frame.end)
-    }
-    for (let kept = next(); kept != null; kept = next()) {
-      this.#fillBy(kept)
+      }
     }
   }
 
   #fillBy ({ frame, segment, descriptorBytes }: ReadFrame): void {
-    if (this.#parts.length === 0 || !this.#parts.some(({ from, to }) => from < frame.end && to > frame.height)) {
+    const first = this.#parts.findIndex(({ to }) => to > frame.height)
+    let end = first
+    while ((this.#parts[end]?.from ?? Infinity) < frame.end) {
+      end++
+    }
+    if (end === first) {
       return
     }
-    const left: Part[] = []
+    const read = { from: frame.height, to: frame.end }
+    const within = this.#parts.slice(first, end)
     const keys = this.waitsForKeys && this.#order === 'key' ? keysOf(frame) : undefined
-    for (const part of this.#parts) {
+    for (const part of within.filter(({ to }) => to > frame.height)) {
       const [from, to] = [Math.max(part.from, frame.height), Math.min(part.to, frame.end)]
-      if (from >= to) {
-        left.push(part)
-        continue
-      }
       const cursor = frame.cursor()
       while (cursor.height + 1 < from) {
         cursor.next()
@@ -414,9 +420,8 @@ export class LeasedBlocks {
       const bytes = frame.length * (to - from) / frame.count
       this.#pieces.push({ lease: part.lease, segment, descriptorBytes, cursor, to, keys, bytes, lost: [] })
       this.readyBytes += bytes
-      left.push(...without([part], [{ from, to }]).map(run => ({ ...run, lease: part.lease })))
     }
-    this.#parts = left
+    this.#parts.splice(first, end - first, ...within.flatMap(part => partsWithout([part], [read])))
   }
 
   /** Removes blocks that aren't delivered yet. */
@@ -428,7 +433,7 @@ export class LeasedBlocks {
   }
 
   #forget (runs: readonly Run[]): void {
-    this.#parts = this.#parts.flatMap(part => without([part], runs).map(run => ({ ...run, lease: part.lease })))
+    this.#parts = this.#parts.flatMap(part => partsWithout([part], runs))
   }
 
   /** Returns false if the delivery has to wait for another one of its key. */
@@ -446,6 +451,18 @@ export class LeasedBlocks {
 
     return false
   }
+}
+
+/** Returns what is left of ascending parts without ascending runs. */
+function partsWithout (parts: readonly Part[], runs: readonly Run[]): Part[] {
+  let index = 0
+
+  return without(parts, runs).map(run => {
+    while (parts[index]!.to < run.to) {
+      index++
+    }
+    return { ...run, lease: parts[index]!.lease }
+  })
 }
 
 function isUnsettled ({ isSettled, isLost }: Delivery): boolean {

@@ -11,14 +11,15 @@ import { Settlements } from './settlements.js'
 import { SourceReader } from './source-reader.js'
 import { LeasedBlocks } from './leased-blocks.js'
 import { nextTurn } from '../../base/clock.js'
-import type { Height } from '../../chain/index.js'
+import { SurvivorBatch } from '../read/survivor-batch.js'
+import type { Height, StreamId } from '../../chain/index.js'
 import type { GroupPause } from '../../groups/types.js'
 import type { GroupReport, Settlement } from '../../protocols/group/service.js'
-import type { VerifiedBatch } from '../read/block.js'
 import type { ReaderContext } from '../read/read-plan.js'
 import type { Subscriber, Decision } from './coordinator-link.js'
 import type { Delivery, Holder, SettleOptions } from './delivery.js'
 import type { Part } from './leased-blocks.js'
+import type { ReadBatch } from '../read/survivor-batch.js'
 
 const LOOK_EVERY_MS = 1_000
 /** heartbeat interval of a member without blocks, in ms: each costs its coordinator the same */
@@ -80,12 +81,13 @@ export interface MemberOptions {
     from: Height,
     until: Height | undefined,
     signal: AbortSignal,
-    last?: VerifiedBatch
-  ) => AsyncIterable<VerifiedBatch>
+    last?: ReadBatch
+  ) => AsyncIterable<ReadBatch>
 }
 
 /** Joins the group when it is created, and stays until it leaves. */
 export class Member implements Holder {
+  readonly groupStream: StreamId
   readonly #options: MemberOptions
   readonly #leased: LeasedBlocks
   readonly #link: CoordinatorLink
@@ -120,6 +122,7 @@ export class Member implements Holder {
 
   constructor (options: MemberOptions, signal: AbortSignal) {
     const { clock } = options.context.options
+    this.groupStream = options.group.stream
     this.#options = options
     this.#leased = new LeasedBlocks(options.group.order, this, options.isKeyTogether)
     this.#takenMs = clock.nowMs()
@@ -447,7 +450,7 @@ export class Member implements Holder {
   async #read (signal: AbortSignal): Promise<void> {
     const leased = this.#leased
     let reader: SourceReader | undefined
-    let last: VerifiedBatch | undefined
+    let last: ReadBatch | undefined
     while (true) {
       const isWanted = leased.hasToRead
       const hasRoom = isWanted
@@ -462,7 +465,8 @@ export class Member implements Holder {
       if (reader == null || !leased.isNear(reader.at, from)) {
         isNew = true
         await reader?.end()
-        const until = leased.isAlone ? Infinity : to
+        // nodes send survivors in large parts, which the next leases need as well
+        const until = leased.isAlone ? Infinity : Math.max(to, last instanceof SurvivorBatch ? last.horizon : 0)
         reader = new SourceReader(
           this.#options.read(from, until === Infinity ? undefined : until, signal, last),
           from,
@@ -479,7 +483,11 @@ export class Member implements Holder {
           reader = undefined
         } else {
           last = batch
+          const superseded = batch instanceof SurvivorBatch ? leased.forgetMissing(batch) : []
           leased.fill(batch)
+          if (superseded.length > 0) {
+            this.#settlements.settle(superseded, 'done').catch(() => {/* another member notices the same */})
+          }
           this.#notify()
         }
       } catch (err) {

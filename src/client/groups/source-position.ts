@@ -1,9 +1,12 @@
 /** Positions of groups in their source, which include the hash of the block below them. */
-import { idToHash, toHex, verifyFrame } from '../../chain/index.js'
+import { idToHash, toHex, verifyFrame, ZERO_HASH } from '../../chain/index.js'
 import { InvalidArgumentError, ProtocolError, TrimmedError } from '../../base/errors.js'
 import type { Frame, Height } from '../../chain/index.js'
 import type { SourcePosition } from '../../groups/types.js'
 import type { Stream } from '../stream.js'
+
+/** the hash of a position below the horizon of a compacted stream, which is checked by its height only */
+export const UNKNOWN_HASH = toHex(ZERO_HASH)
 
 /**
  * Returns the position of a height, or of the first block that is kept, if that is higher. @throws
@@ -18,6 +21,12 @@ export async function placeAt (stream: Stream, height: Height): Promise<SourcePo
       }
     }
   } catch (err) {
+    const compacted = err instanceof TrimmedError && stream.settings.content === 'records'
+      ? await stream.compaction()
+      : undefined
+    if (compacted != null && height < compacted.horizon) {
+      return { height: Math.max(height, compacted.start), hash: UNKNOWN_HASH }
+    }
     if (err instanceof TrimmedError && err.height >= height) {
       // a segment's id is the hash of the block before it
       return { height: err.height, hash: toHex(idToHash(err.segment)) }

@@ -1,9 +1,9 @@
 import type { Height } from '../../chain/index.js'
-import type { VerifiedBatch } from '../read/block.js'
+import type { ReadBatch } from '../read/survivor-batch.js'
 
 /** A read of the group's source, which is used as long as it leads to the next leased blocks. */
 export class SourceReader {
-  readonly #batches: AsyncIterator<VerifiedBatch>
+  readonly #batches: AsyncIterator<ReadBatch>
   readonly #until: Height
   /** height that it has reached */
   at: Height
@@ -11,14 +11,14 @@ export class SourceReader {
   hasMore = false
 
   /** @param until - where it ends; `Infinity`: never */
-  constructor (batches: AsyncIterable<VerifiedBatch>, from: Height, until: Height) {
+  constructor (batches: AsyncIterable<ReadBatch>, from: Height, until: Height) {
     this.#batches = batches[Symbol.asyncIterator]()
     this.#until = until
     this.at = from
   }
 
   /** Returns the next batch; undefined at the end. */
-  async next (): Promise<VerifiedBatch | undefined> {
+  async next (): Promise<ReadBatch | undefined> {
     const next = await this.#batches.next()
     if (next.done === true) {
       return undefined

@@ -10,15 +10,16 @@ import { ClosedError, PartitionsChangedError } from '../../base/errors.js'
 import { abortSignal, custom, flag, Options, whole } from '../../base/options.js'
 import { WINDOW_BYTES } from '../../protocols/wire/window.js'
 import { BlockGenerator } from '../read/block-generator.js'
-import { peer, trust } from '../validators.js'
+import { peer, recordKey, trust } from '../validators.js'
 import { firstCountOf, namePartition } from './partitions.js'
 import { formatHeights, needsPartition, position } from './position.js'
 import type { Height } from '../../chain/index.js'
-import type { BatchBlocks, StreamBlock, VerifiedBatch } from '../read/block.js'
+import type { StreamBlock } from '../read/block.js'
 import type { ReadOptions } from '../read/read-options.js'
 import type { Stream } from '../stream.js'
 import type { Partitions } from './partitions.js'
 import type { Position } from './position.js'
+import type { ReadBatch } from '../read/survivor-batch.js'
 
 /** most partitions that a read which doesn't follow has open: with 8, a record takes a quarter more CPU time */
 const OPEN_MAX = 4
@@ -48,12 +49,17 @@ const READ_TABLE = {
   follow: flag.or(false),
   limit: whole(0).or(0),
   fresh: flag,
+  horizon: whole(0),
   node: peer,
   trust,
   signal: abortSignal
 }
 
-const OPTIONS = { stream: new Options('stream', READ_TABLE), frames: new Options('frames', READ_TABLE) }
+const OPTIONS = {
+  stream: new Options('stream', { ...READ_TABLE, key: recordKey }),
+  batches: new Options('batches', READ_TABLE),
+  frames: new Options('frames', READ_TABLE)
+}
 
 interface Cursor {
   readonly stream: Stream
@@ -71,14 +77,15 @@ interface Cursor {
 /** What the read of one partition has produced. */
 interface Step {
   readonly cursor: Cursor
-  readonly batches: AsyncGenerator<VerifiedBatch, void, undefined>
-  readonly batch?: VerifiedBatch | void
+  readonly batches: AsyncGenerator<ReadBatch, void, undefined>
+  readonly batch?: ReadBatch | void
   readonly failure?: { readonly err: unknown }
 }
 
 export class PartitionedReader {
   readonly #partitions: Partitions
-  readonly #options: ReturnType<typeof OPTIONS.stream.of>
+  readonly #call: 'frames' | 'batches'
+  readonly #options: ReturnType<typeof OPTIONS.frames.of>
   readonly #cursors: Cursor[] = []
   /** in the order of their arrival, so that the partitions take turns */
   readonly #steps: Step[] = []
@@ -87,23 +94,25 @@ export class PartitionedReader {
   /** number of blocks still to yield */
   #left: number
   /** the blocks of the last batch, which the caller may not have taken yet */
-  #current: { readonly partition: number, readonly blocks: BatchBlocks } | undefined
+  #current: { readonly partition: number, readonly blocks: ReturnType<ReadBatch['blocks']> } | undefined
 
   /** @throws {InvalidArgumentError} naming the invalid option of the call */
   constructor (partitions: Partitions, call: keyof typeof OPTIONS, options: PartitionedReadOptions | undefined) {
     this.#partitions = partitions
     this.#options = OPTIONS[call].of(options)
+    this.#call = call === 'frames' ? call : 'batches'
     this.#left = this.#options.limit === 0 ? Infinity : this.#options.limit
   }
 
-  frames (): PartitionedRead<VerifiedBatch> {
+  /** Its batches are those of frames if the call is `frames`. */
+  batches (): PartitionedRead<ReadBatch> {
     return this.#withPosition(
       this.#partitions.context.calls.iterate(this.#options.signal, signal => this.#merge(signal, batch => batch))
     )
   }
 
   blocks (): PartitionedRead<StreamBlock> {
-    const take = (batch: VerifiedBatch): { blocks: () => BatchBlocks } => {
+    const take = (batch: ReadBatch): { blocks: () => ReturnType<ReadBatch['blocks']> } => {
       const blocks = batch.blocks()
       this.#current = { partition: batch.partition, blocks }
       return { blocks: () => blocks }
@@ -133,7 +142,7 @@ export class PartitionedReader {
     return Object.defineProperty(values, 'position', { get }) as PartitionedRead<T>
   }
 
-  async *#merge<T> (outer: AbortSignal, take: (batch: VerifiedBatch) => T): AsyncGenerator<T, void, undefined> {
+  async *#merge<T> (outer: AbortSignal, take: (batch: ReadBatch) => T): AsyncGenerator<T, void, undefined> {
     const reading = new AnySignal(outer)
     const { signal } = reading
     try {
@@ -208,7 +217,7 @@ export class PartitionedReader {
 
   /** Starts the reads that the barrier allows. */
   #openPassable (signal: AbortSignal): void {
-    const { follow, limit, fresh, node, trust } = this.#options
+    const { follow, limit, fresh, horizon, node, trust } = this.#options
     const cursors = this.#cursors
     const highest = Math.max(...cursors.map(({ state, count }) => state === 'waiting' ? count : 0))
     for (const cursor of cursors.filter(({ state, count }) => state === 'atEnd' && count < highest)) {
@@ -222,10 +231,10 @@ export class PartitionedReader {
     for (const cursor of cursors) {
       if (cursor.state === 'waiting' && cursor.count <= barrier && (follow || this.#open < OPEN_MAX)) {
         const { stream, height: from, until, count, seeksFence } = cursor
-        const options = { from, until, follow: follow || seeksFence, limit, fresh, node, trust, signal }
+        const options = { from, until, follow: follow || seeksFence, limit, fresh, horizon, node, trust, signal }
         cursor.state = 'reading'
         this.#open++
-        this.#pull(cursor, stream.framesToFence(options, { partitions: count, windowBytes }))
+        this.#pull(cursor, stream.framesToFence(options, { partitions: count, windowBytes }, this.#call))
       }
     }
   }

@@ -7,22 +7,25 @@ import { CALL_OPTIONS, resolveChange } from '../options.js'
 import { FETCH_BLOCK_OPTIONS, TAIL_OPTIONS } from '../read/read-options.js'
 import { createTimeoutMs } from '../routing/router.js'
 import { appendingOptions } from '../stream.js'
-import { blockToErase } from '../validators.js'
+import { Table } from '../tables/table.js'
+import { blockToErase, recordKey } from '../validators.js'
+import { bytesFor } from '../write/block-data.js'
 import { APPEND_OPTIONS, checkProvable } from '../write/write-options.js'
 import { PartitionedGroup } from './partitioned-group.js'
 import { PartitionedPipeline, PartitionedPipelineHandle } from './partitioned-pipeline.js'
 import { PartitionedReader } from './partitioned-reader.js'
 import { PartitionedWriter, partitionNumber } from './partitioned-writer.js'
+import { partitionOfKey, partitionOfRecord } from './partitioner.js'
 import { Partitions } from './partitions.js'
 import { formatHeights, needsPartition, position } from './position.js'
 import type { Proof, Settings, StreamId } from '../../chain/index.js'
-import type { Erasure } from '../../protocols/admin/service.js'
+import type { CompactionResult, Erasure } from '../../protocols/admin/service.js'
 import type { EraseOptions } from '../admin/erasures.js'
 import type { ClientContext } from '../client-context.js'
 import type { CloseOptions } from '../closing.js'
 import type { CallOptions, ChangeableSettings, RemoveStreamOptions } from '../options.js'
 import type { StreamBlock, VerifiedBatch } from '../read/block.js'
-import type { FetchBlockOptions, TailOptions } from '../read/read-options.js'
+import type { FetchBlockOptions, StreamOptions, TailOptions } from '../read/read-options.js'
 import type { Tail } from '../read/stream-reads.js'
 import type { VerifyResult } from '../read/verify.js'
 import type { Stream, StreamInfo } from '../stream.js'
@@ -34,6 +37,7 @@ import type { PartitionedRead, PartitionedReadOptions } from './partitioned-read
 import type { PartitionedAppendResult, PartitionedWriterOptions, RouteOptions } from './partitioned-writer.js'
 import type { OpenAdded } from './partitions.js'
 import type { Position } from './position.js'
+import type { ReadBatch } from '../read/survivor-batch.js'
 
 /** With `expectTail`, `partition` is required. */
 export interface PartitionedAppendOptions extends AppendOptions, RouteOptions {}
@@ -117,6 +121,12 @@ export class PartitionedStream {
     const { partition: given, ...rest } = options ?? {}
     const partition = partitionNumber.check(given, 'append: partition')
     const { ack, ackTimeoutMs, proof, signal } = checkProvable(APPEND_OPTIONS.of(rest))
+    if ('ifHeight' in rest || rest.ifAbsent === true) {
+      const record = bytesFor(this.settings.content)(data)
+      const chosen = partition ??
+        (this.settings.content === 'records' ? partitionOfRecord(record, this.#partitions.count) : undefined) ?? 0
+      return { ...await this.#partitions.at(chosen).append(record, rest), partition: chosen }
+    }
     if ('expectTail' in rest) {
       if (partition == null) {
         throw needsPartition('append: expectTail')
@@ -153,13 +163,30 @@ export class PartitionedStream {
    *
    * @throws as `Stream.stream` does, naming the partition
    */
-  stream (options?: PartitionedReadOptions): PartitionedRead<StreamBlock> {
-    return new PartitionedReader(this.#partitions, 'stream', options).blocks()
+  stream (options?: PartitionedReadOptions): PartitionedRead<StreamBlock>
+  /** With `key`, it reads the partition of that key, as `Stream.stream` does. Heights are those of that partition. */
+  stream (options?: StreamOptions): AsyncGenerator<StreamBlock, void, undefined>
+  stream (options?: StreamOptions): AsyncGenerator<StreamBlock, void, undefined> {
+    const key = recordKey.check(options?.key, 'stream: key')
+
+    return key == null
+      ? new PartitionedReader(this.#partitions, 'stream', options as PartitionedReadOptions).blocks()
+      : this.#partitions.at(partitionOfKey(key, this.#partitions.count)).stream(options)
+  }
+
+  /** Returns all partitions as one table. @throws {InvalidArgumentError} if the stream has no `keyIndex` */
+  table (): Table {
+    return new Table(this.partitions.map(({ tablePartition }) => tablePartition))
   }
 
   /** Like `stream`, but yields the verified frames without decoding blocks. */
   frames (options?: PartitionedReadOptions): PartitionedRead<VerifiedBatch> {
-    return new PartitionedReader(this.#partitions, 'frames', options).frames()
+    return new PartitionedReader(this.#partitions, 'frames', options).batches() as PartitionedRead<VerifiedBatch>
+  }
+
+  /** Like `frames`, but includes the survivors of compactions, as `Stream.batches` does. */
+  batches (options?: PartitionedReadOptions): PartitionedRead<ReadBatch> {
+    return new PartitionedReader(this.#partitions, 'batches', options).batches()
   }
 
   /** Returns the partition that contains, or did contain, the block with this token. @throws {BlockNotFoundError} */
@@ -261,6 +288,14 @@ export class PartitionedStream {
     }
 
     return this.settings
+  }
+
+  /** Compacts every partition, as `Stream.compact` does. Resolves with the result for each. */
+  async compact (options: CallOptions = {}): Promise<CompactionResult[]> {
+    return await this.#each(
+      CALL_OPTIONS.compact.of(options).signal,
+      async (stream, signal) => stream.compact({ signal })
+    )
   }
 
   /** Trims every partition, as `Stream.trim` does. Resolves with the first position that is kept. */

@@ -25,6 +25,8 @@ export interface PipelineCheckpoint extends PipelinePlace, ForwardedErasures {
   readonly target: StreamId
   /** height in the source where it began */
   readonly begun: Height
+  /** the horizon of a compacted source at that time */
+  readonly horizon?: Height | undefined
   /** number of starts and changes of the instance */
   readonly runs: number
   /** true if no instance is working */

@@ -1,6 +1,7 @@
 /** Finds the blocks that pipelines and dead-letter streams have made of a stream's blocks. */
 import { BlockCursor, hashToId, pipelineProducerId, pipelineProducerName, toHex } from '../../chain/index.js'
 import { isIn } from '../../chain/heights.js'
+import { ANY_HORIZON } from '../read/stream-reads.js'
 import type { Height, HeightRange, StreamId } from '../../chain/index.js'
 import type { PipedStream } from './streams.js'
 
@@ -36,7 +37,7 @@ export function producerNameInSeries (first: string, row: number): string {
 /** Returns the blocks in `target` that were made of these blocks. Reads all of the target, if there is a pipeline. */
 export async function derivedFrom (
   { source, ranges, pipelines, withErased = false }: Origin,
-  target: Pick<PipedStream, 'frames'>,
+  target: Pick<PipedStream, 'batches'>,
   signal?: AbortSignal
 ): Promise<DerivedBlock[]> {
   /** by producer id: the name of its series, and its place in it */
@@ -51,7 +52,11 @@ export async function derivedFrom (
     lookAhead(pipelineProducerName(pipeline, source), 0)
   })
   const blocks: DerivedBlock[] = []
-  for await (const { frames, segment } of producers.size === 0 ? [] : target.frames({ fresh: true, signal })) {
+  for await (
+    const { frames, segment } of producers.size === 0
+      ? []
+      : target.batches({ fresh: true, horizon: ANY_HORIZON, signal })
+  ) {
     for (const frame of frames) {
       const producer = producers.get(toHex(frame.producer))
       if (producer == null) {

@@ -34,7 +34,7 @@ export interface ForwardedErasures {
 
 export interface ErasureForwarderOptions {
   readonly source: Pick<PipedStream, 'id' | 'name' | 'erasures'>
-  readonly target: Pick<PipedStream, 'name' | 'frames' | 'erase' | 'erasures'>
+  readonly target: Pick<PipedStream, 'name' | 'batches' | 'erase' | 'erasures'>
   /** name of the pipeline that writes the copies */
   readonly name: string
   /** returns the heights in the source whose copies may still be on their way to the target, ascending */

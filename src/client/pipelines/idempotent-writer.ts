@@ -18,8 +18,8 @@ const FRAME_BYTES = 256 * 1024
 const ACK_TIMEOUT_MS = 10_000
 /** a predecessor that never matches: the request only returns the producer's state */
 const NEVER = Number.MAX_SAFE_INTEGER - 1
-/** an encoded record without any fields, which is also valid as plain bytes */
-const NOTHING = new Uint8Array(3)
+/** an encoded record with an empty key and value, which every stream accepts */
+const NOTHING = Uint8Array.of(0, 1, 0)
 
 export interface IdempotentWriterOptions extends AppendQueueOptions {
   readonly context: AppendContext

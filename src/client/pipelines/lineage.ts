@@ -31,7 +31,7 @@ export interface LineageReport {
   readonly blocks: number
   /** number of the source's blocks without a result in the target */
   readonly leftOut: number
-  /** number of the target's blocks whose source blocks were trimmed since */
+  /** number of the target's blocks whose source blocks were trimmed or compacted since */
   readonly notCheckable: number
   /** number of the target's blocks whose source blocks a recovery has cut off since */
   readonly ofLostBlocks: number
@@ -51,7 +51,7 @@ export async function checkLineage (
   { source, target, name, map, begun, upTo, signal }: LineageOptions
 ): Promise<LineageReport> {
   const producer = pipelineProducerId(pipelineProducerName(name, source.id))
-  const originals = new Originals(source, Math.max(begun, await firstKept(source, signal)), signal)
+  const originals = new Originals(source, Math.max(begun, await firstUncompacted(source, signal)), signal)
   const made = async (block: StreamBlock): Promise<Uint8Array | undefined> => {
     const data = await map!(block)
     return data == null ? undefined : bytesFor(target.settings.content)(data)
@@ -59,7 +59,7 @@ export async function checkLineage (
   const recoveries = await source.recoveries({ signal })
   let [blocks, leftOut, notCheckable, ofLostBlocks, erased] = [0, 0, 0, 0, 0]
   /** false if the target's first blocks were trimmed, and with them the results of the source's first ones */
-  let isWhole = await firstKept(target, signal) === 0
+  let isWhole = await firstUncompacted(target, signal) === 0
   let last: Sequence = 0
   let at: Height = 0
 
@@ -141,6 +141,16 @@ export async function firstKept (source: PipedStream, signal: AbortSignal | unde
   } finally {
     await blocks.return()
   }
+}
+
+/** Returns the height from which a stream has all its blocks. */
+async function firstUncompacted (stream: PipedStream, signal: AbortSignal | undefined): Promise<Height> {
+  return await horizonOf(stream, signal) || await firstKept(stream, signal)
+}
+
+/** Returns the height below which a stream is compacted; 0 if it isn't. */
+export async function horizonOf (stream: PipedStream, signal: AbortSignal | undefined): Promise<Height> {
+  return (stream.settings.content === 'records' ? await stream.compaction({ signal }) : undefined)?.horizon ?? 0
 }
 
 /** Iterates over the source's data blocks, including erased ones. */

@@ -78,6 +78,7 @@ export class PipelineLock {
         const { begun, upTo, targetEnd } = place
         const checkpoint = {
           begun,
+          horizon: place === last ? last.horizon : undefined,
           upTo,
           last: place.last,
           targetEnd,
@@ -115,6 +116,11 @@ export class PipelineLock {
 
   get checkpoint (): PipelineCheckpoint {
     return this.#checkpoint
+  }
+
+  /** Records the horizon at which the pipeline begins to read a compacted source. */
+  beginAt (horizon: Height): void {
+    this.#checkpoint = { ...this.#checkpoint, horizon: horizon === 0 ? undefined : horizon }
   }
 
   /** Corrects where the pipeline began. The next checkpoint is then marked as compared with the target. */

@@ -25,7 +25,7 @@ import { bytesFor } from '../write/block-data.js'
 import { checkMapped, copyBetween } from './copied-data.js'
 import { ErasureForwarder } from './erasure-forwarder.js'
 import { HeldElsewhere, CHECKPOINT_EVERY_MS, PipelineLock } from './pipeline-lock.js'
-import { firstKept } from './lineage.js'
+import { firstKept, horizonOf } from './lineage.js'
 import { heightBehind } from './checkpoint.js'
 import { IN_FLIGHT_BYTES, lastSequenceOf, IdempotentWriter, writingAs } from './idempotent-writer.js'
 import { openPipelineStream } from './own-stream.js'
@@ -168,6 +168,9 @@ export class Pipeline {
         const found = lock.checkpoint.doubted
           ? await this.#compare(lock, (await start()).begun, signal)
           : await this.#placeOf(lock.checkpoint, signal)
+        if (found.place.upTo <= lock.checkpoint.begun) {
+          lock.beginAt(await horizonOf(source, signal))
+        }
         await this.#work(lock, found, signal, closing)
         return
       } catch (err) {
@@ -206,7 +209,8 @@ export class Pipeline {
     let ended: { readonly by: unknown } | undefined
 
     try {
-      for await (const batch of source.frames({ from: place.upTo, follow: true, signal: ending.signal })) {
+      const { horizon = 0 } = lock.checkpoint
+      for await (const batch of source.batches({ from: place.upTo, horizon, follow: true, signal: ending.signal })) {
         for (const block of batch.blocks()) {
           const written = this.#write(writer, block, ending.signal)
           if (written != null) {

@@ -9,6 +9,7 @@ import type { LongPollOptions, ReadOptions, TailOptions } from '../read/read-opt
 import type { AppendResult } from '../write/acked-frame.js'
 import type { BlockData } from '../write/block-data.js'
 import type { AppendOptions } from '../write/write-options.js'
+import type { ReadBatch } from '../read/survivor-batch.js'
 
 /** A `Stream`. */
 export interface PipedStream {
@@ -28,6 +29,8 @@ export interface PipedStream {
   tail(options?: TailOptions): Promise<{ readonly end: Height, readonly token?: string }>
   stream(options?: ReadOptions): AsyncGenerator<StreamBlock, void, undefined>
   frames(options?: ReadOptions): AsyncGenerator<VerifiedBatch, void, undefined>
+  batches(options?: ReadOptions): AsyncGenerator<ReadBatch, void, undefined>
+  compaction(options?: CallOptions): Promise<{ readonly horizon: Height } | undefined>
   fetch(token: string, options?: CallOptions): Promise<StreamBlock>
   longPoll(options?: LongPollOptions): Promise<StreamBlock[]>
 }

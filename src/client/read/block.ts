@@ -3,7 +3,9 @@ import { InvalidArgumentError } from '../../base/errors.js'
 import { contentOf, UTF_8 } from './block-content.js'
 import { BlockGenerator } from './block-generator.js'
 import type {
+  Block,
   BlockCursor,
+  BlockPlace,
   Frame,
   Height,
   SegmentId,
@@ -38,11 +40,36 @@ export class StreamBlock extends FrameBlock {
   readonly #descriptorBytes: Uint8Array | undefined
 
   /** @param descriptorBytes - of the segment, which determine whether the stream contains records */
-  constructor (segment: SegmentId, cursor: BlockCursor, descriptorBytes: Uint8Array | undefined) {
+  constructor (segment: SegmentId, cursor: BlockPlace, descriptorBytes: Uint8Array | undefined) {
     super(cursor)
     this.segment = segment
     this.isErased = cursor.isErased
     this.#descriptorBytes = descriptorBytes
+  }
+
+  /** Wraps a data block that is outside its frame, such as a survivor. @internal */
+  static of (
+    block: Block & { readonly segment: SegmentId },
+    descriptorBytes: Uint8Array | undefined,
+    segment = block.segment
+  ): StreamBlock {
+    const { height, sequence, data } = block
+    const place = { height, sequence, data, index: 0, isErased: false, frame: new SingleBlock(block) }
+
+    return new StreamBlock(segment, place, descriptorBytes)
+  }
+
+  /** Returns a copy that doesn't keep the memory of other blocks allocated. @internal */
+  detached (): StreamBlock {
+    const { segment, kind, height, timestamp, sequence } = this
+    const [data, producer, prevHash, hash] = [this.data, this.producer, this.prevHash, this.hash].map(bytes =>
+      new Uint8Array(bytes)
+    ) as [Uint8Array, Uint8Array, Uint8Array, Uint8Array]
+
+    return StreamBlock.of(
+      { segment, kind, height, timestamp, sequence, data, producer, prevHash, hash },
+      this.#descriptorBytes
+    )
   }
 
   /** the block's token, computed on first use */
@@ -131,10 +158,39 @@ export class StreamBlock extends FrameBlock {
   }
 }
 
+/** Stands in for the frame of a block that has none. */
+class SingleBlock {
+  readonly #block: Block
+
+  constructor (block: Block) {
+    this.#block = block
+  }
+
+  get kind (): BlockKind {
+    return this.#block.kind
+  }
+
+  get timestamp (): Timestamp {
+    return this.#block.timestamp
+  }
+
+  get producer (): Uint8Array {
+    return this.#block.producer
+  }
+
+  hashBefore (): Uint8Array {
+    return this.#block.prevHash
+  }
+
+  hashOf (): Uint8Array {
+    return this.#block.hash
+  }
+}
+
 /** the settings by segment descriptor, which all blocks of a batch share */
 const decoded = new WeakMap<Uint8Array, Settings>()
 
-function settingsOf (descriptorBytes: Uint8Array | undefined): Settings | undefined {
+export function settingsOf (descriptorBytes: Uint8Array | undefined): Settings | undefined {
   if (descriptorBytes != null && !decoded.has(descriptorBytes)) {
     decoded.set(descriptorBytes, decodeDescriptor(descriptorBytes).settings)
   }
@@ -312,6 +368,8 @@ export function endOfCount (frame: Frame, from: Height, count: number, withErase
 }
 
 /** Turns verified batches into data blocks, as a pipe stage. */
-export function toBlocks (source: AsyncIterable<VerifiedBatch>): AsyncGenerator<StreamBlock, void, undefined> {
+export function toBlocks (
+  source: AsyncIterable<{ blocks(): Iterator<StreamBlock, undefined> }>
+): AsyncGenerator<StreamBlock, void, undefined> {
   return new BlockGenerator(source[Symbol.asyncIterator]())
 }

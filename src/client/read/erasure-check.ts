@@ -15,11 +15,13 @@ const ASKED_HEIGHTS = 1_000_000
 
 export class ErasureCheck {
   readonly #context: ReaderContext
+  readonly #isCompanion: boolean
   /** the heights that enough nodes have confirmed */
   #confirmed: readonly HeightRange[] = []
 
   constructor (context: ReaderContext) {
-    this.#context = context
+    this.#context = context.companionOf ?? context
+    this.#isCompanion = context.companionOf != null
   }
 
   /**
@@ -36,7 +38,7 @@ export class ErasureCheck {
       return { bytes: frames.length }
     }
     let bytes = 0
-    for (const { length, erased } of erasedByFrame(frames)) {
+    for (const { length, erased } of erasedByFrame(frames, this.#isCompanion)) {
       const unconfirmed = without(erased, this.#confirmed)
       const error = unconfirmed.length === 0 ? undefined : await this.#confirm(unconfirmed, signal)
       if (error != null) {
@@ -85,11 +87,12 @@ function dueHeightsIn (erasures: readonly Erasure[]): HeightRange[] {
 
 /** Yields the length and the erased heights of each frame. Ends at a damaged one: verifying it reports the damage. */
 function* erasedByFrame (
-  frames: Uint8Array
+  frames: Uint8Array,
+  isCompanion: boolean
 ): Generator<{ readonly length: number, readonly erased: readonly HeightRange[] }, void, undefined> {
   try {
     for (const frame of headersOf(frames)) {
-      yield { length: frame.length, erased: frame.hasErased ? erasedRanges(frame) : [] }
+      yield { length: frame.length, erased: frame.hasErased ? erasedRanges(frame, isCompanion) : [] }
     }
   } catch (err) {
     if (!(err instanceof CatenaryError || err instanceof RangeError)) {

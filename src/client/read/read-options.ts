@@ -1,10 +1,11 @@
 /** The options of calls that read. */
 import { InvalidArgumentError } from '../../base/errors.js'
 import { abortSignal, callback, flag, milliseconds, objectWith, Options, whole } from '../../base/options.js'
-import { height, heightOrToken, peer, place, token, trust } from '../validators.js'
+import { height, heightOrToken, peer, place, recordKey, token, trust } from '../validators.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height, Receipt } from '../../chain/index.js'
 import type { AppendResult } from '../write/acked-frame.js'
+import type { RecordData } from '../write/block-data.js'
 import type { From, Trust } from '../validators.js'
 
 /** default limit of blocks in one poll or batch */
@@ -38,9 +39,22 @@ export interface ReadOptions extends TrustOption {
    * contacted node has. @default like true, but without a master it returns the available blocks
    */
   readonly fresh?: boolean | undefined
+  /**
+   * for a read that resumes in a compacted stream: the horizon at the time when the reader began from the start. It
+   * can't have missed the deletes below that @default 0, or the current one for a read that doesn't resume
+   */
+  readonly horizon?: Height | undefined
   /** peer id of the node to try first @default a random shard of the segment */
   readonly node?: string | undefined
   readonly signal?: AbortSignal | undefined
+}
+
+export interface StreamOptions extends ReadOptions {
+  /**
+   * only the records with this key, tombstones included, which nodes find without a scan. `last` and `limit` count
+   * these. The stream needs `keyIndex` @default all blocks
+   */
+  readonly key?: RecordData['key']
 }
 
 const READ_TABLE = {
@@ -51,20 +65,22 @@ const READ_TABLE = {
   follow: flag.or(false),
   limit: whole(0).or(0),
   fresh: flag,
+  horizon: whole(0),
   node: peer,
   trust,
   signal: abortSignal
 } satisfies OptionTable<ReadOptions>
 
-/** options of `stream` and `frames` */
-export const STREAM_OPTIONS = new Options('stream', READ_TABLE)
+/** options of `stream`, `batches` and `frames` */
+export const STREAM_OPTIONS = new Options('stream', { ...READ_TABLE, key: recordKey })
+export const BATCHES_OPTIONS = new Options('batches', READ_TABLE)
 export const FRAMES_OPTIONS = new Options('frames', READ_TABLE)
 
 /**
  * Rejects a range that ends before it begins, as far as this is known without reading. @throws {InvalidArgumentError}
  */
 export function checkedRange<
-  T extends { readonly from: From | undefined, readonly until?: From | undefined, readonly to?: Height | string }
+  T extends { readonly from?: From | undefined, readonly until?: From | undefined, readonly to?: Height | string }
 > (options: T, end: 'until' | 'to'): T {
   const [from, to] = [options.from, options[end]]
   if (typeof from === 'number' && typeof to === 'number') {
@@ -96,10 +112,13 @@ export interface PollOptions extends TrustOption {
   readonly limit?: number | undefined
   /** include everything acknowledged before the call, by asking the master @default false */
   readonly fresh?: boolean | undefined
+  /** as for `stream` */
+  readonly horizon?: Height | undefined
   readonly signal?: AbortSignal | undefined
 }
 
 const POLL_TABLE = {
+  horizon: whole(0),
   after: token,
   limit: whole(1).or(BATCH_LIMIT),
   fresh: flag.or(false),

@@ -13,6 +13,8 @@ export interface ReaderContext extends Omit<ClientContext, 'calls'> {
   readonly trust?: Trust | undefined
   /** reads fail with a `PartitionsChangedError` at the first segment with more partitions @default no limit */
   readonly partitions?: number | undefined
+  /** for a companion: the stream whose erasures apply to it */
+  readonly companionOf?: ReaderContext | undefined
   /** most bytes that a node sends ahead @default the protocol's window */
   readonly windowBytes?: number | undefined
 }

@@ -2,6 +2,7 @@
 import { BlockKind, bytesEqual, decodeSeal, parseFrame, rangeBelow } from '../../chain/index.js'
 import { pause } from '../../base/deadline.js'
 import { LostBlocksError, NotKnownYetError, TrimmedError } from '../../base/errors.js'
+import { VerifiedBatch } from './block.js'
 import { Followers } from './followers.js'
 import { resolvePlace, resolveTime } from './place.js'
 import { checkOrder } from './read-options.js'
@@ -9,7 +10,8 @@ import { placeOf, Reader } from './reader.js'
 import type { Height, Recovery, Timestamp } from '../../chain/index.js'
 import type { Run } from '../../chain/heights.js'
 import type { From } from '../validators.js'
-import type { StreamBlock, VerifiedBatch } from './block.js'
+import type { StreamBlock } from './block.js'
+import type { ReadBatch } from './survivor-batch.js'
 import type { ReadPosition } from './place.js'
 import type { FRAMES_OPTIONS, LONG_POLL_OPTIONS } from './read-options.js'
 import type { NodePlace, ReaderContext, ReadPlan } from './read-plan.js'
@@ -27,7 +29,15 @@ export interface Tail {
 }
 
 /** Selects the frames to read. */
-export type FramesPlan = Omit<ReturnType<typeof FRAMES_OPTIONS.of>, 'fresh'> & Pick<ReadPlan, 'fresh'>
+export type FramesPlan =
+  & Partial<Omit<ReturnType<typeof FRAMES_OPTIONS.of>, 'fresh'>>
+  & Pick<ReadPlan, 'fresh' | 'limit'>
+  & { readonly follow: boolean }
+
+export type PollPlan = Omit<ReturnType<typeof LONG_POLL_OPTIONS.of>, 'signal' | 'trust'>
+
+/** the option `horizon` of a reader that keeps no state, and so can't miss deletes */
+export const ANY_HORIZON = Number.MAX_SAFE_INTEGER
 
 export class StreamReads {
   readonly #context: ReaderContext
@@ -116,6 +126,16 @@ export class StreamReads {
 
   /** Returns the height of a position; for a trimmed one, the first height that is kept. */
   async heightOf (position: From, signal: AbortSignal): Promise<Height> {
+    return await this.placeOf(position, signal).catch((err: unknown) => {
+      if (!(err instanceof TrimmedError)) {
+        throw err
+      }
+      return err.height
+    })
+  }
+
+  /** Like `heightOf`. @throws {TrimmedError} */
+  protected async placeOf (position: From, signal: AbortSignal): Promise<Height> {
     try {
       const place = await resolvePlace(this.#context.metadata, this.#context.stream, position, signal)
 
@@ -128,10 +148,7 @@ export class StreamReads {
         signal
       })
     } catch (err) {
-      if (!(err instanceof TrimmedError)) {
-        throw await this.#completed(err, signal)
-      }
-      return err.height
+      throw await this.#completed(err, signal)
     }
   }
 
@@ -165,14 +182,15 @@ export class StreamReads {
     return block
   }
 
-  /** Returns the blocks after a position. Waits up to `waitMs` for at least one. */
+  /** Returns the blocks after a position, or else from `start` on. Waits up to `waitMs` for at least one. */
   async collectAfter (
-    { after, limit, fresh, waitMs }: Omit<ReturnType<typeof LONG_POLL_OPTIONS.of>, 'signal' | 'trust'>,
-    signal: AbortSignal
+    { after, limit, fresh, waitMs }: PollPlan,
+    signal: AbortSignal,
+    start: From = 'start'
   ): Promise<StreamBlock[]> {
     const { metadata, stream, options: { clock, giveUpMs } } = this.#context
     const untilMs = clock.nowMs() + waitMs
-    const place = await resolvePlace(metadata, stream, after ?? 'start', signal)
+    const place = await resolvePlace(metadata, stream, after ?? start, signal)
     const blocks = await this.collect({ ...place, isAfter: after != null, limit, fresh, waitMs, giveUpMs, signal })
     const leftMs = untilMs - clock.nowMs()
     if (blocks.length === 0 && leftMs > 0) {
@@ -183,12 +201,19 @@ export class StreamReads {
     return blocks
   }
 
+  /** Like `frames`. For a compacted stream, it includes the survivors. */
+  batches (plan: FramesPlan, signal: AbortSignal): AsyncGenerator<ReadBatch, void, undefined> {
+    return this.frames(plan, signal)
+  }
+
   async *frames (
     { from = 'start', after, last, until: before, follow, limit, fresh, node }: FramesPlan,
     signal: AbortSignal
   ): AsyncGenerator<VerifiedBatch, void, undefined> {
     const until = before == null || typeof before === 'number' ? before : await this.heightOf(before, signal)
-    const start = last == null ? after ?? from : await this.#heightOfLast(last, until, fresh, signal)
+    const start = last == null
+      ? after ?? from
+      : await this.#heightOfLast(last, until, fresh, signal).then(({ from }) => from)
     const waitMs = follow ? Number.POSITIVE_INFINITY : 0
     let height: Height | undefined
     const onPlace: ReadPlan['onPlace'] = place => {
@@ -252,9 +277,9 @@ export class StreamReads {
     from: Height,
     until: Height | undefined,
     signal: AbortSignal,
-    last?: VerifiedBatch
-  ): AsyncGenerator<VerifiedBatch, void, undefined> {
-    const isSame = last != null && last.frames[0]!.height <= from && from < last.commitEnd
+    last?: ReadBatch
+  ): AsyncGenerator<ReadBatch, void, undefined> {
+    const isSame = last instanceof VerifiedBatch && last.frames[0]!.height <= from && from < last.commitEnd
     const place = isSame
       ? { from: { type: 'height', height: from } as const, segment: last.segment, shards: last.shards, node: last.node }
       : await resolvePlace(this.#context.metadata, this.#context.stream, from, signal)
@@ -308,26 +333,46 @@ export class StreamReads {
     }
   }
 
+  /** Like `#heightOfLast`, but also counts the blocks before the first segment that is kept. */
+  protected async heightOfLast (
+    count: number,
+    before: Height | undefined,
+    fresh: ReadPlan['fresh'],
+    signal: AbortSignal
+  ): Promise<Height> {
+    const { from, missing } = await this.#heightOfLast(count, before, fresh, signal)
+
+    return missing === 0 || from === 0
+      ? from
+      : await this.heightOfEarlier(missing, Math.min(from, before ?? from), signal)
+  }
+
+  /** Returns the height of the block `count` blocks before a height below which no segment is kept. */
+  protected async heightOfEarlier (_count: number, below: Height, _signal: AbortSignal): Promise<Height> {
+    return below
+  }
+
   /**
    * Returns the height of the data block `count` data blocks before `before` or the end. Skips control blocks, of which
-   * a segment has few.
+   * a segment has few. `missing` is the number of blocks that the segments lack for that.
    */
   async #heightOfLast (
     count: number,
     before: Height | undefined,
     fresh: ReadPlan['fresh'],
     signal: AbortSignal
-  ): Promise<Height> {
+  ): Promise<{ readonly from: Height, readonly missing: number }> {
     const { end, recoveries } = await this.#end({ fresh }, signal)
     let from = Math.min(before ?? Infinity, end)
-    for (let missing = count, back = count, kept = 0; missing > 0 && from > kept; back = missing + CONTROL_BLOCKS) {
+    let missing = count
+    for (let back = count, kept = 0; missing > 0 && from > kept; back = missing + CONTROL_BLOCKS) {
       const range = rangeBelow(recoveries, from, back)
       from = Math.max(kept, range.from)
       // stored as ranges: the number of blocks may exceed the memory
       const found = await this.#between(from, range.to, dataRuns, signal)
       for (const run of found.all.reverse()) {
         if (run.to - run.from >= missing) {
-          return run.to - missing
+          return { from: run.to - missing, missing: 0 }
         }
         missing -= run.to - run.from
       }
@@ -335,7 +380,7 @@ export class StreamReads {
       from = Math.max(from, kept)
     }
 
-    return from
+    return { from, missing }
   }
 
   /**

@@ -14,7 +14,7 @@ const OTHERS_AFTER_MS = 50
 const NODES_MAX = 1024
 
 export interface Question<T> {
-  readonly shards: readonly Shard[]
+  readonly shards: ReadonlyArray<Pick<Shard, 'peerId'>>
   /** the answer that a node has given already, which counts if it is one of the shards */
   readonly given?: { readonly peerId: string, readonly answer: T }
   /** Returns one shard's answer. The vote doesn't end this call: its caller does. */
@@ -111,7 +111,7 @@ export class MajorityVotes {
     return { answer, answers, failures }
   }
 
-  #ranked (shards: readonly Shard[], preferred: readonly string[], except: string | undefined): string[] {
+  #ranked (shards: Question<unknown>['shards'], preferred: readonly string[], except: string | undefined): string[] {
     return shards.map(({ peerId }) => peerId).filter(peerId => peerId !== except)
       .map(peerId => ({ peerId, rank: preferred.includes(peerId) ? -Number.MAX_VALUE : this.#rankOf(peerId) }))
       .sort((a, b) => a.rank - b.rank).map(({ peerId }) => peerId)

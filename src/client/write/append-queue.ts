@@ -19,6 +19,7 @@ import {
   DeadlineError,
   InvalidCertificateError,
   LostBlocksError,
+  KeyConflictError,
   MasterReplacedError,
   NotMasterError,
   PartitionsChangedError,
@@ -85,6 +86,7 @@ export interface QueuedAppend {
   readonly ack: Ack
   readonly ackTimeoutMs: number
   readonly expectTail?: Uint8Array | 'empty'
+  readonly expectKey?: Height | 'absent'
   readonly proof?: boolean
   readonly traceparent?: string
   /** the frame was acknowledged before and is sent again only to get a receipt @default false */
@@ -357,7 +359,7 @@ export class AppendQueue {
     }
 
     const { connector, stream } = this.#context
-    const { introduces, ack, ackTimeoutMs, expectTail, proof, traceparent } = entry
+    const { introduces, ack, ackTimeoutMs, expectTail, expectKey, proof, traceparent } = entry
     const { frame, follows } = introduces ? introduction(entry.frame) : entry
     // a node in this process writes the position into the memory that it receives: ours stays unchanged for a retry
     const own = connector.isLocal(link.master.peer.peerId) ? new Frame(new Uint8Array(frame.bytes)) : frame
@@ -368,6 +370,7 @@ export class AppendQueue {
       ack,
       ackTimeoutMs,
       expectTail,
+      expectKey,
       proof,
       traceparent,
       producerName: this.#producerName,
@@ -465,6 +468,7 @@ export class AppendQueue {
     ) {
       if (
         err instanceof AckTimeoutError || (err instanceof TailMismatchError && entry.expectTail != null) ||
+        (err instanceof KeyConflictError && entry.expectKey != null) ||
         (err instanceof ProducerForgottenError && entry.isWritten === true)
       ) {
         // these errors leave no gap in the sequence, so only this frame fails and the queue continues

@@ -1,15 +1,17 @@
 import { onAbort, unlessAborted } from '../../base/abort.js'
 import { parseToken } from '../../chain/index.js'
-import { ClosedError, DeadlineError, InvalidArgumentError, TailMismatchError } from '../../base/errors.js'
+import { ClosedError, DeadlineError, KeyConflictError, TailMismatchError } from '../../base/errors.js'
 import { isRetryable } from '../routing/attempts.js'
 import { resultIn } from './acked-frame.js'
-import { APPEND_OPTIONS, checkProvable } from './write-options.js'
+import { APPEND_OPTIONS, checkCondition, checkProvable } from './write-options.js'
 import type { Clock } from '../../base/clock.js'
 import type { AppendResult } from './acked-frame.js'
+import type { QueuedAppend } from './append-queue.js'
 import type { BlockData, ToBytes } from './block-data.js'
 import type { AppendOptions } from './write-options.js'
 import type { Writer } from './writer.js'
 
+type Condition = Pick<QueuedAppend, 'expectTail' | 'expectKey'>
 type CheckedOptions = ReturnType<typeof APPEND_OPTIONS.of>
 
 /**
@@ -51,9 +53,7 @@ export class Appender {
   async append (data: BlockData, options: AppendOptions | undefined): Promise<AppendResult> {
     const checked = APPEND_OPTIONS.of(options)
     const { signal } = checked
-    if (options != null && 'expectTail' in options && options.expectTail === undefined) {
-      throw new InvalidArgumentError("append: expectTail must not be undefined. Use 'empty' for a stream without data")
-    }
+    checkCondition('append', options)
     signal?.throwIfAborted()
 
     return unlessAborted(this.#append(this.#toBytes(data), checked), signal)
@@ -87,12 +87,14 @@ export class Appender {
   }
 
   async #append (data: Uint8Array, options: CheckedOptions): Promise<AppendResult> {
-    const { expectTail, signal } = checkProvable(options)
+    const { expectTail, ifHeight, ifAbsent, signal } = checkProvable(options)
     const generation = this.#generation
-    if (expectTail != null) {
-      const hash = expectTail === 'empty' ? expectTail : parseToken(expectTail).block
+    if (expectTail != null || ifHeight != null || ifAbsent) {
+      const condition: Condition = expectTail == null
+        ? { expectKey: ifHeight ?? 'absent' }
+        : { expectTail: expectTail === 'empty' ? expectTail : parseToken(expectTail).block }
       const copy = Uint8Array.from(data)
-      return this.#takeTurn(signal, async () => this.#appendAlone(copy, hash, options, generation))
+      return this.#takeTurn(signal, async () => this.#appendAlone(copy, condition, options, generation))
     }
     if (this.#alone != null) {
       const copy = Uint8Array.from(data)
@@ -118,7 +120,7 @@ export class Appender {
   /** Appends with nothing else in flight, so that a rejection leaves no gap in the sequence. */
   async #appendAlone (
     data: Uint8Array,
-    expectTail: Uint8Array | 'empty',
+    condition: Condition,
     options: CheckedOptions,
     generation: number,
     isRepeat = false
@@ -130,15 +132,17 @@ export class Appender {
     })
 
     const writer = this.#current(generation)
-    const pending = writer.addExpecting(data, { expectTail, ack, ackTimeoutMs, proof })
+    const pending = writer.addExpecting(data, { ...condition, ack, ackTimeoutMs, proof })
     try {
       return resultIn(await pending.acked, 0)
     } catch (err) {
-      if (err instanceof TailMismatchError) {
+      if (err instanceof KeyConflictError) {
         writer.takeBack()
-        if (expectTail === 'empty' && !isRepeat && await this.#isEmpty().catch(() => false)) {
+      } else if (err instanceof TailMismatchError) {
+        writer.takeBack()
+        if (condition.expectTail === 'empty' && !isRepeat && await this.#isEmpty().catch(() => false)) {
           // everything was trimmed, and nothing was written after the last trimmed block
-          return this.#appendAlone(data, parseToken(err.tail).block, options, generation, true)
+          return this.#appendAlone(data, { expectTail: parseToken(err.tail).block }, options, generation, true)
         }
       }
       throw err

@@ -1,10 +1,10 @@
 /** The options of calls that write. */
 import { abortSignal, callback, flag, milliseconds, Options, text, whole } from '../../base/options.js'
 import { InvalidArgumentError } from '../../base/errors.js'
-import { ack, expectedTail } from '../validators.js'
+import { ack, expectedTail, height } from '../validators.js'
 import { PRODUCER_NAME_MAX } from '../../chain/pb/options.pb.js'
 import type { OptionTable } from '../../base/options.js'
-import type { Sequence } from '../../chain/index.js'
+import type { Height, Sequence } from '../../chain/index.js'
 import type { Ack } from '../../replication/types.js'
 import type { AckedFrame } from './acked-frame.js'
 
@@ -18,6 +18,13 @@ export interface AppendOptions {
    * the tail differs, or if the option is set to undefined
    */
   readonly expectTail?: string
+  /**
+   * height of the latest record with the same key: the append fails if it is another one, or if the option is set to
+   * undefined. The stream needs `keyIndex`
+   */
+  readonly ifHeight?: Height | undefined
+  /** the append fails if the record's key has a value. The stream needs `keyIndex` @default false */
+  readonly ifAbsent?: boolean | undefined
   /**
    * return a receipt: signatures of a majority of the shards that the block is on their disks; requires `quorum` or
    * `all`
@@ -35,10 +42,34 @@ export const APPEND_OPTIONS = new Options(
     ack: ack.or('quorum'),
     ackTimeoutMs: milliseconds(1).or(10_000),
     expectTail: expectedTail,
+    ifHeight: height,
+    ifAbsent: flag.or(false),
     proof: flag.or(false),
     signal: abortSignal
   } satisfies OptionTable<AppendOptions>
 )
+
+/**
+ * @throws {InvalidArgumentError} if a call has several conditions, or one that would be ignored because it is undefined
+ */
+export function checkCondition (
+  call: string,
+  options: Pick<AppendOptions, 'expectTail' | 'ifHeight' | 'ifAbsent'> | undefined
+): void {
+  if (options == null) {
+    return
+  }
+  if ('expectTail' in options && options.expectTail == null) {
+    throw new InvalidArgumentError(`${call}: expectTail must not be undefined. Use 'empty' for a stream without data`)
+  }
+  if ('ifHeight' in options && options.ifHeight == null) {
+    throw new InvalidArgumentError(`${call}: ifHeight must not be undefined. Use ifAbsent for a key without a value`)
+  }
+  if (Number('expectTail' in options) + Number('ifHeight' in options) + Number(options.ifAbsent === true) > 1) {
+    const given = ['expectTail', 'ifHeight', 'ifAbsent'].filter(name => name in options)
+    throw new InvalidArgumentError(`${call}: ${given.join(' and ')} can't be combined: give one condition`)
+  }
+}
 
 /** Returns the options. @throws {InvalidArgumentError} if they ask for a proof without waiting for a majority */
 export function checkProvable<T extends Pick<AppendOptions, 'ack' | 'proof'>> (options: T): T {

@@ -253,12 +253,11 @@ export class Writer {
   }
 
   /**
-   * Sends one block as a separate frame, immediately. It is written only if the stream's last data block is
-   * `expectTail`.
+   * Sends one block as a separate frame, immediately. It is written only if its condition holds.
    */
   addExpecting (
     data: Uint8Array,
-    options: Pick<QueuedAppend, 'ack' | 'ackTimeoutMs' | 'expectTail' | 'proof'>
+    options: Pick<QueuedAppend, 'ack' | 'ackTimeoutMs' | 'expectTail' | 'expectKey' | 'proof'>
   ): PendingAppend {
     this.#finishFrame()
     this.#check(data)

@@ -47,6 +47,11 @@ export function unfinishedCount (part: Streams, named: NamedStream): number | un
   return intended > ids.length ? intended : undefined
 }
 
+/** Returns true if a stream, or the one that a partition belongs to, has more partitions than at its creation. */
+export function hasGrown (part: Streams, named: NamedStream): boolean {
+  return namedPartitionsOf(part, named).length > intendedCount(firstPartitionOf(part, named))
+}
+
 /** Returns the count that a partition was created for. */
 export function intendedCount ({ genesis }: NamedStream): number {
   return partitionCountOf(genesis.descriptor.settings)

@@ -1,6 +1,14 @@
 /** Checks of the commands for streams. Each returns the reason for a rejection, or undefined. */
-import { CatalogFullError, InvalidArgumentError, NotAllowedError, StreamExistsError } from '../../base/errors.js'
 import {
+  CatalogFullError,
+  InvalidArgumentError,
+  NotAllowedError,
+  StreamExistsError,
+  StreamNotFoundError
+} from '../../base/errors.js'
+import {
+  governingName,
+  isCompanionName,
   isGroupStreamName,
   isPeerId,
   PEERS_MAX,
@@ -95,6 +103,22 @@ export function checkGroups (
     : undefined
 }
 
+/** Checks a new companion: a node creates it, alone, under the name that follows from its stream. */
+export function checkCompanion (
+  { byName }: Streams,
+  added: readonly NamedStream[],
+  { isNode }: ApplyContext
+): CatenaryError | undefined {
+  const { name, genesis: { creator, companionOf } } = added[0]!
+  if (!isNode(creator)) {
+    return new NotAllowedError(creator, 'make', name)
+  }
+
+  return added.length > 1 || companionOf == null || byName.get(governingName(name))?.stream !== companionOf
+    ? new StreamNotFoundError(governingName(name))
+    : undefined
+}
+
 function groupCountOf ({ byName }: Streams, source: NamedStream): number {
   return [...byName.keys()].filter(name => isGroupStreamName(name) && sourceOfGroupStream(name) === source.name).length
 }
@@ -139,6 +163,9 @@ export function checkAdmin (
   words: string,
   { author, timestamp, part, holderOf }: ApplyContext
 ): CatenaryError | undefined {
+  if (isCompanionName(name)) {
+    return new NotAllowedError(author, words, `${stream}, which only changes together with its stream`)
+  }
   const source = sourceOfGroupStream(name)
 
   return findGrant(

@@ -22,6 +22,11 @@ export function roomOf ({ roomBytes, genesis: { descriptor: { capacity, settings
   return roomBytes ?? capacity * settings.replication
 }
 
+/** Returns false for a companion: its generation counts for its stream, and a quota never stops a compaction. */
+function isCharged ({ genesis }: NamedStream): boolean {
+  return genesis.companionOf == null
+}
+
 /** Returns the peer whose quota a stream uses. */
 export function quotaOwnerOf ({ payer, genesis: { creator } }: NamedStream): string {
   return payer ?? creator
@@ -81,6 +86,9 @@ export function quotaOf (
   { timestamp, cluster }: Pick<ApplyContext, 'timestamp' | 'cluster'>
 ): QuotaLeft | undefined {
   const { stream, quotaBytes } = named
+  if (!isCharged(named)) {
+    return undefined
+  }
   const name = grantedName(part, rules, named)
   if (measure === 'roomBytes' && isOnLastQuota(rules, named, name, timestamp)) {
     const others = [...part.byId.values()].filter(other =>
@@ -93,7 +101,7 @@ export function quotaOf (
   }
   const quotas = boundsOf(rules, quotaOwnerOf(named), 'create', name, measure, timestamp).map(rule => {
     const others = [...part.byId.values()].filter(other =>
-      other.stream !== stream && other.stream !== cluster &&
+      other.stream !== stream && other.stream !== cluster && isCharged(other) &&
       isMeant(rules, rule.subject, quotaOwnerOf(other)) && covers(rule.pattern, grantedName(part, rules, other))
     )
     const used = others.reduce((sum, other) => sum + (measure === 'streams' ? 1 : roomOf(other)), 0)
@@ -120,7 +128,7 @@ export function hasRoomToReturn (rules: Rules, named: NamedStream, bytes: number
 function isRoomBounded (rules: Rules, named: NamedStream, at: Timestamp): boolean {
   const name = grantedPipelineName(rules, wholeNameOf(named.genesis.descriptor.settings))
 
-  return !isGroupStreamName(name) &&
+  return !isGroupStreamName(name) && isCharged(named) &&
     (boundsOf(rules, quotaOwnerOf(named), 'create', name, 'roomBytes', at).length > 0 ||
       isOnLastQuota(rules, named, name, at))
 }

@@ -12,12 +12,13 @@ import {
   areSameKeys,
   belongsTo,
   decodeGenesis,
+  governingName,
   HASH_BYTES,
   hashToId,
   idToHash,
   isGroupStreamName,
+  isTransactionStreamName,
   isHashId,
-  sourceOfGroupStream,
   streamIdOf,
   targetOfPipelineStream
 } from '../../chain/index.js'
@@ -39,6 +40,7 @@ import { recoveryKeys } from './recovery-keys.js'
 import { GROWTH, quotaOf, roomOf, withAmounts, withPayer, withQuota } from './stream-quotas.js'
 import {
   checkAdmin,
+  checkCompanion,
   checkGroups,
   checkMayCreate,
   checkPeers,
@@ -77,7 +79,10 @@ export const streams: CatalogModule<Streams> = {
       if (invalid != null || first == null) {
         return invalid ?? new InvalidArgumentError('The command names no stream')
       }
-      const wrong = checkUnused(part, added) ?? checkConfigsSize(kafkaConfigs) ?? (isGroupStreamName(first.name)
+      const isCompanion = added.some(({ genesis }) => genesis.companionOf != null)
+      const wrong = checkUnused(part, added) ?? checkConfigsSize(kafkaConfigs) ?? (isCompanion
+        ? checkCompanion(part, added, standing)
+        : isGroupStreamName(first.name)
         ? checkGroups(part, added, standing)
         : checkMayCreate(part, first, standing) ?? checkNotReserved(part, first) ?? checkNextPartitions(part, added))
       if (wrong != null) {
@@ -135,6 +140,9 @@ export const streams: CatalogModule<Streams> = {
       }
       if (named.stream === standing.cluster) {
         return new InvalidArgumentError("The catalog can't be removed")
+      }
+      if (isTransactionStreamName(named.name)) {
+        return new InvalidArgumentError(`${named.name} can't be removed: it has the records of unfinished transactions`)
       }
       if (graceMs > GRACE_MS_MAX) {
         return new InvalidArgumentError(`A grace of ${graceMs} ms is over the limit of ${GRACE_MS_MAX}`)
@@ -327,7 +335,7 @@ export const streams: CatalogModule<Streams> = {
         return made
       }
       const { stream, name } = made
-      const owner = isGroupStreamName(name) ? sourceOfGroupStream(name) : targetOfPipelineStream(name)
+      const owner = governingName(name) === name ? targetOfPipelineStream(name) : governingName(name)
       const holder = part.byName.get(name)
       if (holder != null) {
         return new StreamExistsError(name, holder.stream)
@@ -343,6 +351,9 @@ export const streams: CatalogModule<Streams> = {
       // the groups of Kafka clients have no source
       if (owner != null && owner !== '' && !part.byName.has(owner)) {
         return new StreamNotFoundError(owner)
+      }
+      if (made.genesis.companionOf != null && part.byName.get(owner!)?.stream !== made.genesis.companionOf) {
+        return new InvalidArgumentError(`${name} belongs to an earlier stream with the name ${owner}`)
       }
       if (part.byId.size >= STREAMS_MAX) {
         return new CatalogFullError('streams', STREAMS_MAX)

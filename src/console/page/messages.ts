@@ -73,6 +73,8 @@ export interface StreamView {
   readonly locked: boolean
   readonly master: string | undefined
   readonly segments: readonly SegmentBox[]
+  /** the horizon and the number of survivors, as the newest seal states them; undefined if it was never compacted */
+  readonly compacted?: { readonly horizon: number, readonly records: number } | undefined
   /** verified by their seals, the oldest first */
   readonly recoveries: ReadonlyArray<Pick<Recovery, 'id' | 'key' | 'timestamp' | 'cut' | 'resumeAt'>>
   /** the newest blocks, the newest first; for a search from a position, the blocks after it in order */

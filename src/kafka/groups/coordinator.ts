@@ -1,17 +1,27 @@
 /** Coordinates the groups whose state is in one stream, as long as this node is the stream's master. */
 import { onAbort } from '../../base/abort.js'
+import { groupBy } from '../../base/group-by.js'
 import { KAFKA, KafkaError } from '../errors.js'
+import { ConnectionRule } from '../transactions/connection-rule.js'
 import { commitError, emptyGroup, nextTickMs, step } from './classic.js'
+import { MEMBER } from './consumer-codec.js'
+import { ConsumerGroups } from './consumer-groups.js'
 import { decodeOffset, encodeOffset, SEPARATOR } from './offset-codec.js'
 import { KafkaGroup } from './pb/kafka-group.pb.js'
+import { PendingOffsets } from './pending-offsets.js'
 import { payerOf, StateShares } from './state-shares.js'
-import { subscribedTopics } from './subscriptions.js'
+import { assignedPartitions, subscribedTopics } from './subscriptions.js'
 import type { Clock } from '../../base/clock.js'
 import type { StreamId } from '../../chain/index.js'
 import type { CommittedPosition } from '../../groups/types.js'
+import type { CommitOffsetsRequest, TransactionNumber } from '../../protocols/transaction/transaction.pb.js'
+import type { ProducerRequest } from '../../transactions/transaction-state.js'
+import type { Session } from '../session.js'
 import type { Answer, ClassicGroup, GroupEvent, Member, Sender } from './classic.js'
-import type { Change, KeyedLog } from './keyed-log.js'
+import type { Change, KeyedLog } from '../../client/keyed-log.js'
 import type { Offset } from './offset-codec.js'
+import type { Inquire } from './pending-offsets.js'
+import type { SubscribedTopics } from './subscribed-topics.js'
 
 /** what a group is charged besides its members, so that one stream has at most 15,360 of them */
 const GROUP_COST_BYTES = 1024
@@ -28,6 +38,12 @@ export type Request = {
   [Type in GroupEvent['type']]: Omit<GroupEvent & { type: Type }, 'request'>
 }['join' | 'sync' | 'heartbeat' | 'leave']
 
+/** The sender of offsets, with its open transaction. */
+export interface TransactionalSender extends Sender, ProducerRequest {
+  readonly transaction: TransactionNumber
+  readonly session: Session
+}
+
 interface Entry {
   readonly state: ClassicGroup
   readonly offsets: Map<StreamId, Offset>
@@ -39,6 +55,10 @@ interface Entry {
 }
 
 export class Coordinator {
+  /** the members of the groups that use the consumer protocol; the others' are in their entries */
+  readonly consumers: ConsumerGroups
+  readonly pending: PendingOffsets
+  readonly #connections: ConnectionRule
   readonly #log: KeyedLog
   readonly #clock: Clock
   readonly #topicOf: (stream: StreamId) => string | undefined
@@ -51,16 +71,38 @@ export class Coordinator {
   #isStopped = false
 
   /** @param topicOf - returns undefined for a stream that no longer exists: its offsets are deleted */
-  constructor (log: KeyedLog, clock: Clock, topicOf: (stream: StreamId) => string | undefined) {
+  constructor (
+    log: KeyedLog,
+    clock: Clock,
+    topics: SubscribedTopics,
+    topicOf: (stream: StreamId) => string | undefined,
+    inquire: Inquire
+  ) {
     this.#log = log
     this.#clock = clock
     this.#topicOf = topicOf
+    this.#connections = new ConnectionRule(clock, log.liveBytes === 0 ? -Infinity : clock.nowMs())
+    const write = async (changes: readonly Change[]): Promise<void> => {
+      await this.#write(changes)
+    }
+    this.pending = new PendingOffsets({ inquire, write, shares: this.#shares, clock })
+    this.consumers = this.#consumerGroups(topics)
+    const members = groupBy(
+      [...log.entries()].filter(([key]) => key.split(SEPARATOR)[1] === MEMBER),
+      ([key]) => key.split(SEPARATOR)[0]
+    )
     for (const [key, value] of log.entries()) {
       const [name = '', stream] = key.split(SEPARATOR)
-      if (stream == null) {
-        this.#groups.set(name, { ...this.#entry(name, ''), ...decodeGroup(value, clock.nowMs()) })
+      if (stream === '') {
+        this.pending.load(key, value)
+      } else if (stream == null) {
+        const { consumerEpoch, ...stored } = decodeGroup(value, clock.nowMs())
+        this.#groups.set(name, { ...this.#entry(name, ''), ...stored })
         this.#charge(name)
-      } else {
+        if (consumerEpoch != null) {
+          this.consumers.load(name, consumerEpoch, members.get(name)?.map(([, member]) => member) ?? [])
+        }
+      } else if (stream !== MEMBER) {
         const offset = decodeOffset(value)
         this.#entry(name, offset.payer).offsets.set(stream, offset)
         this.#shares.set(key, offset.payer, offsetBytes(key, offset))
@@ -87,6 +129,8 @@ export class Coordinator {
   stop (): void {
     this.#isStopped = true
     this.#stopCleaning()
+    this.consumers.stop()
+    this.pending.stop(new KafkaError(KAFKA.notCoordinator, 'Another node coordinates the group'))
     this.#groups.forEach(({ stopTimer }) => {
       stopTimer()
     })
@@ -107,6 +151,12 @@ export class Coordinator {
   async request (group: string, event: Request, peer: string, signal: AbortSignal): Promise<Answer> {
     if (this.#isStopped) {
       throw new KafkaError(KAFKA.notCoordinator, 'Another node coordinates the group')
+    }
+    if (event.type === 'join' && this.consumers.hasMembers(group)) {
+      throw new KafkaError(KAFKA.inconsistentGroupProtocol, `Group ${group} has members of the consumer protocol`)
+    }
+    if (event.type === 'leave' && this.consumers.hasMembers(group)) {
+      return { request: 0, members: await this.consumers.remove(group, event.members) }
     }
     const entry = this.#groups.get(group)
     if (entry == null) {
@@ -149,7 +199,7 @@ export class Coordinator {
     offsets: ReadonlyMap<StreamId, Pick<Offset, 'offset' | 'metadata'>>
   ): Promise<number> {
     const known = this.#groups.get(group)
-    const error = commitError(known?.state ?? emptyGroup(), sender, this.#clock.nowMs())
+    const error = this.#commitError(group, sender, offsets.keys())
     if (error !== KAFKA.none || offsets.size === 0) {
       return error
     }
@@ -161,17 +211,98 @@ export class Coordinator {
     if (!this.#shares.admits(payer, known == null ? [...sizes, [group, GROUP_COST_BYTES]] : sizes)) {
       return KAFKA.invalidCommitOffsetSize
     }
-    const entry = this.#entry(group, payer)
-    const committedMs = this.#wallMs()
-    await this.#write(Array.from(offsets, ([stream, given], index): Change => {
-      const [key, bytes] = sizes[index]!
-      const offset = { ...given, committedMs, payer }
-      entry.offsets.set(stream, offset)
-      this.#shares.set(key, payer, bytes)
-      return [key, encodeOffset(offset)]
-    }))
+    await this.#write(this.#setOffsets(group, this.#stamped(offsets, payer)))
 
     return KAFKA.none
+  }
+
+  /**
+   * Stores offsets as pending until their transaction ends. The connection and the member are checked in the same step.
+   *
+   * @throws {KafkaError} if the request is late, or the sender isn't a member or has used up its space
+   */
+  async commitInTransaction (
+    group: string,
+    { id, producer, transaction, session, ...sender }: TransactionalSender,
+    offsets: ReadonlyMap<StreamId, Pick<Offset, 'offset' | 'metadata'>>
+  ): Promise<void> {
+    this.#connections.check(group + SEPARATOR + id, producer, session)
+    // as in Kafka, a producer needn't name a member, and may commit while the assignments are being sent
+    const isAnonymous = sender.generation < 0 && sender.member === '' && sender.instance == null
+    const error = isAnonymous
+      ? KAFKA.none
+      : this.#commitError(group, sender, offsets.keys())
+    if (error !== KAFKA.none && error !== KAFKA.rebalanceInProgress) {
+      // producers don't know the code of the consumer protocol
+      const code = error === KAFKA.staleMemberEpoch ? KAFKA.illegalGeneration : error
+      throw new KafkaError(code, `The sender is no member of group ${group} in its current generation`)
+    }
+    if (offsets.size === 0) {
+      return
+    }
+    const change = this.pending.add(
+      group,
+      id,
+      transaction,
+      this.#stamped(offsets, payerOf(session.peer)),
+      sender.member
+    )
+    if (typeof change === 'string') {
+      const code = change === 'late' ? KAFKA.invalidTxnState : KAFKA.invalidCommitOffsetSize
+      throw new KafkaError(code, `The offsets of ${id} are late, or there is no space for them`)
+    }
+    await this.#write([change])
+  }
+
+  /**
+   * Resolves when a member of a classic group may have its assignment: when the pending offsets of former members are
+   * gone, and those of other members for its partitions. It mustn't wait for more, because franz-go ends a transaction
+   * only after the rebalance.
+   */
+  async untilAssignable (
+    group: string,
+    { member, assignment }: { readonly member: string, readonly assignment: Uint8Array },
+    streamOf: (topic: string, index: number) => StreamId | undefined,
+    signal: AbortSignal
+  ): Promise<void> {
+    const state = this.#groups.get(group)?.state
+    if (state == null || !this.pending.has(group)) {
+      return
+    }
+    const assigned = assignedPartitions(state, assignment)
+    const own = new Set(assigned?.flatMap(({ topic, indexes }) => indexes.map(index => streamOf(topic, index))))
+    await this.pending.settled(
+      group,
+      (sender, streams) =>
+        sender !== member &&
+        (!state.members.has(sender) || assigned == null || streams.some(stream => own.has(stream))),
+      signal
+    )
+  }
+
+  /** Makes the pending offsets of a transaction the group's position. Returns false if it has none. */
+  async commitPending ({ group, id, transaction }: CommitOffsetsRequest): Promise<boolean> {
+    const taken = this.pending.take(group, id, transaction)
+    if (taken != null) {
+      await this.#write([...this.#setOffsets(group, taken.offsets), taken.change])
+    }
+
+    return taken != null
+  }
+
+  #stamped (offsets: ReadonlyMap<StreamId, Pick<Offset, 'offset' | 'metadata'>>, payer: string): Map<StreamId, Offset> {
+    const committedMs = this.#wallMs()
+
+    return new Map(Array.from(offsets, ([stream, given]) => [stream, { ...given, committedMs, payer }]))
+  }
+
+  #setOffsets (group: string, offsets: ReadonlyMap<StreamId, Offset>): Change[] {
+    return Array.from(offsets, ([stream, offset]) => {
+      const key = group + SEPARATOR + stream
+      this.#entry(group, offset.payer).offsets.set(stream, offset)
+      this.#shares.set(key, offset.payer, offsetBytes(key, offset))
+      return [key, encodeOffset(offset)]
+    })
   }
 
   /**
@@ -188,7 +319,7 @@ export class Coordinator {
     if (entry.state.members.size > 0 && entry.state.type !== 'consumer') {
       throw new KafkaError(KAFKA.nonEmptyGroup, `Group ${group} has members`)
     }
-    const subscribed = subscribedTopics(entry.state)
+    const subscribed = this.#subscribedBy(group)
     const kept = new Set(streams.filter(stream => subscribed?.has(this.#topicOf(stream) ?? '') ?? true))
     await this.#write(this.#dropOffsets(group, streams.filter(stream => !kept.has(stream))))
 
@@ -213,12 +344,60 @@ export class Coordinator {
   /** Deletes a group with its offsets. Returns the error code if it has members or doesn't exist. */
   async delete (group: string): Promise<number> {
     const entry = this.#groups.get(group)
-    if (entry == null || entry.state.members.size > 0) {
+    if (entry == null || entry.state.members.size > 0 || this.consumers.hasMembers(group)) {
       return entry == null ? KAFKA.groupIdNotFound : KAFKA.nonEmptyGroup
     }
-    await this.#write([...this.#dropOffsets(group, [...entry.offsets.keys()]), this.#dropGroup(group)])
+    const pending = this.pending.dropGroup(group)
+    await this.#write([...pending, ...this.#dropOffsets(group, [...entry.offsets.keys()]), this.#dropGroup(group)])
 
     return KAFKA.none
+  }
+
+  #consumerGroups (topics: SubscribedTopics): ConsumerGroups {
+    return new ConsumerGroups({
+      clock: this.#clock,
+      topics,
+      shares: this.#shares,
+      admit: (group, payer) => {
+        const entry = this.#groups.get(group)
+        if (this.#isStopped) {
+          throw new KafkaError(KAFKA.notCoordinator, 'Another node coordinates the group')
+        }
+        if (entry != null && entry.state.members.size > 0) {
+          throw new KafkaError(
+            KAFKA.groupIdNotFound,
+            `Group ${group} has members of the classic protocol. Stop all of them to switch to the consumer protocol`
+          )
+        }
+        if (entry == null && !this.#shares.admits(payer, [[group, GROUP_COST_BYTES]])) {
+          throw new KafkaError(KAFKA.groupMaxSizeReached, 'The login has too many groups')
+        }
+      },
+      isPending: (group, stream) => this.pending.delays(group, stream),
+      save: async (group, payer, changes) => {
+        const entry = this.#entry(group, payer)
+        entry.state.type = 'consumer'
+        entry.emptySinceMs = this.consumers.hasMembers(group) ? 0 : this.#wallMs()
+        await this.#write(changes.length === 0 ? [] : [this.#groupChange(group), ...changes])
+      }
+    })
+  }
+
+  #groupChange (group: string): Change {
+    return [group, encodeGroup(this.#groups.get(group)!, this.consumers.get(group)?.epoch)]
+  }
+
+  #commitError (group: string, sender: Sender, streams: Iterable<StreamId>): number {
+    return this.consumers.hasMembers(group)
+      ? this.consumers.commitError(group, sender, streams)
+      : commitError(this.#groups.get(group)?.state ?? emptyGroup(), sender, this.#clock.nowMs())
+  }
+
+  /** Returns the topics that a group's members subscribe to; undefined if that is unknown. */
+  #subscribedBy (group: string): ReadonlySet<string> | undefined {
+    return this.consumers.hasMembers(group)
+      ? this.consumers.subscribedBy(group)
+      : subscribedTopics(this.#groups.get(group)!.state)
   }
 
   /** Returns a group, and creates it at the payer's expense if it is new. */
@@ -249,6 +428,7 @@ export class Coordinator {
   #dropGroup (group: string): Change {
     this.#groups.get(group)!.stopTimer()
     this.#groups.delete(group)
+    this.consumers.drop(group)
     this.#shares.delete(group)
 
     return [group, undefined]
@@ -266,6 +446,9 @@ export class Coordinator {
     }
     const { state } = entry
     const { answers, isChanged } = step(state, event, this.#clock.nowMs())
+    if (state.members.size > 0) {
+      this.consumers.drop(group)
+    }
     if (event.type !== 'heartbeat') {
       this.#charge(group)
     }
@@ -281,7 +464,7 @@ export class Coordinator {
       return
     }
     entry.emptySinceMs = state.members.size === 0 ? this.#wallMs() : 0
-    this.#write([[group, encodeGroup(entry)]]).then(send, () => {
+    this.#write([this.#groupChange(group)]).then(send, () => {
       this.stop()
     })
   }
@@ -315,7 +498,7 @@ export class Coordinator {
       const isOld = (committedMs: number): boolean => Math.max(committedMs, emptySinceMs) < oldestMs
       const isAtRest = state.phase === 'empty' || state.phase === 'stable'
       const hasOld = [...offsets.values()].some(({ committedMs }) => isOld(committedMs))
-      const subscribed = isAtRest && hasOld ? subscribedTopics(state) : undefined
+      const subscribed = isAtRest && hasOld ? this.#subscribedBy(group) : undefined
       const unneeded = [...offsets].filter(([stream, { committedMs }]) => {
         const topic = this.#topicOf(stream)
         return topic == null || (isOld(committedMs) && subscribed?.has(topic) === false)
@@ -323,7 +506,9 @@ export class Coordinator {
       for (const change of this.#dropOffsets(group, unneeded.map(([stream]) => stream))) {
         changes.push(change)
       }
-      if (offsets.size === 0 && state.phase === 'empty' && state.invited.size === 0) {
+      if (
+        offsets.size === 0 && state.phase === 'empty' && state.invited.size === 0 && !this.consumers.hasMembers(group)
+      ) {
         changes.push(this.#dropGroup(group))
       }
     }
@@ -371,10 +556,11 @@ function offsetBytes (key: string, { metadata = '' }: Pick<Offset, 'metadata'>):
   return ENTRY_COST_BYTES + Buffer.byteLength(key + metadata)
 }
 
-function encodeGroup ({ state, emptySinceMs, payer }: Entry): Uint8Array {
+function encodeGroup ({ state, emptySinceMs, payer }: Entry, consumerEpoch: number | undefined): Uint8Array {
   const { generation, type, protocol, leader, members } = state
 
   return KafkaGroup.encode({
+    consumerEpoch,
     emptySinceMs,
     payer,
     generation,
@@ -388,8 +574,11 @@ function encodeGroup ({ state, emptySinceMs, payer }: Entry): Uint8Array {
 /**
  * After a change of the coordinator, no member has to join again, and each has its whole session to send a heartbeat.
  */
-function decodeGroup (bytes: Uint8Array, nowMs: number): Pick<Entry, 'state' | 'emptySinceMs' | 'payer'> {
-  const { members, emptySinceMs, payer, ...group } = KafkaGroup.decode(bytes)
+function decodeGroup (
+  bytes: Uint8Array,
+  nowMs: number
+): Pick<Entry, 'state' | 'emptySinceMs' | 'payer'> & Pick<KafkaGroup, 'consumerEpoch'> {
+  const { members, emptySinceMs, payer, consumerEpoch, ...group } = KafkaGroup.decode(bytes)
   const state: ClassicGroup = {
     ...emptyGroup(),
     ...group,
@@ -397,5 +586,5 @@ function decodeGroup (bytes: Uint8Array, nowMs: number): Pick<Entry, 'state' | '
     members: new Map(members.map(member => [member.id, { ...member, joinVersion: 0, heardMs: nowMs }]))
   }
 
-  return { state, emptySinceMs, payer }
+  return { state, emptySinceMs, payer, consumerEpoch }
 }

@@ -4,31 +4,42 @@
  */
 import { ALL } from '../../access/rules.js'
 import { withDeadline, withTimeout } from '../../base/deadline.js'
+import { NotMasterError } from '../../base/errors.js'
+import { KeyedLog } from '../../client/keyed-log.js'
+import { Coordinators } from '../../cluster/coordinators.js'
+import { coordinatorOf } from '../../transactions/coordinator-streams.js'
 import { distinct, distinctPartitions } from '../distinct.js'
-import { KAFKA, KafkaError } from '../errors.js'
+import { KAFKA, KafkaError, messageOf } from '../errors.js'
 import { allowedPartition, GROUP_OPERATIONS, knowsGrants } from '../topic-access.js'
-import { topicOf } from '../topics.js'
+import { partitionOf, topicOf } from '../topics.js'
+import { allowedCoordinator } from '../transactions/transactional-ids.js'
 import { MEMBERS_MAX } from './classic.js'
+import { describeConsumers, heartbeatOf, heartbeatResponse } from './consumer-requests.js'
 import { Coordinator } from './coordinator.js'
 import { GROUP_STREAMS, openStreamOfGroup, streamNameOfGroup } from './group-streams.js'
-import { KeyedLog } from './keyed-log.js'
+import { SubscribedTopics } from './subscribed-topics.js'
 import type { StreamId } from '../../chain/index.js'
 import type { NamedStream } from '../../cluster/catalog.js'
 import type { CommittedPosition } from '../../groups/types.js'
+import type { CommitOffsetsRequest, Inquiry, TransactionNumber } from '../../protocols/transaction/transaction.pb.js'
 import type { RequestOf, ResponseOf } from '../apis.js'
 import type { Metadata } from '../metadata.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { ItemOf } from '../schema.js'
 import type { Handlers, Session } from '../session.js'
+import type { IdsRuntime } from '../transactions/transactional-ids.js'
 import type { Answer, Sender } from './classic.js'
+import type { DescribedConsumerGroup } from './consumer-requests.js'
 import type { Request } from './coordinator.js'
-import type { LogStream } from './keyed-log.js'
+import type { Offset } from './offset-codec.js'
 
 const LOAD_TIMEOUT_MS = 30_000
 /** how long a request waits for its coordinator to load the state, in ms */
 const LOAD_PATIENCE_MS = 2_000
 /** how often this node looks for streams whose master it has become, in ms */
 const TAKE_OVER_EVERY_MS = 1_000
+/** limit for asking the coordinator of a transaction, in ms */
+const INQUIRE_TIMEOUT_MS = 10_000
 const METADATA_LENGTH_MAX = 4_096
 /** of a group's name, a member's instance and a group's type; a client's id is cut to it */
 const NAME_LENGTH_MAX = 255
@@ -40,15 +51,7 @@ const NO_OFFSET = { committedOffset: -1, metadata: '' }
 /** how often a request looks whether this node has become the coordinator, in ms */
 const STARTING_EVERY_MS = 20
 
-type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'client' | 'clock' | 'logger' | 'self' | 'shards'>
-
-interface Loaded {
-  /** the master's epoch, in which no other node can have written */
-  epoch: number
-  readonly coordinator: Promise<Coordinator>
-  /** undefined while it is loading */
-  ready?: Coordinator
-}
+type Runtime = IdsRuntime & Pick<GatewayRuntime, 'catalog' | 'client' | 'clock' | 'logger' | 'self' | 'shards'>
 
 type GroupApi =
   | 'FindCoordinator'
@@ -57,11 +60,14 @@ type GroupApi =
   | 'Heartbeat'
   | 'LeaveGroup'
   | 'OffsetCommit'
+  | 'TxnOffsetCommit'
   | 'OffsetFetch'
   | 'OffsetDelete'
   | 'ListGroups'
   | 'DescribeGroups'
   | 'DeleteGroups'
+  | 'ConsumerGroupHeartbeat'
+  | 'ConsumerGroupDescribe'
 type FoundCoordinator = ItemOf<ResponseOf<'FindCoordinator'>['coordinators']>
 type DescribedGroup = ItemOf<ResponseOf<'DescribeGroups'>['groups']>
 type OffsetsTopic = ItemOf<RequestOf<'OffsetFetch'>['topics']>
@@ -77,21 +83,46 @@ export class Groups {
       await this.#settle(request.groupId, { type: 'heartbeat', ...senderOf(request) }, session, KAFKA.none),
     LeaveGroup: async (request, session) => await this.#leave(request, session),
     OffsetCommit: async (request, session) => await this.#commit(request, session),
+    TxnOffsetCommit: async (request, session) => await this.#commitInTransaction(request, session),
     OffsetFetch: async (request, session) => await this.#fetch(request, session),
     OffsetDelete: async (request, session) => await this.#deleteOffsets(request, session),
     ListGroups: async (request, session) => await this.#list(request, session),
     DescribeGroups: async (request, session) => await this.#describe(request, session),
+    ConsumerGroupHeartbeat: async (request, session) => await this.#consumerHeartbeat(request, session),
+    ConsumerGroupDescribe: async (request, session) => await this.#describeConsumers(request, session),
     DeleteGroups: async (request, session) => await this.#delete(request, session)
   }
 
   readonly #runtime: Runtime
   readonly #metadata: Metadata
-  readonly #loaded = new Map<StreamId, Loaded>()
+  readonly #topics: SubscribedTopics
+  readonly #coordinators: Coordinators<Coordinator>
   #stopTakingOver = (): void => {}
 
   constructor (runtime: Runtime, metadata: Metadata) {
     this.#runtime = runtime
     this.#metadata = metadata
+    this.#topics = new SubscribedTopics(runtime)
+    const { client, clock, catalog, shards } = runtime
+    // a removed stream has no topic, but may be restored
+    const topicName = (stream: StreamId): string | undefined =>
+      topicOf(catalog, stream)?.topic ?? catalog.byStream(stream)?.name
+    this.#coordinators = new Coordinators({
+      shards,
+      clock,
+      loadTimeoutMs: LOAD_TIMEOUT_MS,
+      load: async (stream, signal) =>
+        new Coordinator(
+          await KeyedLog.load(await client.openStream(stream, { signal }), clock, signal),
+          clock,
+          this.#topics,
+          topicName,
+          async (id, abort) => await this.#inquire(id, abort)
+        ),
+      onError: (err, stream) => {
+        runtime.logger('kafka').error('could not load the groups of stream %s: %e', stream, err)
+      }
+    })
   }
 
   /**
@@ -109,17 +140,28 @@ export class Groups {
   /** Ends all waiting requests with an error that makes members look for the next coordinator. */
   stop (): void {
     this.#stopTakingOver()
-    this.#loaded.forEach(({ ready }) => {
-      ready?.stop()
-    })
-    this.#loaded.clear()
+    this.#coordinators.stop()
   }
 
   /** Returns the positions of the groups that this node coordinates. */
   positions (): CommittedPosition[] {
-    return [...this.#loaded.values()].flatMap(({ ready }) =>
-      ready == null || ready.isOver ? [] : [...ready.positions()]
-    )
+    return this.#coordinators.running.flatMap(([, coordinator]) => [...coordinator.positions()])
+  }
+
+  /**
+   * Makes the pending offsets of a committed transaction their group's position.
+   *
+   * @throws {NotMasterError} if this node isn't the group's coordinator, or no longer is
+   */
+  async commitPending (request: CommitOffsetsRequest): Promise<void> {
+    const { stream } = request
+    const coordinator = await this.#coordinators.get(stream)
+    const isWritten = await coordinator.commitPending(request).catch(() => {
+      throw new NotMasterError(stream)
+    })
+    if (!isWritten) {
+      await this.#coordinators.confirm(stream, coordinator.log)
+    }
   }
 
   async #find (
@@ -129,21 +171,16 @@ export class Groups {
     const keys = session.version >= 4 ? coordinatorKeys : [key]
     const coordinators = await Promise.all(keys.map(async (key): Promise<FoundCoordinator> => {
       try {
-        if (keyType === TRANSACTION) {
-          throw new KafkaError(
-            KAFKA.transactionalIdAuthorizationFailed,
-            'Transactions are not supported. A pipeline reads and writes exactly once'
-          )
-        }
-        if (keyType !== GROUP) {
+        if (keyType !== GROUP && keyType !== TRANSACTION) {
           throw new KafkaError(KAFKA.invalidRequest, `There are no coordinators of type ${keyType}`)
         }
-        await this.#check(key, session)
-        const { stream } = this.#streamOf(key) ?? { stream: (await openStreamOfGroup(this.#runtime.client, key)).id }
+        const stream = keyType === GROUP
+          ? await this.#allowedStream(key, session)
+          : await allowedCoordinator(this.#runtime, key, session.peer)
         const leader = await this.#metadata.leaderOf(stream, session)
         const node = leader == null ? undefined : this.#metadata.nodes(session.listener).get(leader)
         if (node == null) {
-          throw new KafkaError(KAFKA.coordinatorNotAvailable, 'The coordinator of the group is not available')
+          throw new KafkaError(KAFKA.coordinatorNotAvailable, 'The coordinator is not available')
         }
         return { key, nodeId: node.nodeId, host: node.host, port: node.port }
       } catch (err) {
@@ -219,6 +256,14 @@ export class Groups {
     try {
       const coordinator = await this.#coordinator(group, session)
       const { request: _, ...answer } = await coordinator.request(group, event, session.peer, session.signal)
+      if (event.type === 'sync' && (answer.errorCode ?? KAFKA.none) === KAFKA.none) {
+        const synced = { member: event.member, assignment: answer.assignment ?? new Uint8Array(0) }
+        const streamOf = (topic: string, index: number): StreamId | undefined =>
+          partitionOf(this.#runtime.catalog, topic, index)?.stream
+        await coordinator.untilAssignable(group, synced, streamOf, session.signal).catch(() => {
+          throw new NotMasterError(group)
+        })
+      }
       return answer
     } catch (err) {
       const code = this.#codeOf(err)
@@ -228,9 +273,53 @@ export class Groups {
 
   async #commit (request: RequestOf<'OffsetCommit'>, session: Session): Promise<ResponseOf<'OffsetCommit'>> {
     const { groupId, topics } = request
-    const { peer } = session
-    const sender = { ...senderOf({ ...request, generationId: request.generationIdOrMemberEpoch }), peer }
-    const offsets = new Map<StreamId, { readonly offset: number, readonly metadata?: string }>()
+    const sender = { ...senderOf({ ...request, generationId: request.generationIdOrMemberEpoch }), peer: session.peer }
+
+    return await this.#store(topics, session, async offsets => {
+      const coordinator = await this.#coordinator(groupId, session)
+      return sender.generation >= 0 && !coordinator.list().has(groupId)
+        ? session.version >= 9 ? KAFKA.groupIdNotFound : KAFKA.illegalGeneration
+        : session.version < 9 && coordinator.consumers.get(groupId)?.members.has(sender.member) === true
+        ? KAFKA.unsupportedVersion
+        : await coordinator.commit(groupId, sender, offsets)
+    })
+  }
+
+  async #commitInTransaction (
+    request: RequestOf<'TxnOffsetCommit'>,
+    session: Session
+  ): Promise<ResponseOf<'TxnOffsetCommit'>> {
+    const { transactionalId: id, groupId, topics } = request
+    const producer = { id: request.producerId, epoch: request.producerEpoch }
+
+    return await this.#store(topics, session, async offsets => {
+      const coordinator = await this.#coordinator(groupId, session)
+      const found = await allowedCoordinator(this.#runtime, id, session.peer).then(async () => await this.#inquire(id))
+        .catch((err: unknown) => {
+          throw err instanceof KafkaError ? err : new KafkaError(KAFKA.coordinatorNotAvailable, (err as Error).message)
+        })
+      if (found.producer?.id !== producer.id) {
+        return KAFKA.invalidProducerIdMapping
+      }
+      if (found.producer.epoch !== producer.epoch) {
+        return KAFKA.invalidProducerEpoch
+      }
+      if (found.unfinished == null || !found.groups.includes(groupId)) {
+        return KAFKA.invalidTxnState
+      }
+      const sender = { ...senderOf(request), id, producer, transaction: found.unfinished, session }
+      await coordinator.commitInTransaction(groupId, sender, offsets)
+      return KAFKA.none
+    })
+  }
+
+  /** Checks the offsets of a request. @param store - stores the valid ones, and returns their error code */
+  async #store (
+    topics: RequestOf<'TxnOffsetCommit'>['topics'],
+    { peer }: Session,
+    store: (offsets: ReadonlyMap<StreamId, Pick<Offset, 'offset' | 'metadata'>>) => Promise<number>
+  ): Promise<ResponseOf<'OffsetCommit'>> {
+    const offsets = new Map<StreamId, Pick<Offset, 'offset' | 'metadata'>>()
     const errors = topics.map(({ name, partitions }) => {
       return partitions.map(({ partitionIndex, committedOffset: offset, committedMetadata: metadata }) => {
         const named = allowedPartition(this.#runtime, peer, 'read', { topic: name, partition: partitionIndex })
@@ -247,11 +336,7 @@ export class Groups {
         return KAFKA.none
       })
     })
-    const error = await this.#coordinator(groupId, session).then(async coordinator =>
-      sender.generation >= 0 && !coordinator.list().has(groupId)
-        ? session.version >= 9 ? KAFKA.groupIdNotFound : KAFKA.illegalGeneration
-        : await coordinator.commit(groupId, sender, offsets)
-    ).catch((err: unknown) => this.#codeOf(err))
+    const error = await store(offsets).catch((err: unknown) => this.#codeOf(err))
 
     return {
       topics: topics.map(({ name, partitions }, topic) => ({
@@ -262,6 +347,18 @@ export class Groups {
         }))
       }))
     }
+  }
+
+  async #inquire (id: string, abort?: TransactionNumber): Promise<Inquiry> {
+    const { client, clock, services } = this.#runtime
+    const coordinator = await services.transaction.findCoordinator(coordinatorOf(id))
+
+    return await withTimeout(clock, INQUIRE_TIMEOUT_MS, undefined, async signal =>
+      await client.transactions.callMaster(
+        coordinator,
+        async (connector, peer, signal) => await connector.inquireTransaction(peer, { coordinator, id, abort }, signal),
+        signal
+      ))
   }
 
   async #deleteOffsets (
@@ -297,8 +394,16 @@ export class Groups {
     const asked = session.version >= 8 ? distinct(request.groups, ({ groupId }) => groupId) : [request]
     const groups = await Promise.all(asked.map(async ({ groupId, topics }): Promise<GroupOffsets> => {
       try {
-        const offsets = (await this.#coordinator(groupId, session)).offsetsOf(groupId)
-        return { groupId, topics: this.#offsets(topics ?? this.#topicsWith(offsets, session), offsets, session) }
+        const coordinator = await this.#coordinator(groupId, session)
+        if (request.requireStable) {
+          await coordinator.pending.refresh(groupId)
+        }
+        const offsets = coordinator.offsetsOf(groupId)
+        const unstable = request.requireStable ? coordinator.pending.streamsOf(groupId) : new Set<StreamId>()
+        const asked = topics ?? this.#topicsWith(new Set([...offsets.keys(), ...unstable]), session)
+        const found = this.#offsets(asked, { offsets, unstable }, session)
+        await this.#confirm(groupId, coordinator)
+        return { groupId, topics: found }
       } catch (err) {
         const errorCode = this.#codeOf(err)
         // version 1 has an error for each partition only
@@ -318,7 +423,10 @@ export class Groups {
 
   #offsets (
     topics: readonly OffsetsTopic[],
-    offsets: ReturnType<Coordinator['offsetsOf']>,
+    { offsets, unstable }: {
+      readonly offsets: ReadonlyMap<StreamId, Offset>,
+      readonly unstable: ReadonlySet<StreamId>
+    },
     { peer }: Session
   ): GroupOffsets['topics'] {
     const unseen = distinctPartitions<number>(index => index)
@@ -331,16 +439,19 @@ export class Groups {
           const errorCode = named === KAFKA.unknownTopicOrPartition ? KAFKA.none : named
           return { partitionIndex, ...NO_OFFSET, errorCode }
         }
+        if (unstable.has(named.stream)) {
+          return { partitionIndex, ...NO_OFFSET, errorCode: KAFKA.unstableOffsetCommit }
+        }
         const { offset = -1, metadata = '' } = offsets.get(named.stream) ?? {}
         return { partitionIndex, committedOffset: offset, metadata }
       })
     }))
   }
 
-  /** Returns the partitions for which a group has offsets, and that the client may read. */
-  #topicsWith (offsets: ReturnType<Coordinator['offsetsOf']>, { peer }: Session): OffsetsTopic[] {
+  /** Returns the partitions with these streams that the client may read. */
+  #topicsWith (streams: Iterable<StreamId>, { peer }: Session): OffsetsTopic[] {
     const topics = new Map<string, number[]>()
-    for (const stream of offsets.keys()) {
+    for (const stream of streams) {
       const found = topicOf(this.#runtime.catalog, stream)
       if (found != null && this.#runtime.access.may(peer, 'read', { stream })) {
         topics.set(found.topic, [...topics.get(found.topic) ?? [], found.partition])
@@ -357,15 +468,10 @@ export class Groups {
     const here = await Promise.all(
       this.#streams().map(async named =>
         // other nodes list the others
-        await this.#load(named).then(coordinator => [...coordinator.list()], () => [])
+        await this.#load(named).then(listedBy, () => [])
       )
     )
-    const groups = here.flat().filter(([group]) => this.#may(group, session)).map(([group, { state }]) => ({
-      groupId: group,
-      protocolType: state.type,
-      groupState: PHASES[state.phase],
-      groupType: 'classic'
-    }))
+    const groups = here.flat().filter(({ groupId }) => this.#may(groupId, session))
     const [states, types] = [statesFilter, typesFilter].map(all => new Set(all.map(one => one.trim().toLowerCase())))
     const isIn = (wanted: ReadonlySet<string>, one: string): boolean =>
       wanted.size === 0 || wanted.has(one.toLowerCase())
@@ -384,8 +490,9 @@ export class Groups {
     return {
       groups: await Promise.all([...new Set(groups)].map(async (groupId): Promise<DescribedGroup> => {
         try {
-          const found = (await this.#coordinator(groupId, session)).list().get(groupId)
-          if (found == null) {
+          const coordinator = await this.#coordinator(groupId, session)
+          const found = coordinator.list().get(groupId)
+          if (found == null || coordinator.consumers.get(groupId) != null) {
             const error = { errorCode: KAFKA.groupIdNotFound, errorMessage: `Group ${groupId} not found.` }
             return { groupId, groupState: 'Dead', ...session.version >= 6 ? error : allowed }
           }
@@ -412,6 +519,40 @@ export class Groups {
     }
   }
 
+  async #consumerHeartbeat (
+    request: RequestOf<'ConsumerGroupHeartbeat'>,
+    session: Session
+  ): Promise<ResponseOf<'ConsumerGroupHeartbeat'>> {
+    try {
+      const { consumers } = await this.#coordinator(request.groupId, session)
+      const heartbeat = await heartbeatOf(this.#runtime, request, session)
+      return heartbeatResponse(heartbeat, await consumers.heartbeat(request.groupId, heartbeat))
+    } catch (err) {
+      return { errorCode: this.#codeOf(err), errorMessage: messageOf(err) }
+    }
+  }
+
+  async #describeConsumers (
+    { groupIds, includeAuthorizedOperations }: RequestOf<'ConsumerGroupDescribe'>,
+    session: Session
+  ): Promise<ResponseOf<'ConsumerGroupDescribe'>> {
+    const allowed = includeAuthorizedOperations ? { authorizedOperations: GROUP_OPERATIONS } : {}
+
+    return {
+      groups: await Promise.all([...new Set(groupIds)].map(async (groupId): Promise<DescribedConsumerGroup> => {
+        try {
+          const group = (await this.#coordinator(groupId, session)).consumers.get(groupId)
+          if (group == null) {
+            throw new KafkaError(KAFKA.groupIdNotFound, `Group ${groupId} not found, or it is a classic group.`)
+          }
+          return { groupId, ...describeConsumers(this.#runtime, this.#topics, group, session.peer), ...allowed }
+        } catch (err) {
+          return { groupId, errorCode: this.#codeOf(err), errorMessage: messageOf(err) }
+        }
+      }))
+    }
+  }
+
   async #delete ({ groupsNames }: RequestOf<'DeleteGroups'>, session: Session): Promise<ResponseOf<'DeleteGroups'>> {
     return {
       results: await Promise.all([...new Set(groupsNames)].map(async groupId => {
@@ -430,7 +571,8 @@ export class Groups {
     return access.may(peer, 'join', { name: group }) || access.may(peer, 'consume', { name: ALL })
   }
 
-  async #check (group: string, session: Session): Promise<void> {
+  /** @throws {KafkaError} if the name is invalid, or the client may not use the group */
+  async check (group: string, session: Session): Promise<void> {
     if (group.length > NAME_LENGTH_MAX || group.includes('\0')) {
       throw new KafkaError(KAFKA.invalidGroupId, 'The name of the group is invalid')
     }
@@ -445,9 +587,16 @@ export class Groups {
     }
   }
 
+  /** Returns the stream with a group's state, and creates it if necessary. */
+  async #allowedStream (group: string, session: Session): Promise<StreamId> {
+    await this.check(group, session)
+
+    return this.#streamOf(group)?.stream ?? (await openStreamOfGroup(this.#runtime.client, group)).id
+  }
+
   /** Returns the coordinator of a group. @throws {KafkaError} if it is another node, or the state isn't loaded yet */
   async #coordinator (group: string, session: Session): Promise<Coordinator> {
-    await this.#check(group, session)
+    await this.check(group, session)
     const { clock } = this.#runtime
     // another node may have named this one before it knows that itself
     const untilMs = clock.nowMs() + LOAD_PATIENCE_MS
@@ -478,65 +627,23 @@ export class Groups {
   }
 
   async #load ({ stream }: NamedStream): Promise<Coordinator> {
-    const owner = this.#runtime.shards.tail(stream)
-    const loaded = this.#loaded.get(stream)
-    if (owner?.role !== 'master' || !owner.isServed) {
-      this.#drop(stream)
-      throw new KafkaError(KAFKA.notCoordinator, 'Another node coordinates the group')
-    }
-    if (
-      loaded?.epoch === owner.epoch && loaded.ready?.isOver !== true &&
-      loaded.ready?.log.isBehind(owner.dataEnd) !== true
-    ) {
-      return await loaded.coordinator
-    }
-
-    // the master may have changed twice: another coordinator may have written meanwhile
-    const next: Loaded = { epoch: owner.epoch, coordinator: this.#reload(stream, loaded?.ready) }
-    this.#loaded.set(stream, next)
-    try {
-      next.ready = await next.coordinator
-      if (this.#loaded.get(stream) !== next) {
-        next.ready.stop() // the gateway has stopped, or the master has changed meanwhile
-      }
-      return next.ready
-    } catch (err) {
-      if (this.#loaded.get(stream) === next) {
-        this.#loaded.delete(stream)
-      }
-      this.#runtime.logger('kafka').error('could not load the groups of stream %s: %e', stream, err)
-      throw new KafkaError(KAFKA.notCoordinator, (err as Error).message)
-    }
+    return await this.#coordinators.get(stream)
   }
 
-  async #reload (stream: StreamId, before: Coordinator | undefined): Promise<Coordinator> {
-    const { client, clock, catalog } = this.#runtime
-
-    return await withTimeout(clock, LOAD_TIMEOUT_MS, undefined, async signal => {
-      if (before?.isOver === false && await before.log.isCurrent(signal)) {
-        return before
-      }
-      before?.stop()
-      const log: LogStream = await client.openStream(stream, { signal })
-      // a removed stream has no topic, but may be restored
-      const topicName = (stream: StreamId): string | undefined =>
-        topicOf(catalog, stream)?.topic ?? catalog.byStream(stream)?.name
-      return new Coordinator(await KeyedLog.load(log, clock, signal), clock, topicName)
-    })
+  /** Resolves once what a coordinator has answered is committed, and no other node can have changed it before. */
+  async #confirm (group: string, { log }: Coordinator): Promise<void> {
+    await this.#coordinators.confirm(this.#streamOf(group)!.stream, log)
   }
 
   #codeOf (err: unknown): number {
     if (err instanceof KafkaError) {
       return err.code
     }
-    this.#runtime.logger('kafka').error('could not process a request for a group: %e', err)
+    if (!(err instanceof NotMasterError)) {
+      this.#runtime.logger('kafka').error('could not process a request for a group: %e', err)
+    }
 
     return KAFKA.notCoordinator
-  }
-
-  #drop (stream: StreamId): void {
-    this.#loaded.get(stream)?.ready?.stop()
-    this.#loaded.delete(stream)
   }
 
   /** Returns the streams with the state of all groups, as far as they exist. */
@@ -547,6 +654,19 @@ export class Groups {
   #streamOf (group: string): NamedStream | undefined {
     return this.#runtime.catalog.byName(streamNameOfGroup(group))
   }
+}
+
+function listedBy (coordinator: Coordinator): Array<Required<ItemOf<ResponseOf<'ListGroups'>['groups']>>> {
+  return Array.from(coordinator.list(), ([groupId, { state }]) => {
+    const consumers = coordinator.consumers.get(groupId)
+
+    return {
+      groupId,
+      protocolType: state.type,
+      groupState: consumers?.state ?? PHASES[state.phase],
+      groupType: consumers == null ? 'classic' : 'consumer'
+    }
+  })
 }
 
 function senderOf (

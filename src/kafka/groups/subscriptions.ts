@@ -1,5 +1,12 @@
-/** Reads the topics in the metadata of consumers, which the coordinator otherwise only passes on. */
+/**
+ * Reads the topics in the subscriptions and assignments of consumers, which the coordinator otherwise only passes on.
+ */
 import type { ClassicGroup } from './classic.js'
+
+export interface TopicPartitions {
+  readonly topic: string
+  readonly indexes: readonly number[]
+}
 
 /**
  * Returns the topics that a group's members subscribe to; undefined if that is unknown, because they aren't consumers
@@ -11,22 +18,43 @@ export function subscribedTopics ({ type, members }: ClassicGroup): ReadonlySet<
   }
   try {
     return new Set(
-      [...members.values()].flatMap(({ protocols }) => protocols.flatMap(({ metadata }) => topicsIn(metadata)))
+      [...members.values()].flatMap(({ protocols }) =>
+        protocols.flatMap(({ metadata }) => topicsIn(metadata, 'subscription'))
+      ).map(({ topic }) => topic)
     )
   } catch {
     return undefined
   }
 }
 
-/** Every version of a subscription begins with its number and a list of topics. @throws {RangeError} */
-function topicsIn (metadata: Uint8Array): string[] {
-  const bytes = Buffer.from(metadata.buffer, metadata.byteOffset, metadata.length)
-  const topics: string[] = []
-  const count = bytes.readInt32BE(2)
-  for (let at = 6; topics.length < count;) {
-    const end = at + 2 + bytes.readUInt16BE(at)
-    topics.push(bytes.toString('utf8', at + 2, end))
-    at = end
+/** Returns the partitions in a member's assignment; undefined if that is unknown, as above. */
+export function assignedPartitions ({ type }: ClassicGroup, assignment: Uint8Array): TopicPartitions[] | undefined {
+  try {
+    return type === 'consumer' ? topicsIn(assignment, 'assignment') : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * Every version of both structures begins with its number and a list of topics. In an assignment, each topic has a list
+ * of partitions.
+ *
+ * @throws {RangeError}
+ */
+function topicsIn (structure: Uint8Array, kind: 'subscription' | 'assignment'): TopicPartitions[] {
+  const bytes = Buffer.from(structure.buffer, structure.byteOffset, structure.length)
+  let at = 2
+  const int = (): number => bytes.readInt32BE((at += 4) - 4)
+  const topics: TopicPartitions[] = []
+  for (const count = int(); topics.length < count;) {
+    const start = at + 2
+    at = start + bytes.readUInt16BE(at)
+    const [topic, indexes] = [bytes.toString('utf8', start, at), [] as number[]]
+    for (const count = kind === 'assignment' ? int() : 0; indexes.length < count;) {
+      indexes.push(int())
+    }
+    topics.push({ topic, indexes })
   }
 
   return topics

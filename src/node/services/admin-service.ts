@@ -1,6 +1,7 @@
 import {
   hashToId,
   HASH_BYTES,
+  isTransactionStreamName,
   partitionCountOf,
   whyNotPartitions,
   readCommand,
@@ -17,13 +18,14 @@ import { SNAPSHOT_PART_BYTES } from '../../protocols/admin/service.js'
 import { ALL, isMeant } from '../../access/rules.js'
 import { decodeState, rejectionReason } from '../../cluster/state/catalog-state.js'
 import { CopyFinder } from './copy-finder.js'
+import { hasGrown } from '../../cluster/state/partitions.js'
 import { checkErasureRequest, listedErasures, statedOf } from './erasures.js'
 import { heldBy } from './held-segments.js'
 import { checkNameIsFree } from './name-check.js'
 import { JUDGED_AT_ONCE, judged, NodeStatusReader } from './node-status.js'
 import { nextTurn } from '../../base/clock.js'
 import type { CatenaryError } from '../../base/errors.js'
-import type { Height, Signer, StreamId, Timestamp, VerifySignature } from '../../chain/index.js'
+import type { Height, ShardSignature, Signer, StreamId, Timestamp, VerifySignature } from '../../chain/index.js'
 import type { NamedStream } from '../../cluster/catalog.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Logger } from '../../base/log.js'
@@ -36,17 +38,22 @@ import type {
   AskAccess,
   AskHeld,
   AskObstacles,
+  AttestRequest,
+  CatalogSnapshotPart,
   CatalogSnapshotRequest,
   ChangeStreamRequest,
+  CheckCompactionRequest,
+  CompactionResult,
+  CompactStreamRequest,
   CreateStreamRequest,
   Erasure,
   FindCopiesRequest,
   HeldSegment,
+  HoldCompactionRequest,
   KafkaDefaults,
   ListErasuresRequest,
   ListPage,
   NodeStatus,
-  CatalogSnapshotPart,
   RemovedStream,
   ScrubProgress,
   ScrubRequest,
@@ -55,12 +62,13 @@ import type {
   StreamCopies,
   StreamCreated,
   StreamSummary,
-  TrimStreamRequest,
-  AttestRequest
+  TendCompanionRequest,
+  TrimStreamRequest
 } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import { attestSegments } from '../../actors/archive/attest.js'
 import { LISTED_MAX } from '../../chain/pb/options.pb.js'
+import { tendCompanion } from '../compaction/companion.js'
 import type { Scrubber } from '../../actors/archive/scrubber.js'
 import type { SegmentList } from '../../actors/archive/segment-list.js'
 import type { Eraser } from '../../actors/maintenance/eraser.js'
@@ -69,10 +77,12 @@ import type { ChangeQuota } from './change-quota.js'
 import type { StreamCreator } from './stream-creator.js'
 import type { Client } from '../../client/index.js'
 import type { CatalogStream } from '../catalog-stream.js'
+import type { Compactor } from '../compaction/compactor.js'
+import type { CompactionVoter } from '../compaction/compaction-voter.js'
+import type { NodeTransactionService } from '../transactions/transaction-service.js'
 
 const CONNECT_TIMEOUT_MS = 5_000
 const CATALOG_TIMEOUT_MS = 15_000
-const LOCK_TIMEOUT_MS = 30_000
 
 export interface NodeAdminServiceOptions extends NodeStatusOptions {
   readonly verify: VerifySignature
@@ -82,9 +92,12 @@ export interface NodeAdminServiceOptions extends NodeStatusOptions {
   readonly changeQuota: ChangeQuota
   readonly scrubber: Scrubber
   readonly trimmer: Pick<Trimmer, 'place'>
+  readonly compactor: Pick<Compactor, 'compact' | 'hold'>
+  readonly compactionVoter: Pick<CompactionVoter, 'vote'>
   readonly eraser: Pick<Eraser, 'state'>
   /** the node's own client */
   readonly client: Client
+  readonly services: { readonly transaction: Pick<NodeTransactionService, 'closingFor'> }
   readonly stopCheck: StopCheck
   readonly log: Logger
   readonly catalogStream: CatalogStream
@@ -188,7 +201,11 @@ export class NodeAdminService implements AdminService {
   async lockStream (stream: StreamId, caller: string): Promise<void> {
     try {
       const owner = await this.#mastered(stream, caller, 'locked')
-      await owner.seal(SealReason.locked, LOCK_TIMEOUT_MS)
+      this.#checkNotStaging(stream, 'locked')
+      await this.#options.services.transaction.closingFor(stream, async () => {
+        await owner.seal(SealReason.locked)
+      })
+      await this.#options.shards.untilSealIsKnown(owner)
     } catch (err) {
       if (!(err instanceof StreamLockedError)) {
         throw err
@@ -202,14 +219,48 @@ export class NodeAdminService implements AdminService {
     }
 
     const owner = await this.#mastered(stream, caller, 'changed')
+    if (change.retention != null) {
+      this.#checkNotStaging(stream, 'given a retention')
+    }
     const named = this.#options.catalog.byStream(stream)
+    if (change.keyIndex === true && named != null && hasGrown(this.#options.catalog.allStreams, named)) {
+      throw new InvalidArgumentError(
+        `${named.name} can't have a key index, because partitions were added, so the records of a key may be in several. Pipe it into a new stream with the setting`
+      )
+    }
     this.#options.changeQuota.count(caller, named, named?.name ?? ALL)
 
-    return await changeSettings(owner, change)
+    const descriptorBytes = await changeSettings(owner, change)
+    await this.#options.shards.untilSealIsKnown(owner)
+
+    return descriptorBytes
   }
 
   async trimStream ({ stream, before }: TrimStreamRequest, caller: string): Promise<Uint8Array> {
-    return await trimBefore(await this.#mastered(stream, caller, 'trimmed'), before, this.#options)
+    this.#checkNotStaging(stream, 'trimmed')
+    const owner = await this.#mastered(stream, caller, 'trimmed')
+    const descriptorBytes = await trimBefore(owner, before, this.#options)
+    await this.#options.shards.untilSealIsKnown(owner)
+
+    return descriptorBytes
+  }
+
+  async compactStream ({ stream, nonce }: CompactStreamRequest, caller: string): Promise<CompactionResult | undefined> {
+    return await this.#options.compactor.compact(await this.#mastered(stream, caller, 'compacted'), nonce)
+  }
+
+  async holdCompaction ({ stream, release }: HoldCompactionRequest, caller: string): Promise<void> {
+    this.#options.compactor.hold(await this.#mastered(stream, caller, 'compacted'), caller, release)
+  }
+
+  async checkCompaction (request: CheckCompactionRequest): Promise<ShardSignature | undefined> {
+    return await this.#options.compactionVoter.vote(request)
+  }
+
+  async tendCompanion ({ stream, beforePlan }: TendCompanionRequest, caller: string): Promise<void> {
+    const owner = await this.#mastered(stream, caller, 'trimmed')
+    await tendCompanion(owner, beforePlan, this.#options)
+    await this.#options.shards.untilSealIsKnown(owner)
   }
 
   /** Returns the node's status, without streams that the caller may not find. */
@@ -380,6 +431,14 @@ export class NodeAdminService implements AdminService {
     }
 
     return scrubber.progress
+  }
+
+  /** @throws {InvalidArgumentError} for the stream of a coordinator of transactions */
+  #checkNotStaging (stream: StreamId, what: string): void {
+    const name = this.#options.catalog.nameOf(stream) ?? ''
+    if (isTransactionStreamName(name)) {
+      throw new InvalidArgumentError(`${name} can't be ${what}: it has the records of unfinished transactions`)
+    }
   }
 
   /**

@@ -1,9 +1,11 @@
 import { lruCache } from '../../base/lru-cache.js'
 import {
-  BlockCursor,
   BlockKind,
   bytesEqual,
-  checkRecord,
+  checkRecordFrame,
+  compactorProducerId,
+  isCompanionName,
+  coordinatorProducerOf,
   partitionCountOf,
   pipelineOfProducer,
   pipelineProducerId,
@@ -16,7 +18,6 @@ import {
   BusyError,
   InvalidArgumentError,
   InvalidFrameError,
-  MalformedRecordError,
   MasterReplacedError,
   NotAllowedError,
   NotMasterError,
@@ -25,19 +26,23 @@ import {
 import { RepeatedAppends } from './repeated-appends.js'
 import type { Access } from '../../access/access.js'
 import type { CatenaryError } from '../../base/errors.js'
-import type { Frame, Settings, StreamId } from '../../chain/index.js'
-import type { ShardAppendResult } from '../../actors/shard/segment-owner.js'
+import type { Settings, StreamId } from '../../chain/index.js'
+import type { SegmentOwner, ShardAppendResult } from '../../actors/shard/segment-owner.js'
 import type { AppendAck, AppendRequest, AppendService, StoredFrame } from '../../protocols/append/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { RepeatedAppendsOptions } from './repeated-appends.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
+import type { KeyConditions } from '../keys/key-conditions.js'
 import type { CatalogStream } from '../catalog-stream.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 
 const PRODUCER_IDS_MAX = 4096
+const NOTHING_USED = { bytes: 0, blocks: 0 }
 
 export interface NodeAppendServiceOptions extends RepeatedAppendsOptions {
   readonly access: Access
+  readonly keyConditions: Pick<KeyConditions, 'append'>
+  readonly members: { has(peer: string): boolean }
   readonly shards: Pick<ShardManager, 'readable' | 'tail' | 'isLocked'>
   readonly catalog: Pick<CatalogActor, 'byName' | 'nameOf' | 'partitionCount'>
   readonly catalogStream: Pick<CatalogStream, 'recheck'>
@@ -90,13 +95,16 @@ export class NodeAppendService implements AppendService {
   ): Promise<T> {
     const { shards, access } = this.#options
     const pipeline = pipelineOfProducer(request.producerName)
+    // permissions and quotas have counted when a transaction's records were staged
+    const isCommitted = this.#coordinatorProducer(peer, request.producerName) != null
     for (
       const stream of pipeline == null
         ? [request.stream]
         : [request.stream, this.#pipelineStream(request.stream, pipeline)]
     ) {
-      if (!access.may(peer, 'append', { stream })) {
-        await access.check(peer, 'append', { stream })
+      const right = isCommitted ? 'read' : 'append'
+      if (!access.may(peer, right, { stream })) {
+        await access.check(peer, right, { stream })
         throw new BusyError(`Permission for ${peer} on ${stream} is still propagating`)
       }
     }
@@ -117,15 +125,17 @@ export class NodeAppendService implements AppendService {
     if ((request.partitions ?? 0) > partitionCountOf(owner.descriptor.settings) && !owner.needsFence) {
       throw await this.#unknownCount(request, owner.descriptor.settings)
     }
-    const over = access.rates.over(peer, 'append', request.stream)
+    const over = isCommitted ? undefined : access.rates.over(peer, 'append', request.stream)
     if (over != null) {
       throw over
     }
-    const used = { bytes: request.frame.length, blocks: request.frame.count }
+    const used = isCommitted ? NOTHING_USED : { bytes: request.frame.length, blocks: request.frame.count }
     access.rates.count(peer, 'append', request.stream, used)
 
     try {
-      return await answer(await owner.append(request))
+      return await answer(
+        await (request.expectKey == null ? owner.append(request) : this.#appendIf(owner, request, peer))
+      )
     } catch (err) {
       if (!(err instanceof AckTimeoutError)) {
         access.rates.giveBack(peer, 'append', request.stream, used) // it was not written, or is sent again
@@ -136,6 +146,14 @@ export class NodeAppendService implements AppendService {
       }
       throw err
     }
+  }
+
+  /** Its outcome tells whether a key exists, so it needs the permission to read. */
+  async #appendIf (owner: SegmentOwner, request: AppendRequest, peer: string): Promise<ShardAppendResult> {
+    const { access, keyConditions } = this.#options
+    await access.check(peer, 'read', { stream: request.stream })
+
+    return await keyConditions.append(owner, request)
   }
 
   /** Returns the error for a frame that was routed by more partitions than this node knows of. */
@@ -160,24 +178,34 @@ export class NodeAppendService implements AppendService {
     return stream
   }
 
-  #check ({ frame, producerName, stream }: AppendRequest, peer: string, { content }: Settings): void {
+  #check ({ frame, producerName, stream }: AppendRequest, peer: string, settings: Settings): void {
     if (frame.kind !== BlockKind.data) {
       throw new InvalidArgumentError(`An append holds data, not ${BlockKind[frame.kind]}`)
     }
     if (frame.hasErased) {
       throw new InvalidFrameError('an append must not have blocks whose data is erased', 5)
     }
-    if (content === 'records') {
-      checkRecords(frame)
+    if (settings.content === 'records') {
+      checkRecordFrame(frame, settings.compact != null)
     }
-    if (frame.sequence !== 0 && !bytesEqual(frame.producer, this.#producerId(peer, producerName))) {
+    if (
+      frame.sequence !== 0 && !bytesEqual(frame.producer, this.#producerId(peer, producerName)) &&
+      !(isCompanionName(settings.name) && bytesEqual(frame.producer, compactorProducerId(producerName)))
+    ) {
       throw new NotAllowedError(peer, `write as producer ${toHex(frame.producer)} to`, stream)
     }
   }
 
+  /** Returns the id in the name of a coordinator's producer, which only nodes may use. */
+  #coordinatorProducer (peer: string, name: string): Uint8Array | undefined {
+    const id = coordinatorProducerOf(name)
+
+    return id != null && this.#options.members.has(peer) ? id : undefined
+  }
+
   #producerId (peer: string, name: string): Uint8Array {
     const key = `${peer}\0${name}`
-    const known = this.#producerIds.get(key)
+    const known = this.#coordinatorProducer(peer, name) ?? this.#producerIds.get(key)
     if (known != null) {
       return known
     }
@@ -201,19 +229,6 @@ export class NodeAppendService implements AppendService {
     return {
       ...ack,
       receipt: receipt?.segment === ack.segment ? receipt : await this.#repeats.certificateOf(ack.segment)
-    }
-  }
-}
-
-/** @throws {MalformedRecordError} naming the first block that isn't a valid record */
-function checkRecords (frame: Frame): void {
-  for (const cursor = new BlockCursor(frame); cursor.next();) {
-    try {
-      checkRecord(cursor.data)
-    } catch (err) {
-      throw err instanceof MalformedRecordError
-        ? new MalformedRecordError(`block ${cursor.index} of the frame: ${err.reason}`, err.at)
-        : err
     }
   }
 }

@@ -1,6 +1,7 @@
 /** Measures how far a group is behind: exactly for small lags, and by extrapolation for large ones. */
 import { BlockKind } from '../../chain/index.js'
 import { TrimmedError } from '../../base/errors.js'
+import { ANY_HORIZON } from '../../client/read/stream-reads.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height } from '../../chain/index.js'
 import type { Stream } from '../../client/index.js'
@@ -27,7 +28,11 @@ export async function lagOf (
   let oldest: number | undefined
 
   try {
-    for await (const { frames } of from < end ? source.frames({ from, until: end, signal }) : []) {
+    for await (
+      const { frames, to } of from < end
+        ? source.batches({ from, until: end, horizon: ANY_HORIZON, signal })
+        : []
+    ) {
       for (const frame of frames) {
         let height = frame.height
         for (const data of frame.kind === BlockKind.data ? frame.data() : []) {
@@ -41,6 +46,7 @@ export async function lagOf (
         read += frame.length
         at = frame.end
       }
+      at = Math.max(at, to)
       if (read >= countedBytes) {
         break
       }

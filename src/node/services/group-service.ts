@@ -55,6 +55,7 @@ import type {
   SettleRequest,
   CreditRequest
 } from '../../protocols/group/service.js'
+import type { GroupAcks } from '../../transactions/pb/transaction-state.pb.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { Events } from '../../base/events.js'
 
@@ -378,6 +379,14 @@ export class NodeGroupService implements GroupService {
       deadLetters: deadLetters.size,
       ...lag
     }
+  }
+
+  async checkUnhandled ({ group, blocks }: GroupAcks, peer: string): Promise<void> {
+    await (await this.#coordinator(group, peer)).checkUnhandled(blocks)
+  }
+
+  async acknowledgeBlocks ({ group, blocks }: GroupAcks, peer: string): Promise<void> {
+    await (await this.#coordinator(group, peer)).acknowledge(blocks)
   }
 
   /** Returns the state of a group that is coordinated here now; undefined for any other. */

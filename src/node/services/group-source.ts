@@ -1,12 +1,15 @@
 /** A group's source stream, as its coordinator's node reads it. */
 import { failedBlockOf } from '../../actors/groups/dead-letter-blocks.js'
-import { hashBelow } from '../../client/groups/source-position.js'
+import { hashBelow, UNKNOWN_HASH } from '../../client/groups/source-position.js'
 import {
   BlockKind,
   decodeDescriptor,
   decodeSeal,
   follows,
+  hashOfKey,
   headersOf,
+  idToHash,
+  keyOfRecord,
   keysOf,
   partitionCountOf,
   recoveryThatLost,
@@ -15,12 +18,16 @@ import {
 import { InvalidArgumentError, LostBlocksError, ProtocolError, TrimmedError } from '../../base/errors.js'
 import { isIn, runsOf } from '../../chain/heights.js'
 import { SourceCutError } from '../../actors/groups/source-feed.js'
+import { ANY_HORIZON } from '../../client/read/stream-reads.js'
+import { SurvivorBatch } from '../../client/read/survivor-batch.js'
 import type { GroupSource } from '../../actors/groups/source-feed.js'
 import type { Frame, Height, StreamId } from '../../chain/index.js'
 import type { Client, Stream } from '../../client/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
-import type { GroupOrder, SourceBlocks } from '../../groups/types.js'
+import type { GroupOrder, SourceBlocks, SourcePosition } from '../../groups/types.js'
 import type { ReadService } from '../../protocols/read/service.js'
+import type { Counter, Meter } from '../../base/meter.js'
+import type { Logger } from '../../base/log.js'
 
 /** how long a read on this node waits at the tail, in ms */
 const FOLLOW_WAIT_MS = 60_000
@@ -36,6 +43,8 @@ export interface GroupSourceOptions {
   /** the node's own client */
   readonly client: Client
   readonly catalog: Pick<CatalogActor, 'dueErasures'>
+  readonly meter: Meter
+  readonly logger: (name: string) => Logger
   /** `read` reads from this node's own disk */
   readonly services: { readonly read: ReadService }
 }
@@ -46,11 +55,13 @@ interface FramesPart {
   readonly commitEnd: Height
   /** the number of partitions that the segment states */
   readonly partitions: number
+  /** set below the horizon, where there are no frames */
+  readonly survivors?: SurvivorBatch
 }
 
 export function groupSource (
   id: StreamId,
-  { client, catalog, services: { read: own } }: GroupSourceOptions
+  { client, catalog, meter, logger, services: { read: own } }: GroupSourceOptions
 ): GroupSource {
   return {
     failedBlock: async (height, signal) => {
@@ -69,11 +80,11 @@ export function groupSource (
       let bytes = 0
       try {
         for await (
-          const { frames } of at < range.to
+          const { frames, survivors } of at < range.to
             ? ownFrames(stream, at, { own, peer: client.peerId }, signal)
             : []
         ) {
-          for (const frame of frames.filter(({ end }) => end > at)) {
+          for (const frame of (survivors?.frames ?? frames).filter(({ end }) => end > at)) {
             if (frame.kind === BlockKind.data) {
               keysOf(frame).forEach((key, index) => {
                 if (keys.has(key) && frame.height + index >= at) {
@@ -84,6 +95,7 @@ export function groupSource (
             bytes += frame.length
             at = skipped(frame.end)
           }
+          at = Math.max(at, survivors?.to ?? 0)
           if (at >= range.to || found.length >= FOUND_BLOCKS || bytes >= SEARCHED_BYTES) {
             break
           }
@@ -111,17 +123,39 @@ export function groupSource (
 
       let blocks: SourceBlocks[] = []
       let bytes = 0
+      /** the deletes below this height don't concern the group, or were reported */
+      let accountedTo: Height | undefined
       try {
         for await (
-          const { frames, commitEnd, partitions } of ownFrames(stream, at.height, { own, peer: client.peerId }, signal)
+          const { frames, commitEnd, partitions, survivors } of ownFrames(stream, at.height, {
+            own,
+            peer: client.peerId
+          }, signal)
         ) {
+          if (survivors != null) {
+            const { start, deletesEnd } = decodeDescriptor(survivors.descriptorBytes!).compacted!
+            accountedTo ??= from.horizon ?? (from.height <= start ? survivors.horizon : 0)
+            if (deletesEnd > Math.max(accountedTo, at.height)) {
+              accountedTo = deletesEnd
+              missedDeletes(meter).add()
+              logger('groups').error(
+                'a group of %s may have missed deletes: tombstones after its position, %d, were dropped',
+                stream.name,
+                at.height
+              )
+            }
+            blocks = blocks.concat(survivorRuns(survivors, { ...at, horizon: accountedTo }, order))
+            bytes += survivors.survivors.reduce((sum, { bytes }) => sum + bytes.length, 0)
+            at = { height: survivors.to, hash: blocks.at(-1)!.hash }
+          }
+          accountedTo ??= 0
           for (const frame of frames.filter(({ end }) => end > at.height)) {
             if (at.height < frame.height) {
               await checkCut()
               // only a seal of a trimmed segment can be missing here
               blocks.push({ from: at.height, to: frame.height, isData: false, hash: toHex(frame.prevHash) })
               at = { height: frame.height, hash: toHex(frame.prevHash) }
-            } else if (hashBelow(frame, at.height) !== at.hash) {
+            } else if (at.hash !== UNKNOWN_HASH && hashBelow(frame, at.height) !== at.hash) {
               await checkCut()
               throw new InvalidArgumentError(`the source has changed: another block is below height ${at.height}`)
             }
@@ -202,7 +236,11 @@ async function* ownFrames (
     if (isHere) {
       continue
     }
-    for await (const batch of stream.frames({ from: at, follow: true, signal })) {
+    for await (const batch of stream.batches({ from: at, follow: true, horizon: ANY_HORIZON, signal })) {
+      if (batch instanceof SurvivorBatch) {
+        yield { frames: [], commitEnd: batch.horizon, partitions: partitionsIn(batch), survivors: batch }
+        continue
+      }
       last = batch.frames.at(-1)!
       yield { frames: batch.frames, commitEnd: batch.commitEnd, partitions: partitionsIn(batch) }
       if (last.kind === BlockKind.seal) {
@@ -248,6 +286,38 @@ function heightAfter (frame: Frame): Height {
 /** Returns true if the stream is locked with this frame. */
 function isEnd (frame: Frame): boolean {
   return frame.kind === BlockKind.seal && decodeSeal(frame.data().next().value!).successor == null
+}
+
+/** Returns the counter of groups that have missed tombstones. */
+export function missedDeletes (meter: Meter): Counter {
+  return meter.counter(
+    'catenary_group_missed_deletes_total',
+    'Times that a compaction has dropped tombstones that a group coordinated here may not have received'
+  )
+}
+
+/** Returns the consecutive survivors of a batch, and the gaps between them, from a position on. */
+function survivorRuns (batch: SurvivorBatch, from: SourcePosition, order: GroupOrder): SourceBlocks[] {
+  const { survivors, to: end, horizon, descriptorBytes } = batch
+  const hashAt = (to: Height): string =>
+    to === horizon ? toHex(idToHash(decodeDescriptor(descriptorBytes!).firstKept!.id)) : UNKNOWN_HASH
+  const keys = order !== 'key' ? undefined : Int32Array.from(survivors, ({ data }) => {
+    const key = keyOfRecord(data)
+    return key == null ? 0 : hashOfKey(key)
+  })
+  const blocks: SourceBlocks[] = []
+  let [at, index] = [from.height, 0]
+  for (const run of [...runsOf(survivors.map(({ height }) => height)), { from: end, to: end }]) {
+    if (at < run.from) {
+      blocks.push({ from: at, to: run.from, isData: false, hash: hashAt(run.from) })
+    }
+    if (run.from < run.to) {
+      blocks.push({ ...run, isData: true, keys: keys?.subarray(index, index += run.to - run.from), hash: UNKNOWN_HASH })
+    }
+    at = run.to
+  }
+
+  return blocks.map(some => ({ ...some, horizon: from.horizon }))
 }
 
 function blocksOf (frame: Frame, from: Height, order: GroupOrder): SourceBlocks {

@@ -475,6 +475,13 @@ export class NodeReadService implements ReadService {
     return fresh ? await this.#confirmed(segment, stream) : readable
   }
 
+  /** Resolves once this node may serve data that could have been erased while it was away. */
+  async knowErasures (): Promise<void> {
+    if (this.#mayLackErasures) {
+      await this.#readErasures()
+    }
+  }
+
   /** true after a start, if this node may not know of erasures while it was away */
   get #mayLackErasures (): boolean {
     const { catalogStream, clock } = this.#options

@@ -3,6 +3,7 @@ import { equals } from 'uint8arrays/equals'
 import {
   BlockKind,
   checkSettings,
+  COMPACTED_BYTES_MAX,
   decodeSealFrame,
   descriptorBytesMax,
   encodeDescriptor,
@@ -18,7 +19,6 @@ import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { SettingsChange } from '../../protocols/admin/service.js'
 
 const CONFIRM_TIMEOUT_MS = 5_000
-const SEAL_TIMEOUT_MS = 25_000
 
 /**
  * Changes a stream's settings; resolves with the encoded descriptor of the first segment that has them. Seals nothing
@@ -37,7 +37,7 @@ export async function changeSettings (owner: SegmentOwner, change: SettingsChang
     return owner.store.header.descriptorBytes
   }
 
-  await owner.seal(SealReason.settings, SEAL_TIMEOUT_MS, { settings })
+  await owner.seal(SealReason.settings, { settings })
 
   return successorOf(owner, SealReason.settings)
 }
@@ -68,13 +68,13 @@ export async function trimBefore (
     return owner.store.header.descriptorBytes
   }
 
-  await owner.seal(SealReason.trimmed, SEAL_TIMEOUT_MS, { firstKept })
+  await owner.seal(SealReason.trimmed, { firstKept })
 
   return successorOf(owner, SealReason.trimmed)
 }
 
 /** Returns false if the segment has no data: sealing it would trim nothing. */
-function hasData ({ store, descriptor }: SegmentOwner): boolean {
+export function hasData ({ store, descriptor }: SegmentOwner): boolean {
   for (let frame = store.frameAt(descriptor.baseHeight); frame != null; frame = store.frameAt(frame.end)) {
     if (frame.kind === BlockKind.data) {
       return true
@@ -95,10 +95,15 @@ function successorOf (owner: SegmentOwner, reason: SealReason): Uint8Array {
   return Uint8Array.from(seal.successorBytes)
 }
 
-function changed (settings: Settings, { retention, ...change }: SettingsChange): Settings {
+function changed (settings: Settings, { retention, compact, ...change }: SettingsChange): Settings {
   const keepsAll = retention != null && retention.bytes === 0 && retention.ageMs === 0 && retention.segments === 0
 
-  return { ...settings, ...change, retention: keepsAll ? undefined : retention ?? settings.retention }
+  return {
+    ...settings,
+    ...change,
+    retention: keepsAll ? undefined : retention ?? settings.retention,
+    compact: compact?.maxLagMs === 0 ? undefined : compact ?? settings.compact
+  }
 }
 
 /** @throws {InvalidDescriptorError} */
@@ -115,7 +120,8 @@ function checkChange (descriptor: Descriptor, settings: Settings): void {
   // the seal must fit into this segment, and the descriptor into the next one, with the requested number of shards
   const capacity = Math.min(descriptor.capacity, settings.segmentBytes)
   const moreShards = Math.max(0, settings.replication - descriptor.shards.length)
-  const bytes = encodeDescriptor({ ...descriptor, settings }).length + moreShards * SHARD_BYTES_MAX
+  const bytes = encodeDescriptor({ ...descriptor, settings }).length + moreShards * SHARD_BYTES_MAX +
+    (settings.compact == null ? 0 : COMPACTED_BYTES_MAX)
   if (bytes > descriptorBytesMax(capacity)) {
     throw new InvalidDescriptorError(
       `settings that make a descriptor of ${bytes} bytes need segments that are larger than ${capacity} bytes`

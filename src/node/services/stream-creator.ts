@@ -2,6 +2,7 @@
 import {
   InvalidArgumentError,
   InvalidDescriptorError,
+  NotAllowedError,
   StreamExistsError,
   StreamLockedError,
   StreamNotFoundError,
@@ -11,13 +12,15 @@ import { inParallel } from '../../base/in-parallel.js'
 import {
   checkSettings,
   COMMAND_BYTES_MAX,
+  COMPACTED_BYTES_MAX,
   decodeGenesis,
   encodeDescriptor,
   encodeGenesis,
   encodeStreamsNamed,
+  firstCapacity,
   FRAME_HEADER_BYTES,
   frameBytesMax,
-  firstCapacity,
+  isCompanionName,
   isGroupStreamName,
   isHashId,
   majority,
@@ -79,7 +82,7 @@ export interface StreamCreatorOptions {
 }
 
 /** A new stream whose shards aren't chosen yet. */
-interface Draft extends Pick<Genesis, 'creator' | 'nonce' | 'partitionOf'> {
+interface Draft extends Pick<Genesis, 'creator' | 'nonce' | 'partitionOf' | 'companionOf'> {
   readonly settings: Settings
 }
 
@@ -148,11 +151,7 @@ export class StreamCreator {
       await this.#admit(
         draftsOf({ ...draft, settings: { ...first, partitions: request.partitions } }, from, from + 1)[0]!
       )
-      const [current = first] = await inParallel(
-        before,
-        CONCURRENCY,
-        async named => await this.#settingsAtMaster(named)
-      )
+      const [current = first] = await this.#settingsBeforeGrowth(before)
       await this.#extend(whole, { ...draft, settings: { ...current, partitions: request.partitions } })
       this.#checkGrowth(request) // another admin may have asked for more
     }
@@ -162,7 +161,7 @@ export class StreamCreator {
     return all.map(({ stream }) => stream)
   }
 
-  /** Checks a request like `addPartitions`, as far as the catalog decides, and changes nothing. */
+  /** Checks a request like `addPartitions`, and changes nothing. */
   async checkAddPartitions (request: AddPartitionsRequest, creator: string): Promise<void> {
     const { catalog } = this.#options
     const whole = this.#checkGrowth(request)
@@ -175,6 +174,7 @@ export class StreamCreator {
     )
     if (next != null) {
       await this.#check([this.#anywhere(next)])
+      await this.#settingsBeforeGrowth(catalog.partitionsOf(whole.stream))
     }
   }
 
@@ -195,8 +195,26 @@ export class StreamCreator {
     await this.#open(all.flatMap(({ name }) => catalog.byName(name) ?? []))
   }
 
+  /** Creates the companion of a stream unless it exists, and returns its id. */
+  async createCompanion (companionOf: StreamId, settings: Settings): Promise<StreamId> {
+    const { self: creator, catalog, clock } = this.#options
+    if (catalog.byName(settings.name) == null) {
+      await this.#nameReserved({ settings, creator, nonce: clock.randomHex(NONCE_BYTES), companionOf })
+      await this.#open([catalog.byName(settings.name) ?? []].flat())
+    }
+    const named = catalog.byName(settings.name)
+    if (named?.genesis.companionOf !== companionOf) {
+      throw new StreamUnavailableError(settings.name)
+    }
+
+    return named.stream
+  }
+
   #checkRequest ({ settings, creator }: Draft): void {
     const { name } = settings
+    if (isCompanionName(name)) {
+      throw new NotAllowedError(creator, 'make', `${name}, whose name is reserved for the survivors of compactions`)
+    }
     const reason = (settings.partition ?? 0) === 0
       ? whyNotPartitions(name, partitionCountOf(settings), { withGroups: false })
       : 'a partition is only created with its stream'
@@ -235,6 +253,20 @@ export class StreamCreator {
     }
 
     return whole
+  }
+
+  /** Returns the current settings of all partitions. @throws {InvalidArgumentError} if keys must not move */
+  async #settingsBeforeGrowth (partitions: readonly NamedStream[]): Promise<Settings[]> {
+    const all = await inParallel(partitions, CONCURRENCY, async named => await this.#settingsAtMaster(named))
+    if (all.some(({ keyIndex }) => keyIndex === true)) {
+      throw new InvalidArgumentError(
+        `${
+          all[0]!.name
+        } can't get more partitions, because it has a key index: all records of a key, and its tombstone, must stay in one partition. Pipe it into a new stream with more partitions`
+      )
+    }
+
+    return all
   }
 
   /** Returns a partition's current settings, once a majority has confirmed its master. */
@@ -462,7 +494,7 @@ function inEntries (geneses: readonly Uint8Array[]): Uint8Array[][] {
 
 /** @throws {InvalidDescriptorError} if the segment would be too small for its own seal */
 function checkFits (descriptor: Descriptor): void {
-  const bytes = encodeDescriptor(descriptor).length
+  const bytes = encodeDescriptor(descriptor).length + (descriptor.settings.compact == null ? 0 : COMPACTED_BYTES_MAX)
   if (bytes > descriptor.capacity / DESCRIPTOR_PART_OF_SEGMENT) {
     throw new InvalidDescriptorError(
       `a descriptor of ${bytes} bytes needs a segment of at least ${bytes * DESCRIPTOR_PART_OF_SEGMENT} bytes`

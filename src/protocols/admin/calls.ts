@@ -20,10 +20,17 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   lockStream: { right: 'lock', need: stream => ({ right: 'lock', stream }) },
   changeStream: {
     right: 'alter',
-    // retention determines what is deleted permanently
-    need: ({ stream, change }) => ({ right: change.retention == null ? 'alter' : 'trim', stream })
+    // retention and compaction determine what is deleted permanently
+    need: ({ stream, change }) => ({
+      right: change.retention == null && change.compact == null ? 'alter' : 'trim',
+      stream
+    })
   },
   trimStream: { right: 'trim', need: ({ stream }) => ({ right: 'trim', stream }) },
+  compactStream: { right: 'trim', need: ({ stream }) => ({ right: 'trim', stream }) },
+  holdCompaction: { right: 'observe' },
+  checkCompaction: { right: 'replicate' },
+  tendCompanion: { right: 'replicate' },
   status: { right: 'describe' },
   scrub: {
     right: 'maintain',

@@ -23,7 +23,7 @@ const NO_SALTS = { salts: NO_BYTES, erased: NO_BYTES }
 
 /** Encodes the request as pieces, without copying the frame's bytes. */
 export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8Array, Uint8Array, Uint8Array] {
-  const { frame, expectTail } = request
+  const { frame, expectTail, expectKey } = request
   const head = PbRequest.encode({
     id,
     stream: request.stream,
@@ -32,6 +32,8 @@ export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8
     producerName: request.producerName,
     expectTail: expectTail === 'empty' ? undefined : expectTail,
     expectEmpty: expectTail === 'empty',
+    ifHeight: expectKey === 'absent' ? undefined : expectKey,
+    ifAbsent: expectKey === 'absent',
     ackTimeoutMs: request.ackTimeoutMs,
     proof: request.proof === true,
     traceparent: request.traceparent ?? '',
@@ -50,6 +52,8 @@ export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: 
     throw new ProtocolError(`${pb.frame.length - frame.length} unexpected bytes after the frame`)
   }
 
+  const expectKey = pb.ifAbsent === true ? 'absent' as const : pb.ifHeight
+
   return {
     id: pb.id,
     request: {
@@ -59,6 +63,7 @@ export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: 
       follows: pb.follows,
       producerName: pb.producerName,
       expectTail: pb.expectEmpty ? 'empty' : pb.expectTail,
+      ...expectKey == null ? {} : { expectKey },
       ackTimeoutMs: pb.ackTimeoutMs,
       proof: pb.proof,
       partitions: pb.partitions,

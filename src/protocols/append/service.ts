@@ -34,6 +34,8 @@ export interface AppendRequest {
   readonly producerName: string
   /** expected hash of the stream's last data block, `empty` if it has none: otherwise the append fails */
   readonly expectTail?: Uint8Array | 'empty'
+  /** for a single record: the expected height of its key's latest record, `absent` if that has no value */
+  readonly expectKey?: Height | 'absent'
   /** time limit for `ack: 'all'` */
   readonly ackTimeoutMs: number
   /** include a receipt in the ack; with `quorum` and `all` */

@@ -15,6 +15,8 @@ export interface DiskFile {
    * writes may not be.
    */
   writeDurably(pieces: readonly Uint8Array[], at: number): Promise<void>
+  /** Returns true if a durable write of this size would now sync a journal instead of this file. @default never */
+  isJournaled?(bytes: number): boolean
   /**
    * Like `writeDurably`, but bypasses the page cache. `pages` are whole pages of `Disk.alignedMemory`, and `at` is at a
    * page. No other write to the file may be in progress. Returns false, and writes nothing, if the file system doesn't

@@ -134,10 +134,12 @@ export class Journal {
 
   /**
    * Resolves with true once these bytes are durable in the journal, and with false if it has no space for them or the
-   * disk fails.
+   * disk fails. Never rejects.
    */
   async write (owner: Journaled, pieces: readonly Uint8Array[], at: number): Promise<boolean> {
-    return await this.#put({ path: owner.path, at, pieces }, owner)
+    return await new Promise(resolve => {
+      this.#put({ path: owner.path, at, pieces, owner, end: resolve })
+    })
   }
 
   /** Returns true if recovery would write any of these bytes of a file. */
@@ -161,7 +163,10 @@ export class Journal {
     for (const { owner } of this.#traces(path)) {
       await owner?.datasync()
     }
-    if (!await this.#put({ path, at: 0, pieces: [] })) {
+    const isCancelled = await new Promise<boolean>(resolve => {
+      this.#put({ path, at: 0, pieces: [], owner: undefined, end: resolve })
+    })
+    if (!isCancelled) {
       await this.#forgetBeside(path).catch((err: unknown) => {
         throw refusal(`${path}, of which ${JOURNAL_FILE} has older bytes`, err)
       })
@@ -280,11 +285,9 @@ export class Journal {
     return this.#halves.map(({ traces }) => traces.get(path)).filter(trace => trace != null)
   }
 
-  async #put ({ path, at, pieces }: JournalWrite, owner?: Journaled): Promise<boolean> {
-    return await new Promise(resolve => {
-      this.#waiting.push({ path, at, pieces, owner, end: resolve })
-      this.#running ??= this.#run()
-    })
+  #put (write: Waiting): void {
+    this.#waiting.push(write)
+    this.#running ??= this.#run()
   }
 
   async #run (): Promise<void> {

@@ -153,11 +153,10 @@ export class JournaledDisk implements Disk {
 class JournaledFile implements DiskFile, Journaled {
   isClosed = false
   #failure: Error | undefined
-  /**
-   * the previous operation. A sync waits for it: what goes into the journal is also written to the file, and no other
-   * sync may get the error in its place
-   */
+  /** the previous sync. The next one waits for it, so that no other sync gets the error in its place */
   #before: Promise<void> = Promise.resolve()
+  /** the file's own writes of what goes into the journal: a sync waits for them */
+  readonly #writing = new Set<Promise<void>>()
 
   constructor (
     readonly path: string,
@@ -173,13 +172,20 @@ class JournaledFile implements DiskFile, Journaled {
 
   async writeDurably (pieces: readonly Uint8Array[], at: number): Promise<void> {
     const bytes = bytesOf(pieces)
-    await this.#makeWay(at, at + bytes)
-    if (this.disk.isForJournal(this, bytes) && await this.#writeByJournal(pieces, at)) {
+    // nothing is awaited otherwise, so that the other writes of this turn count this one
+    if (this.journal.has(this.path, at, at + bytes)) {
+      await this.journal.forget(this.path)
+    }
+    if (this.isJournaled(bytes) && await this.#writeByJournal(pieces, at)) {
       return
     }
     await this.#writeToFile(async () => {
       await this.file.writeDurably(pieces, at)
     })
+  }
+
+  isJournaled (bytes: number): boolean {
+    return this.disk.isForJournal(this, bytes)
   }
 
   async writeDirect (pages: Uint8Array, at: number): Promise<boolean> {
@@ -225,17 +231,19 @@ class JournaledFile implements DiskFile, Journaled {
   /** Returns false if the bytes have to be written directly to the file. */
   async #writeByJournal (pieces: readonly Uint8Array[], at: number): Promise<boolean> {
     this.#check()
-    // both must end before anyone continues: nothing of this may reach the journal later
     const writing = this.file.write(pieces, at)
-    this.#before = this.#before.then(async () => {
+    const journaled = this.journal.write(this, pieces, at)
+    this.#writing.add(writing)
+    try {
       await writing
-    }).catch(() => {/* the writer gets the error */})
-    const [written, journaled] = await Promise.allSettled([writing, this.journal.write(this, pieces, at)])
-    if (written.status === 'rejected') {
-      throw written.reason
+    } catch (err) {
+      await journaled // nothing of this may reach the journal after the caller has continued
+      throw err
+    } finally {
+      this.#writing.delete(writing)
     }
 
-    return journaled.status === 'fulfilled' && journaled.value
+    return await journaled
   }
 
   async #writeToFile<T> (write: () => Promise<T>): Promise<T> {
@@ -255,7 +263,7 @@ class JournaledFile implements DiskFile, Journaled {
   }
 
   async #inTurn (sync: () => Promise<void>): Promise<void> {
-    const synced = this.#before.then(async () => {
+    const synced = Promise.allSettled([this.#before, ...this.#writing]).then(async () => {
       await this.#durably(sync)
     })
     this.#before = synced.catch(() => {/* the caller gets the error */})

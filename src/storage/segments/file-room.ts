@@ -3,8 +3,9 @@
  * file system's metadata. It extends the file in the background while the preallocated part is being used, so that no
  * append waits for it.
  *
- * The zeros go after all frames, including staged ones: writers of frames call `behind` first. Large writes
- * that bypass the page cache need no zeros, since the metadata is a small part of their cost.
+ * The zeros go after all frames, including staged ones: writers of frames call `behind` first. Two kinds of writes need
+ * no zeros: large ones that bypass the page cache, since the metadata is a small part of their cost, and those that go
+ * through the journal, since they don't sync this file.
  */
 import { isRefused, ZEROS, zeroPieces } from '../disk/disk.js'
 import { wholePages } from './segment-header.js'
@@ -32,8 +33,8 @@ export interface FileRoomOptions {
 export class FileRoom {
   readonly #options: FileRoomOptions
   #writtenBytes: number
-  /** end of the last write that bypassed the page cache: the steps begin small again after it */
-  #directEnd = 0
+  /** end of the last write that needed no zeros: the steps begin small again after it */
+  #bareEnd = 0
   #growing: Promise<void> | undefined
   #failure: Error | undefined
   #closed = false
@@ -81,10 +82,17 @@ export class FileRoom {
     return this.#failure == null && wholePages(to) <= this.#options.fileBytes
   }
 
-  /** Records that frames ending at `to` were written past the page cache. */
-  wroteDirect (to: number): void {
-    this.#directEnd = to
-    this.#wrote(Math.max(this.#writtenBytes, wholePages(to)))
+  /** Returns true if frames that end at `to` can be written now, without zeros after them. */
+  isFree (to: number): boolean {
+    return this.#failure == null && (this.#growing == null || to <= this.#writtenBytes)
+  }
+
+  /** Records that frames ending at `to` were written without zeros after them. */
+  wroteWithoutZeros (to: number): void {
+    this.#bareEnd = to
+    if (to > this.#writtenBytes) {
+      this.#wrote(Math.min(this.#options.fileBytes, wholePages(to)))
+    }
   }
 
   /** Waits until no zeros are being written. Returns the whole pages that are written, in bytes. */
@@ -129,6 +137,6 @@ export class FileRoom {
   }
 
   #extentBytes (at: number): number {
-    return Math.min(EXTENT_BYTES_MAX, Math.max(EXTENT_BYTES_MIN, at - this.#directEnd))
+    return Math.min(EXTENT_BYTES_MAX, Math.max(EXTENT_BYTES_MIN, at - this.#bareEnd))
   }
 }

@@ -1,7 +1,8 @@
 /**
  * Maps a segment's data file into memory, one window at a time. V8 counts maps as memory that it could free, and runs a
  * full garbage collection on all its threads for every 64 MiB. Mapping a whole segment triggered that at the first read
- * of each segment, in the middle of appends. If the disk only supports copies, each piece is a separate copy. Frames
+ * of each segment, in the middle of appends. For the same reason, the first window is mapped in steps: a node may have
+ * thousands of segments with a few frames each. If the disk only supports copies, each piece is a separate copy. Frames
  * that were written past the page cache come from memory while it has them.
  */
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, frameLengthAt, parseFrame } from '../../chain/index.js'
@@ -16,6 +17,9 @@ import type { SegmentTail } from './tail-cache.js'
 
 /** size of one map: it serves the frames that begin in it, to their ends. A multiple of every page size */
 export const WINDOW_BYTES = 8 * 1024 * 1024
+
+/** lengths of the first window's map, as long as they suffice */
+const FIRST_MAPS_BYTES = [64 * 1024, 1024 * 1024]
 
 /** a multiple of every page size */
 export const ALIGNMENT_BYTES = 64 * 1024
@@ -108,7 +112,7 @@ export class MappedData {
     }
     const at = from % WINDOW_BYTES
 
-    return this.#window(from).subarray(at, at + to - from)
+    return this.#window(windowAt(from), to).subarray(at, at + to - from)
   }
 
   /** Copies only what is requested: a copy takes memory, and doesn't follow later writes. */
@@ -120,13 +124,20 @@ export class MappedData {
     }
   }
 
-  #window (offset: number): Buffer {
-    const window = windowAt(offset)
+  /** Returns a map of the window that reaches the offset `to`, or the end of the window or the file. */
+  #window (window: number, to: number): Buffer {
+    const from = window * WINDOW_BYTES
+    const wanted = FIRST_MAPS_BYTES.find(bytes => to <= bytes) ?? from + WINDOW_BYTES + FRAME_BYTES_MAX
+    const end = Math.min(this.#files.bytes, wanted)
+    const owner = this.#owners[window] ??= {}
+    const make = (): Buffer => mapped(this.#disk, this.#path, from, end)
+    const map = this.#maps.get(owner, make)
+    if (from + map.length >= end) {
+      return map
+    }
+    this.#maps.drop(owner)
 
-    return this.#maps.get(this.#owners[window] ??= {}, () => {
-      const from = window * WINDOW_BYTES
-      return mapped(this.#disk, this.#path, from, Math.min(this.#files.bytes, from + WINDOW_BYTES + FRAME_BYTES_MAX))
-    })
+    return this.#maps.get(owner, make)
   }
 }
 

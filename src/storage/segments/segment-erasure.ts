@@ -3,7 +3,7 @@
  * a power cut could tear the same page on every node: a verified copy without the data replaces the file. Readers may
  * still have maps of the old file, which keep its bytes on the disk, so they are overwritten afterwards.
  */
-import { bytesEqual, eraseInPlace, rangesWithin } from '../../chain/index.js'
+import { bytesEqual, eraseInPlace, hasDataIn, isCompanionName } from '../../chain/index.js'
 import { CorruptSegmentError, NotErasableError } from '../../base/errors.js'
 import { orIfMissing, zeroPieces } from '../disk/disk.js'
 import { PAGE_BYTES, wholePages } from './segment-header.js'
@@ -58,6 +58,9 @@ export async function eraseSealed (
     throw diskFault(path, err)
   })
   try {
+    if (await isUnaffectedCompanion(old, { place, ranges, pace })) {
+      return undefined
+    }
     const changed = await writeCopy(disk, old, { copy, place, ranges, pace })
     if (changed.length === 0) {
       await disk.remove(copy)
@@ -97,6 +100,27 @@ export async function eraseSealed (
   }
 }
 
+/** Returns true for a companion's segment without such data. Its heights don't tell that, and most have none. */
+async function isUnaffectedCompanion (
+  file: DiskFile,
+  { place, ranges, pace }: Omit<SegmentErasure, 'path' | 'copy'>
+): Promise<boolean> {
+  const header = await readSegmentHeader(file)
+  if (!isCompanionName(header.descriptor.settings.name)) {
+    return false
+  }
+  const walk = walkFrames(file, startOf(header), place.endOffset, { isErasable: true, skipsHashes: true })
+  let step = await walk.next()
+  for (; step.done !== true; step = await walk.next()) {
+    if (step.value.frames.some(frame => hasDataIn(frame, ranges, true))) {
+      return false
+    }
+    await pace?.(step.value.bytes.length * LIGHT_WORK_COST)
+  }
+
+  return step.value.offset === place.endOffset
+}
+
 /** Writes the copy and verifies it. Returns the parts that differ. */
 async function writeCopy (
   disk: Disk,
@@ -121,7 +145,7 @@ async function writeCopy (
     for (; step.done !== true; step = await walk.next()) {
       let { offset } = step.value
       for (const frame of step.value.frames) {
-        changed.push(...erase(frame, ranges, offset))
+        changed.push(...erase(frame, ranges, offset, isCompanionName(header.descriptor.settings.name)))
         offset += frame.length
       }
       const { bytes } = step.value
@@ -156,12 +180,12 @@ async function writeCopy (
 }
 
 /** Erases data in a frame that begins at `offset`. Returns the parts that have changed, to about a page. */
-function erase (frame: Frame, ranges: readonly HeightRange[], offset: number): Part[] {
-  if (rangesWithin(ranges, frame.height, frame.end).length === 0) {
+function erase (frame: Frame, ranges: readonly HeightRange[], offset: number, isCompanion: boolean): Part[] {
+  if (!hasDataIn(frame, ranges, isCompanion)) {
     return []
   }
   const before = Buffer.from(frame.bytes)
-  eraseInPlace(frame, ranges)
+  eraseInPlace(frame, ranges, isCompanion)
   const parts: Part[] = []
   for (let at = 0; at < before.length; at += PAGE_BYTES) {
     const page = before.subarray(at, at + PAGE_BYTES)

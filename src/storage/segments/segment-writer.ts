@@ -291,7 +291,7 @@ export class SegmentWriter {
       to += frame.length
     }
     this.#staged = []
-    this.#inFlight = this.#inFlight.concat(frames)
+    this.#inFlight = this.#inFlight.length === 0 ? frames : this.#inFlight.concat(frames)
     this.#takenEnd = to
     this.#flightEnd = this.#end
     this.#zeroFrom = Infinity
@@ -310,7 +310,10 @@ export class SegmentWriter {
     // one durable write replaces write and datasync if no earlier write is unsynced
     const durably = !this.#options.lazy && group.synced != null && frames.length > 0 && zeroTo === 0 &&
       !this.#unsynced && this.#syncLoop == null
-    if (!(durably && this.#options.tail.accepts(to - from) && await this.#writeDirect(pieces, { from, to }))) {
+    if (durably && this.#file.isJournaled?.(to - from) === true && this.#room.isFree(to)) {
+      await this.#file.writeDurably(pieces, from)
+      this.#room.wroteWithoutZeros(to)
+    } else if (!(durably && this.#options.tail.accepts(to - from) && await this.#writeDirect(pieces, { from, to }))) {
       await this.#writeCached(pieces, { from, to }, durably)
     }
     this.#checkFailure() // a datasync may have failed meanwhile
@@ -336,7 +339,7 @@ export class SegmentWriter {
     if (!await this.#room.beforeDirect(range.to) || !await tail.write(this.#file, pieces, range)) {
       return false
     }
-    this.#room.wroteDirect(range.to)
+    this.#room.wroteWithoutZeros(range.to)
     if (this.#zeroTo > 0) {
       tail.drop() // a cut has removed some of these frames meanwhile
     }

@@ -67,6 +67,16 @@ export class TailCache {
     this.#isSupported = false
   }
 
+  /** Evicts everything and gives up the ring, unless a write uses it. The next large write allocates another one. */
+  release (): void {
+    if (!this.#entries.some(({ isWriting }) => isWriting)) {
+      for (const entry of this.#entries.splice(0)) {
+        entry.onEvicted(entry)
+      }
+      this.#ring = undefined
+    }
+  }
+
   /** Reserves pages for a range. Returns undefined if writes in progress still use them, or there is no ring. */
   reserve ({ from, to }: ByteRange, onEvicted: Entry['onEvicted']): Entry | undefined {
     this.#ring ??= this.#disk.alignedMemory(this.#bytes)

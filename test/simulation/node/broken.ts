@@ -1,11 +1,16 @@
 /** Mistakes made on purpose: each must be noticed by what it leads to, within a bounded number of seeds. */
+import { isTransactionMistake, raceAgainst, TRANSACTION_MISTAKES } from './miscommit.js'
 import { simulateNodes } from './simulation.js'
+import { simulateRace } from './transaction-races.js'
+import type { TransactionMistake } from './miscommit.js'
 import type { BrokenNode, NodeOutcome } from './world.js'
+
+export type Mistake = BrokenNode | TransactionMistake
 
 /**
  * A seed that notices each mistake within a second, as things are: a search from there proves as much as one from 0.
  */
-export const SOONEST: Readonly<Record<BrokenNode, number>> = {
+export const SOONEST: Readonly<Record<Mistake, number>> = {
   'same-boot': 1,
   'same-incarnation': 3,
   'blind-scrubber': 0,
@@ -37,22 +42,38 @@ export const SOONEST: Readonly<Record<BrokenNode, number>> = {
   'open-fence': 0,
   'hasty-writer': 1,
   'hasty-reader': 0,
-  'hasty-group': 0
+  'hasty-group': 0,
+  'dropped-record': 0,
+  'kept-record': 0,
+  'unvoted-seal': 0,
+  'early-tombstone': 0,
+  'unerased-copy': 0,
+  ...Object.fromEntries(TRANSACTION_MISTAKES.map(mistake => [mistake, 0])) as Record<TransactionMistake, number>
 }
 
-export const BROKEN_NODES = Object.keys(SOONEST) as BrokenNode[]
+export const BROKEN_NODES = Object.keys(SOONEST) as Mistake[]
 
 /** Seeds within which every mistake must be noticed. */
 export const SEEDS_UNTIL_NOTICED = 150
 
+export async function simulateMistake (
+  seed: number,
+  mistake: Mistake,
+  trace?: (line: string) => void
+): Promise<NodeOutcome> {
+  return isTransactionMistake(mistake)
+    ? await simulateRace(seed, raceAgainst(mistake), trace, mistake)
+    : await simulateNodes(seed, trace, [mistake])
+}
+
 /** The first run that notices the mistake, undefined if none of these seeds does. */
 export async function findBrokenNode (
-  mistake: BrokenNode,
+  mistake: Mistake,
   start: number,
   seeds: number
 ): Promise<NodeOutcome | undefined> {
   for (let seed = start; seed < start + seeds; seed++) {
-    const outcome = await simulateNodes(seed, undefined, [mistake])
+    const outcome = await simulateMistake(seed, mistake)
     if (outcome.violation != null) {
       return outcome
     }

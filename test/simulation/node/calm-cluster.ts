@@ -1,6 +1,7 @@
 /**
  * Whole nodes on a virtual clock, to which happens only what a test does, and a writer that measures how long it waits.
  */
+import { setImmediate as turn } from 'node:timers/promises'
 import { clusterOf } from '../../../src/node/cluster-file.js'
 import { Client } from '../../../src/client/index.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'
@@ -11,12 +12,14 @@ import { Machine } from './machine.js'
 import { MOVES, profileOf } from './profile.js'
 import { SimHost, SimNetwork } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
+import { TraceHash } from './trace-hash.js'
+import { Violation } from './violation.js'
 import type { DescribedSegment, SegmentId, StreamId } from '../../../src/chain/index.js'
 import type { Stream } from '../../../src/client/index.js'
 import type { ClusterFile } from '../../../src/node/cluster-file.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { Profile } from './profile.js'
-import type { BrokenNode, Life, World } from './world.js'
+import type { BrokenNode, Life, NodeOutcome, World } from './world.js'
 
 const APPEND_EVERY_MS = 15
 
@@ -24,6 +27,7 @@ export interface CalmOptions {
   readonly trace?: ((line: string) => void) | undefined
   /** @default 3 */
   readonly catalogReplication?: number
+  readonly kafka?: World['kafka']
 }
 
 export class CalmCluster implements World {
@@ -39,8 +43,10 @@ export class CalmCluster implements World {
   readonly madeUp = new Map<SegmentId, DescribedSegment>()
   readonly losses = { values: new Set<string>(), lastMs: -Infinity }
   readonly trace: ((line: string) => void) | undefined
+  readonly kafka: World['kafka']
   readonly operator: Client
   readonly cluster: ClusterFile
+  readonly seed: number
   readonly #processes: SimProcess[] = []
   #failure: Error | undefined
   #isWriting = true
@@ -48,7 +54,9 @@ export class CalmCluster implements World {
   #sentMs = Infinity
   #longestMs = 0
 
-  constructor (seed: number, nodes: number, { trace, catalogReplication }: CalmOptions = {}) {
+  constructor (seed: number, nodes: number, { trace, catalogReplication, kafka }: CalmOptions = {}) {
+    this.seed = seed
+    this.kafka = kafka
     this.trace = trace && (line => {
       trace(`${this.timeline.nowMs.toFixed(1).padStart(8)} ${line}`)
     })
@@ -142,6 +150,29 @@ export class CalmCluster implements World {
     return Math.max(this.#longestMs, this.timeline.nowMs - this.#sentMs)
   }
 
+  /** Runs a simulation to its end, and reports what it has thrown as a violation. */
+  async outcomeOf (run: () => Promise<void>): Promise<NodeOutcome> {
+    let violation: string | undefined
+    try {
+      await run()
+    } catch (err) {
+      violation = `after ${this.timeline.nowMs.toFixed(1)} ms: ${err instanceof Violation ? err.message : String(err)}`
+    } finally {
+      this.end()
+    }
+    const hash = new TraceHash()
+    hash.add(this.timeline.nowMs, this.random.seed)
+
+    return { seed: this.seed, counts: this.coverage.counts, trace: hash.digest(), violation }
+  }
+
+  /** Resolves after some virtual time, which another call has to let pass. */
+  async sleep (ms: number): Promise<void> {
+    await new Promise<void>(resolve => {
+      this.timeline.plan(ms, resolve)
+    })
+  }
+
   /** What a call gives, while the time goes on for it. */
   async until<T> (call: Promise<T>): Promise<T> {
     let isSettled = false
@@ -158,6 +189,7 @@ export class CalmCluster implements World {
 
   /** Lets the time go on. */
   async pass (ms: number, isDone: () => boolean = () => false): Promise<void> {
+    await turn() // nodes that have just started have not planned anything yet
     for (const endMs = this.timeline.nowMs + ms; !isDone() && this.timeline.next(endMs);) {
       await new Promise<void>(resolve => {
         process.nextTick(resolve)

@@ -35,6 +35,7 @@ export const EVENTS = [
   'segments sealed',
   'appends acknowledged',
   'appends in doubt',
+  'transactions',
   'tails expected',
   'tails mismatched',
   'fresh reads',
@@ -73,7 +74,11 @@ export const EVENTS = [
   'erased blocks backed up',
   'streams recovered',
   'recoveries interrupted',
-  'blocks lost in recoveries'
+  'blocks lost in recoveries',
+  'compactions',
+  'automatic compactions',
+  'false compactions',
+  'missed deletes'
 ] as const
 
 export type Counted = typeof FAULTS[number] | typeof EVENTS[number]

@@ -224,6 +224,7 @@ export class Machine implements SimMachine {
         ...(this.isLiar || this.#world.broken.has('trusted-clock') ? { clockApartMaxMs: Infinity } : {}),
         ...(this.#world.profile.moves ? { dropEveryMs: DROP_EVERY_MS } : {})
       },
+      kafka: this.#world.kafka?.(life),
       logger: name => this.#logger(`${process.name} ${name}`)
     })
     life.storage = storage

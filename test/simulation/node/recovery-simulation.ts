@@ -4,7 +4,7 @@
  * pipeline work before and after, and the streams of all three are cut at different times.
  */
 import { inCutOrder } from '../../../src/backup/cut-order.js'
-import { CatenaryError } from '../../../src/base/errors.js'
+import { CatenaryError, TrimmedError } from '../../../src/base/errors.js'
 import { recoveredSource } from '../../../src/client/admin/recover.js'
 import { CHECKPOINT_EVERY_MS } from '../../../src/client/pipelines/pipeline-lock.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
@@ -160,7 +160,11 @@ export class RecoverySimulation extends CalmCluster {
       },
       async client => {
         const [source, target] = [await client.openStream('source'), await client.openStream('target')]
-        await source.pipe(target, { name: 'made', map: ({ data }) => valueOf(data).toUpperCase() })
+        await source.pipe(target, { name: 'made', map: ({ data }) => valueOf(data).toUpperCase() }).catch(async err => {
+          // it never skips blocks by itself, not even those that were lost
+          await (err instanceof TrimmedError ? target.pipeline('made').delete() : undefined)
+          throw err
+        })
       }
     ]
 

@@ -4,6 +4,7 @@ import { expect } from 'chai'
 import { BROKEN_NODES, findBrokenNode, SEEDS_UNTIL_NOTICED, SOONEST } from './broken.js'
 import { LIES_EVERY } from './profile.js'
 import { NodeSimulation, simulateNodes } from './simulation.js'
+import { RACE_NAMES, simulateRace } from './transaction-races.js'
 import type { NodeOutcome } from './world.js'
 
 /** a short run: for a long one there is `npm run simulate` */
@@ -72,6 +73,14 @@ describe('simulated nodes', () => {
     expect(trace).to.equal(outcomes[4]?.trace)
     expect(trace).not.to.equal(outcomes[8]?.trace)
   })
+})
+
+describe('simulated transactions', () => {
+  for (const race of RACE_NAMES) {
+    it(`keep their promises after ${race}`, async () => {
+      expect((await simulateRace(0, race)).violation).to.equal(undefined)
+    })
+  }
 })
 
 // in the same file, and so in the same process, because V8 needs several seconds to optimize the simulated nodes

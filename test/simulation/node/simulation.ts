@@ -38,7 +38,11 @@ import { RecoverySimulation } from './recovery-simulation.js'
 import { SimOperator } from './operator.js'
 import { SimNetwork } from './sim-network.js'
 import { TraceHash } from './trace-hash.js'
+import { RACE_NAMES, simulateRace } from './transaction-races.js'
+import { TransactionSimulation } from './transaction-simulation.js'
 import { Violation, must } from './violation.js'
+import { CompactionSimulation } from './compaction-simulation.js'
+import { COMPACTION_MISTAKES } from './miscompact.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { ClusterFile } from '../../../src/node/cluster-file.js'
 import type { Stream } from '../../../src/client/index.js'
@@ -70,6 +74,10 @@ const ALONE_MS = 1_000
 const RECOVERIES_EVERY = 20
 /** one of so many seeds adds partitions to a stream */
 const GROWTH_EVERY = 20
+/** one of so many seeds runs transactions: in turn random ones, and one of their races */
+const TRANSACTIONS_EVERY = 20
+/** one of so many seeds compacts a stream */
+const COMPACTIONS_EVERY = 20
 
 const BRIEF_MOVES = { ...MOVES, machines: 4, faultMs: 4_000 }
 
@@ -752,6 +760,19 @@ export async function simulateNodes (
       : broken.some(mistake => GROWTH_MISTAKES.includes(mistake))
   ) {
     return await new GrowthSimulation(seed, trace, broken).run()
+  }
+  if (
+    broken == null || broken.length === 0
+      ? seed % COMPACTIONS_EVERY === 6
+      : broken.some(mistake => COMPACTION_MISTAKES.includes(mistake))
+  ) {
+    return await new CompactionSimulation(seed, trace, broken).run()
+  }
+  if ((broken == null || broken.length === 0) && seed % TRANSACTIONS_EVERY === TRANSACTIONS_EVERY - 4) {
+    const turn = Math.floor(seed / TRANSACTIONS_EVERY)
+    return turn % 2 === 0
+      ? await new TransactionSimulation(seed, trace).run()
+      : await simulateRace(seed, RACE_NAMES[(turn >> 1) % RACE_NAMES.length]!, trace)
   }
   const isOfRecoveries = broken == null || broken.length === 0
     ? seed % RECOVERIES_EVERY === RECOVERIES_EVERY - 2

@@ -3,6 +3,7 @@ import type { DescribedSegment, SegmentId, StreamId } from '../../../src/chain/i
 import type { MemberList } from '../../../src/cluster/member-list.js'
 import type { NodeCore } from '../../../src/node/node-core.js'
 import type { ClusterFile } from '../../../src/node/cluster-file.js'
+import type { NodeParts } from '../../../src/node/node-parts.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { DiskStorage } from '../../../src/storage/disk-storage.js'
 import type { Timeline } from '../timeline.js'
@@ -101,7 +102,12 @@ export type BrokenNode =
   'open-fence' |
   'hasty-writer' |
   'hasty-reader' |
-  'hasty-group'
+  'hasty-group' |
+  'dropped-record' |
+  'kept-record' |
+  'unvoted-seal' |
+  'early-tombstone' |
+  'unerased-copy'
 
 /** Blocks that no node still has, although they were decided. */
 export interface Lost {
@@ -139,6 +145,8 @@ export interface World {
   /** nodes that run */
   readonly lives: readonly Life[]
   readonly trace: ((line: string) => void) | undefined
+  /** returns what serves Kafka clients on a node @default nothing */
+  readonly kafka?: ((life: Life) => NodeParts['kafka']) | undefined
   /** Something threw that must not. */
   fail(err: unknown): void
 }

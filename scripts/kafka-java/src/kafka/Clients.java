@@ -17,6 +17,7 @@ import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.clients.consumer.SubscriptionPattern;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
 import org.apache.kafka.common.TopicCollection;
@@ -169,6 +170,27 @@ public class Clients {
     @Program("consumer-new-protocol")
     static void newProtocol(Server server) throws Exception {
         group(server, "group.protocol=consumer");
+    }
+
+    /** A static member subscribes by a regular expression of the broker, and its successor gets the same partitions. */
+    @Program("consumer-new-protocol-described")
+    static void newProtocolDescribed(Server server) throws Exception {
+        String group = server.name("g");
+        server.write(server.topic("first", 2), List.of("1"));
+        for (String value : List.of("1", "2")) {
+            try (var consumer = server.consumer("group.id=" + group, EARLIEST, "group.protocol=consumer",
+                "group.instance.id=one", "group.remote.assignor=range")) {
+                consumer.subscribe(new SubscriptionPattern(server.prefix + ".*"));
+                Expect.equal("the value", List.of(value), Server.values(Server.poll(consumer, 1)));
+                var described = server.admin.describeConsumerGroups(List.of(group)).all().get().get(group);
+                var member = described.members().iterator().next();
+                Expect.equal("the group", "Consumer Stable range one",
+                    described.type() + " " + described.groupState() + " " + described.partitionAssignor() + " "
+                        + member.groupInstanceId().orElseThrow());
+                Expect.equal("the assignment", consumer.assignment(), member.assignment().topicPartitions());
+            }
+            server.write(server.topic("after-" + value, 1), List.of("2"));
+        }
     }
 
     @Program("consumer-share")

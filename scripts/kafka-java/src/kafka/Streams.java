@@ -231,5 +231,10 @@ public class Streams {
                     .count();
             });
         }
+        // a new instance has an empty state directory, and restores its store from the survivors
+        try (App app = new App(server, wordCount(server), "statestore.cache.max.bytes=0")) {
+            server.write(input, List.of("a"));
+            Expect.eventually("the count after the restore", "1001", 90, () -> app.table(server.name("out")).get("a"));
+        }
     }
 }

@@ -47,6 +47,12 @@ export const METRICS: Readonly<Record<string, ReadonlyArray<readonly [name: stri
       ['catenary_scrub_pending', 'Segments to scrub', count],
       ['catenary_erasures_pending', 'Segments to erase data in', count]
     ],
+    Transactions: [
+      ['catenary_transactions_committed_total', 'Committed', rate],
+      ['catenary_transactions_aborted_total', 'Aborted', rate],
+      ['catenary_transactions_unfinished', 'Unfinished', count],
+      ['catenary_transaction_staged_bytes', 'Staged records', size]
+    ],
     Kafka: [
       ['catenary_kafka_connections', 'Connections', count],
       ['catenary_kafka_requests_total', 'Requests', rate],

@@ -24,6 +24,8 @@ const FREE_BYTES_MIN = 2 ** 30
 const OLDEST_MS_MAX = 15 * 60_000
 const SYNC_SECONDS_MAX = 0.5
 const ERASURE_SECONDS_MAX = 3_600
+const COMPACTION_SECONDS_MAX = 3_600
+const DECIDED_SECONDS_MAX = 60
 
 /** @param unusuallyErased - names of the streams with such an erasure, as far as the catalog was read */
 export function problemsIn (
@@ -154,7 +156,10 @@ export function problemsOfNode (
     invalidAnswers = 0,
     missingSegments = 0,
     lastCopies = 0,
-    erasureSeconds = 0
+    erasureSeconds = 0,
+    compactionSeconds = 0,
+    missedDeletes = 0,
+    decidedSeconds = 0
   } = health ?? {}
   const free = freeBytes ?? Infinity
   const isFullSoon = fullInMs < DAY_MS && free < capacityBytes / 2
@@ -216,11 +221,32 @@ export function problemsOfNode (
       'Its disk is too slow for the writes. Clients retry them.'
     ),
     ...found(
+      decidedSeconds > DECIDED_SECONDS_MAX,
+      false,
+      'CatenaryTransactionStuck',
+      "can't finish a committed transaction",
+      'Readers see only part of it.'
+    ),
+    ...found(
       erasureSeconds > ERASURE_SECONDS_MAX,
       false,
       'CatenaryErasureLate',
       'still has data that should be erased',
       `The erasure has been due for ${duration(erasureSeconds * 1000)}.`
+    ),
+    ...found(
+      compactionSeconds > COMPACTION_SECONDS_MAX,
+      false,
+      'CatenaryCompactionLate',
+      "can't compact a stream",
+      'Its log has the reason.'
+    ),
+    ...found(
+      missedDeletes > 0,
+      false,
+      'CatenaryGroupMissedDeletes',
+      'has a group that may have missed deletes',
+      'Its log names the stream.'
     )
   ]
 }

@@ -6,7 +6,7 @@ import { Sparkline } from './chart.js'
 import { Command } from './command.js'
 import { Table } from './table.js'
 import { textsOf } from './texts.js'
-import { ago, count, counted, day, heights, kept, shortPeer, size, time } from './format.js'
+import { ago, count, counted, day, duration, heights, kept, shortPeer, size, time } from './format.js'
 import { JsonValue } from './json-value.js'
 import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
@@ -58,7 +58,8 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
       </main>
     )
   }
-  const { name, locked, settings: { content = 'bytes', replication, retention }, blocksPerSecond, end } = stream
+  const { name, locked, settings: { content = 'bytes', replication, retention, compact }, blocksPerSecond, end } =
+    stream
   const bytes = sizes.get(stream.id)?.bytes
   const condition = streamStateOf(stream, cluster)
   const [kind, text] = PILLS[condition]
@@ -69,8 +70,8 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
       <h1>
         {name} <span class={`pill ${kind}`}>{text}</span>
         <span class='quiet'>
-          {content} · {replication === 1 ? '1 copy' : `${replication} copies`} · keeps {kept(retention)} ·{' '}
-          {counted(end, 'block')}
+          {content} · {replication === 1 ? '1 copy' : `${replication} copies`} · keeps{' '}
+          {compact == null ? kept(retention) : 'the latest record of each key'} · {counted(end, 'block')}
           {bytes == null ? '' : ` · ${size(bytes)}`}
         </span>
         {locked ? '' : (
@@ -248,8 +249,9 @@ function Recoveries ({ stream: { recoveries } }: { readonly stream: StreamView }
   )
 }
 
-function SettingsOf ({ stream: { id, name, settings } }: { readonly stream: StreamView }): JSX.Element {
-  const { content = 'bytes', replication, durability, retention, segmentBytes, frameBytesMax, erasable } = settings
+function SettingsOf ({ stream: { id, name, settings, compacted } }: { readonly stream: StreamView }): JSX.Element {
+  const { content = 'bytes', replication, durability, retention, segmentBytes, frameBytesMax, erasable, compact } =
+    settings
 
   return (
     <section aria-labelledby='settings'>
@@ -262,6 +264,8 @@ function SettingsOf ({ stream: { id, name, settings } }: { readonly stream: Stre
           Copies: count(replication),
           Durability: durability,
           Keeps: kept(retention),
+          ...compact == null ? {} : { Compacted: `tombstones stay for ${duration(compact.tombstoneMs)}` },
+          ...compacted && { Horizon: `${count(compacted.horizon)}, with ${counted(compacted.records, 'survivor')}` },
           'Segment size': size(segmentBytes),
           'Largest frame': size(frameBytesMax),
           Erasable: erasable === true ? 'yes' : 'no'

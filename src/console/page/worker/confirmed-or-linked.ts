@@ -1,6 +1,7 @@
 /** Reads what a majority vouches for. Without a majority, takes the word of one node, and the page says so. */
 import { HasPartitionsError, NotKnownYetError, UnconfirmedError } from '../../../base/errors.js'
-import type { Client, ReadOptions, Stream, Trust, VerifiedBatch } from '../../../client/index.js'
+import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
+import type { Client, ReadBatch, ReadOptions, Stream, Trust } from '../../../client/index.js'
 import type { Mark } from '../messages.js'
 
 export interface OpenedStream {
@@ -47,11 +48,11 @@ export async function endOf (stream: Stream, signal: AbortSignal): Promise<{ end
 export async function* batchesOf (
   stream: Stream,
   range: Pick<ReadOptions, 'from' | 'signal' | 'trust' | 'until'>
-): AsyncGenerator<VerifiedBatch, void, undefined> {
+): AsyncGenerator<ReadBatch, void, undefined> {
   let { from } = range
   for (const options of [{}, { trust: 'node', fresh: false }] as const) {
     try {
-      for await (const batch of stream.frames({ ...range, ...options, from })) {
+      for await (const batch of stream.batches({ ...range, ...options, from, horizon: ANY_HORIZON })) {
         from = batch.to
         yield batch
       }
@@ -62,7 +63,7 @@ export async function* batchesOf (
   }
 }
 
-export function markOf ({ confirmedBy }: VerifiedBatch): Mark {
+export function markOf ({ confirmedBy }: ReadBatch): Mark {
   return confirmedBy > 0 ? 'verified' : 'linked'
 }
 

@@ -4,12 +4,19 @@ import { inheritedState } from '../../../cluster/catalog-snapshot.js'
 import { applyBlock, applySeal, decodeState, foundCatalog, partOf } from '../../../cluster/state/catalog-state.js'
 import { ERASURE_DELAY_MS, erasures } from '../../../cluster/state/erasures.js'
 import { streams } from '../../../cluster/state/streams.js'
-import { decodeGenesis, hashToId, isInternalStreamName, readCommand, streamIdOf } from '../../../chain/index.js'
+import {
+  decodeGenesis,
+  hashToId,
+  isInternalStreamName,
+  isTransactionStreamName,
+  readCommand,
+  streamIdOf
+} from '../../../chain/index.js'
 import { GROUP_STREAMS } from '../../../kafka/groups/group-streams.js'
 import { counted, duration, heights } from '../view/format.js'
 import { batchesOf, markOf, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import type { CatalogCommand, AnyCatalogChange, Genesis } from '../../../chain/index.js'
-import type { Client, NodeConnector, Stream, VerifiedBatch } from '../../../client/index.js'
+import type { Client, NodeConnector, ReadBatch, Stream } from '../../../client/index.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { Erasure } from '../../../cluster/state/erasures.js'
 import type { PeerAddresses } from '../../../protocols/directory/service.js'
@@ -116,7 +123,7 @@ export class CatalogEvents {
     return bytes == null ? undefined : decodeState(bytes)
   }
 
-  async #apply (batch: VerifiedBatch, catalog: ReadCatalog): Promise<void> {
+  async #apply (batch: ReadBatch, catalog: ReadCatalog): Promise<void> {
     const { cluster, connector } = this.#sources
     const { state } = catalog
     catalog.isConfirmed &&= markOf(batch) === 'verified'
@@ -232,6 +239,8 @@ function created ({ descriptor: { settings: { name } } }: Genesis): string {
     ? `created pipeline or dead-letter writer ${own} to ${target}`
     : GROUP_STREAMS.includes(name)
     ? 'created a stream for the groups of Kafka clients'
+    : isTransactionStreamName(name)
+    ? 'created a stream for transactions'
     : `created stream ${name}`
 }
 

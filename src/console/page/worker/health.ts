@@ -23,7 +23,13 @@ export interface Health {
   readonly missingSegments: number
   readonly lastCopies: number
   readonly erasureSeconds: number
+  /** for how long committed transactions have been waiting for their streams */
+  readonly decidedSeconds: number
   readonly unusualErasures: number
+  /** how long a compaction has been overdue */
+  readonly compactionSeconds: number
+  /** times within the last hour that a group may have missed tombstones */
+  readonly missedDeletes: number
   /** time since the cluster's last complete backup began; 0 if there was none, undefined before the first sample */
   readonly backupAgeMs: number | undefined
   /** for how long the node hasn't been connected to all others */
@@ -74,7 +80,10 @@ export function healthOf ({ values, everyMs }: Series): Health {
     missingSegments: last('missing_segments'),
     lastCopies: last('last_copies'),
     erasureSeconds: last('erasures_oldest_seconds'),
+    decidedSeconds: last('transaction_decided_seconds'),
     unusualErasures: last('erasures_immediate'),
+    compactionSeconds: last('compaction_overdue_seconds'),
+    missedDeletes: Math.round(grown('group_missed_deletes_total', Infinity)),
     backupAgeMs: known('backup_age_seconds').length === 0 ? undefined : last('backup_age_seconds') * 1000,
     awayMs: run('members:no').length * everyMs,
     copying: copying && {

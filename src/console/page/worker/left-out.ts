@@ -16,12 +16,19 @@ function singlePartitions (): never {
   )
 }
 
+export const PIPE_OPTIONS = { of: leftOut }
 export { singlePartitions as PartitionedStream }
 export {
   leftOut as AppendQueue,
+  leftOut as CompanionWriter,
+  leftOut as CopyWriter,
   leftOut as DeadLetters,
   leftOut as dialAppend,
   leftOut as ErasureForwarder,
   leftOut as Member,
-  leftOut as Recoverer
+  leftOut as Pipeline,
+  leftOut as readByKey,
+  leftOut as Table,
+  leftOut as Recoverer,
+  leftOut as Transactions
 }

@@ -3,7 +3,7 @@ import { toHex } from '../../../chain/index.js'
 import { VerifiedBatch } from '../../../client/read/block.js'
 import { preview } from '../value.js'
 import type { StreamRecord } from '../../../chain/index.js'
-import type { StreamBlock } from '../../../client/index.js'
+import type { ReadBatch, StreamBlock } from '../../../client/index.js'
 import type { BlockDetail, BlockRow, Mark } from '../messages.js'
 
 /** bytes of a value that are shown unless the user asks for more */
@@ -59,8 +59,8 @@ export function matcher (key: string, text: string, isRecord: boolean): (block: 
 }
 
 /** Yields the data blocks of a batch, including those whose data was erased. */
-export function blocksOf (batch: VerifiedBatch): Iterable<StreamBlock> {
-  return new VerifiedBatch({ ...batch, withErased: true }).blocks()
+export function blocksOf (batch: ReadBatch): Iterable<StreamBlock> {
+  return (batch instanceof VerifiedBatch ? new VerifiedBatch({ ...batch, withErased: true }) : batch).blocks()
 }
 
 function contentOf (block: StreamBlock, isRecord: boolean): Partial<StreamRecord> {

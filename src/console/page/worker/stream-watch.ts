@@ -6,8 +6,10 @@ import { countWithoutGaps, decodeSeal, parseFrame, rangeBelow, SealReason, ownNa
 import { batchesOf, endOf, markOf, openStream, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import { blocksOf, matcher, rowOf } from './rows.js'
 import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
+import { VerifiedBatch } from '../../../client/read/block.js'
+import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import type { Recovery, Seal } from '../../../chain/index.js'
-import type { Client, Stream, StreamBlock, StreamInfo, Trust, VerifiedBatch } from '../../../client/index.js'
+import type { Client, ReadBatch, Stream, StreamBlock, StreamInfo, Trust } from '../../../client/index.js'
 import type { Mark, StreamView } from '../messages.js'
 import type { Search } from '../view/address.js'
 import type { OpenedStream } from './confirmed-or-linked.js'
@@ -186,14 +188,23 @@ export class StreamWatch {
 
   /** Replaces the shown blocks with the newest ones, as they arrive. Returns false if it has fallen behind. */
   async #followConfirmed (): Promise<boolean> {
-    const batches = this.#stream.frames({ last: LIVE_ROWS_MAX, fresh: false, follow: true, signal: this.#signal })
+    const batches = this.#stream.batches({
+      last: LIVE_ROWS_MAX,
+      horizon: ANY_HORIZON,
+      fresh: false,
+      follow: true,
+      signal: this.#signal
+    })
     let isFirst = true
     for await (const batch of batches) {
       this.#kept = isFirst ? [] : this.#kept
       isFirst = false
       this.#take(batch, () => true)
       const left = batch.commitEnd - batch.to
-      if (left > BEHIND_BLOCKS && systemClock.nowMicros() - batch.frames.at(-1)!.timestamp > BEHIND_MS * 1000) {
+      if (
+        left > BEHIND_BLOCKS && batch instanceof VerifiedBatch &&
+        systemClock.nowMicros() - batch.frames.at(-1)!.timestamp > BEHIND_MS * 1000
+      ) {
         this.#skipped += left
         return false
       }
@@ -246,9 +257,9 @@ export class StreamWatch {
   }
 
   /** Adds the blocks of a batch that are wanted. */
-  #take (batch: VerifiedBatch, isWanted: (block: StreamBlock) => boolean): void {
+  #take (batch: ReadBatch, isWanted: (block: StreamBlock) => boolean): void {
     const mark = markOf(batch)
-    if (mark === 'verified') {
+    if (mark === 'verified' && batch instanceof VerifiedBatch) {
       const { from, to, number, confirmedBy, shards } = batch
       this.#newlyVerified += to - from
       this.#verified = to < (this.#verified?.to ?? 0)
@@ -266,7 +277,9 @@ export class StreamWatch {
       }
     }
     // of a live tail only the newest blocks are shown
-    const shown = this.#search == null ? batch.after(Math.max(batch.from, batch.to - LIVE_ROWS_MAX)) : batch
+    const shown = this.#search == null && batch instanceof VerifiedBatch
+      ? batch.after(Math.max(batch.from, batch.to - LIVE_ROWS_MAX))
+      : batch
     const found: Kept[] = []
     for (const block of blocksOf(shown)) {
       if (isWanted(block)) {
@@ -307,6 +320,7 @@ export class StreamWatch {
   #view ({ stream, settings, locked, master, segments }: StreamInfo): StreamView {
     const shown = this.#options.search == null ? this.#sample.next(this.#kept) : this.#kept
     const rows = shown.map(({ block, mark }) => rowOf(block, this.#isRecord, mark))
+    const { compacted, firstKept } = this.#seals.get(segments.at(-1)!.number - 1)?.successor ?? {}
 
     return {
       name: ownNameOf(settings),
@@ -326,6 +340,7 @@ export class StreamWatch {
           seal: reason == null ? undefined : SealReason[reason]
         }
       }),
+      compacted: compacted && { horizon: firstKept!.height, records: compacted.records },
       recoveries: this.#recoveries.map(({ id, key, timestamp, cut, resumeAt }) => ({
         id,
         key,

@@ -4,6 +4,7 @@ import { DIRECTORY } from '../../../protocols/directory/calls.js'
 import { GROUP } from '../../../protocols/group/calls.js'
 import { OBSERVE } from '../../../protocols/observe/calls.js'
 import { RECOVER } from '../../../protocols/recover/calls.js'
+import { TRANSACTION } from '../../../protocols/transaction/calls.js'
 import type { Right } from '../../../access/rights.js'
 import type { NodeConnector } from '../../../client/index.js'
 
@@ -13,9 +14,9 @@ const VIEWING: readonly Right[] = ['describe', 'observe', 'find', 'read', 'audit
 export function viewOnly (connector: NodeConnector): NodeConnector {
   const rejection = (name: string): Error =>
     new InvalidArgumentError(`The console is read-only, so it rejects the call ${name}. Use the command line`)
-  const changing = [ADMIN, DIRECTORY, GROUP, OBSERVE, RECOVER]
+  const changing = [ADMIN, DIRECTORY, GROUP, OBSERVE, RECOVER, TRANSACTION]
     .flatMap(({ calls }) => Object.entries<{ readonly right: Right }>(calls))
-    .flatMap(([name, { right }]) => VIEWING.includes(right) ? [] : [name])
+    .flatMap(([name, { right }]) => VIEWING.includes(right) && name !== 'findCoordinator' ? [] : [name])
 
   return {
     ...connector,

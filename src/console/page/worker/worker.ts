@@ -14,6 +14,7 @@ import { connect, OtherClusterError } from './connect.js'
 import { Pages } from './pages.js'
 import { blocksOf, detailOf } from './rows.js'
 import { StreamWatch } from './stream-watch.js'
+import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import type { Proven } from '../../../chain/index.js'
 import type { FromWorker, FullCheck, Invalid, Lineage, ToWorker } from '../messages.js'
 import type { Place } from '../view/address.js'
@@ -208,7 +209,7 @@ async function showBlock (name: string, token: string, isWhole: boolean): Promis
     const { stream } = await openStream(client, name)
     const isRecord = stream.settings.content === 'records'
     await confirmedOrLinked(async trust => {
-      for await (const batch of stream.frames({ from: token, limit: 1, trust })) {
+      for await (const batch of stream.batches({ from: token, limit: 1, horizon: ANY_HORIZON, trust })) {
         for (const block of blocksOf(batch)) {
           postToPage({ type: 'block', block: detailOf(block, isRecord, markOf(batch), isWhole) })
           return // an erased block doesn't count for the limit

@@ -1,0 +1,75 @@
+/**
+ * Bounds the memory of the open segments' indexes, which grow with each frame and block. A sealed segment's index is a
+ * file, so the segments with the largest ones are sealed early. So is an idle segment with a large index.
+ *
+ * Only a master can seal. So each node counts the segments that it masters, once for each of their shards: then the
+ * nodes' indexes together stay within the sum of their budgets, and the balancing of masterships evens them out.
+ */
+import { SealReason } from '../../chain/index.js'
+import { Job } from '../runtime/job.js'
+import type { JobOptions } from '../runtime/job.js'
+import type { SegmentOwner } from '../shard/segment-owner.js'
+
+/** interval between checks, in ms */
+const LOOK_EVERY_MS = 5_000
+/** a run that has begun to seal continues down to this share of the budget */
+const AIM = 0.75
+/** an index of this size is worth a seal, once its segment has had no block for so many ms */
+const LARGE_BYTES = 2 * 1024 * 1024
+const IDLE_MS = 60_000
+
+export interface IndexBudgetOptions extends JobOptions {
+  readonly shards: { readonly owners: Iterable<SegmentOwner> }
+  readonly nodeOptions: { readonly indexMemoryBytes: number }
+}
+
+export class IndexBudget extends Job {
+  readonly #options: IndexBudgetOptions
+
+  constructor (options: IndexBudgetOptions) {
+    super('limiting the memory of indexes', LOOK_EVERY_MS, options)
+    this.#options = options
+  }
+
+  protected async run (signal: AbortSignal): Promise<void> {
+    const { shards, clock, nodeOptions: { indexMemoryBytes } } = this.#options
+    const mastered = [...shards.owners].filter(isOpenMaster)
+    let bytes = mastered.reduce((sum, owner) => sum + bytesOf(owner), 0)
+    const bytesMax = bytes > indexMemoryBytes ? AIM * indexMemoryBytes : Infinity
+    const idleSince = clock.nowMicros() - 1000 * IDLE_MS
+
+    const isIdle = (owner: SegmentOwner): boolean => owner.indexBytes >= LARGE_BYTES && owner.lastTimestamp < idleSince
+    const candidates = bytes > bytesMax ? mastered.sort((a, b) => bytesOf(b) - bytesOf(a)) : mastered.filter(isIdle)
+
+    for (const owner of candidates) {
+      if (!signal.aborted && (bytes > bytesMax || isIdle(owner))) {
+        // a segment that can't be sealed is no reason to seal smaller ones
+        bytes -= bytesOf(owner)
+        await this.#seal(owner)
+      }
+    }
+  }
+
+  /** Without quota or disk space for the next segment, this one continues: a pending seal would stop its writers. */
+  async #seal (owner: SegmentOwner): Promise<void> {
+    const { log } = this.#options
+    try {
+      await owner.sealing.checkQuota()
+      await owner.sealing.prepare()
+      if (isOpenMaster(owner)) {
+        log('sealing segment %d of %s early, to free the memory of its index', owner.descriptor.number, owner.stream)
+        await owner.seal(SealReason.memory)
+      }
+    } catch (err) {
+      log('could not seal segment %s: %e', owner.segment, err)
+    }
+  }
+}
+
+function isOpenMaster ({ role, certificate, sealing }: SegmentOwner): boolean {
+  return role === 'master' && certificate == null && !sealing.isOn
+}
+
+function bytesOf ({ indexBytes, descriptor }: SegmentOwner): number {
+  return indexBytes * descriptor.shards.length
+}

@@ -1,0 +1,11 @@
+/** Does what `Map.groupBy` does, which Node.js 20 lacks. */
+export function groupBy<T, K> (items: Iterable<T>, keyOf: (item: T) => K): Map<K, T[]> {
+  const groups = new Map<K, T[]>()
+  for (const item of items) {
+    const key = keyOf(item)
+    const group = groups.get(key)
+    group == null ? groups.set(key, [item]) : group.push(item)
+  }
+
+  return groups
+}

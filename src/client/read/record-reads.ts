@@ -1,0 +1,339 @@
+/** Reads of a stream of records, which may be compacted: below the horizon, they return the survivors. */
+import { BlockNotFoundError, BusyError, CompactedError, MissedDeletesError, TrimmedError } from '../../base/errors.js'
+import { lruCache } from '../../base/lru-cache.js'
+import { bytesEqual, firstKeptBy, namedBySeal, parseToken } from '../../chain/index.js'
+import { GenerationReader } from './generation-reader.js'
+import { timestampOf } from './place.js'
+import { ANY_HORIZON, StreamReads } from './stream-reads.js'
+import { SurvivorBatch } from './survivor-batch.js'
+import { StreamBlock } from './block.js'
+import type { Run } from '../../chain/heights.js'
+import type { DescribedSegment, Height, SegmentId, Survivor, Timestamp } from '../../chain/index.js'
+import type { From } from '../validators.js'
+import type { ReaderContext } from './read-plan.js'
+import type { FramesPlan, PollPlan, Tail } from './stream-reads.js'
+import type { ReadBatch } from './survivor-batch.js'
+
+/** number of seals that the search for a token's segment reads at a time */
+const SEALS_AT_ONCE = 64
+/** number of compacted segments whose heights are remembered */
+const SEGMENTS_KEPT = 64
+
+export class RecordReads extends StreamReads {
+  readonly #context: ReaderContext
+  #generation: GenerationReader | undefined
+  readonly #ranges = lruCache<SegmentId, Run>(SEGMENTS_KEPT)
+
+  constructor (context: ReaderContext) {
+    super(context)
+    this.#context = context
+  }
+
+  override async *batches (plan: FramesPlan, signal: AbortSignal): AsyncGenerator<ReadBatch, void, undefined> {
+    const { from = 'start', after, last, limit } = plan
+    const until = plan.until == null || typeof plan.until === 'number'
+      ? plan.until
+      : await this.heightOf(plan.until, signal)
+    let at: From = after ?? (last != null
+      ? await this.heightOfLast(last, until, plan.fresh, signal)
+      : from === 'start'
+      ? this.#context.kept?.height ?? 0
+      : from)
+    let isAfter = after != null
+    /** true as long as the read may move to a later start of the stream */
+    let isAtStart = after == null && last == null && from === 'start'
+    // a reader that doesn't resume has no state that a missed delete could leave behind
+    let began = plan.horizon ?? (isAtStart || last != null || from === 0 || from instanceof Date ? undefined : 0)
+    let left = limit === 0 ? Infinity : limit
+    // the last generation is tried first. Once it is replaced, its companion says so
+    let known = !isAtStart && typeof at === 'number' && at >= (this.#context.kept?.height ?? 0) &&
+        at < (this.#generation?.horizon.height ?? 0)
+      ? this.#generation
+      : undefined
+
+    while (true) {
+      try {
+        const rest = { ...plan, last: undefined, until, limit: left === Infinity ? 0 : left }
+        const batches: AsyncIterable<ReadBatch> = known == null
+          ? this.frames({ ...rest, ...isAfter ? { after } : { after: undefined, from: at } }, signal)
+          : this.#survivors(known, at as Height, { until, began }, signal)
+        for await (const whole of batches) {
+          const batch = left !== Infinity && whole instanceof SurvivorBatch ? whole.first(left) : whole
+          began ??= known?.horizon.height ?? 0
+          ;[at, isAfter, isAtStart] = [batch.to, false, false]
+          left -= left === Infinity ? 0 : batch.count
+          yield batch
+          if (left === 0 && known != null) {
+            return
+          }
+        }
+        if (known == null || (until ?? Infinity) <= known.horizon.height) {
+          return
+        }
+        known = undefined
+      } catch (err) {
+        if (!(err instanceof TrimmedError || (err instanceof BlockNotFoundError && isToken(at)))) {
+          throw err
+        }
+        const { generation, start } = await this.#after(err, signal)
+        if (isAtStart) {
+          at = Math.max(at as Height, start.height)
+        } else if (typeof at === 'number' && at < start.height) {
+          throw err instanceof TrimmedError && err.stream === start.stream && generation == null ? err : start
+        } else if (generation == null && typeof at !== 'number') {
+          throw err
+        } else if (typeof at !== 'number') {
+          at = await this.#heightInGeneration(at, err, signal) + Number(isAfter)
+          isAfter = false
+        }
+        known = generation != null && at < generation.horizon.height ? generation : undefined
+      }
+    }
+  }
+
+  override async *decided (
+    from: Height,
+    until: Height | undefined,
+    signal: AbortSignal,
+    last?: ReadBatch
+  ): AsyncGenerator<ReadBatch, void, undefined> {
+    let at = from
+    try {
+      for await (
+        const batch of from < (this.#generation?.horizon.height ?? 0)
+          ? []
+          : super.decided(from, until, signal, last)
+      ) {
+        at = batch.to
+        yield batch
+      }
+      if (at >= (this.#generation?.horizon.height ?? 0)) {
+        return
+      }
+    } catch (err) {
+      if (!(err instanceof TrimmedError)) {
+        throw err
+      }
+    }
+    if (at < (until ?? Infinity)) {
+      yield* this.batches({ from: at, until, follow: true, limit: 0, fresh: undefined, horizon: ANY_HORIZON }, signal)
+    }
+  }
+
+  override async collectAfter (plan: PollPlan, signal: AbortSignal): Promise<StreamBlock[]> {
+    try {
+      return await super.collectAfter(plan, signal, this.#context.kept?.height ?? 0)
+    } catch (err) {
+      if (!(err instanceof TrimmedError || (err instanceof BlockNotFoundError && plan.after != null))) {
+        throw err
+      }
+    }
+    const blocks: StreamBlock[] = []
+    let to: Height | undefined
+    for await (const batch of this.batches({ ...plan, follow: false }, signal)) {
+      for (const block of batch.blocks()) {
+        blocks.push(block)
+      }
+      to = batch.to
+    }
+
+    return blocks.length > 0 || plan.waitMs === 0
+      ? blocks
+      : await super.collectAfter(to == null ? plan : { ...plan, after: undefined }, signal, to)
+  }
+
+  override async tail (fresh: boolean, signal: AbortSignal): Promise<Tail> {
+    const tail = await super.tail(fresh, signal)
+    const [last] = tail.token != null || tail.end === 0 ? [] : await this.#lastSurvivors(tail.end, 1, signal)
+
+    return last == null ? tail : { ...tail, token: last.token, height: last.height, timestamp: last.timestamp }
+  }
+
+  override async heightOf (position: From, signal: AbortSignal): Promise<Height> {
+    try {
+      const height = await this.placeOf(position, signal)
+
+      return position === 'start' && height > 0 ? (await this.generation(signal))?.compacted.start ?? height : height
+    } catch (err) {
+      if (!(err instanceof TrimmedError || (err instanceof BlockNotFoundError && isToken(position)))) {
+        throw err
+      }
+      const { generation, start } = await this.#after(err, signal)
+      if (generation == null && !(err instanceof TrimmedError)) {
+        throw err
+      }
+      return generation == null || position === 'start'
+        ? start.height
+        : typeof position === 'number'
+        ? Math.max(position, start.height)
+        : await this.#heightInGeneration(position, err, signal)
+    }
+  }
+
+  override async heightAt (time: Timestamp, signal: AbortSignal): Promise<Height> {
+    return await super.heightAt(time, signal).catch(async (err: unknown) => {
+      if (!(err instanceof TrimmedError) || (await this.#after(err, signal)).generation == null) {
+        throw err
+      }
+      return await this.#inGeneration(
+        async generation => await generation?.heightAt(time, signal) ?? err.height,
+        signal
+      )
+    })
+  }
+
+  /** @throws {CompactedError} if a compaction has removed the block */
+  override async blockAt (token: string, signal: AbortSignal): Promise<StreamBlock | undefined> {
+    return await super.blockAt(token, signal).catch(async (err: unknown) => {
+      if (!(err instanceof TrimmedError || err instanceof BlockNotFoundError)) {
+        throw err
+      }
+      await this.#after(err, signal)
+      const survivor = await this.#survivorOf(token, err, signal)
+
+      return StreamBlock.of(survivor, this.#context.proven.lastKnown(this.#context.stream)?.descriptorBytes)
+    })
+  }
+
+  /** Returns the stream's generation, as its newest proven descriptor names it; undefined if it has none. */
+  async generation (signal: AbortSignal): Promise<GenerationReader | undefined> {
+    return this.#generationOf(await this.#context.proven.newest(this.#context, signal))
+  }
+
+  protected override async heightOfEarlier (count: number, below: Height, signal: AbortSignal): Promise<Height> {
+    return (await this.#lastSurvivors(below, count, signal))[0]?.height ?? below
+  }
+
+  async #lastSurvivors (below: Height, count: number, signal: AbortSignal): Promise<Survivor[]> {
+    await this.generation(signal)
+
+    return await this.#inGeneration(async generation => await generation?.lastBelow(below, count, signal) ?? [], signal)
+  }
+
+  /** @throws {MissedDeletesError} {@link TrimmedError} */
+  #survivors (
+    generation: GenerationReader,
+    from: Height,
+    { until = Infinity, began = Infinity }: { readonly until: Height | undefined, readonly began: Height | undefined },
+    signal: AbortSignal
+  ): AsyncIterable<SurvivorBatch> {
+    const { compacted: { start, deletesEnd }, horizon } = generation
+    if (from < start) {
+      throw new TrimmedError(this.#context.stream, start, horizon.id)
+    }
+    if (deletesEnd > Math.max(began, from)) {
+      throw new MissedDeletesError(this.#context.stream, from)
+    }
+
+    return generation.batches(from, until, signal)
+  }
+
+  /**
+   * Proves the descriptor that explains why blocks are missing in the stream or its companion. Returns its generation,
+   * and the error for positions before the stream's start.
+   */
+  async #after (
+    err: Error,
+    signal: AbortSignal
+  ): Promise<{ readonly generation: GenerationReader | undefined, readonly start: TrimmedError }> {
+    const { proven, router, stream } = this.#context
+
+    return await router.repeat(signal, async signal => {
+      const newest = await proven.newest(this.#context, signal)
+      const kept = firstKeptBy(newest.descriptor, newest.segment) ?? { height: 0, id: stream }
+      const generation = this.#generationOf(newest)
+      if (
+        err instanceof TrimmedError &&
+        (err.stream === stream ? kept.height : generation?.compacted.planHeight ?? Infinity) < err.height
+      ) {
+        throw new BusyError(`No seal of stream ${stream} explains yet why ${err.stream} starts at height ${err.height}`)
+      }
+
+      return { generation, start: new TrimmedError(stream, generation?.compacted.start ?? kept.height, kept.id) }
+    })
+  }
+
+  #generationOf (newest: DescribedSegment): GenerationReader | undefined {
+    const { compacted } = newest.descriptor
+    if (compacted == null) {
+      this.#generation = undefined
+    } else if (
+      this.#generation == null || !bytesEqual(this.#generation.compacted.manifestHash, compacted.manifestHash)
+    ) {
+      this.#generation = new GenerationReader(this.#context, newest)
+    }
+
+    return this.#generation
+  }
+
+  /** Works on the last known generation, and again on each one that replaces it meanwhile. */
+  async #inGeneration<T> (
+    work: (generation: GenerationReader | undefined) => Promise<T>,
+    signal: AbortSignal
+  ): Promise<T> {
+    while (true) {
+      try {
+        return await work(this.#generation)
+      } catch (err) {
+        if (!(err instanceof TrimmedError) || err.stream === this.#context.stream) {
+          throw err
+        }
+        await this.#after(err, signal)
+      }
+    }
+  }
+
+  /** Returns the height of a token or a time. @param missing - is thrown if it isn't in the generation's range */
+  async #heightInGeneration (position: string | Date, missing: Error, signal: AbortSignal): Promise<Height> {
+    return typeof position === 'string'
+      ? (await this.#survivorOf(position, missing, signal)).height
+      : await this.#inGeneration(
+        async generation => await generation?.heightAt(timestampOf(position), signal) ?? Promise.reject(missing),
+        signal
+      )
+  }
+
+  async #survivorOf (token: string, missing: Error, signal: AbortSignal): Promise<Survivor> {
+    const { stream } = this.#context
+    const { block: hash } = parseToken(token)
+
+    return await this.#inGeneration(async generation => {
+      const range = generation && await this.#rangeOf(token.slice(0, token.indexOf('.')), generation, signal)
+      if (generation == null || range == null || range.to > generation.horizon.height) {
+        throw missing
+      }
+      for await (const { survivors } of generation.batches(range.from, range.to, signal)) {
+        const found = survivors.find(survivor => bytesEqual(survivor.hash, hash))
+        if (found != null) {
+          return found
+        }
+      }
+      const { compacted: { start }, horizon } = generation
+      throw range.from < start ? new TrimmedError(stream, start, horizon.id) : new CompactedError(stream, range.from)
+    }, signal)
+  }
+
+  /** Returns the heights of a segment below the horizon. Only seals know them, so it searches these backwards. */
+  async #rangeOf (segment: SegmentId, { horizon }: GenerationReader, signal: AbortSignal): Promise<Run | undefined> {
+    const { proven, router, stream } = this.#context
+    for (let to = horizon.number; to > 0 && !this.#ranges.has(segment); to -= SEALS_AT_ONCE) {
+      // with the seal before the first one, which has the first one's base height
+      const first = Math.max(0, to - SEALS_AT_ONCE - 1)
+      const seals = await router.repeat(
+        signal,
+        async signal => await proven.listSeals(this.#context, first, to, signal)
+      )
+      const index = seals.findIndex(({ certificate }) => certificate.segment === segment)
+      if (index > 0 || (index === 0 && first === 0)) {
+        const from = index === 0 ? 0 : namedBySeal(stream, seals[index - 1]!.frameBytes)!.descriptor.baseHeight
+        this.#ranges.set(segment, { from, to: seals[index]!.certificate.end })
+      }
+    }
+
+    return this.#ranges.get(segment)
+  }
+}
+
+function isToken (position: From): boolean {
+  return typeof position === 'string' && position.includes('.')
+}

@@ -1,0 +1,110 @@
+import { settingsOf, StreamBlock } from './block.js'
+import type { Frame, Height, SegmentId, Survivor } from '../../chain/index.js'
+import type { VerifiedBatch } from './block.js'
+
+/** A batch of a stream that may be compacted. */
+export type ReadBatch = VerifiedBatch | SurvivorBatch
+
+/** The origin of survivors. */
+export interface SurvivorOrigin extends Pick<VerifiedBatch, 'descriptorBytes' | 'node' | 'confirmedBy'> {
+  /** the height below which the stream is compacted */
+  readonly horizon: Height
+}
+
+/** The verified survivors of one segment in a range of heights, which has no other records. There may be none. */
+export class SurvivorBatch {
+  readonly #origin: SurvivorOrigin
+  #frames: readonly Frame[] | undefined
+
+  /** @param from - the heights are `[from, to)` */
+  constructor (
+    origin: SurvivorOrigin,
+    readonly segment: SegmentId,
+    readonly survivors: readonly Survivor[],
+    readonly from: Height,
+    readonly to: Height
+  ) {
+    this.#origin = origin
+  }
+
+  /** the height below which the stream is compacted */
+  get horizon (): Height {
+    return this.#origin.horizon
+  }
+
+  /** the stream is committed at least up to this height */
+  get commitEnd (): Height {
+    return this.#origin.horizon
+  }
+
+  /** the descriptor that names the survivors' generation */
+  get descriptorBytes (): Uint8Array | undefined {
+    return this.#origin.descriptorBytes
+  }
+
+  /** peer id of the node that sent it */
+  get node (): string {
+    return this.#origin.node
+  }
+
+  get confirmedBy (): number {
+    return this.#origin.confirmedBy
+  }
+
+  get partition (): number {
+    return settingsOf(this.descriptorBytes)?.partition ?? 0
+  }
+
+  get count (): number {
+    return this.survivors.length
+  }
+
+  /** a frame for each survivor. They don't form a chain, and building them is several times slower than `blocks()` */
+  get frames (): readonly Frame[] {
+    return this.#frames ??= this.survivors.map(survivor => survivor.toFrame())
+  }
+
+  /** Returns the part of the batch with its first `count` blocks, at least one. */
+  first (count: number): SurvivorBatch {
+    const { segment, survivors, from } = this
+
+    return count > survivors.length
+      ? this
+      : new SurvivorBatch(this.#origin, segment, survivors.slice(0, count), from, survivors[count - 1]!.height + 1)
+  }
+
+  /** Yields the blocks in order. */
+  blocks (): SurvivorBlocks {
+    return new SurvivorBlocks(this)
+  }
+}
+
+/** The blocks of a batch of survivors. */
+export class SurvivorBlocks implements IterableIterator<StreamBlock, undefined> {
+  /** the height after the last block that was returned */
+  height: Height
+  private readonly batch: SurvivorBatch
+  private readonly descriptorBytes: Uint8Array | undefined
+  private index = 0
+
+  constructor (batch: SurvivorBatch) {
+    this.batch = batch
+    this.height = batch.from
+    this.descriptorBytes = batch.descriptorBytes
+  }
+
+  next (): IteratorResult<StreamBlock, undefined> {
+    const survivor = this.batch.survivors[this.index++]
+    if (survivor == null) {
+      this.height = this.batch.to
+      return { done: true, value: undefined }
+    }
+    this.height = survivor.height + 1
+
+    return { done: false, value: StreamBlock.of(survivor, this.descriptorBytes, this.batch.segment) }
+  }
+
+  [Symbol.iterator] (): this {
+    return this
+  }
+}

@@ -1,0 +1,150 @@
+/** Converts between the messages of Kafka's consumer protocol and its groups. */
+import { KAFKA, KafkaError } from '../errors.js'
+import { allowedPartition, awaitGrants } from '../topic-access.js'
+import { isTopicName } from '../topics.js'
+import { ASSIGNORS, isAssignorName, partitionId } from './assignors.js'
+import { AWAY, HEARTBEAT_EVERY_MS, JOIN } from './consumer.js'
+import { byTopic } from './consumer-codec.js'
+import type { RequestOf, ResponseOf } from '../apis.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { ItemOf } from '../schema.js'
+import type { Session } from '../session.js'
+import type { Partition } from './assignors.js'
+import type { ConsumerGroup, Heartbeat, HeartbeatAnswer } from './consumer.js'
+import type { SubscribedTopics } from './subscribed-topics.js'
+
+/** of a member's id and instance; a client's id is cut to it */
+const ID_LENGTH_MAX = 255
+const NEW_ID_BYTES = 16
+/** a member's type in a description */
+const OF_CONSUMER_PROTOCOL = 1
+
+const MESSAGES: Readonly<Record<number, string>> = {
+  [KAFKA.unknownMemberId]: 'The group has no such member. Join it again',
+  [KAFKA.fencedMemberEpoch]: "The epoch is not the member's. Give up all partitions, and join again",
+  [KAFKA.fencedInstanceId]: 'Another member has taken over the instance id',
+  [KAFKA.unreleasedInstanceId]: 'Another member has the instance id. It must leave or expire first',
+  [KAFKA.groupMaxSizeReached]: 'The group has too many members'
+}
+
+type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'clock'>
+type Request = RequestOf<'ConsumerGroupHeartbeat'>
+export type DescribedConsumerGroup = ItemOf<ResponseOf<'ConsumerGroupDescribe'>['groups']>
+type DescribedMember = ItemOf<DescribedConsumerGroup['members']>
+
+/** Checks a request, and the permission to read the topics that it names. @throws {KafkaError} */
+export async function heartbeatOf (runtime: Runtime, request: Request, session: Session): Promise<Heartbeat> {
+  const { memberEpoch: epoch, rebalanceTimeoutMs, serverAssignor, subscribedTopicNames, topicPartitions } = request
+  const { peer, version, clientId, host } = session
+  // in version 0, the coordinator chooses the id
+  const isNew = version === 0 && epoch === JOIN && request.memberId === ''
+  const member = isNew ? runtime.clock.randomHex(NEW_ID_BYTES) : request.memberId
+  const fault = faultOf({ ...request, memberId: member })
+  if (fault != null) {
+    throw new KafkaError(KAFKA.invalidRequest, fault)
+  }
+  if (serverAssignor != null && !isAssignorName(serverAssignor)) {
+    throw new KafkaError(KAFKA.unsupportedAssignor, `The assignors are ${Object.keys(ASSIGNORS).join(' and ')}`)
+  }
+
+  // no topic can have any other name
+  const topics = subscribedTopicNames == null
+    ? undefined
+    : [...new Set(subscribedTopicNames)].filter(isTopicName).sort()
+  if (topics != null && epoch >= JOIN) {
+    if (!await awaitGrants(runtime, peer, 'read', topics)) {
+      throw new KafkaError(KAFKA.coordinatorNotAvailable, 'This node has not loaded the permissions yet')
+    }
+    const denied = topics.find(topic =>
+      allowedPartition(runtime, peer, 'read', { topic, partition: 0 }) === KAFKA.topicAuthorizationFailed
+    )
+    if (denied != null) {
+      throw new KafkaError(
+        KAFKA.topicAuthorizationFailed,
+        `${peer} may not read ${denied}. Grant it read on this topic`
+      )
+    }
+  }
+
+  return {
+    member,
+    epoch,
+    instance: request.instanceId ?? undefined,
+    client: clientId.slice(0, ID_LENGTH_MAX),
+    host: `/${host}`,
+    peer,
+    rebalanceMs: rebalanceTimeoutMs < 0 ? undefined : rebalanceTimeoutMs,
+    topics,
+    pattern: epoch < JOIN ? undefined : request.subscribedTopicRegex ?? undefined,
+    assignor: serverAssignor ?? undefined,
+    owned: topicPartitions == null ? undefined : new Set(
+      topicPartitions.flatMap(({ topicId, partitions }) => partitions.map(index => partitionId(topicId, index)))
+    )
+  }
+}
+
+/** Returns what is wrong with a request; undefined if it is valid. */
+function faultOf (request: Request): string | undefined {
+  const { groupId, memberId, memberEpoch: epoch, instanceId } = request
+  const isId = (id: string): boolean => id !== '' && id.length <= ID_LENGTH_MAX && !id.includes('\0')
+  if (groupId === '' || !isId(memberId) || !isId(instanceId ?? memberId)) {
+    return `The ids of the group, the member and its instance must have 1 to ${ID_LENGTH_MAX} characters`
+  }
+  if (epoch < AWAY || (epoch === AWAY && instanceId == null)) {
+    return `The epoch ${epoch} is invalid${epoch === AWAY ? ' without an instance id' : ''}`
+  }
+  const hasSubscription = request.subscribedTopicNames != null || request.subscribedTopicRegex != null
+
+  return epoch === JOIN && (!hasSubscription || request.rebalanceTimeoutMs < 0)
+    ? 'A member that joins needs a subscription and a rebalance timeout'
+    : undefined
+}
+
+export function heartbeatResponse (
+  { member }: Heartbeat,
+  { errorCode, epoch, assigned }: HeartbeatAnswer
+): ResponseOf<'ConsumerGroupHeartbeat'> {
+  return errorCode !== KAFKA.none ? { errorCode, errorMessage: MESSAGES[errorCode] } : {
+    memberId: member,
+    memberEpoch: epoch,
+    heartbeatIntervalMs: HEARTBEAT_EVERY_MS,
+    assignment: assigned == null ? null : { topicPartitions: byTopic(assigned) }
+  }
+}
+
+/** @throws {KafkaError} if the group has partitions of a topic that the peer may not know of */
+export function describeConsumers (
+  { access }: Runtime,
+  { snapshot: { byId } }: SubscribedTopics,
+  group: ConsumerGroup,
+  peer: string
+): DescribedConsumerGroup {
+  const assignmentOf = (partitions: Iterable<Partition>): DescribedMember['assignment'] => ({
+    topicPartitions: byTopic(partitions).flatMap(topic => {
+      const first = byId.get(topic.topicId)
+      if (first != null && !access.may(peer, 'find', { stream: first.stream })) {
+        throw new KafkaError(KAFKA.topicAuthorizationFailed, `The group reads a topic that ${peer} may not describe`)
+      }
+      return first == null ? [] : [{ ...topic, topicName: first.name }]
+    })
+  })
+
+  return {
+    groupState: group.state,
+    groupEpoch: group.epoch,
+    assignmentEpoch: group.epoch,
+    assignorName: group.assignor,
+    members: Array.from(group.members.values(), (member): DescribedMember => ({
+      memberId: member.id,
+      instanceId: member.instance,
+      memberEpoch: member.isAway ? AWAY : member.epoch,
+      clientId: member.client,
+      clientHost: member.host,
+      subscribedTopicNames: member.subscription.topics,
+      subscribedTopicRegex: member.subscription.pattern === '' ? null : member.subscription.pattern,
+      assignment: assignmentOf(member.assigned.keys()),
+      targetAssignment: assignmentOf(member.target),
+      memberType: OF_CONSUMER_PROTOCOL
+    }))
+  }
+}

@@ -1,0 +1,347 @@
+/**
+ * The rules of groups of Kafka's consumer protocol (KIP-848), without I/O. Members send heartbeats, and the coordinator
+ * assigns the partitions. A partition is `assigned` to, or `revoking` at, at most one member. Safety depends only on
+ * this, so the target, which tells who should own each partition, isn't stored.
+ */
+import { KAFKA } from '../errors.js'
+import { ASSIGNORS } from './assignors.js'
+import { MEMBERS_MAX, SESSION_MS_MAX } from './classic.js'
+import type { AssignorName, Partition, Topic } from './assignors.js'
+
+export const HEARTBEAT_EVERY_MS = 3_000
+export const SESSION_MS = 45_000
+/** the epochs with which a member joins, leaves, and leaves to come back with its instance id */
+export const [JOIN, LEAVE, AWAY] = [0, -1, -2]
+
+/** What a member subscribes to, and on whose behalf. */
+export interface Subscription {
+  readonly peer: string
+  readonly topics: readonly string[]
+  /** a regular expression; empty for none */
+  readonly pattern: string
+}
+
+export interface ConsumerMember {
+  readonly id: string
+  /** a name that stays the same when the member restarts */
+  readonly instance?: string | undefined
+  readonly client: string
+  readonly host: string
+  subscription: Subscription
+  assignor?: AssignorName | undefined
+  rebalanceMs: number
+  epoch: number
+  previousEpoch: number
+  /** it has left, and keeps its partitions for its successor */
+  isAway: boolean
+  /** each with the epoch in which the member got it */
+  readonly assigned: Map<Partition, number>
+  /** partitions that it was told to give up, and may still use */
+  readonly revoking: Map<Partition, number>
+}
+
+/** A member, with what isn't stored. */
+export interface LiveMember extends ConsumerMember {
+  heardMs: number
+  revokingSinceMs: number
+  target: ReadonlySet<Partition>
+  /** the topics for which the target was computed */
+  topics: readonly Topic[]
+  /** false from a load to its next heartbeat: until then, this node may not know its credential */
+  isLoggedIn: boolean
+}
+
+export interface Heartbeat {
+  readonly member: string
+  readonly epoch: number
+  readonly instance: string | undefined
+  readonly client: string
+  readonly host: string
+  readonly peer: string
+  /** this and the following are undefined if they haven't changed */
+  readonly rebalanceMs: number | undefined
+  readonly topics: readonly string[] | undefined
+  readonly pattern: string | undefined
+  readonly assignor: AssignorName | undefined
+  /** the partitions that it uses */
+  readonly owned: ReadonlySet<Partition> | undefined
+}
+
+export interface HeartbeatAnswer {
+  readonly errorCode: number
+  readonly epoch?: number
+  readonly assigned?: readonly Partition[]
+}
+
+/** What a group needs to know of the cluster. */
+export interface Surroundings {
+  /** is another value whenever `topicsOf` may return something else */
+  readonly version: unknown
+  /** Returns the existing topics that a member subscribes to and may read. */
+  topicsOf(member: Pick<LiveMember, 'subscription' | 'isLoggedIn'>): readonly Topic[]
+  /** Returns true if a transaction is about to commit an offset in the partition. */
+  isPending(partition: Partition): boolean
+}
+
+export class ConsumerGroup {
+  /** the last epoch that a member has got */
+  epoch: number
+  readonly members = new Map<string, LiveMember>()
+  /** the partitions that are assigned or revoking */
+  readonly #taken = new Set<Partition>()
+  /** ids of the members to save or delete, in that order */
+  readonly #changed = new Set<string>()
+  #isTargetStale = true
+  #version: unknown
+
+  /** After a load, no member has to join again, and its timeouts start again. */
+  constructor (epoch = 0, members: Iterable<ConsumerMember> = [], nowMs = 0) {
+    this.epoch = epoch
+    for (const member of members) {
+      this.members.set(member.id, { ...member, ...liveState(nowMs), isLoggedIn: false })
+      for (const partition of [...member.assigned.keys(), ...member.revoking.keys()]) {
+        this.#taken.add(partition)
+      }
+    }
+  }
+
+  /** the assignor that most members name */
+  get assignor (): AssignorName {
+    const votes = Array.from(this.members.values(), ({ assignor }) => assignor)
+    const count = (name: AssignorName): number => votes.filter(vote => vote === name).length
+
+    return count('range') > count('uniform') ? 'range' : 'uniform'
+  }
+
+  /** as Kafka names it */
+  get state (): 'Empty' | 'Reconciling' | 'Stable' {
+    const isSettled = ({ assigned, revoking, target }: LiveMember): boolean =>
+      revoking.size === 0 && assigned.size === target.size && [...target].every(partition => assigned.has(partition))
+
+    return this.members.size === 0
+      ? 'Empty'
+      : !this.#isTargetStale && [...this.members.values()].every(isSettled)
+      ? 'Stable'
+      : 'Reconciling'
+  }
+
+  /** when the group needs the next `expire`, in ms; Infinity if it doesn't */
+  get nextExpiryMs (): number {
+    return Math.min(...Array.from(this.members.values(), expiryOf))
+  }
+
+  /** Returns the ids of the members that have changed or left since the last call. Save them before any answer. */
+  takeChanged (): string[] {
+    const changed = [...this.#changed]
+    this.#changed.clear()
+
+    return changed
+  }
+
+  heartbeat (request: Heartbeat, surroundings: Surroundings, nowMs: number): HeartbeatAnswer {
+    const { epoch } = request
+    const member = epoch === JOIN ? this.#join(request, nowMs) : this.#senderOf(request)
+    if (typeof member === 'number') {
+      return { errorCode: member }
+    }
+    if (epoch === LEAVE || epoch === AWAY) {
+      epoch === LEAVE ? this.remove(member) : this.#markAway(member, nowMs)
+      return { errorCode: KAFKA.none, epoch }
+    }
+    if (epoch !== JOIN && (member.isAway || (epoch !== member.epoch && epoch !== member.previousEpoch))) {
+      return { errorCode: KAFKA.fencedMemberEpoch }
+    }
+
+    member.heardMs = nowMs
+    this.#subscribe(member, request)
+    // with the previous epoch, a response was lost or the request is late: it can't confirm the newest revocation
+    if (epoch === JOIN || epoch === member.epoch) {
+      const { owned } = request
+      this.#release(member, [...member.revoking.keys()].filter(partition => owned?.has(partition) === false))
+      this.#updateTarget(surroundings)
+      if (this.#reconcile(member, surroundings, nowMs) || epoch === JOIN) {
+        member.previousEpoch = member.epoch
+        member.epoch = ++this.epoch
+        member.assigned.forEach((since, partition) => member.assigned.set(partition, since || member.epoch))
+        this.#changed.add(member.id)
+      }
+    }
+
+    return {
+      errorCode: KAFKA.none,
+      epoch: member.epoch,
+      assigned: epoch === member.epoch ? undefined : [...member.assigned.keys()]
+    }
+  }
+
+  /** Removes the members that are silent, or haven't given up their partitions in time. */
+  expire (nowMs: number): void {
+    for (const member of this.members.values()) {
+      if (expiryOf(member) <= nowMs) {
+        this.remove(member)
+      }
+    }
+  }
+
+  remove ({ id, assigned, revoking }: ConsumerMember): void {
+    for (const partition of [...assigned.keys(), ...revoking.keys()]) {
+      this.#taken.delete(partition)
+    }
+    this.members.delete(id)
+    this.#changed.add(id)
+    this.#isTargetStale = true
+  }
+
+  withInstance (instance: string | undefined): LiveMember | undefined {
+    return instance == null ? undefined : [...this.members.values()].find(member => member.instance === instance)
+  }
+
+  /**
+   * Returns the error for a member's commit; 0 if it may. With an earlier epoch than its current one, it may commit the
+   * partitions that it has had since then.
+   */
+  commitError (id: string, epoch: number, partitions: readonly Partition[]): number {
+    const member = this.members.get(id)
+    if (member == null) {
+      return KAFKA.unknownMemberId
+    }
+    const isOwn = (partition: Partition): boolean =>
+      (member.assigned.get(partition) ?? member.revoking.get(partition) ?? Infinity) <= epoch
+
+    return epoch === member.epoch || (epoch < member.epoch && partitions.every(isOwn))
+      ? KAFKA.none
+      : KAFKA.staleMemberEpoch
+  }
+
+  #senderOf ({ member: id, instance }: Heartbeat): LiveMember | number {
+    const member = this.members.get(id)
+    if (member != null && (instance == null || member.instance === instance)) {
+      return member
+    }
+
+    return this.withInstance(instance) == null ? KAFKA.unknownMemberId : KAFKA.fencedInstanceId
+  }
+
+  /** Adds a member. It inherits the target of the one with its id, or of the one with its instance id that is away. */
+  #join ({ member: id, instance, client, host, peer }: Heartbeat, nowMs: number): LiveMember | number {
+    const twin = this.withInstance(instance)
+    if (twin != null && twin.id !== id && !twin.isAway) {
+      return KAFKA.unreleasedInstanceId
+    }
+    const replaced = [...new Set([twin, this.members.get(id)])].filter(member => member != null)
+    if (replaced.length === 0 && this.members.size >= MEMBERS_MAX) {
+      return KAFKA.groupMaxSizeReached
+    }
+    replaced.forEach(member => {
+      this.remove(member)
+    })
+
+    const member: LiveMember = {
+      id,
+      instance,
+      client,
+      host,
+      subscription: { peer, topics: [], pattern: '' },
+      rebalanceMs: 0,
+      epoch: JOIN,
+      previousEpoch: JOIN,
+      isAway: false,
+      assigned: new Map(),
+      revoking: new Map(),
+      ...liveState(nowMs),
+      target: new Set(replaced.flatMap(({ assigned, target }) => [...assigned.keys(), ...target]))
+    }
+    this.members.set(id, member)
+    this.#isTargetStale = true
+
+    return member
+  }
+
+  #markAway (member: LiveMember, nowMs: number): void {
+    member.isAway = true
+    member.heardMs = nowMs
+    this.#release(member, [...member.revoking.keys()])
+    this.#changed.add(member.id)
+  }
+
+  #subscribe (member: LiveMember, request: Heartbeat): void {
+    const before = member.subscription
+    const { peer, topics = before.topics, pattern = before.pattern, assignor = member.assignor } = request
+    const rebalanceMs = Math.min(request.rebalanceMs ?? member.rebalanceMs, SESSION_MS_MAX)
+    const isSame = peer === before.peer && pattern === before.pattern &&
+      (topics === before.topics || topics.join() === before.topics.join())
+    if (!isSame || !member.isLoggedIn) {
+      member.subscription = isSame ? before : { peer, topics, pattern }
+      this.#version = undefined
+    }
+    if (!isSame || assignor !== member.assignor || rebalanceMs !== member.rebalanceMs) {
+      this.#isTargetStale ||= assignor !== member.assignor
+      this.#changed.add(member.id)
+    }
+    Object.assign(member, { assignor, rebalanceMs, isLoggedIn: true })
+  }
+
+  #release (member: LiveMember, partitions: readonly Partition[]): void {
+    for (const partition of partitions) {
+      member.revoking.delete(partition)
+      this.#taken.delete(partition)
+      this.#changed.add(member.id)
+    }
+  }
+
+  #updateTarget (surroundings: Surroundings): void {
+    if (!this.#isTargetStale && this.#version === surroundings.version) {
+      return
+    }
+    const members = [...this.members.values()]
+    for (const member of members) {
+      const topics = surroundings.topicsOf(member)
+      this.#isTargetStale ||= !areSameTopics(topics, member.topics)
+      member.topics = topics
+    }
+    this.#version = surroundings.version
+    if (this.#isTargetStale) {
+      ASSIGNORS[this.assignor](members.map(member => ({ ...member, assigned: member.assigned.keys() })))
+        .forEach((partitions, index) => {
+          members[index]!.target = new Set(partitions)
+        })
+      this.#isTargetStale = false
+    }
+  }
+
+  /** Moves a member towards its target. Returns true if `assigned` has changed; new partitions have the epoch 0. */
+  #reconcile (member: LiveMember, surroundings: Surroundings, nowMs: number): boolean {
+    const { assigned, revoking, target } = member
+    const size = assigned.size
+    if (revoking.size === 0) {
+      member.revokingSinceMs = nowMs
+    }
+    for (const [partition, since] of assigned) {
+      if (!target.has(partition)) {
+        assigned.delete(partition)
+        revoking.set(partition, since)
+      }
+    }
+    for (const partition of revoking.size === 0 ? target : []) {
+      if (!this.#taken.has(partition) && !surroundings.isPending(partition)) {
+        assigned.set(partition, 0)
+        this.#taken.add(partition)
+      }
+    }
+
+    return assigned.size !== size
+  }
+}
+
+function liveState (nowMs: number): Omit<LiveMember, keyof ConsumerMember> {
+  return { heardMs: nowMs, revokingSinceMs: nowMs, target: new Set(), topics: [], isLoggedIn: true }
+}
+
+function expiryOf ({ heardMs, revoking, revokingSinceMs, rebalanceMs }: LiveMember): number {
+  return Math.min(heardMs + SESSION_MS, revoking.size === 0 ? Infinity : revokingSinceMs + rebalanceMs)
+}
+
+function areSameTopics (some: readonly Topic[], others: readonly Topic[]): boolean {
+  return some === others || (some.length === others.length &&
+    some.every(({ id, partitions }, index) => id === others[index]!.id && partitions === others[index]!.partitions))
+}

@@ -1,0 +1,435 @@
+/** Transactions of native and Kafka clients on one cluster, with failovers, locks and the commands. */
+import { expect } from 'chai'
+import kafkajs from 'kafkajs'
+import {
+  InvalidArgumentError,
+  LeaseLostError,
+  MalformedRecordError,
+  NotAllowedError,
+  PartitionsChangedError,
+  QuotaError,
+  StreamLockedError,
+  TooLargeError
+} from '../../src/base/errors.js'
+import { isCoordinatorProducer, toHex } from '../../src/chain/index.js'
+import { KAFKA } from '../../src/kafka/errors.js'
+import { freePorts } from '../../src/node/free-ports.js'
+import { RECORD_BYTES_MAX } from '../../src/transactions/limits.js'
+import { collect } from '../client/support.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { runCommand } from '../cluster/run-command.js'
+import { brokersAt, TransactionalClient } from '../kafka/transactional-client.js'
+import type { Client, Delivery, Stream, StreamSettings, Transaction } from '../../src/client/index.js'
+
+describe('transactions', () => {
+  let cluster: LocalCluster
+  let client: Client
+  let ports: number[]
+  const producers: TransactionalClient[] = []
+
+  const create = async (name: string, settings: StreamSettings = {}): Promise<Stream> =>
+    await client.createStream(name, { content: 'records', segmentBytes: 64 * 1024, ...settings })
+  const valuesOf = async (stream: Stream): Promise<string[]> =>
+    (await collect(stream.stream({ fresh: true }))).map(block => block.text())
+  const masterOf = async (stream: Stream): Promise<number> =>
+    cluster.indexOf(await eventually('it has a master', async () => (await stream.info()).master?.peerId))
+  /** Returns a producer that has its epoch. */
+  const producer = async (id: string, timeoutMs?: number): Promise<TransactionalClient> => {
+    const made = new TransactionalClient(brokersAt(ports), id)
+    producers.push(made)
+    expect(await made.init({ timeoutMs })).to.equal(KAFKA.none)
+    return made
+  }
+  const restart = async (index: number): Promise<void> => {
+    await cluster.stopNode(index)
+    await cluster.startNode(index)
+  }
+  const waitsFor = async (name: string): Promise<void> => {
+    await eventually(
+      `a transaction waits for ${name}`,
+      async () => (await client.transactions.list()).some(({ waitsFor }) => waitsFor === name)
+    )
+  }
+
+  before(async () => {
+    ports = await freePorts(3)
+    cluster = await LocalCluster.start(3, { kafkaPorts: ports })
+    client = await cluster.operator()
+  })
+  afterEach(() => {
+    producers.splice(0).forEach(one => {
+      one.close()
+    })
+  })
+  after(async () => {
+    await cluster.stop()
+  })
+
+  describe('of a native client', () => {
+    it('write to all streams in the order of the calls, also across segments, and report their ends', async () => {
+      const [accounts, ledger] = [await create('accounts'), await create('ledger', { content: 'bytes' })]
+      const values = Array.from({ length: 40 }, (_, n) => `${n}`.padEnd(4_000, '.'))
+      const { ends } = await client.transaction(tx => {
+        values.forEach((value, n) => {
+          tx.append(accounts, { key: 'ada', value })
+          tx.append(ledger, `${n}`)
+        })
+      })
+
+      expect(await valuesOf(accounts)).to.deep.equal(values)
+      expect(await valuesOf(ledger)).to.deep.equal(values.map((_, n) => `${n}`))
+      expect([...ends]).to.deep.equal([[accounts.id, (await accounts.tail()).height! + 1], [ledger.id, 40]])
+      expect((await collect(ledger.frames())).flatMap(({ frames }) => frames))
+        .to.satisfy((frames: Array<{ producer: Uint8Array }>) =>
+          frames.every(({ producer }) => isCoordinatorProducer(toHex(producer)))
+        )
+    })
+
+    it('write nothing if their function throws, or one of their records is refused', async () => {
+      const [first, small, locked] = [await create('first'), await create('small'), await create('locked')]
+      const large = await create('large', { content: 'bytes', segmentBytes: 8 * 1024 * 1024 })
+      const compacted = await create('keyed', { compact: true })
+      await client.transaction(tx => tx.append(large, new Uint8Array(RECORD_BYTES_MAX)))
+      await locked.lock()
+      const errorOf = async (add: (tx: Transaction) => void): Promise<Error> =>
+        await failureOf(client.transaction(tx => {
+          tx.append(first, { value: 'x' })
+          add(tx)
+        }))
+      let ended: Transaction | undefined
+
+      expect(
+        await errorOf(tx => {
+          ended = tx
+          throw new RangeError('no')
+        })
+      ).to.be.instanceOf(RangeError)
+      expect(() => ended!.append(first, { value: 'x' })).to.throw(InvalidArgumentError, 'has ended')
+      const internal = await client.openStream(
+        (await client.listStreams()).find(({ name }) => name.includes('/transactions-'))!.stream
+      )
+      for (
+        const [kind, add] of [
+          [MalformedRecordError, tx => tx.append(compacted, { value: 'no key' })],
+          [StreamLockedError, tx => tx.append(locked, { value: 'x' })],
+          [TooLargeError, tx => tx.append(small, { value: 'x'.repeat(9_000) })],
+          [TooLargeError, tx => tx.append(large, new Uint8Array(RECORD_BYTES_MAX + 1))],
+          [TooLargeError, tx => Array.from({ length: 5 }, () => tx.append(large, new Uint8Array(1_000_000)))],
+          [InvalidArgumentError, tx => tx.append(first, { value: 'x' }, { expectTail: 'empty' } as never)],
+          [InvalidArgumentError, tx => tx.append(first, 'no record')],
+          [InvalidArgumentError, tx => tx.append(internal, 'x')]
+        ] satisfies Array<[unknown, (tx: Transaction) => unknown]>
+      ) {
+        expect(await errorOf(add), String(add)).to.be.instanceOf(kind)
+      }
+      expect(await valuesOf(first)).to.deep.equal([])
+      expect((await large.poll()).map(({ data }) => data.length)).to.deep.equal([RECORD_BYTES_MAX])
+      for (const change of [internal.lock(), internal.remove(), internal.trim({ before: 'end' })].map(failureOf)) {
+        expect((await change).message).to.contain('unfinished transactions')
+      }
+    })
+
+    it('route records by the partitions that a stream has when they commit', async () => {
+      const whole = await create('growing')
+      const partitioned = await client.openPartitioned('growing')
+      await (await (await cluster.operator()).openPartitioned('growing')).alter({ partitions: 4 })
+      const keys = ['a', 'b', 'c', 'd', 'e', 'f']
+
+      expect(await failureOf(client.transaction(tx => tx.append(whole, { value: 'x' }))))
+        .to.be.instanceOf(PartitionsChangedError)
+      await client.transaction(tx => keys.forEach(key => tx.append(partitioned, { key, value: key })))
+      await Promise.all(keys.map(async key => await partitioned.append({ key, value: key })))
+
+      const all = await Promise.all(partitioned.partitions.map(valuesOf))
+      expect(all.flat().sort().join('')).to.equal('aabbccddeeff')
+      expect(all.map(values => values.length / new Set(values).size || 2)).to.deep.equal([2, 2, 2, 2])
+    })
+
+    it('commit at most once for a block of a group, and not for a delivery from before a reset', async () => {
+      const [orders, invoices] = [await create('orders'), await create('invoices')]
+      await orders.append({ value: 'first' })
+      await orders.append({ value: 'second' })
+      const group = orders.group('billing', { from: 'start' })
+      const bill = async (delivery: Delivery, value: string): Promise<unknown> =>
+        await client.transaction(tx => {
+          tx.append(invoices, { value })
+          tx.ack(delivery)
+        }).then(() => value, (err: unknown) => err)
+      const stop = new AbortController()
+      const results: unknown[] = []
+
+      await group.consume(async delivery => {
+        if (delivery.block.height === 0) {
+          results.push(...await Promise.all(['a', 'b', 'c'].map(async value => await bill(delivery, value))))
+          return
+        }
+        results.push(
+          await failureOf(client.transaction(async tx => {
+            tx.append(invoices, { value: 'late' })
+            tx.ack(delivery)
+            stop.abort()
+            await group.moveTo(1)
+          }))
+        )
+      }, { signal: stop.signal, concurrency: 1, onError: () => {} })
+
+      expect(results.filter(result => result instanceof LeaseLostError)).to.have.length(3)
+      expect(await valuesOf(invoices)).to.deep.equal(results.filter(result => typeof result === 'string'))
+    })
+
+    it('write each record once while every node is restarted', async () => {
+      const streams = [await create('left'), await create('right')]
+      const written: string[] = []
+      let isOver = false
+      const writing = Promise.all(Array.from({ length: 4 }, async (_, writer) => {
+        for (let n = 0; !isOver; n++) {
+          await client.transaction(tx => streams.forEach(stream => tx.append(stream, { value: `${writer} ${n}` })))
+          written.push(`${writer} ${n}`)
+        }
+      }))
+      for (const index of [0, 1, 2, undefined]) {
+        const before = written.length
+        await Promise.race([writing, eventually('more are committed', () => written.length > before + 8)])
+        await (index == null ? undefined : restart(index))
+      }
+      isOver = true
+      await writing
+
+      const [left, right] = await Promise.all(streams.map(valuesOf))
+      expect(left!.toSorted()).to.deep.equal(written.sort())
+      expect(right).to.deep.equal(left)
+    })
+  })
+
+  describe('of a Kafka producer', () => {
+    it('reach their partitions only with the commit, at the offsets that Produce has estimated', async () => {
+      const [a, b] = [await create('a'), await create('b')]
+      await a.append({ value: 'plain' })
+      const one = await producer('writer')
+      await one.add('a', 'b')
+      expect([await one.produce('a', ['aborted']), await one.end('abort')]).to.deep.equal([1, KAFKA.none])
+
+      await one.add('a', 'b')
+      expect([await one.produce('a', ['1', '2']), await one.produce('a', ['3']), await one.produce('b', ['4'])])
+        .to.deep.equal([1, 3, 0])
+      expect(await valuesOf(a)).to.deep.equal(['plain'])
+      expect(await one.describe()).to.deep.include({
+        transactionState: 'Ongoing',
+        topics: [{ topic: 'a', partitions: [0] }, { topic: 'b', partitions: [0] }]
+      })
+      expect(await one.producersOf('a')).to.deep.equal([{ ...one.producer, start: 1 }])
+      expect(await one.list(['Ongoing'])).to.deep.equal(['writer'])
+
+      expect([await one.end('commit'), await one.end('commit'), await one.end('abort')])
+        .to.deep.equal([KAFKA.none, KAFKA.none, KAFKA.invalidTxnState])
+      expect([await valuesOf(a), await valuesOf(b)]).to.deep.equal([['plain', '1', '2', '3'], ['4']])
+      expect([await one.list(['Ongoing']), await one.list(['CompleteCommit'])]).to.deep.equal([[], ['writer']])
+    })
+
+    it('get the code of each kind of bad input', async () => {
+      const stream = await create('checked', { segmentBytes: 8 * 1024 * 1024 })
+      const one = await producer('checker')
+      const initAs = async (id: string, timeoutMs?: number): Promise<number> => {
+        const other = new TransactionalClient(brokersAt(ports), id)
+        producers.push(other)
+        return await other.init({ timeoutMs })
+      }
+
+      expect([await initAs(''), await initAs('x'.repeat(256)), await initAs('a/groups/b')])
+        .to.deep.equal([KAFKA.invalidRequest, KAFKA.invalidRequest, KAFKA.transactionalIdAuthorizationFailed])
+      expect([await initAs('slow', 0), await initAs('slow', 86_400_001), await initAs('slow', 86_400_000)])
+        .to.deep.equal([KAFKA.invalidTransactionTimeout, KAFKA.invalidTransactionTimeout, KAFKA.none])
+      expect([
+        await one.produce('checked', ['x']),
+        await one.commitOffset('team', 'checked', 1),
+        await one.end('commit')
+      ])
+        .to.deep.equal([-KAFKA.invalidTxnState, KAFKA.invalidTxnState, KAFKA.invalidTxnState])
+      expect(await one.add('checked', 'missing')).to.deep.equal([
+        KAFKA.operationNotAttempted,
+        KAFKA.unknownTopicOrPartition
+      ])
+
+      await one.add('checked')
+      expect(await one.produce('checked', ['a', 'b'])).to.equal(0)
+      for (
+        const [values, options, result] of [
+          [['a', 'b'], { sequence: 0 }, 0],
+          [['b'], { sequence: 1 }, 1],
+          [['a', 'other'], { sequence: 0 }, -KAFKA.outOfOrderSequence],
+          [['gap'], { sequence: 3 }, -KAFKA.outOfOrderSequence],
+          [['x'], { transactionalId: null }, -KAFKA.invalidRequest],
+          [['x'], { acks: 1 }, -KAFKA.invalidRequest],
+          [['x'], { producer: { ...one.producer, id: 7 } }, -KAFKA.invalidProducerIdMapping],
+          [['x'.repeat(RECORD_BYTES_MAX)], {}, -KAFKA.messageTooLarge]
+        ] as const
+      ) {
+        expect(await one.produce('checked', values, options), JSON.stringify(options)).to.equal(result)
+      }
+      await one.end('commit')
+      expect(await valuesOf(stream)).to.deep.equal(['a', 'b'])
+    })
+
+    it('are aborted by a successor, a timeout, an operator and a lock, which all fence their producer', async () => {
+      const stream = await create('fenced')
+      const ends: Record<string, (id: string) => Promise<unknown>> = {
+        successor: async id => await producer(id),
+        timeout: async () =>
+          await eventually('it is aborted', async () => (await client.transactions.list()).length === 0),
+        operator: async id => {
+          expect((await runCommand(cluster, ['transaction', 'list'])).stdout).to.match(/\noperator +\w+ +open /)
+          expect((await runCommand(cluster, ['transaction', 'abort', id])).code).to.equal(0)
+          expect((await runCommand(cluster, ['transaction', 'abort', id])).stderr).to.contain('has no open transaction')
+        },
+        lock: async () => await stream.lock()
+      }
+      for (const [id, end] of Object.entries(ends)) {
+        const one = await producer(id, id === 'timeout' ? 1 : undefined)
+        await one.add('fenced')
+        await one.produce('fenced', [id])
+        await end(id)
+        expect(await one.end('commit'), id).to.equal(KAFKA.invalidProducerEpoch)
+        expect(await one.init({ continues: true }), id).to.equal(id === 'successor' ? KAFKA.producerFenced : KAFKA.none)
+      }
+
+      expect(await producers.at(-1)!.add('fenced')).to.deep.equal([KAFKA.policyViolation])
+      expect(await valuesOf(stream)).to.deep.equal([])
+    })
+
+    it('are not ended or given offsets by a request that was delayed on an older connection', async () => {
+      const stream = await create('delayed')
+      const one = await producer('repeater')
+      await one.addGroup('late')
+      await one.commitOffset('late', 'delayed', 1)
+      const late = one.abandonConnections()
+      producers.push(late)
+      await one.commitOffset('late', 'delayed', 1)
+      await one.end('commit')
+
+      await one.add('delayed')
+      await one.addGroup('late')
+      await one.produce('delayed', ['never committed'])
+      expect([await late.end('commit'), await late.commitOffset('late', 'delayed', 1)])
+        .to.deep.equal([KAFKA.coordinatorLoadInProgress, KAFKA.coordinatorLoadInProgress])
+      await one.end('abort')
+      expect(await valuesOf(stream)).to.deep.equal([])
+    })
+
+    it('make offsets stable only when they end, and delay a rebalance until then', async () => {
+      await create('input')
+      const output = await create('output')
+      const one = await producer('mover')
+      const send = async (offset: number): Promise<void> => {
+        await one.add('output')
+        await one.produce('output', [`${offset}`])
+        await one.addGroup('movers')
+        expect(await one.commitOffset('movers', 'input', offset)).to.equal(KAFKA.none)
+      }
+      await send(5)
+      expect([await one.fetchOffset('movers', 'input', true), await one.fetchOffset('movers', 'input', false)])
+        .to.deep.equal([-KAFKA.unstableOffsetCommit, -1])
+      await one.end('commit')
+      await send(6)
+      await one.end('abort')
+      expect(await one.fetchOffset('movers', 'input', true)).to.equal(5)
+
+      await send(7)
+      const member = await producer('member')
+      const restored = member.join('movers').then(async () => await valuesOf(output))
+      await eventually('the group is stable', async () => await one.stateOf('movers') === 'Stable')
+      await one.end('commit')
+      expect(await restored).to.deep.equal(['5', '7'])
+
+      await one.addGroup('movers')
+      expect(await one.commitOffset('movers', 'input', 8, { generationId: 9, memberId: 'gone' }))
+        .to.equal(KAFKA.unknownMemberId)
+      await one.end('abort')
+    })
+
+    it('survive their coordinator, and hold a lock back until a target has their records', async () => {
+      const [lonely, other] = [await create('lonely', { replication: 1 }), await create('other')]
+      const one = await producer('patient')
+      await one.add('lonely', 'other')
+      await one.produce('lonely', ['1'])
+      await one.produce('other', ['2'])
+      await restart(await one.coordinator())
+
+      const away = await masterOf(lonely)
+      await cluster.stopNode(away)
+      const committing = one.end('commit')
+      await waitsFor('lonely')
+      await eventually('the other target is written', async () => (await valuesOf(other)).length > 0)
+      expect((await failureOf(client.transactions.abort('patient'))).message).to.contain('it is committed')
+      await cluster.startNode(away)
+      await lonely.lock()
+
+      expect([await valuesOf(lonely), await valuesOf(other)]).to.deep.equal([['1'], ['2']])
+      expect(await committing).to.equal(KAFKA.none)
+    })
+
+    it('drop the records for a stream that was removed, and write the others', async () => {
+      const [removed, kept] = [await create('removed'), await create('kept')]
+      const one = await producer('dropper')
+      await one.add('removed', 'kept')
+      await one.produce('removed', ['1'])
+      await one.produce('kept', ['2'])
+      await removed.remove()
+
+      expect(await one.end('commit')).to.equal(KAFKA.none)
+      expect([await valuesOf(kept), await client.transactions.list()]).to.deep.equal([['2'], []])
+    })
+
+    it('work with KafkaJS', async () => {
+      const stream = await create('kafkajs')
+      const kafka = new kafkajs.Kafka({ brokers: [`127.0.0.1:${ports[0]}`], logLevel: kafkajs.logLevel.NOTHING })
+      const one = kafka.producer({ transactionalId: 'kafkajs', idempotent: true, maxInFlightRequests: 1 })
+      await one.connect()
+      try {
+        for (const outcome of ['abort', 'commit'] as const) {
+          const transaction = await one.transaction()
+          await transaction.send({ topic: 'kafkajs', messages: [{ value: outcome }] })
+          await transaction[outcome]()
+        }
+      } finally {
+        await one.disconnect()
+      }
+
+      expect(await valuesOf(stream)).to.deep.equal(['commit'])
+    })
+  })
+
+  describe('of a client with few permissions', () => {
+    it('need the permission of each stream, and their staged records can only be read by operators', async () => {
+      const user = await cluster.connect()
+      const [open, closed] = [await create('open'), await create('closed')]
+      await client.access.revoke({ subject: '*', streams: '*' })
+      await client.access.grant({ subject: user.peerId, rights: ['read'], streams: '*' })
+      await client.access.grant({ subject: user.peerId, rights: ['append'], streams: 'open' })
+      const write = async (...names: string[]): Promise<unknown> => {
+        const streams = await Promise.all(names.map(async name => await user.openStream(name)))
+        return await user.transaction(tx => streams.forEach(stream => tx.append(stream, { value: names.join() })))
+      }
+
+      expect(await failureOf(write('open', 'closed'))).to.be.instanceOf(NotAllowedError)
+      await write('open')
+      expect([await valuesOf(open), await valuesOf(closed)]).to.deep.equal([['open'], []])
+      const staging = (await client.listStreams()).find(({ name }) => name.includes('/transactions-'))!.stream
+      expect(await failureOf((await user.openStream(staging)).poll())).to.be.instanceOf(NotAllowedError)
+    })
+
+    it('count against its quota when they are staged, and write nothing beyond it', async () => {
+      const user = await cluster.connect(undefined, { deadlineMs: 2_000 })
+      const metered = await create('metered')
+      const quota = { bytesPerSecond: 1 }
+      await client.access.grant({ subject: user.peerId, rights: ['append'], streams: 'metered', quota })
+      const mine = await user.openStream('metered')
+      const write = async (value: string): Promise<unknown> =>
+        await user.transaction(tx => tx.append(mine, { value: value.padEnd(3_000) }))
+
+      await write('first')
+      expect(await failureOf(write('second'))).to.be.instanceOf(QuotaError).that.includes({ subject: user.peerId })
+      expect((await valuesOf(metered)).map(value => value.trim())).to.deep.equal(['first'])
+    })
+  })
+})

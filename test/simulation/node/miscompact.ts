@@ -1,0 +1,68 @@
+/**
+ * Mistakes in compactions. All nodes drop a live record, keep a superseded one, or drop a tombstone early, so that the
+ * votes agree. A master seals without the votes of others. Erasures don't reach companions.
+ */
+import { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
+import { CatalogActor } from '../../../src/cluster/catalog.js'
+import { KeyTable } from '../../../src/compaction/key-table.js'
+import { Marks } from '../../../src/compaction/marks.js'
+import type { BrokenNode } from './world.js'
+
+export const COMPACTION_MISTAKES: readonly BrokenNode[] = [
+  'dropped-record',
+  'kept-record',
+  'unvoted-seal',
+  'early-tombstone',
+  'unerased-copy'
+]
+
+/** Makes these marks leave out their first survivor. */
+export function dropFirst (marks: Marks): Marks {
+  const encoded = marks.encoded.bind(marks)
+  marks.encoded = async function* () {
+    let dropped = 0
+    for await (const survivors of encoded()) {
+      yield survivors.filter(() => dropped++ > 0)
+    }
+  }
+
+  return marks
+}
+
+/** Makes these mistakes, until the returned function is called. */
+export function miscompact (mistakes: readonly BrokenNode[]): () => void {
+  const { of } = Object.getOwnPropertyDescriptors(Marks)
+  const mark = Marks.of.bind(Marks)
+  if (mistakes.includes('dropped-record')) {
+    Marks.of = async (input, plan) => dropFirst(await mark(input, plan))
+  }
+  if (mistakes.includes('early-tombstone')) {
+    Marks.of = async (input, plan) => await mark(input, { ...plan, dropBelow: plan.horizon.height })
+  }
+  const { ordinal } = Object.getOwnPropertyDescriptors(KeyTable.prototype)
+  if (mistakes.includes('kept-record')) {
+    Object.defineProperty(KeyTable.prototype, 'ordinal', { get: () => -1 })
+  }
+  const { seal } = Object.getOwnPropertyDescriptors(SegmentOwner.prototype)
+  if (mistakes.includes('unvoted-seal')) {
+    SegmentOwner.prototype.seal = async function (reason, change) {
+      const generation = change?.generation && { ...change.generation, votes: change.generation.votes.slice(0, 1) }
+      await seal.value!.call(this, reason, { ...change, generation })
+    }
+  }
+  const { dueErasures } = Object.getOwnPropertyDescriptors(CatalogActor.prototype)
+  if (mistakes.includes('unerased-copy')) {
+    CatalogActor.prototype.dueErasures = function (stream, since) {
+      return this.byStream(stream)?.genesis.companionOf == null
+        ? dueErasures.value!.call(this, stream, since)
+        : undefined
+    }
+  }
+
+  return () => {
+    Object.defineProperties(Marks, { of })
+    Object.defineProperties(KeyTable.prototype, { ordinal })
+    Object.defineProperties(SegmentOwner.prototype, { seal })
+    Object.defineProperties(CatalogActor.prototype, { dueErasures })
+  }
+}

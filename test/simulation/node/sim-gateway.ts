@@ -1,0 +1,105 @@
+/** The parts of a node's Kafka gateway that transactions use, without sockets. */
+import { encodeRecord, FrameBuilder, fromText } from '../../../src/chain/index.js'
+import { decodeRequest, encodeResponse } from '../../../src/kafka/codec.js'
+import { KAFKA, produceCode } from '../../../src/kafka/errors.js'
+import { Fetch } from '../../../src/kafka/fetch.js'
+import { Groups } from '../../../src/kafka/groups/groups.js'
+import { Metadata } from '../../../src/kafka/metadata.js'
+import { Produce } from '../../../src/kafka/produce.js'
+import { RequestBudget } from '../../../src/kafka/request-budget.js'
+import { TopicAdmin } from '../../../src/kafka/topic-admin.js'
+import { Staging } from '../../../src/kafka/transactions/staging.js'
+import { TransactionalProducers } from '../../../src/kafka/transactions/transactional-producers.js'
+import type { BatchProducer } from '../../../src/kafka/batch.js'
+import type { GatewayRuntime } from '../../../src/kafka/runtime.js'
+import type { Api } from '../../../src/kafka/schema.js'
+import type { Session } from '../../../src/kafka/session.js'
+import type { NodeParts } from '../../../src/node/node-parts.js'
+import type { Life } from './world.js'
+
+/** the gateways that have started */
+export const GATEWAYS = new WeakMap<Life, SimGateway>()
+
+export function gatewayOf (life: Life): NodeParts['kafka'] {
+  return {
+    addresses: [],
+    create: runtime => {
+      const gateway = new SimGateway(runtime)
+      return {
+        name: gateway.name,
+        start: () => {
+          gateway.start()
+          GATEWAYS.set(life, gateway)
+        }
+      }
+    }
+  }
+}
+
+export class SimGateway {
+  readonly name = 'Kafka clients'
+  readonly groups: Groups
+  readonly producers: TransactionalProducers
+  readonly #runtime: GatewayRuntime
+  readonly #staging: Staging
+  readonly #handlers: Readonly<Record<string, (request: never, session: Session) => unknown>>
+
+  constructor (runtime: GatewayRuntime) {
+    this.#runtime = runtime
+    this.#staging = new Staging(runtime)
+    this.groups = new Groups(
+      runtime,
+      new Metadata(runtime, { listenersOf: () => ['node:9092'], create: async () => {} })
+    )
+    this.producers = new TransactionalProducers(runtime, async () => {})
+    runtime.services.transaction.offsetsCommitter = async request => {
+      await this.groups.commitPending(request)
+    }
+    const [budget, counter] = [new RequestBudget(runtime.clock), { add: () => {} }]
+    const parts = { budget, staging: this.#staging, transactional: this.producers }
+    this.#handlers = {
+      ...new Produce(runtime, { ...parts, written: counter, onError: () => {} }).handlers,
+      ...new Fetch(runtime, { budget, sent: counter, nodes: { lost: new AbortController().signal } }).handlers,
+      ...new TopicAdmin(runtime).handlers,
+      ...this.groups.handlers,
+      ...this.producers.handlers
+    }
+  }
+
+  start (): void {
+    this.groups.start()
+  }
+
+  stop (): void {
+    this.groups.stop()
+  }
+
+  /** Handles an encoded request, as `exchange` passes it. */
+  async handle (bytes: Buffer, api: Api, session: Session): Promise<Buffer> {
+    const request = decodeRequest(api, session.version, bytes.subarray(4))
+    const response = await this.#handlers[api.name]!(request as never, session)
+
+    return Buffer.concat(encodeResponse(api, session.version, 0, response as never).parts).subarray(8)
+  }
+
+  /** Handles Produce with one record. Its salt comes from the simulated clock, so that a seed can be replayed. */
+  async produce (
+    { id, producer, topic, value }: { id: string, producer: BatchProducer, topic: string, value: string },
+    session: Session
+  ): Promise<{ readonly errorCode?: number, readonly offset?: number }> {
+    const { catalog, clock, shards } = this.#runtime
+    const target = catalog.byName(topic)?.stream ?? ''
+    const owner = shards.tail(target)
+    if (owner?.role !== 'master') {
+      return { errorCode: shards.isLocked(target) ? KAFKA.policyViolation : KAFKA.notLeader }
+    }
+    const builder = new FrameBuilder({ clock })
+    builder.add(encodeRecord({ headers: [], value: fromText(value) }))
+
+    return await this.#staging.stage(
+      { id, producer, target, end: owner.commitEnd, frames: [builder.finish()] },
+      session
+    )
+      .then(offset => ({ offset }), (err: unknown) => ({ errorCode: produceCode(err) ?? KAFKA.unknownServerError }))
+  }
+}

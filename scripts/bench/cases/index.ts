@@ -13,10 +13,12 @@ import { followers } from './followers.js'
 import { groups } from './groups.js'
 import { kafka } from './kafka.js'
 import { latency } from './latency.js'
+import { librdkafka } from './librdkafka.js'
 import { limits } from './limits.js'
 import { backups, erase } from './maintenance.js'
 import { many } from './many.js'
 import { memory, memoryLarge } from './memory.js'
+import { keys } from './keys.js'
 import { partitions } from './partitions.js'
 import { pipelines } from './pipelines.js'
 import { publisher } from './publisher.js'
@@ -24,6 +26,7 @@ import { read } from './read.js'
 import { revoke } from './revoke.js'
 import { roll } from './roll.js'
 import { start } from './start.js'
+import { compaction } from './compaction.js'
 import type { BenchCase } from '../harness/case.js'
 
 export const CASES: readonly BenchCase[] = [
@@ -38,7 +41,10 @@ export const CASES: readonly BenchCase[] = [
   groups,
   pipelines,
   partitions,
+  keys,
+  compaction,
   publisher,
+  librdkafka,
   kafka,
   roll,
   followers,

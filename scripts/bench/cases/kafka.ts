@@ -1,334 +1,224 @@
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
-import { startTestnet } from '../../../src/cli/testnet.js'
-import { connect } from '../../../src/connect.js'
-import { SELF } from '../harness/figure.js'
-import { Member } from '../harness/member.js'
-import { CpuMeter } from '../harness/processes.js'
-import { inRounds, LATENCY_WARM_UP_SECONDS } from '../harness/rounds.js'
-import { percentile } from '../harness/statistics.js'
-import { warmUp } from '../harness/warm-up.js'
-import { catenary, runningTestnet } from '../peers/catenary.js'
-import type { Testnet } from '../../../src/cli/testnet.js'
-import type { NodeReport } from '../../../src/client/index.js'
-import type { BenchCase, BenchContext } from '../harness/case.js'
-import type { Figure } from '../harness/figure.js'
+import { CpuMeter, memoryOf } from '../harness/processes.js'
+import { Java } from '../kafka/java.js'
+import { CATENARY, KAFKA, SAFE_KAFKA } from '../kafka/systems.js'
+import { KafkaTools } from '../kafka/tools.js'
+import { isInstalled } from '../peers/server-process.js'
+import type { BenchCase } from '../harness/case.js'
+import type { Goal } from '../harness/goal.js'
+import type { System } from '../kafka/systems.js'
+import type { Topic, Writes } from '../kafka/tools.js'
 
-const COPIES = 3
-const KCAT = `${SELF}, librdkafka`
-const WITH_GATEWAY = `${SELF} with --kafka`
-const WITHOUT_GATEWAY = `${SELF} without --kafka`
-/** by size of the records: how many, and the goals for reading and writing as parts of the native client's rate */
-const SIZES = [[100, 1_000_000, 0.8, 1], [1024, 100_000, 1, 1]] as const
-const QUICK_SHARE = 0.1
-const IDLE_CONSUMERS = 1_000
-const IDLE_CONSUMERS_QUICK = 50
-/** until the consumers have been idle for a while */
-const IDLE_SETTLE_MS = 20_000
-const IDLE_MS = 10_000
-/** a read is short and varies by a third, so a difference of 2 % only shows in many of them */
-const READS_PER_RUN = 15
-const KILLS = 3
-const OPENED_EVERY_MS = 200
-const OPENED_MS_MAX = 120_000
-/** of an idempotent producer: its master is killed in the middle */
-const COUNT_SECONDS = 5
+const QUICK_SHARE = 0.05
+/** until the servers have been idle for a while */
+const IDLE_SETTLE_MS = 15_000
+const IDLE_MS = 5_000
+/** until the producer has started, and its first quarter of records has passed */
+const KILL_AFTER_MS = 8_000
+
+const SMALL = { partitions: 6, size: 100 }
+const STEADY = { size: 100, records: 100_000, rate: 5_000, hasKeys: true }
+
+/** What a row works with: a cluster, its own topic, and the share of the records to use. */
+interface Run {
+  readonly tools: KafkaTools
+  readonly topic: string
+  readonly share: number
+}
+
+interface Measured {
+  readonly value: number
+  /** of the servers, in seconds per million records */
+  readonly cpu?: ReadonlyMap<string, number>
+}
+
+interface Row {
+  readonly setting: string
+  readonly unit: string
+  /** as a ratio to Kafka with its defaults */
+  readonly goal: Pick<Goal, 'atLeast' | 'atMost'>
+  measure(run: Run): Promise<Measured>
+}
+
 /**
- * kcat gets the native writer's limit of unacknowledged bytes. With its own, it would first copy the whole file into
- * new memory, while the native client sends the same record each time
+ * They run in this order on one cluster. The first four are those of "Benchmarking Apache Kafka: 2 Million Writes Per
+ * Second" (LinkedIn, 2014).
  */
-const PRODUCER = ['-X', 'linger.ms=5', '-X', `queue.buffering.max.kbytes=${8 * 1024}`]
-const PYTHON_SCRIPT = fileURLToPath(new URL('../../../../scripts/bench/peers/librdkafka.py', import.meta.url))
-
-const execute = promisify(execFile)
+const ROWS: readonly Row[] = [
+  rate('100 B, one copy', 1, { ...SMALL, replicas: 1, acks: '1', records: 4_000_000 }),
+  rate('100 B, acks=1', 0.8, { ...SMALL, acks: '1', records: 3_000_000 }),
+  rate('100 B', 1, { ...SMALL, records: 3_000_000 }),
+  {
+    setting: 'read 100 B',
+    unit: 'records/s',
+    goal: { atLeast: 0.9 },
+    measure: async ({ tools, share }) =>
+      await withCpu(tools, 3_000_000 * share, async records => await tools.read(topicOf(2), records))
+  },
+  rate('1 KiB', 0.8, { partitions: 6, size: 1024, records: 300_000, batch: 131_072 }),
+  rate('16 KiB', 1.15, { partitions: 6, size: 16_384, records: 25_000, batch: 262_144 }),
+  {
+    setting: 'from producer to consumer, one record at a time',
+    unit: 'ms, mean',
+    goal: { atMost: 1.3 },
+    async measure ({ tools, topic, share }) {
+      await tools.create(topic, { partitions: 1 })
+      return { value: await tools.roundTrips(topic, 3_000 * share) }
+    }
+  },
+  latency('5,000 keyed records/s on 6 partitions', 0.7, { ...STEADY, partitions: 6 }),
+  rate('100 B, keyed, 100 partitions', 1, { partitions: 100, size: 100, records: 1_000_000, hasKeys: true }),
+  latency('5,000 keyed records/s on 100 partitions', 0.6, { ...STEADY, partitions: 100 }),
+  rate('up to 5,000 keyed records/s on 1,000 partitions', 1.5, { ...STEADY, partitions: 1000, records: 60_000 }),
+  { setting: 'idle, with about 1,200 partitions', unit: 'cores', goal: { atMost: 0.3 }, measure: idleCores },
+  { setting: 'memory per server', unit: 'MiB', goal: { atMost: 0.4 }, measure: memoryPerServer },
+  { setting: 'a server is killed', unit: 'ms, slowest acknowledgement', goal: { atMost: 0.05 }, measure: failOver }
+]
 
 export const kafka: BenchCase = {
   name: 'kafka',
-  summary: 'records written and read by librdkafka, compared with the native client',
+  summary: "Kafka's own load tools, against Apache Kafka and against Catenary",
+  onlyByName: true,
 
-  async run (context) {
-    const { report, fleet } = context
-    const python = await pythonWithKafka()
-    if (python == null || !await isInstalled('kcat', ['-V'])) {
-      report.note('kafka is left out, because kcat or python3-confluent-kafka is not installed')
+  async run ({ quick, runs, report, fleet }) {
+    if (!await isInstalled('javac') || !await isInstalled('mvn')) {
+      report.note('kafka is left out, because a JDK or Maven is not installed')
       return
     }
-    const [plain] = await fleet.need({ copies: COPIES, load: 'append', peers: false })
-    const data = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
-    const testnet = await startTestnet({ nodes: COPIES, data, kafka: true })
-    const member = new Member(
-      catenary,
-      { suffix: '', options: { wholeFrames: false } },
-      COPIES,
-      runningTestnet(testnet)
-    )
-    try {
-      report.note(await warmUp(member))
-      // first, while both clusters have the same amount of data
-      await besideNoGateway(context, plain!, member)
-      await besideNative(context, member, testnet, data)
-      await oneInFlight(context, member, testnet, python)
-      // before the kills: a node that was just restarted is busy, which would count as the CPU time without consumers
-      await idleConsumers(context, testnet, python)
-      await kills(context, testnet, python)
-    } finally {
-      await member.leave()
-      await testnet.stop()
-      await rm(data, { recursive: true, force: true })
-    }
-  }
-}
-
-/** Writes and reads the same records with kcat and with the native client, in turns. */
-async function besideNative (
-  { quick, runs, seconds, report }: BenchContext,
-  member: Member,
-  testnet: Testnet,
-  data: string
-): Promise<void> {
-  const common = { case: 'kafka', unit: 'records/s' }
-  const [client] = await member.clients(1)
-  const kcat = async (args: readonly string[]): Promise<number> => await timed(testnet, args)
-
-  for (const [size, most, readGoal, writeGoal] of SIZES) {
-    const count = most * (quick ? QUICK_SHARE : 1)
-    const [lines, line] = [join(data, 'lines'), join(data, 'line')]
-    await writeFile(line, `${'x'.repeat(size)}\n`)
-    await writeFile(lines, `${'x'.repeat(size)}\n`.repeat(count))
-    const read = { topic: member.newTopic(), records: count }
-    await client!.run('create', { topic: read.topic, copies: COPIES, keys: 0 })
-    for (let written = 0; written < count;) {
-      written += (await client!.run('append', { ...read, size, ack: 'quorum', seconds })).records
-    }
-    const shortest = { write: Infinity, read: Infinity }
-    /** Returns the rate without the time that kcat needs to start and end, which a run with a single record shows. */
-    const rateOf = async (kind: keyof typeof shortest, one: string[], all: string[]): Promise<number> => {
-      // a start sometimes takes half a second longer
-      shortest[kind] = Math.min(shortest[kind], await kcat(one))
-      return (count - 1) / (await kcat(all) - shortest[kind])
-    }
-    const write = async (): Promise<number> => {
-      const topic = member.newTopic()
-      await client!.run('create', { topic, copies: COPIES, keys: 0 })
-      const producer = ['-P', '-t', topic, ...PRODUCER, '-l']
-      return await rateOf('write', [...producer, line], [...producer, lines])
-    }
-    const consume = async (): Promise<number> => {
-      const consumer = ['-C', '-t', read.topic, '-q', '-o', 'beginning', '-c']
-      return await rateOf('read', [...consumer, '1'], [...consumer, `${count}`])
-    }
-    const writeNative = async (): Promise<number> => {
-      const topic = member.newTopic()
-      await client!.run('create', { topic, copies: COPIES, keys: 0 })
-      const { records, seconds: taken } = await client!.run('append', { topic, size, ack: 'quorum', seconds })
-      return records / taken
-    }
-    const readNative = async (): Promise<number> => {
-      const result = await client!.run('read', read)
-      return result.records / result.seconds
-    }
-    const rates = await inRounds([writeNative, write, readNative, consume], { runs, seconds }, async run => await run())
-    const setting = `${COPIES} copies, quorum, sync, ${size} B`
-    report.add(
-      { ...common, setting: `write, ${setting}`, subject: SELF, runs: rates[0]! },
-      {
-        ...common,
-        setting: `write, ${setting}`,
-        subject: KCAT,
-        runs: rates[1]!,
-        goals: [{ atLeast: writeGoal, of: { subject: SELF } }]
-      },
-      { ...common, setting: `read, ${setting}`, subject: SELF, runs: rates[2]! },
-      {
-        ...common,
-        setting: `read, ${setting}`,
-        subject: KCAT,
-        runs: rates[3]!,
-        goals: [{ atLeast: readGoal, of: { subject: SELF } }]
+    await fleet.stop()
+    const java = await Java.withKafka()
+    const results = new Map([KAFKA, SAFE_KAFKA, CATENARY].map(system => [system, [] as Measured[][]]))
+    for (let run = 1; run <= runs; run++) {
+      // no goal refers to the flushing Kafka, and it is the slowest, so it runs only once
+      for (const system of run < runs ? [KAFKA, CATENARY] : [KAFKA, CATENARY, SAFE_KAFKA]) {
+        const measured = await measureAll(system, java, quick ? QUICK_SHARE : 1, text => {
+          report.progress(`kafka: run ${run} of ${runs}: ${system.name}: ${text}`)
+        })
+        results.get(system)!.push(measured)
       }
-    )
-  }
-}
+    }
 
-async function oneInFlight (
-  { runs, seconds, quick, report }: BenchContext,
-  member: Member,
-  testnet: Testnet,
-  python: string
-): Promise<void> {
-  const { client, topic } = await member.makeTopic({ copies: COPIES, keys: 0 })
-  const times = await inRounds(
-    [
-      async (seconds: number) => await client.run('oneInFlight', { topic, size: 100, ack: 'quorum', seconds }),
-      async (seconds: number) =>
-        JSON.parse(await librdkafka(python, 'one', testnet, topic, seconds)) as readonly number[]
-    ],
-    { runs, seconds: seconds / 2, warmUpSeconds: quick ? undefined : LATENCY_WARM_UP_SECONDS },
-    async (run, seconds) => await run(seconds)
-  )
-  const figure = (subject: string, each: ReadonlyArray<readonly number[]>): Figure => ({
-    case: 'kafka',
-    setting: `${COPIES} copies, quorum, sync, 100 B, 1 in flight`,
-    subject,
-    unit: 'ms, p50',
-    runs: each.map(some => percentile(some, 0.5))
-  })
-  report.add(figure(SELF, times[0]!), {
-    ...figure(KCAT, times[1]!),
-    goals: [{ atMost: 1.3, of: { subject: SELF } }]
-  })
-}
-
-/** Measures the native client at nodes that serve Kafka clients, too, of which there are none. */
-async function besideNoGateway ({ runs, seconds, report }: BenchContext, plain: Member, member: Member): Promise<void> {
-  const subjects = [plain, member]
-  const topics = new Map<Member, { readonly topic: string, readonly records: number }>()
-  const written = await inRounds(subjects, { runs, seconds }, async (subject, seconds) => {
-    const { client, topic } = await subject.makeTopic({ copies: COPIES })
-    const result = await client.run('append', { topic, size: 100, ack: 'quorum', seconds })
-    topics.set(subject, { topic, records: result.records })
-    return result.records / result.seconds
-  })
-  const read = await inRounds(subjects, { runs: runs * READS_PER_RUN, seconds }, async subject => {
-    const [client] = await subject.clients(1)
-    const result = await client!.run('read', topics.get(subject)!)
-    return result.records / result.seconds
-  })
-  for (const [what, rates] of [['append', written], ['read', read]] as const) {
-    const common = { case: 'kafka', setting: `${what}, 100 B, no Kafka client`, unit: 'records/s' }
-    report.add(
-      { ...common, subject: WITHOUT_GATEWAY, isReference: true, runs: rates[0]! },
-      {
-        ...common,
-        subject: WITH_GATEWAY,
-        runs: rates[1]!,
-        goals: [{ atLeast: 0.98, of: { subject: WITHOUT_GATEWAY } }]
+    ROWS.forEach(({ setting, unit, goal }, row) => {
+      for (const [system, measured] of results) {
+        const cpu = measured.flatMap(run => run[row]!.cpu ?? [])
+        report.add({
+          case: 'kafka',
+          setting,
+          subject: system.name,
+          unit,
+          runs: measured.map(run => run[row]!.value),
+          cpu: cpu.length === 0 ? undefined : cpu,
+          isReference: system === KAFKA,
+          goals: system === CATENARY ? [{ ...goal, of: { subject: KAFKA.name } }] : []
+        })
       }
-    )
-  }
-}
-
-async function idleConsumers ({ quick, report }: BenchContext, testnet: Testnet, python: string): Promise<void> {
-  const consumers = quick ? IDLE_CONSUMERS_QUICK : IDLE_CONSUMERS
-  const client = await connect({ cluster: testnet.cluster, peers: testnet.peers })
-  await (await client.createStream('idle', { content: 'records', replication: COPIES })).append({ value: 'x' })
-  await client.close()
-  const used = async (): Promise<number> => {
-    const meter = await CpuMeter.start(runningTestnet(testnet).processes)
-    await delay(IDLE_MS)
-    return [...(await meter.stop()).values()].reduce((sum, seconds) => sum + seconds, 0) * 1000 / IDLE_MS * 100
-  }
-  const usedBefore = await used()
-  const child = spawn(python, [PYTHON_SCRIPT, 'idle', testnet.kafkaServers.join(), 'idle', `${consumers}`], {
-    stdio: ['pipe', 'pipe', 'ignore']
-  })
-  const exited = once(child, 'exit')
-  try {
-    await Promise.race([once(child.stdout, 'data'), exited.then(() => Promise.reject(new Error('consumers ended')))])
-    await delay(IDLE_SETTLE_MS)
-    report.add({
-      case: 'kafka',
-      setting: `${consumers.toLocaleString('en')} idle consumers of one topic`,
-      subject: KCAT,
-      unit: '% of a core more than without, all nodes',
-      runs: [await used() - usedBefore],
-      goals: [{ atMost: 5 }]
     })
-  } finally {
-    child.kill('SIGKILL')
-    await exited
   }
 }
 
-/** Kills a topic's master under an idempotent producer, and checks that each record is stored once and in order. */
-async function kills ({ quick, report }: BenchContext, testnet: Testnet, python: string): Promise<void> {
-  const client = await connect({ cluster: testnet.cluster, peers: testnet.peers })
-  const pauses: number[] = []
+/** Measures all rows on a new cluster. */
+async function measureAll (
+  system: System,
+  java: Java,
+  share: number,
+  progress: (text: string) => void
+): Promise<Measured[]> {
+  const folder = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
   try {
-    for (let kill = 1; kill <= (quick ? 1 : KILLS); kill++) {
-      const stream = await client.createStream(`counted-${kill}`, { content: 'records', replication: COPIES })
-      const counting = librdkafka(python, 'count', testnet, `counted-${kill}`, COUNT_SECONDS)
-      await delay(COUNT_SECONDS * 1000 / 2)
-      const masters = (await client.status()).filter(({ status }) =>
-        status?.shards.some(shard => shard.stream === stream.id && shard.role === 'master')
-      )
-      const master = testnet.nodes.find(({ peerId }) => peerId === masters[0]?.peerId)!
-      await master.kill('SIGKILL')
-      const { written, longestMs } = JSON.parse(await counting) as { written: number, longestMs: number }
-      pauses.push(longestMs)
-      let next = 0
-      for await (const block of stream.stream()) {
-        if (Buffer.from(block.record().value!).toString() !== String(next++)) {
-          report.fail(`kafka: record ${next - 1} is missing or duplicated after a master was killed`)
-          break
-        }
+    const servers = await system.start(folder, java)
+    try {
+      const tools = new KafkaTools(java, servers, folder)
+      progress('warming up')
+      await warmUp(system, tools, share)
+      const measured = []
+      for (const [index, row] of ROWS.entries()) {
+        const result = await row.measure({ tools, topic: topicOf(index), share })
+        progress(`${row.setting}: ${Number(result.value.toPrecision(4))} ${row.unit}`)
+        measured.push(result)
       }
-      if (next !== written) {
-        report.fail(`kafka: ${written} records were acknowledged, and there are ${next}`)
-      }
-      await master.restart()
-      // a kill while this node still verifies its open segments would be a second failure
-      const signal = AbortSignal.timeout(OPENED_MS_MAX)
-      while (
-        openShards((await client.status()).find(({ peerId }) => peerId === master.peerId)) < openShards(masters[0])
-      ) {
-        await delay(OPENED_EVERY_MS, undefined, { signal })
-      }
+      return measured
+    } finally {
+      await servers.stop()
     }
   } finally {
-    await client.close()
+    await rm(folder, { recursive: true, force: true })
   }
-  const common = { case: 'kafka', setting: 'master killed, idempotent producer', subject: KCAT }
-  report.add(
-    { ...common, unit: 'ms without an ack', runs: pauses },
-    { ...common, unit: 'ms without an ack, max', runs: [Math.max(...pauses)], goals: [{ atMost: 1_000 }] }
-  )
 }
 
-function openShards (report: NodeReport | undefined): number {
-  return report?.status?.shards.filter(({ state }) => state === 'opened').length ?? 0
-}
-
-/** Runs kcat. Resolves with the seconds that it took. */
-async function timed (testnet: Testnet, args: readonly string[]): Promise<number> {
-  const startedMs = performance.now()
-  const child = spawn('kcat', ['-b', testnet.kafkaServers.join(), ...args], { stdio: ['ignore', 'ignore', 'inherit'] })
-  const [code] = await once(child, 'exit') as [number | null]
-  if (code !== 0) {
-    throw new Error(`kcat ${args.join(' ')} ended with status ${code}`)
+/** Both runtimes compile hot code while they run, and the JVM needs minutes for that on two cores. */
+async function warmUp ({ isSlowToFlush }: System, tools: KafkaTools, share: number): Promise<void> {
+  const loads = [
+    isSlowToFlush === true ? { ...SMALL, records: 3_000_000 } : { ...SMALL, records: 4_000_000, batch: 4096 },
+    { ...STEADY, partitions: 6, records: 150_000 },
+    { partitions: 6, size: 1024, records: 100_000, batch: 131_072 }
+  ]
+  for (const [index, load] of loads.entries()) {
+    await write({ tools, topic: `warm-up-${index}`, share }, load, 'perSecond')
   }
-
-  return (performance.now() - startedMs) / 1000
+  await tools.read('warm-up-0', loads[0]!.records * share)
 }
 
-async function librdkafka (
-  python: string,
-  command: string,
-  testnet: Testnet,
-  topic: string,
-  seconds: number
-): Promise<string> {
-  const args = [PYTHON_SCRIPT, command, testnet.kafkaServers.join(), topic, `${seconds}`]
-
-  return (await execute(python, args, { maxBuffer: Infinity })).stdout
+function topicOf (row: number): string {
+  return `row-${row}`
 }
 
-async function pythonWithKafka (): Promise<string | undefined> {
-  for (const python of ['python3', '/usr/bin/python3']) {
-    if (await isInstalled(python, ['-c', 'import confluent_kafka'])) {
-      return python
-    }
-  }
-
-  return undefined
+function rate (setting: string, atLeast: number, load: Topic & Writes): Row {
+  return { setting, unit: 'records/s', goal: { atLeast }, measure: async run => await write(run, load, 'perSecond') }
 }
 
-async function isInstalled (program: string, args: readonly string[]): Promise<boolean> {
-  return await execute(program, args).then(() => true, () => false)
+function latency (setting: string, atMost: number, load: Topic & Writes): Row {
+  return { setting, unit: 'ms, median', goal: { atMost }, measure: async run => await write(run, load, 'medianMs') }
+}
+
+async function write (
+  { tools, topic, share }: Run,
+  load: Topic & Writes,
+  figure: 'perSecond' | 'medianMs'
+): Promise<Measured> {
+  await tools.create(topic, load)
+
+  return await withCpu(tools, load.records * share, async records => {
+    const written = await tools.write(topic, { ...load, records })
+    return written[figure]
+  })
+}
+
+async function withCpu (
+  { servers }: KafkaTools,
+  records: number,
+  measure: (records: number) => Promise<number>
+): Promise<Measured> {
+  const meter = await CpuMeter.start(servers.processes)
+  const value = await measure(records)
+
+  return { value, cpu: new Map([...await meter.stop()].map(([name, seconds]) => [name, seconds / records * 1e6])) }
+}
+
+async function idleCores ({ tools: { servers } }: Run): Promise<Measured> {
+  await delay(IDLE_SETTLE_MS)
+  const meter = await CpuMeter.start(servers.processes)
+  await delay(IDLE_MS)
+
+  return { value: [...(await meter.stop()).values()].reduce((sum, seconds) => sum + seconds) / IDLE_MS * 1000 }
+}
+
+/** Mapped files are left out, because they are page cache. */
+async function memoryPerServer ({ tools: { servers: { processes } } }: Run): Promise<Measured> {
+  const uses = await Promise.all(processes.map(async ({ pid }) => await memoryOf(pid)))
+
+  return { value: uses.reduce((sum, { anonymousBytes }) => sum + anonymousBytes, 0) / uses.length / 2 ** 20 }
+}
+
+async function failOver ({ tools }: Run): Promise<Measured> {
+  const [{ slowestMs }] = await Promise.all([
+    tools.write('warm-up-1', { size: 100, records: 3_000, rate: 200, hasKeys: true }),
+    delay(KILL_AFTER_MS).then(async () => {
+      await tools.servers.killOne()
+    })
+  ])
+
+  return { value: slowestMs }
 }

@@ -1,0 +1,40 @@
+/** Runs the classes of Apache Kafka: its broker and its tools. */
+import { execFile } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+
+const execute = promisify(execFile)
+
+const RUN_SCRIPT = fileURLToPath(new URL('../../../../scripts/kafka-java/run.sh', import.meta.url))
+const TOOL_TIMEOUT_MS = 300_000
+
+export class Java {
+  /** the options that every JVM needs to run Kafka's classes */
+  readonly options: readonly string[]
+
+  private constructor (classPath: string) {
+    this.options = ['-cp', classPath, '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn']
+  }
+
+  /** Downloads Kafka with Maven, unless it is cached. */
+  static async withKafka (): Promise<Java> {
+    return new Java((await execute(RUN_SCRIPT, ['--classpath', 'kafka'])).stdout.trim())
+  }
+
+  /** Runs a class to its end, and returns what it printed. @throws {Error} if it fails, or takes minutes */
+  async run (name: string, args: ReadonlyArray<string | number>): Promise<string> {
+    const running = execute('java', ['-XX:+UseParallelGC', '-Xmx1g', ...this.options, name, ...args.map(String)], {
+      maxBuffer: 2 ** 28,
+      timeout: TOOL_TIMEOUT_MS
+    })
+    const kill = (): void => {
+      running.child.kill('SIGKILL')
+    }
+    process.once('exit', kill)
+    try {
+      return (await running).stdout
+    } finally {
+      process.off('exit', kill)
+    }
+  }
+}

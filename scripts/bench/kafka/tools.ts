@@ -1,0 +1,107 @@
+/** Kafka's own load tools, and the figures in what they print. */
+import { randomBytes } from 'node:crypto'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { untilIdle } from '../harness/processes.js'
+import type { Java } from './java.js'
+import type { Servers } from './systems.js'
+
+const MIB = 2 ** 20
+const PAYLOADS = 64
+const KEYS = 100_000
+const READ_TIMEOUT_MS = 60_000
+
+export interface Topic {
+  readonly partitions: number
+  /** @default 3 */
+  readonly replicas?: number
+}
+
+export interface Writes {
+  readonly records: number
+  /** of a record's value, in bytes */
+  readonly size: number
+  /** @default all */
+  readonly acks?: '1' | 'all'
+  /** the producer's `batch.size` in bytes @default 16 KiB, as in Kafka */
+  readonly batch?: number
+  /** records per second; the first quarter of them isn't counted @default as many as possible */
+  readonly rate?: number
+  /** true: each record has a random key, which chooses its partition */
+  readonly hasKeys?: boolean
+}
+
+export interface Written {
+  readonly perSecond: number
+  readonly medianMs: number
+  readonly slowestMs: number
+}
+
+/** Returns the last summary in the output of `ProducerPerformance`. @throws {Error} unless all records were sent */
+export function writtenIn (output: string, records: number): Written {
+  const summaries = [
+    ...output.matchAll(/(\d+) (steady state )?records sent, ([\d.]+) records\/sec.* ([\d.]+) ms max.* (\d+) ms 50th/g)
+  ]
+  if (Number(summaries.find(([, , isSteady]) => isSteady == null)?.[1]) !== records) {
+    throw new Error(`Not all ${records} records were sent: ${output}`)
+  }
+  const [, , , perSecond, slowestMs, medianMs] = summaries.at(-1)!
+
+  return { perSecond: Number(perSecond), medianMs: Number(medianMs), slowestMs: Number(slowestMs) }
+}
+
+export class KafkaTools {
+  constructor (readonly java: Java, readonly servers: Servers, readonly folder: string) {}
+
+  /** Resolves once the servers are idle again, because their work can outlast their answer. */
+  async create (topic: string, { partitions, replicas = 3 }: Topic): Promise<void> {
+    const segmentBytes = MIB * (partitions > 100 ? 8 : partitions > 6 ? 16 : 128)
+    await this.#run('TopicCommand', topic, [
+      ...['--create', '--partitions', partitions, '--replication-factor', replicas],
+      ...['--config', `segment.bytes=${segmentBytes}`]
+    ])
+    await untilIdle(this.servers.processes)
+  }
+
+  async write (
+    topic: string,
+    { records, size, acks = 'all', batch = 16_384, rate, hasKeys }: Writes
+  ): Promise<Written> {
+    const payloads = join(this.folder, 'payloads')
+    const lines = Array.from({ length: PAYLOADS }, () => randomBytes(size).toString('base64').slice(0, size))
+    await writeFile(payloads, lines.join('\n'))
+    const output = await this.#run('ProducerPerformance', topic, [
+      ...['--num-records', records, '--throughput', rate ?? -1, '--payload-file', payloads],
+      ...hasKeys === true ? ['--key-distribution', 'random', '--record-key-range', KEYS] : [],
+      ...rate == null ? [] : ['--warmup-records', Math.round(records / 4)],
+      ...['--command-property', `acks=${acks}`, `batch.size=${batch}`]
+    ])
+
+    return writtenIn(output, records)
+  }
+
+  /** Returns the records per second of a consumer group's single member, without the time that it needs to join. */
+  async read (topic: string, records: number): Promise<number> {
+    const args = ['--num-records', records, '--timeout', READ_TIMEOUT_MS, '--hide-header']
+    const output = await this.#run('ConsumerPerformance', topic, args)
+    const fields = output.trim().split('\n').at(-1)!.split(', ').map(Number)
+    if (!(fields[4]! >= records)) {
+      throw new Error(`Not all ${records} records were read: ${output}`)
+    }
+
+    return fields[9]!
+  }
+
+  /** Returns the mean time from a producer's send until a consumer has the record, in ms, with one record at a time. */
+  async roundTrips (topic: string, records: number): Promise<number> {
+    const args = ['--num-records', records, '--producer-acks', 'all', '--record-size', 100]
+
+    return Number(/Avg latency: ([\d.]+) ms/.exec(await this.#run('EndToEndLatency', topic, args))?.[1])
+  }
+
+  async #run (tool: string, topic: string, args: ReadonlyArray<string | number>): Promise<string> {
+    const common = ['--bootstrap-server', this.servers.bootstrap, '--topic', topic]
+
+    return await this.java.run(`org.apache.kafka.tools.${tool}`, [...common, ...args])
+  }
+}

@@ -27,6 +27,10 @@ const args = scriptArguments('Cuts the power of nodes, and checks that no acknow
         'Determines which node loses what; random by default'
       )
     )
+    .option('streams', {
+      ...numberOption({ min: 0, max: 10_000, whole: true }, 'Further streams with one slow writer each'),
+      default: 0
+    })
     .option('lying-disks', {
       type: 'boolean',
       default: false,
@@ -61,6 +65,7 @@ async function powercut (): Promise<number> {
       folder,
       library: await buildLibrary(folder),
       cuts: args.cuts,
+      streams: args.streams,
       seed,
       lies: args.lyingDisks,
       signal: interrupt.signal,

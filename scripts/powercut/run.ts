@@ -7,13 +7,14 @@ import { connect } from '../../src/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { Dice } from '../nemesis/dice.js'
 import { findAll } from '../nemesis/find-all.js'
-import { LoadProcess } from '../nemesis/load-process.js'
+import { LoadProcess, slowStreams } from '../nemesis/load-process.js'
 import { readNotes } from '../nemesis/report.js'
 import { recovered } from '../nemesis/torment.js'
 import { victimsOf } from '../nemesis/victims.js'
 import { Watcher } from '../nemesis/watcher.js'
 import { isRewriting, Secrets, untilRewriting } from './secrets.js'
 import { UnsyncedFolder } from './unsynced.js'
+import { Counters } from './counters.js'
 import type { Testnet } from '../../src/cli/testnet.js'
 import type { Client } from '../../src/client/index.js'
 import type { LoadedStream } from '../nemesis/load-process.js'
@@ -50,6 +51,8 @@ export interface PowercutOptions {
   /** what the nodes are started with */
   readonly library: string
   readonly cuts: number
+  /** number of further streams with slow writers */
+  readonly streams: number
   readonly seed: number
   /** the disks say that they have synced, and haven't: something must be wrong then */
   readonly lies: boolean
@@ -117,8 +120,9 @@ async function withClient (
   const file = join(folder, 'acknowledged.log')
   const victims = victimsOf(testnet)
   const dice = new Dice(seed)
+  const loaded = [...STREAMS, ...slowStreams(options.streams)]
   const streams = await Promise.all(
-    STREAMS.map(async ({ name, hasLargeLines = false }) =>
+    loaded.map(async ({ name, hasLargeLines = false }) =>
       await client.createStream(name, {
         replication: NODES,
         segmentBytes: hasLargeLines ? LARGE_SEGMENT_BYTES : SEGMENT_BYTES
@@ -126,8 +130,9 @@ async function withClient (
     )
   )
   const secrets = await Secrets.create(client, NODES)
+  const counters = await Counters.start(client, NODES, SEGMENT_BYTES)
   const load = await LoadProcess.start(
-    { cluster, peers, file, streams: STREAMS, requestTimeoutMs: REQUEST_TIMEOUT_MS },
+    { cluster, peers, file, streams: loaded, requestTimeoutMs: REQUEST_TIMEOUT_MS },
     join(folder, 'writers.log')
   )
   const acked = (stream: string): number => {
@@ -140,7 +145,7 @@ async function withClient (
   const report = { cuts: 0, acknowledged: 0, found: 0, erased: 0, rewrites: 0, pages: 0, names: 0 }
   try {
     for (; report.cuts < cuts; report.cuts++) {
-      await recovered({ streams: STREAMS.map(({ name }) => name), acked, signal })
+      await recovered({ streams: loaded.map(({ name }) => name), acked, signal })
       await delay(dice.between(0, CALM_MS_MAX), undefined, { signal })
       const some = dice.next() < 0.5 ? victims : dice.shuffled(victims).slice(0, 2)
       const secret = await secrets.append()
@@ -165,13 +170,15 @@ async function withClient (
       report.pages += pages
       report.names += names
     }
-    await load.stop()
+    await Promise.all([load.stop(), counters.stop()])
+    say(`${counters.compactions} compactions were committed meanwhile`)
     say('waiting until all nodes state that the erased data is gone, and cutting their power once more')
     await secrets.gone(AbortSignal.any([signal, AbortSignal.timeout(ERASED_MS)]))
     await powerFails(victims, folders, dice)
   } catch (err) {
     // a node that doesn't start again, or writes that don't go on
     load.kill()
+    void counters.stop() // it ends with the client
     return { ...report, wrong: [(err as Error).message] }
   }
 
@@ -188,6 +195,7 @@ async function withClient (
       ...notWhole == null ? [] : [`not whole after ${WHOLE_MS} ms: ${notWhole}`],
       ...wrong,
       ...await secrets.wrong(victims.map(({ data }) => data)),
+      ...await counters.wrong(),
       ...await watcher.differing(),
       ...watcher.quarantined,
       ...victims.flatMap(({ deaths }) => deaths)

@@ -21,6 +21,7 @@ import type { InsideOptions, Scenario } from './nemesis/inside-options.js'
 const INSIDE: Readonly<Record<Scenario, { readonly program: string, readonly needs?: readonly string[] }>> = {
   faults: { program: 'nemesis/inside.js', needs: ['nft'] },
   groups: { program: 'nemesis/inside.js', needs: ['nft'] },
+  bank: { program: 'nemesis/inside.js', needs: ['nft'] },
   churn: { program: 'nemesis/churn.js' },
   growth: { program: 'nemesis/churn.js' },
   pods: { program: 'nemesis/pods.js', needs: ['dnsmasq', 'unshare'] },
@@ -40,7 +41,7 @@ const args = scriptArguments('Injects faults into real nodes, and checks the res
       choices: SCENARIOS,
       default: 'faults' as const,
       describe:
-        'faults: faults of five nodes; groups: also of the members of a group and pipelines; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed'
+        'faults: faults of five nodes; groups: also of the members of a group and pipelines; bank: also of clients with transactions; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed and stalled'
     })
     .option(
       'seed',
@@ -51,6 +52,13 @@ const args = scriptArguments('Injects faults into real nodes, and checks the res
       array: true,
       default: [],
       describe: 'Only faults whose kind begins so, such as kill or partition; can be repeated'
+    })
+    .option('streams', {
+      ...numberOption(
+        { min: 0, max: 10_000, whole: true },
+        'Further streams with one slow writer each, for faults, groups and bank'
+      ),
+      default: 0
     })
     .option('loopback', {
       type: 'boolean',
@@ -70,7 +78,7 @@ async function nemesis (): Promise<number> {
     ? 'for nodes that come and go'
     : await Network.whyNot(needs)
   const network = whyLoopback == null ? Network.of(process.pid, NODES) : undefined
-  if (network == null && ['faults', 'groups'].includes(args.scenario)) {
+  if (network == null && needs?.includes('nft') === true) {
     process.stderr.write(`no network namespaces, so no partitions, no loss and no full disk: ${whyLoopback}\n`)
   }
   if (network == null && args.scenario === 'pods') {
@@ -87,10 +95,11 @@ async function nemesis (): Promise<number> {
   }
   try {
     await network?.make()
-    const { minutes, json, faults, scenario } = args
+    const { minutes, json, faults, scenario, streams } = args
     const inside: InsideOptions = {
       scenario,
       minutes,
+      streams,
       json,
       kinds: faults,
       seed: args.seed ?? randomInt(2 ** 31),

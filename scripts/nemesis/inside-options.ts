@@ -1,15 +1,17 @@
 /**
- * `faults`: faults of five nodes; `groups`: also of a group's members and pipelines; `churn`: nodes that come
- * and go; `growth`: one becomes five, and those three; `pods`: what Kubernetes does to nodes; `kafka`: Kafka clients
- * while nodes are killed
+ * `faults`: faults of five nodes; `groups`: also of a group's members and pipelines; `bank`: also of clients with
+ * transactions; `churn`: nodes that come and go; `growth`: one becomes five, and those three; `pods`: what Kubernetes
+ * does to nodes; `kafka`: Kafka clients while nodes are killed and stalled
  */
-export const SCENARIOS = ['faults', 'groups', 'churn', 'growth', 'pods', 'kafka'] as const
+export const SCENARIOS = ['faults', 'groups', 'bank', 'churn', 'growth', 'pods', 'kafka'] as const
 export type Scenario = typeof SCENARIOS[number]
 
 /** The options that the outer process passes to the one inside the network. */
 export interface InsideOptions {
   readonly scenario: Scenario
   readonly minutes: number
+  /** number of further streams with slow writers */
+  readonly streams: number
   readonly seed: number
   readonly json: boolean
   /** prefixes of the kinds of faults that may happen; all may if the list is empty */

@@ -10,12 +10,13 @@ import { startTestnet } from '../../src/cli/testnet.js'
 import { initCluster, nodeFolder } from '../../src/node/cluster-file.js'
 import { connect } from '../../src/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { startBank } from './bank.js'
 import { Dice } from './dice.js'
 import { startedInside } from './inside-options.js'
-import { LoadProcess } from './load-process.js'
+import { LoadProcess, slowStreams } from './load-process.js'
 import { Network } from './network.js'
 import { findAll } from './find-all.js'
-import { Flows } from './flows.js'
+import { startFlows } from './flows.js'
 import { faultCounts, readNotes, textOf } from './report.js'
 import { SmallDisk } from './small-disk.js'
 import { torment } from './torment.js'
@@ -26,6 +27,7 @@ import type { Testnet } from '../../src/cli/testnet.js'
 import type { Client, Stream } from '../../src/client/index.js'
 import type { Scene } from './faults.js'
 import type { Sums } from './find-all.js'
+import type { Scenario } from './inside-options.js'
 import type { Report } from './report.js'
 import type { PastFault } from './torment.js'
 import type { Victim } from './victims.js'
@@ -36,13 +38,15 @@ const STATUS_TIMEOUT_MS = 1_000
 const WHOLE_MS = 120_000
 const LOOK_EVERY_MS = 2_000
 const SEGMENT_BYTES = 256 * 1024
+const WORKLOADS: Partial<Record<Scenario, typeof startFlows>> = { groups: startFlows, bank: startBank }
+
+const { options, interrupted } = startedInside()
 const STREAMS = [
   { name: 'three', replication: 3, writers: 2, conditional: false },
   { name: 'five', replication: 5, writers: 2, conditional: false },
-  { name: 'tails', replication: 3, writers: 2, conditional: true }
-] as const
-
-const { options, interrupted } = startedInside()
+  { name: 'tails', replication: 3, writers: 2, conditional: true },
+  ...slowStreams(options.streams).map(stream => ({ ...stream, replication: 3 }))
+]
 
 const wrong: string[] = []
 process.exitCode = await main()
@@ -114,14 +118,12 @@ async function withClient (
   while (load.failure == null && !interrupted.aborted && STREAMS.some(({ name }) => load.acked(name) === 0)) {
     await delay(LOOK_EVERY_MS / 10)
   }
-  const flows = options.scenario === 'groups'
-    ? await Flows.start(client, {
-      cluster: testnet.cluster,
-      peers: testnet.peers,
-      folder: options.folder,
-      seed: options.seed
-    })
-    : undefined
+  const workload = await WORKLOADS[options.scenario]?.(client, {
+    cluster: testnet.cluster,
+    peers: testnet.peers,
+    folder: options.folder,
+    seed: options.seed
+  })
   const looking = new AbortController()
   const looked = look(watcher, looking.signal)
   const scene: Scene = {
@@ -160,7 +162,7 @@ async function withClient (
     await load.stop()
   } else {
     load.kill()
-    flows?.kill()
+    workload?.kill()
   }
   looking.abort()
   await looked
@@ -169,13 +171,10 @@ async function withClient (
   }
 
   const report = await judge(streams, victims, watcher, file, past)
-  const flowed = interrupted.aborted ? undefined : await flows?.finish()
-  if (flowed != null) {
-    const { handled, kills, stalls, longestSilenceMs, wrong } = flowed
-    say(
-      `${handled} blocks were handled by members of a group; ${kills} kills and ${stalls} stalls of their processes; the longest silence of all members took ${longestSilenceMs} ms`
-    )
-    report.wrong.push(...wrong)
+  const worked = interrupted.aborted ? undefined : await workload?.finish()
+  if (worked != null) {
+    say(worked.summary)
+    report.wrong.push(...worked.wrong)
   }
 
   return { ...report, failed: load.failed }

@@ -1,7 +1,8 @@
 /**
- * Kafka clients while nodes are killed one after another: two idempotent producers, and a group of three consumers
- * each, with kafkajs and with librdkafka. Afterwards each record must be there once and in order, each group must have
- * got each record at least once and in order, and the offsets that a group commits must never have gone backwards.
+ * Kafka clients while nodes are killed or stalled one after another: an idempotent producer and a group of three
+ * consumers each, with kafkajs and with librdkafka, and a transactional producer. Afterwards each record must be there
+ * once and in order unless it was aborted, each group must have got each record at least once and in order, and the
+ * offsets that a group commits must never have gone backwards.
  */
 import '../../src/base/polyfill.js'
 import { spawn } from 'node:child_process'
@@ -15,7 +16,7 @@ import { startTestnet } from '../../src/cli/testnet.js'
 import { connect } from '../../src/connect.js'
 import { streamNameOfGroup } from '../../src/kafka/groups/group-streams.js'
 import { decodeOffset, SEPARATOR } from '../../src/kafka/groups/offset-codec.js'
-import { KeyedBlock } from '../../src/kafka/groups/pb/kafka-group.pb.js'
+import { KeyedBlock } from '../../src/client/pb/keyed-log.pb.js'
 import { Dice } from './dice.js'
 import { startedInside } from './inside-options.js'
 import { say } from './under-load.js'
@@ -28,10 +29,13 @@ const NODES = 3
 const TOPIC = 'jobs'
 const PARTITIONS = 3
 const MEMBERS = 3
+const PYTHON_WRITERS = ['idempotent', 'transactional']
 const WRITE_EVERY_MS = 10
 /** a killed node is away for so long, and then all are up for so long */
 const AWAY_MS_MAX = 6_000
 const CALM_MS_MAX = 8_000
+/** longer than the transactional producer waits for a response, so that its requests arrive after their repetitions */
+const STALL_MS = 5_000
 /** how long the groups may take for the rest after the last node was killed */
 const DONE_MS = 120_000
 
@@ -81,7 +85,7 @@ async function torment (client: Client, streams: readonly Stream[]): Promise<num
   const stopWriting = new AbortController()
   const writing = [
     writeWithKafkaJs(stopWriting.signal),
-    ...python == null ? [] : [writeWithPython(python, stopWriting.signal)]
+    ...python == null ? [] : PYTHON_WRITERS.map(async name => await writeWithPython(python, name, stopWriting.signal))
   ]
 
   const dice = new Dice(seed)
@@ -90,6 +94,14 @@ async function torment (client: Client, streams: readonly Stream[]): Promise<num
   let kills = 0
   while (Date.now() < untilMs && !interrupted.aborted) {
     await delay(dice.between(CALM_MS_MAX / 2, CALM_MS_MAX))
+    if (dice.next() < 0.5) {
+      const stalled = victims[dice.below(victims.length)]!
+      await stalled.stall()
+      say(`${stalled.name} was stalled`)
+      await delay(STALL_MS)
+      await stalled.resume()
+      continue
+    }
     const victim = victims[kills++ % victims.length]!
     await victim.kill()
     say(`${victim.name} was killed`)
@@ -163,14 +175,14 @@ async function writeWithKafkaJs (signal: AbortSignal): Promise<[string, number]>
   return ['kafkajs', number]
 }
 
-async function writeWithPython (program: string, signal: AbortSignal): Promise<[string, number]> {
+async function writeWithPython (program: string, name: string, signal: AbortSignal): Promise<[string, number]> {
   let count = 0
-  const child = run(program, ['write', `${PARTITIONS}`], line => {
+  const child = run(program, [name, `${PARTITIONS}`], line => {
     const [what, rest] = line.split(' ', 2)
     if (what === 'wrote') {
       count = Number(rest)
     } else {
-      wrong.push(`librdkafka: ${line}`)
+      wrong.push(`the ${name} producer: ${line}`)
     }
   })
   signal.addEventListener('abort', () => {
@@ -178,7 +190,7 @@ async function writeWithPython (program: string, signal: AbortSignal): Promise<[
   })
   await once(child, 'close')
 
-  return ['librdkafka', count]
+  return [name, count]
 }
 
 /** Expects each producer's records once and in order, and returns the offsets of each partition. */

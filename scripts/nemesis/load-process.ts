@@ -31,6 +31,16 @@ export interface LoadedStream {
   readonly conditional: boolean
   /** Some lines are so large that nodes write them past the page cache. @default false */
   readonly hasLargeLines?: boolean
+  /** Its writers send one line at a time, a few times a second, as those of many partitions do. @default false */
+  readonly isSlow?: boolean
+}
+
+/** Returns streams with one slow writer each. */
+export function slowStreams (count: number): LoadedStream[] {
+  return Array.from(
+    { length: count },
+    (_, index) => ({ name: `slow-${index + 1}`, writers: 1, conditional: false, isSlow: true })
+  )
 }
 
 /** The status that the process reports. */

@@ -16,6 +16,7 @@ import type { LoadedStream, LoadMessage, LoadOptions } from './load-process.js'
 /** lines that a writer writes in one go, and how long it waits then */
 const LINES_A_TURN = 10
 const TURN_MS = 25
+const SLOW_TURN_MS = 200
 /** what isn't acknowledged by then fails the writer, and the run */
 const DEADLINE_MS = 10 * 60_000
 const IN_FLIGHT_BYTES = 32 * 1024
@@ -76,7 +77,7 @@ function note (stream: string, writer: string, sequence: number, height: number,
 /** Numbered lines, pipelined and batched. */
 async function write (
   client: Client,
-  { name, hasLargeLines = false }: LoadedStream,
+  { name, hasLargeLines = false, isSlow = false }: LoadedStream,
   writerName: string
 ): Promise<void> {
   const stream = await client.openStream(name)
@@ -92,8 +93,8 @@ async function write (
     }
   })
 
-  for (let sequence = 1; !ending.signal.aborted; await delay(TURN_MS)) {
-    for (let count = 0; count < LINES_A_TURN; count++) {
+  for (let sequence = 1; !ending.signal.aborted; await delay(isSlow ? SLOW_TURN_MS : TURN_MS)) {
+    for (let count = 0; count < (isSlow ? 1 : LINES_A_TURN); count++) {
       const bytes = hasLargeLines && sequence % LARGE_EVERY >= LARGE_EVERY - 2 ? LARGE_LINE_BYTES : undefined
       if (!writer.write(encodeLine(writerName, sequence++, undefined, bytes))) {
         await writer.drained()

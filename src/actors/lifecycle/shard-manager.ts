@@ -784,11 +784,7 @@ export class ShardManager {
   async purge (stream: StreamId): Promise<void> {
     this.#locked.delete(stream)
     for (const owner of [...this.#shards].filter(owner => owner.stream === stream)) {
-      await owner.stop()
-      await owner.ended()
-      // `SealedSegments` deletes it, and keeps it for another attempt if the disk fails
-      this.#options.sealedSegments.hold(owner.record)
-      this.#shards.end(owner)
+      await this.retire(owner)
     }
     const failed = this.#shards.tail(stream)
     if (failed != null) {
@@ -799,6 +795,14 @@ export class ShardManager {
     }
     this.#options.sealHistory.forget(stream)
     await this.#options.segments.forget(stream)
+  }
+
+  /** Stops a shard that is to be deleted. `SealedSegments` takes it, and keeps it until the disk has deleted it. */
+  async retire (owner: SegmentOwner): Promise<void> {
+    await owner.stop()
+    await owner.ended()
+    this.#options.sealedSegments.hold(owner.record)
+    this.#shards.end(owner)
   }
 
   /**

@@ -37,7 +37,7 @@ export interface TrimmerOptions {
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly sealHistory: SealHistory
-  readonly shards: Pick<ShardManager, 'owner' | 'owners'>
+  readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'retire'>
   readonly clockCheck: ClockCheck
   readonly clock: Clock
   readonly log: Logger
@@ -297,9 +297,12 @@ export class Trimmer extends Job {
   }
 
   async #removeDue (): Promise<void> {
-    const { segments, clock, log, sealHistory } = this.#options
+    const { segments, clock, log, sealHistory, shards } = this.#options
     const nowMs = clock.nowMs()
     const removable = this.#trimmed()
+    const stillOpen = Array.from(shards.owners, ({ record }) => record).filter(({ stream, number }) =>
+      segments.isTrimmed(stream, number)
+    )
 
     for (const stream of segments.trimmedStreams) {
       const { number } = segments.firstKept(stream)!
@@ -313,11 +316,18 @@ export class Trimmer extends Job {
         const due = seen.findLastIndex(({ atMs }) => nowMs - atMs >= this.#trimDelayMs)
         if (due !== -1) {
           seen.splice(0, due)
-          await this.#removeAll(
-            stream,
-            seen[0]!.number,
-            removable.filter(record => record.stream === stream && record.number < seen[0]!.number)
-          )
+          const before = seen[0]!.number
+          const isDue = (record: ShardRecord): boolean => record.stream === stream && record.number < before
+          const records = removable.filter(isDue)
+          for (const { segment } of stillOpen.filter(isDue)) {
+            const owner = shards.owner(segment)
+            // it has missed its seal, and no other shard is left to send it
+            if (owner != null && owner.certificate == null) {
+              await shards.retire(owner)
+              records.push(owner.record)
+            }
+          }
+          await this.#removeAll(stream, before, records)
         }
       } catch (err) {
         if (this.signal.aborted) {

@@ -20,7 +20,7 @@ const LYING_SEED = 864
  * - 1698: a group had read ahead of its members, and never noticed that a recovery had cut off those blocks
  * - 4214: a node that restarted followed a liar's epoch twice, and the other one needed a day to catch up
  */
-const FAILED_ONCE = [157, 391, 498, 1394, 1698, 4214]
+const FAILED_ONCE = [157, 391, 498, 1394, 1698, 1998, 4214]
 
 describe('simulated nodes', () => {
   const outcomes: NodeOutcome[] = []

@@ -5,6 +5,7 @@
 import { append } from './append.js'
 import { chain } from './chain.js'
 import { cold } from './cold.js'
+import { compaction } from './compaction.js'
 import { confirmed } from './confirmed.js'
 import { directory } from './directory.js'
 import { endToEnd } from './end-to-end.js'
@@ -26,7 +27,7 @@ import { read } from './read.js'
 import { revoke } from './revoke.js'
 import { roll } from './roll.js'
 import { start } from './start.js'
-import { compaction } from './compaction.js'
+import { staged, transactions } from './transactions.js'
 import type { BenchCase } from '../harness/case.js'
 
 export const CASES: readonly BenchCase[] = [
@@ -43,6 +44,8 @@ export const CASES: readonly BenchCase[] = [
   partitions,
   keys,
   compaction,
+  transactions,
+  staged,
   publisher,
   librdkafka,
   kafka,

@@ -1,11 +1,9 @@
-import { execFile, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { startTestnet } from '../../../src/cli/testnet.js'
 import { connect } from '../../../src/connect.js'
 import { SELF } from '../harness/figure.js'
@@ -15,6 +13,7 @@ import { inRounds, LATENCY_WARM_UP_SECONDS } from '../harness/rounds.js'
 import { percentile } from '../harness/statistics.js'
 import { warmUp } from '../harness/warm-up.js'
 import { catenary, runningTestnet } from '../peers/catenary.js'
+import { isInstalled, PYTHON_SCRIPT, pythonWithKafka, runPython } from '../peers/python-client.js'
 import type { Testnet } from '../../../src/cli/testnet.js'
 import type { NodeReport } from '../../../src/client/index.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
@@ -44,9 +43,6 @@ const COUNT_SECONDS = 5
  * new memory, while the native client sends the same record each time
  */
 const PRODUCER = ['-X', 'linger.ms=5', '-X', `queue.buffering.max.kbytes=${8 * 1024}`]
-const PYTHON_SCRIPT = fileURLToPath(new URL('../../../../scripts/bench/peers/librdkafka.py', import.meta.url))
-
-const execute = promisify(execFile)
 
 export const librdkafka: BenchCase = {
   name: 'librdkafka',
@@ -305,30 +301,4 @@ async function timed (testnet: Testnet, args: readonly string[]): Promise<number
   }
 
   return (performance.now() - startedMs) / 1000
-}
-
-async function runPython (
-  python: string,
-  command: string,
-  testnet: Testnet,
-  topic: string,
-  seconds: number
-): Promise<string> {
-  const args = [PYTHON_SCRIPT, command, testnet.kafkaServers.join(), topic, `${seconds}`]
-
-  return (await execute(python, args, { maxBuffer: Infinity })).stdout
-}
-
-async function pythonWithKafka (): Promise<string | undefined> {
-  for (const python of ['python3', '/usr/bin/python3']) {
-    if (await isInstalled(python, ['-c', 'import confluent_kafka'])) {
-      return python
-    }
-  }
-
-  return undefined
-}
-
-async function isInstalled (program: string, args: readonly string[]): Promise<boolean> {
-  return await execute(program, args).then(() => true, () => false)
 }

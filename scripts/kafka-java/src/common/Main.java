@@ -2,6 +2,7 @@ import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.util.Arrays;
+import java.util.UUID;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -10,7 +11,7 @@ import java.util.concurrent.TimeoutException;
  * Runs one program, and prints its result as one line. The arguments are its class, its name and the server's address.
  */
 public class Main {
-    private static final int LIMIT_SECONDS = 600;
+    private static final int LIMIT_SECONDS = 1_200;
     private static final int REASON_LENGTH_MAX = 400;
 
     /** Thrown by a program if something that it needs isn't installed. */
@@ -30,7 +31,7 @@ public class Main {
                                     && each.getAnnotation(Program.class).value().equals(name))
                             .findFirst()
                             .orElseThrow();
-        Server server = new Server(args[2], name);
+        Server server = new Server(args[2], name + "-" + UUID.randomUUID().toString().substring(0, 6));
         FutureTask<String> task = new FutureTask<>(() -> run(method, name, server));
         new Thread(task, "program").start();
         try {

@@ -5,7 +5,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
@@ -36,9 +35,9 @@ public class Server {
     final String prefix;
     final Admin admin;
 
-    Server(String bootstrap, String program) {
+    Server(String bootstrap, String prefix) {
         this.bootstrap = bootstrap;
-        this.prefix = program + "-" + UUID.randomUUID().toString().substring(0, 6);
+        this.prefix = prefix;
         this.admin = Admin.create(config(SETUP));
     }
 

@@ -14,7 +14,7 @@ public class Mirror {
     @Program("mirror-maker")
     static void mirror(Server target) throws Exception {
         String other = System.getenv("MIRROR_SOURCE");
-        Server source = other == null ? target : new Server(other, "mirror");
+        Server source = other == null ? target : new Server(other, "mirror-" + target.prefix);
         TopicPartition partition = new TopicPartition(source.topic("t", 1, "retention.ms=86400000"), 0);
         String from = target.name("from");
         String to = target.name("to");

@@ -14,6 +14,8 @@ import org.apache.kafka.clients.producer.RecordMetadata;
 public class Nodes {
     private static final int NODES = 3;
     private static final int RECORDS = 200_000;
+    private static final int EXACT_RECORDS = 1_000_000;
+    private static final int SESSION_TIMEOUT_MS = 6_000;
     /** Many, because a record that is counted twice hides a lost one with the same word. */
     private static final int WORDS = 10_000;
     /** In each round, a node is killed while a part of the records is written and counted. */
@@ -43,6 +45,62 @@ public class Nodes {
         Expect.equal("the counts that are too low", 0L, counts.stream().filter(n -> n < RECORDS / WORDS).count());
         System.err.printf("%d records written, %d counted, %d nodes killed%n", RECORDS,
             counts.stream().mapToInt(n -> n).sum(), ROUNDS);
+    }
+
+    /** With transactions, Streams counts each record exactly once while its instances and the nodes are killed. */
+    @Program("nodes-killed-under-exactly-once")
+    static void exactlyOnce(Server server) throws Exception {
+        if (CONTROL == null) {
+            throw new Main.NotRun("NODE_CONTROL");
+        }
+        server.topic("in", NODES);
+        server.topic("out", 1);
+        Process[] instances = {startInstance(server), startInstance(server)};
+        for (int round = 0; round < ROUNDS; round++) {
+            int from = round * EXACT_RECORDS / ROUNDS;
+            int to = from + EXACT_RECORDS / ROUNDS;
+            FutureTask<Void> writing = new FutureTask<>(() -> write(server, from, to));
+            new Thread(writing, "writer").start();
+            // the kills must hit transactions of this round, not an application that is still starting
+            expectCounted(server, from + 1);
+            control("kill", round % NODES);
+            try {
+                instances[round % 2].destroyForcibly().waitFor();
+                instances[round % 2] = startInstance(server);
+                writing.get();
+            } finally {
+                control("start", round % NODES);
+            }
+        }
+        expectCounted(server, EXACT_RECORDS);
+        // a record that is counted again would arrive later than the others
+        Thread.sleep(2 * SESSION_TIMEOUT_MS);
+        List<Integer> counts = numbers(server.table(server.name("out")).values());
+        Expect.equal("the words", WORDS, counts.size());
+        Expect.equal("the counts", List.of(EXACT_RECORDS / WORDS), counts.stream().distinct().toList());
+        System.err.printf("%d records counted, %d nodes and %d instances killed%n",
+            counts.stream().mapToInt(n -> n).sum(), ROUNDS, ROUNDS);
+    }
+
+    private static void expectCounted(Server server, int records) throws Exception {
+        Expect.eventually("whether " + records + " records are counted", true, 4 * Expect.PATIENCE,
+            () -> numbers(server.table(server.name("out")).values()).stream().mapToInt(n -> n).sum() >= records);
+    }
+
+    /** Starts an instance of the application in a process of its own, which can be killed. */
+    private static Process startInstance(Server server) throws Exception {
+        return new ProcessBuilder("java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+            "-Djava.io.tmpdir=" + System.getProperty("java.io.tmpdir"), "Nodes", server.bootstrap, server.prefix)
+            .redirectError(ProcessBuilder.Redirect.INHERIT)
+            .start();
+    }
+
+    /** Runs an instance until it is killed. The arguments are the server's address and the prefix of its topics. */
+    public static void main(String[] args) throws Exception {
+        Server server = new Server(args[0], args[1]);
+        new Streams.App(server, Streams.wordCount(server), "processing.guarantee=exactly_once_v2",
+            "consumer.session.timeout.ms=" + SESSION_TIMEOUT_MS, "consumer.heartbeat.interval.ms=1000");
+        Thread.currentThread().join();
     }
 
     /** The node stays down until the round's records are counted. */

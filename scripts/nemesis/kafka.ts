@@ -65,13 +65,8 @@ const python = await findPython()
 const testnet = await startTestnet({ nodes: NODES, data: join(folder, 'testnet'), kafka: true })
 try {
   const client = await connect({ peers: testnet.peers, requestTimeoutMs: 15_000, deadlineMs: 120_000 })
-  const streams = await Promise.all(
-    Array.from(
-      { length: PARTITIONS },
-      async (_, partition) => await client.createStream(`${TOPIC}/${partition}`, { content: 'records' })
-    )
-  )
-  const kills = await torment(client, streams)
+  const topic = await client.createStream(TOPIC, { content: 'records', partitions: PARTITIONS })
+  const kills = await torment(client, topic.partitions)
   const text = `${kills} nodes killed; ${wrong.length === 0 ? 'nothing was wrong' : wrong.join('; ')}`
   process.stdout.write(json ? `${JSON.stringify({ kills, wrong })}\n` : `${text}\n`)
   process.exitCode = wrong.length === 0 ? 0 : 1

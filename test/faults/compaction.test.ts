@@ -146,6 +146,8 @@ describe('a compacted stream', () => {
     it('proves a survivor offline, and no other block of its companion', async () => {
       const { token, height } = survivors[3000]!
       const proof = await stream.prove(token)
+      const got = await stream.table().get((await stream.fetch(token)).record().key!, { proof: true })
+      expect((await verifyProof(got!.proof, verifySignature)).blocks.map(block => block.token)).to.deep.equal([token])
       const proven = await verifyProofFile(encodeProof(proof), verifySignature, { stream: stream.id })
       expect(proven.blocks.map(block => [block.token, block.height])).to.deep.equal([[token, height]])
       expect(proven.compactedAt).to.equal((await stream.compaction())!.time)

@@ -1,5 +1,5 @@
 import { pause } from '../../base/deadline.js'
-import { InvalidArgumentError, KeyConflictError } from '../../base/errors.js'
+import { InvalidArgumentError, KeyConflictError, TrimmedError } from '../../base/errors.js'
 import { hashOfKey } from '../../chain/index.js'
 import { checkKeyIndex } from '../../protocols/find/service.js'
 import { partitionOfKey } from '../partitions/partitioner.js'
@@ -78,9 +78,7 @@ export class Table {
       return undefined
     }
 
-    return proof
-      ? Object.assign(block, { proof: await stream.prove({ height: block.height, token: block.token, signal }) })
-      : block
+    return proof ? Object.assign(block, { proof: await proveRecord(stream, block, signal) }) : block
   }
 
   /**
@@ -182,4 +180,18 @@ export class Table {
   #partitionOf (key: Uint8Array): TablePartition {
     return this.#partitions[partitionOfKey(key, this.#partitions.length)]!
   }
+}
+
+/** Proves a record by its token. A survivor has left the chain that its token names, so it is proven by its height. */
+async function proveRecord (
+  stream: { prove(blocks: ProveOptions): Promise<Proof> },
+  { height, token }: StreamBlock,
+  signal: AbortSignal | undefined
+): Promise<Proof> {
+  return await stream.prove({ height, token, signal }).catch(async (err: unknown) => {
+    if (!(err instanceof TrimmedError)) {
+      throw err
+    }
+    return await stream.prove({ height, signal })
+  })
 }

@@ -161,7 +161,7 @@ export class RecoverySimulation extends CalmCluster {
       async client => {
         const [source, target] = [await client.openStream('source'), await client.openStream('target')]
         await source.pipe(target, { name: 'made', map: ({ data }) => valueOf(data).toUpperCase() }).catch(async err => {
-          // it never skips blocks by itself, not even those that were lost
+          // it never skips blocks automatically, not even those that were lost
           await (err instanceof TrimmedError ? target.pipeline('made').delete() : undefined)
           throw err
         })

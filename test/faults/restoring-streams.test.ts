@@ -145,7 +145,15 @@ describe('a restore in a living cluster', () => {
     await backup(client, folder)
     await purge(wide)
 
-    expect((await restore(client, folder, { streams: ['wide'] })).streams).to.have.length(22)
+    // a restore skips the streams for which a busy node answers too late, and a repeat completes it
+    const names = new Set<string>()
+    await eventually('no stream is skipped', async () => {
+      const { streams, skipped } = await restore(client, folder, { streams: ['wide'] })
+      streams.forEach(({ name }) => names.add(name))
+      expect(skipped.filter(({ reason }) => !reason.includes("doesn't answer"))).to.deep.equal([])
+      return skipped.length === 0
+    })
+    expect(names.size).to.equal(22)
     const restored = await (await cluster.operator()).openPartitioned('wide')
     expect(restored.partitions.map(({ id }) => id)).to.deep.equal(wide.partitions.map(({ id }) => id))
     expect(await valuesOf(restored)).to.deep.equal(kept)

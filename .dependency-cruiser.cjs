@@ -13,7 +13,7 @@ const folders = [
   ['cluster', 'bootstrap', 'tlog'],
   ['client', 'actors', 'directory', 'observe'],
   ['transport'],
-  ['placement'],
+  ['placement', 'archive'],
   ['protocols', 'storage'],
   ['access'],
   ['replication', 'groups', 'compaction', 'transactions'],
@@ -37,7 +37,7 @@ const layers = folders.flatMap((tier, index) => tier.map(folder => {
 }))
 
 /** The folders of `src/actors/`: each may import those after it. */
-const actorLayers = ['maintenance', 'lifecycle', 'archive', 'shard', 'groups', 'runtime'].map((folder, index, all) => ({
+const actorLayers = ['maintenance', 'lifecycle', 'sealed', 'shard', 'groups', 'runtime'].map((folder, index, all) => ({
   name: `actors-${folder}`,
   comment: `actors/${folder} may import ${all.slice(index + 1).join(', ') || 'no other folder of actors/'}`,
   severity: 'error',

@@ -9,7 +9,7 @@ import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { CatalogSnapshotPart } from '../protocols/admin/service.js'
 import type { ClusterFile } from './members.js'
-import type { SealHistory } from '../actors/archive/seal-history.js'
+import type { SealHistory } from '../actors/sealed/seal-history.js'
 import type { Members } from '../base/members.js'
 import type { StreamId } from '../chain/index.js'
 

@@ -1,7 +1,7 @@
 /** What the gateway uses of its node. */
 import type { Access } from '../access/access.js'
 import type { ShardManager } from '../actors/lifecycle/shard-manager.js'
-import type { SegmentList } from '../actors/archive/segment-list.js'
+import type { SegmentList } from '../actors/sealed/segment-list.js'
 import type { Clock } from '../base/clock.js'
 import type { Events } from '../base/events.js'
 import type { Logger } from '../base/log.js'

@@ -1,5 +1,5 @@
 import type { Access } from '../access/access.js'
-import type { SealedSegments } from '../actors/archive/sealed-segments.js'
+import type { SealedSegments } from '../actors/sealed/sealed-segments.js'
 import type { Guard } from '../protocols/wire/calls.js'
 
 export interface GuardOptions {

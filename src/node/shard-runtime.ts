@@ -2,11 +2,11 @@
  * The components for a node's shards. Each of them gets this object, which has everything that they need of one
  * another, and declares the part that it uses. They use one another only after all have been created.
  */
-import { Scrubber } from '../actors/archive/scrubber.js'
-import { SealedSegments } from '../actors/archive/sealed-segments.js'
-import { SealHistory } from '../actors/archive/seal-history.js'
-import { SegmentList } from '../actors/archive/segment-list.js'
-import { SegmentOffers } from '../actors/archive/segment-offers.js'
+import { Scrubber } from '../actors/sealed/scrubber.js'
+import { SealedSegments } from '../actors/sealed/sealed-segments.js'
+import { SealHistory } from '../actors/sealed/seal-history.js'
+import { SegmentList } from '../actors/sealed/segment-list.js'
+import { SegmentOffers } from '../actors/sealed/segment-offers.js'
 import { OpenResender } from '../actors/lifecycle/open-resender.js'
 import { ShardManager } from '../actors/lifecycle/shard-manager.js'
 import { ShardTicker } from '../actors/lifecycle/shard-ticker.js'

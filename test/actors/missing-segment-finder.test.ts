@@ -1,7 +1,7 @@
 import { Events } from '../../src/base/events.js'
 import { expect } from 'chai'
 import { MissingSegmentFinder } from '../../src/actors/maintenance/missing-segment-finder.js'
-import { SegmentList } from '../../src/actors/archive/segment-list.js'
+import { SegmentList } from '../../src/actors/sealed/segment-list.js'
 import { streamIdOf } from '../../src/chain/index.js'
 import { holdersOf } from '../../src/placement/holders.js'
 import { systemClock } from '../../src/base/clock.js'

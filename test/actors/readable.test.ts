@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { framesOf, verifyFrame } from '../../src/chain/index.js'
-import { readableOf, sealedReadable } from '../../src/actors/archive/readable.js'
+import { readableOf, sealedReadable } from '../../src/actors/sealed/readable.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
 import { append, segmentHeader } from '../storage/frames.js'
 import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'

@@ -1,6 +1,6 @@
 import { Events } from '../../src/base/events.js'
 import { expect } from 'chai'
-import { SealedSegments } from '../../src/actors/archive/sealed-segments.js'
+import { SealedSegments } from '../../src/actors/sealed/sealed-segments.js'
 import { CorruptSegmentError } from '../../src/base/errors.js'
 import { decodeOpenProof, encodeOpenProof } from '../../src/protocols/open/codec.js'
 import { MemoryStorage } from '../storage/memory-storage.js'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { encodeDescriptor, hashToId } from '../../src/chain/index.js'
 import { TrimmedError } from '../../src/base/errors.js'
-import { SegmentList } from '../../src/actors/archive/segment-list.js'
+import { SegmentList } from '../../src/actors/sealed/segment-list.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
 import { firstDescriptor, laterDescriptor } from '../chain/examples.js'
 

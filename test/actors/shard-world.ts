@@ -1,6 +1,6 @@
 /** Nodes without sockets and disks: their shards over storages in memory, messages by call. */
 import { MissingSegmentFinder } from '../../src/actors/maintenance/missing-segment-finder.js'
-import { attestSegments } from '../../src/actors/archive/attest.js'
+import { attestSegments } from '../../src/actors/sealed/attest.js'
 import { BlockKind, encodeGenesis, framesOf, hashToId, streamIdOf } from '../../src/chain/index.js'
 import { CatenaryError, StreamNotFoundError, UnknownSegmentError } from '../../src/base/errors.js'
 import { NodeDirectoryService } from '../../src/node/services/directory-service.js'

@@ -8,7 +8,7 @@ import type { CatalogActor, NamedStream } from '../../src/cluster/catalog.js'
 import type { ShardManager } from '../../src/actors/lifecycle/shard-manager.js'
 import type { LookupKey } from '../../src/protocols/directory/service.js'
 import type { NodeDirectoryServiceOptions } from '../../src/node/services/directory-service.js'
-import type { SegmentList } from '../../src/actors/archive/segment-list.js'
+import type { SegmentList } from '../../src/actors/sealed/segment-list.js'
 
 const ORDERS = {
   genesis: { descriptor: { settings: {} } },

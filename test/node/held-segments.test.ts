@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { SegmentList } from '../../src/actors/archive/segment-list.js'
+import { SegmentList } from '../../src/actors/sealed/segment-list.js'
 import { verifyFrame } from '../../src/chain/index.js'
 import { heldBy } from '../../src/node/services/held-segments.js'
 import { MemoryStorage } from '../storage/memory-storage.js'

@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import { SegmentList } from '../../../src/actors/archive/segment-list.js'
+import { SegmentList } from '../../../src/actors/sealed/segment-list.js'
 import { encodeDescriptor, hashToId } from '../../../src/chain/index.js'
 import { resolveSettings } from '../../../src/client/options.js'
 import { TailCache } from '../../../src/directory/cache.js'

@@ -5,9 +5,9 @@ import type { Descriptor, Height, SegmentEntry, Signer, StreamId } from '../../c
 import type { OpenRequest } from '../../protocols/open/service.js'
 import type { SegmentHeader, SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { CertificateVerifier, ShardCatalog } from '../ports.js'
-import type { SegmentList } from '../archive/segment-list.js'
+import type { SegmentList } from '../sealed/segment-list.js'
 import type { Events } from '../../base/events.js'
-import type { SealHistory } from '../archive/seal-history.js'
+import type { SealHistory } from '../sealed/seal-history.js'
 
 /** number of earlier segments that a node lists before it opens its first shard of a stream; the others follow later */
 const LISTED_FIRST_MAX = 256

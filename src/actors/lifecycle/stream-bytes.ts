@@ -5,7 +5,7 @@
 import { nextCapacity } from '../../chain/index.js'
 import type { SegmentId, Settings } from '../../chain/index.js'
 import type { Storage } from '../../storage/segment-store.js'
-import type { SegmentList } from '../archive/segment-list.js'
+import type { SegmentList } from '../sealed/segment-list.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 
 /** fraction of a segment that a stream may use without charge for earlier segments when its settings change */

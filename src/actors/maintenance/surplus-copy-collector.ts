@@ -12,8 +12,8 @@ import type { Logger } from '../../base/log.js'
 import type { SegmentId, Statement } from '../../chain/index.js'
 import type { Storage } from '../../storage/segment-store.js'
 import type { ShardPeers, MaintenanceOptions } from '../ports.js'
-import type { SealedSegments } from '../archive/sealed-segments.js'
-import type { ListedSegment, SegmentList } from '../archive/segment-list.js'
+import type { SealedSegments } from '../sealed/sealed-segments.js'
+import type { ListedSegment, SegmentList } from '../sealed/segment-list.js'
 
 /** interval between searches for surplus copies, in ms */
 export const DROP_EVERY_MS = 60_000

@@ -1,7 +1,7 @@
 import { NotAllowedError, NotKnownYetError, UnknownSegmentError } from '../../base/errors.js'
 import { checkKeyIndex } from '../../protocols/find/service.js'
 import type { Access } from '../../access/access.js'
-import type { SegmentList } from '../../actors/archive/segment-list.js'
+import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { ShardCatalog } from '../../actors/ports.js'
 import type { Clock } from '../../base/clock.js'

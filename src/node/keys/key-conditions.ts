@@ -2,7 +2,7 @@
  * Compare-and-set for one key. The master decides in the turn in which it places the frame, by its open segment
  * including uncommitted blocks. If the key isn't there, the earlier segments decide, which can't change.
  */
-import { readableOf } from '../../actors/archive/readable.js'
+import { readableOf } from '../../actors/sealed/readable.js'
 import { BusyError, InvalidArgumentError } from '../../base/errors.js'
 import {
   BlockCursor,

@@ -7,8 +7,8 @@ import type { Shard } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { AskHeld, HeldSegment } from '../../protocols/admin/service.js'
 import type { Storage } from '../../storage/segment-store.js'
-import type { SealedSegments } from '../../actors/archive/sealed-segments.js'
-import type { SegmentList } from '../../actors/archive/segment-list.js'
+import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
+import type { SegmentList } from '../../actors/sealed/segment-list.js'
 
 export interface HeldOptions {
   readonly shards: Pick<ShardManager, 'owner' | 'owners'>

@@ -9,7 +9,7 @@ import {
   frameHashesOf,
   headersOf
 } from '../../chain/index.js'
-import { endOfPieces } from '../../actors/archive/readable.js'
+import { endOfPieces } from '../../actors/sealed/readable.js'
 import {
   BlockNotFoundError,
   CorruptSegmentError,
@@ -28,10 +28,10 @@ import type { Counter, Meter } from '../../base/meter.js'
 import type { Anchor, Certificate, Height, SegmentId, StreamId } from '../../chain/index.js'
 import type { Access } from '../../access/access.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
-import type { Readable } from '../../actors/archive/readable.js'
+import type { Readable } from '../../actors/sealed/readable.js'
 import type { ReadEvent, ReadRequest, ReadService } from '../../protocols/read/service.js'
-import type { Scrubber } from '../../actors/archive/scrubber.js'
-import type { SegmentList } from '../../actors/archive/segment-list.js'
+import type { Scrubber } from '../../actors/sealed/scrubber.js'
+import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { CatalogStream } from '../catalog-stream.js'
 

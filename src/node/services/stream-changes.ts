@@ -13,7 +13,7 @@ import {
 } from '../../chain/index.js'
 import { BlockNotFoundError, BusyError, InvalidDescriptorError } from '../../base/errors.js'
 import type { Descriptor, Height, Settings } from '../../chain/index.js'
-import type { SegmentList } from '../../actors/archive/segment-list.js'
+import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { Trimmer } from '../../actors/maintenance/trimmer.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { SettingsChange } from '../../protocols/admin/service.js'

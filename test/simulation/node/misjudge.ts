@@ -6,8 +6,8 @@
  */
 import { StreamUnavailableError } from '../../../src/base/errors.js'
 import { hashToId } from '../../../src/chain/index.js'
-import { SealHistory } from '../../../src/actors/archive/seal-history.js'
-import { SealedSegments } from '../../../src/actors/archive/sealed-segments.js'
+import { SealHistory } from '../../../src/actors/sealed/seal-history.js'
+import { SealedSegments } from '../../../src/actors/sealed/sealed-segments.js'
 import { Eraser } from '../../../src/actors/maintenance/eraser.js'
 import { erasures } from '../../../src/cluster/state/erasures.js'
 import { members } from '../../../src/cluster/state/members.js'

@@ -1,3 +1,5 @@
+import { InvalidArgumentError } from '../base/errors.js'
+
 /** An object, as a listing describes it. */
 export interface ListedObject {
   /** relative to the store's location, with `/` between its parts */
@@ -28,6 +30,14 @@ export interface StoreOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+export interface GetOptions extends StoreOptions {
+  readonly range?: ByteRange | undefined
+}
+
+export interface ListOptions extends StoreOptions {
+  readonly versions?: boolean
+}
+
 /**
  * A bucket or a directory. It has only the operations on which all S3 servers agree: there are no conditional writes,
  * and listings have no order.
@@ -43,13 +53,13 @@ export interface ObjectStore {
   put(key: string, body: Uint8Array | ObjectBody, options?: StoreOptions): Promise<void>
 
   /** Reads an object or a range of it, which must lie within the object. Returns undefined if there is no object. */
-  get(key: string, options?: StoreOptions & { readonly range?: ByteRange | undefined }): Promise<Uint8Array | undefined>
+  get(key: string, options?: GetOptions): Promise<Uint8Array | undefined>
 
   /**
    * Lists the objects whose keys begin with `prefix`, in any order. With `versions`, it also lists the earlier versions
    * that the bucket keeps, including those of deleted objects.
    */
-  list(prefix: string, options?: StoreOptions & { readonly versions?: boolean }): AsyncIterable<ListedObject>
+  list(prefix: string, options?: ListOptions): AsyncIterable<ListedObject>
 
   /** Deletes an object, and all its versions where the bucket permits it. A missing object is no error. */
   remove(key: string, options?: StoreOptions): Promise<void>
@@ -62,4 +72,16 @@ export interface ObjectStore {
 
   /** Closes idle connections. */
   close(): void
+}
+
+/** Returns true for the key of a file that a directory is still writing, or that a crashed process has left there. */
+export function isTemporary (key: string): boolean {
+  return /\.[0-9a-f]{12}\.tmp$/.test(key)
+}
+
+/** @throws {InvalidArgumentError} if the key could name something outside of the store's location */
+export function checkKey (key: string): void {
+  if (key.split(/[/\\]/).some(part => part === '' || part === '.' || part === '..')) {
+    throw new InvalidArgumentError(`Invalid key ${JSON.stringify(key)}: its parts can't be empty, "." or ".."`)
+  }
 }

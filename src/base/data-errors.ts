@@ -210,3 +210,41 @@ export class CompactionError extends CatenaryError {
     super(`The compaction failed: ${reason}`, options)
   }
 }
+
+/**
+ * A bucket or a directory of objects fails, or refuses a request. This never means that an object is missing.
+ * `location` is its URL or path.
+ */
+export class ArchiveUnavailableError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'ArchiveUnavailableError',
+    wireCode: 140,
+    retryable: true,
+    fields: { location: 'text', reason: 'text' }
+  }
+  constructor (readonly location: string, readonly reason: string, options?: ErrorOptions) {
+    super(`${location} is unavailable: ${reason}`, options)
+  }
+}
+
+/** The object `key` is missing or damaged. It should have the blocks at the heights `[from, to)`, if they are known. */
+export class ArchiveDamagedError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'ArchiveDamagedError',
+    wireCode: 141,
+    fields: { key: 'text', reason: 'text', from: 'number?', to: 'number?' }
+  }
+  constructor (
+    readonly key: string,
+    readonly reason: string,
+    readonly from?: number,
+    readonly to?: number,
+    options?: ErrorOptions
+  ) {
+    const heights = from == null || to == null ? '' : ` with the heights ${from} to ${to - 1}`
+    super(
+      `The object ${key}${heights} is missing or damaged: ${reason}. Copy it from a backup, or trim the stream`,
+      options
+    )
+  }
+}

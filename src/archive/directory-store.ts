@@ -1,0 +1,168 @@
+/** Objects as files in a directory, which several machines may share. */
+import { randomBytes } from 'node:crypto'
+import { mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+import { ArchiveUnavailableError } from '../base/errors.js'
+import { renameFile, syncPath } from '../storage/disk/portable-files.js'
+import { checkKey } from './object-store.js'
+import type { FileHandle } from 'node:fs/promises'
+import type { GetOptions, ListedObject, ObjectBody, ObjectStore, StoreOptions } from './object-store.js'
+
+const FILE_MODE = 0o600
+const FOLDER_MODE = 0o700
+/** how often a write creates its folder again, which a concurrent `remove` has found empty */
+const FOLDER_RETRIES = 5
+
+/**
+ * An object is written to a temporary file `<key>.<random>.tmp`, and then renamed. Listings include these files, so
+ * that those of a crashed process can be found and removed. A directory that doesn't exist is empty.
+ */
+export class DirectoryStore implements ObjectStore {
+  readonly location: string
+
+  constructor (path: string) {
+    this.location = resolve(path)
+  }
+
+  async put (key: string, body: Uint8Array | ObjectBody, { signal }: StoreOptions = {}): Promise<void> {
+    const path = this.#pathOf(key)
+    const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
+    const io = async <T>(call: Promise<T>): Promise<T> => await this.#checked('write', key, call)
+    signal?.throwIfAborted()
+
+    const file = await io(this.#create(temporary))
+    try {
+      try {
+        let bytes = 0
+        for await (const chunk of body instanceof Uint8Array ? [body] : body.chunks) {
+          signal?.throwIfAborted()
+          await io(file.writeFile(chunk))
+          bytes += chunk.length
+        }
+        if (!(body instanceof Uint8Array) && bytes !== body.bytes) {
+          throw new ArchiveUnavailableError(this.location, `${key} has ${bytes} bytes instead of ${body.bytes}`)
+        }
+        await io(file.sync())
+      } finally {
+        await io(file.close())
+      }
+      await io(renameFile(temporary, path))
+    } catch (err) {
+      await io(rm(temporary, { force: true }))
+      throw err
+    }
+    await io(syncPath(dirname(path)))
+  }
+
+  async get (key: string, { range, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
+    const path = this.#pathOf(key)
+    signal?.throwIfAborted()
+    const file = await this.#checked('read', key, unlessMissing(open(path, 'r')))
+    if (file == null) {
+      return undefined
+    }
+
+    try {
+      return await this.#checked('read', key, range == null ? file.readFile() : readRange(file, range.from, range.to))
+    } finally {
+      await file.close()
+    }
+  }
+
+  async *list (prefix: string, options: StoreOptions = {}): AsyncIterable<ListedObject> {
+    options.signal?.throwIfAborted()
+    const folder = prefix.slice(0, prefix.lastIndexOf('/') + 1)
+    const path = folder === '' ? this.location : this.#pathOf(folder.slice(0, -1))
+    const entries = await this.#checked('list', prefix, unlessMissing(readdir(path))) ?? []
+
+    for (const key of entries.map(name => folder + name).filter(key => key.startsWith(prefix))) {
+      const found = await this.#checked('list', prefix, unlessMissing(stat(join(this.location, key))))
+      if (found?.isDirectory() === true) {
+        // the root of a file system has this folder, which only root can read
+        yield* key === 'lost+found' ? [] : this.list(`${key}/`, options)
+      } else if (found != null) {
+        yield { key, bytes: found.size, modifiedMs: Math.floor(found.mtimeMs) }
+      }
+    }
+  }
+
+  async remove (key: string, { signal }: StoreOptions = {}): Promise<void> {
+    const path = this.#pathOf(key)
+    signal?.throwIfAborted()
+    await this.#checked('delete', key, rm(path, { force: true }))
+    // erased data must not return after a power cut
+    await this.#checked('delete', key, unlessMissing(syncPath(dirname(path))))
+
+    let folder = dirname(path)
+    while (folder !== this.location && await rmdir(folder).then(() => true, () => false)) {
+      folder = dirname(folder)
+    }
+  }
+
+  async harmfulRules (): Promise<string[]> {
+    return []
+  }
+
+  close (): void {}
+
+  /** Creates a file, and its folders durably. */
+  async #create (path: string): Promise<FileHandle> {
+    for (let retries = FOLDER_RETRIES;; retries--) {
+      try {
+        const first = await mkdir(dirname(path), { recursive: true, mode: FOLDER_MODE })
+        for (let folder = dirname(path); first != null && folder.length >= first.length; folder = dirname(folder)) {
+          await syncPath(dirname(folder))
+        }
+        return await open(path, 'wx', FILE_MODE)
+      } catch (err) {
+        if (retries === 0 || !isMissing(err)) {
+          throw err
+        }
+      }
+    }
+  }
+
+  #pathOf (key: string): string {
+    checkKey(key)
+    return join(this.location, key)
+  }
+
+  async #checked<T> (verb: string, key: string, call: Promise<T>): Promise<T> {
+    try {
+      return await call
+    } catch (err) {
+      const what = key === '' ? 'it' : key
+      throw new ArchiveUnavailableError(this.location, `could not ${verb} ${what}: ${(err as Error).message}`, {
+        cause: err
+      })
+    }
+  }
+}
+
+async function readRange (file: FileHandle, from: number, to: number): Promise<Uint8Array> {
+  const bytes = new Uint8Array(to - from)
+  for (let at = 0; at < bytes.length;) {
+    const { bytesRead } = await file.read(bytes, at, bytes.length - at, from + at)
+    if (bytesRead === 0) {
+      throw new Error(`the file ends before byte ${to}`)
+    }
+    at += bytesRead
+  }
+
+  return bytes
+}
+
+async function unlessMissing<T> (call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call
+  } catch (err) {
+    if (isMissing(err)) {
+      return undefined
+    }
+    throw err
+  }
+}
+
+function isMissing (err: unknown): boolean {
+  return (err as NodeJS.ErrnoException).code === 'ENOENT'
+}

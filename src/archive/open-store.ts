@@ -1,0 +1,47 @@
+/** Opens the store that a URL or a path names. */
+import { existsSync, realpathSync } from 'node:fs'
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
+import { InvalidArgumentError } from '../base/errors.js'
+import { DirectoryStore } from './directory-store.js'
+import { urlOf } from './store-url.js'
+import type { ObjectStore } from './object-store.js'
+
+export interface OpenStoreOptions {
+  /** a node's data directory, in which the store must not lie */
+  readonly dataDir?: string | undefined
+}
+
+/**
+ * Returns the store at `s3://bucket/prefix`, at the `https://` URL of a public bucket (only for reading), or in a
+ * directory. It sends no request and creates nothing.
+ *
+ * @throws {InvalidArgumentError} if the URL has a password or an unknown scheme, or the directory is inside `dataDir`
+ */
+export function openStore (location: string, { dataDir }: OpenStoreOptions = {}): ObjectStore {
+  const url = urlOf(location)
+  if (url != null) {
+    throw new InvalidArgumentError(`Invalid location ${url.href}: use the path of a directory`)
+  }
+  if (dataDir != null && isWithin(realPathOf(location), realPathOf(dataDir))) {
+    throw new InvalidArgumentError(
+      `Invalid location ${location}: it is inside the data directory ${dataDir}, and would be lost with it. Use a bucket, or a directory that all nodes share`
+    )
+  }
+
+  return new DirectoryStore(location)
+}
+
+function isWithin (path: string, folder: string): boolean {
+  const way = relative(folder, path)
+  return way.split(sep)[0] !== '..' && !isAbsolute(way)
+}
+
+/** Resolves the links in the part of a path that exists. */
+function realPathOf (path: string): string {
+  const full = resolve(path)
+  if (existsSync(full)) {
+    return realpathSync(full)
+  }
+
+  return dirname(full) === full ? full : join(realPathOf(dirname(full)), basename(full))
+}

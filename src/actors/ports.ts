@@ -63,6 +63,8 @@ export interface ShardCatalog {
    * @param since - only those that became due at this height in the catalog or later @default 0
    */
   dueErasures(stream: StreamId, since?: Height): readonly HeightRange[] | undefined
+  /** Returns the number of the stream's first segment that isn't archived. No node has to hold earlier ones. */
+  archivedBelow(stream: StreamId): number
 }
 
 /** Connects this node's shards with those of other nodes. */

@@ -12,6 +12,7 @@ import { listsFor } from '../access/rules.js'
 import { Actor } from '../actors/runtime/actor.js'
 import { commandOf, CatalogStore } from './catalog-store.js'
 import { access } from './state/access.js'
+import { archive } from './state/archive.js'
 import { backups } from './state/backups.js'
 import { applyBlock, onceKey, partOf } from './state/catalog-state.js'
 import { countBold, dueSince, erasures, erasuresOf, isPending } from './state/erasures.js'
@@ -41,6 +42,7 @@ import type { KafkaDefaults } from '../protocols/admin/service.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { FollowedBlock } from './catalog-store.js'
 import type { MemberRecord } from './state/members.js'
+import type { Archive } from './state/archive.js'
 import type { CatalogState } from './state/catalog-state.js'
 import type { Erasure } from './state/erasures.js'
 import type { SealedRecovery } from './state/recoveries.js'
@@ -285,6 +287,15 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
   /** for each stream with erased data: the last height in the catalog at which some became due */
   get lastDue (): ReadonlyMap<StreamId, Height> {
     return partOf(this.state, erasures).lastDue
+  }
+
+  /** whether and how the cluster uses an archive */
+  get archive (): Readonly<Archive> {
+    return partOf(this.state, archive)
+  }
+
+  archivedBelow (stream: StreamId): number {
+    return this.byStream(stream)?.archiving?.archivedBelow ?? 0
   }
 
   /** the defaults for the topics of Kafka clients */

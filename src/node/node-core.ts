@@ -26,9 +26,10 @@ const LAST_WORDS_MS = 500
 
 /** Everything with a start or a stop. Services are started in this order, and stopped in reverse. */
 const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
-  ({ storage }) => ({
+  ({ storage, archiveStore }) => ({
     name: 'storage',
     stop: async () => {
+      archiveStore?.close()
       await storage.close()
     }
   }),

@@ -1,5 +1,6 @@
 /** The environment of a node: real components, or the simulator's. */
 import type { MaintenanceOptions } from '../actors/ports.js'
+import type { ObjectStore } from '../archive/object-store.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Meter } from '../base/meter.js'
@@ -39,13 +40,15 @@ export interface HostPorts {
   stop(): Promise<void>
 }
 
-/** The components that a node uses. It closes the storage and stops the host. */
+/** The components that a node uses. It closes the storage and the archive's store, and stops the host. */
 export interface NodeParts {
   readonly cluster: ClusterFile
   /** the node's new name @default it keeps the one in the catalog */
   readonly name?: string
   readonly members: MemberList
   readonly storage: Storage
+  /** the store of the cluster's archive @default none */
+  readonly archiveStore?: ObjectStore
   readonly signer: Signer
   readonly verify: VerifySignature
   readonly clock: Clock

@@ -1,4 +1,5 @@
 /** A node on this machine: the core with a data directory and libp2p. */
+import { openStore } from '../archive/open-store.js'
 import { systemClock } from '../base/clock.js'
 import { openTelemetry } from '../base/open-telemetry.js'
 import { Options } from '../base/options.js'
@@ -59,6 +60,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
   const { kafka = [], kafkaCertificate, consoleHosts = [], consoleDashboard: dashboard } = nodeOptions
   const endpointAt = http == null ? undefined : parseHttpAddress(http)
   const consoleAt = console == null ? undefined : parseHttpAddress(console)
+  const archiveStore = nodeOptions.archive == null ? undefined : openStore(nodeOptions.archive, { dataDir: data })
   const recentLines = new RecentLines()
   let core: NodeCore | undefined
   const logger = (part: string): Logger =>
@@ -105,6 +107,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
       name,
       members,
       storage,
+      archiveStore,
       signer: signerOf(privateKey),
       verify: trusting(verifySignature, cluster.trustKeys),
       clock: systemClock,

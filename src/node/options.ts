@@ -61,6 +61,15 @@ export interface NodeOptions {
   readonly lostAfterMs?: number | undefined
   /** delay before trimmed segments are deleted, in ms @default one hour */
   readonly trimDelayMs?: number | undefined
+  /**
+   * the cluster's archive, the same on every node: `s3://BUCKET/PREFIX`, or a directory that all nodes share. It is
+   * only written to after `cluster.archive.enable()`
+   *
+   * @default none
+   */
+  readonly archive?: string | undefined
+  /** limit for uploads to the archive in bytes per second, and as much for reads, at least 1 MiB @default 64 MiB */
+  readonly archiveBytesPerSecond?: number | undefined
   /** memory for the indexes of open segments in bytes, above which the largest are sealed early @default 256 MiB */
   readonly indexMemoryBytes?: number | undefined
   /** run a Kademlia DHT @default true */
@@ -239,6 +248,17 @@ export const NODE_OPTIONS = {
     max: '7d',
     default: '1h',
     help: 'time until the files of trimmed segments are deleted, unless their disk space is needed earlier'
+  }),
+  archive: single(path, {
+    flag: 'archive',
+    value: 'url',
+    help: "the cluster's archive for sealed segments: s3://BUCKET/PREFIX, or a directory that all nodes share"
+  }),
+  archiveBytesPerSecond: size({
+    flag: 'archive-rate',
+    min: MIB,
+    default: 64 * MIB,
+    help: 'maximum bytes per second for uploads to the archive, and as much for reads from it'
   }),
   indexMemoryBytes: size({
     flag: 'index-memory',

@@ -28,6 +28,7 @@ import { withDefaults } from './options.js'
 import type { StorageQuota } from '../actors/lifecycle/shard-manager.js'
 import type { CertificateVerifier, ShardCatalog, ShardPeers, MaintenanceOptions } from '../actors/ports.js'
 import type { Job } from '../actors/runtime/job.js'
+import type { ObjectStore } from '../archive/object-store.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Meter } from '../base/meter.js'
@@ -38,6 +39,8 @@ import type { RuntimeOptions } from './options.js'
 
 export interface ShardParts {
   readonly storage: Storage
+  /** the store of the cluster's archive @default none */
+  readonly archiveStore?: ObjectStore
   readonly signer: Signer
   readonly verify: VerifySignature
   /** this node's own clock */
@@ -61,6 +64,7 @@ export abstract class ShardRuntime {
   /** peer id of this node */
   readonly self: string
   readonly storage: Storage
+  readonly archiveStore: ObjectStore | undefined
   readonly signer: Signer
   readonly verify: VerifySignature
   readonly log: Logger
@@ -92,9 +96,11 @@ export abstract class ShardRuntime {
   readonly eraser: Eraser
   readonly #jobs: readonly Job[]
 
-  constructor ({ storage, signer, verify, clock, log, meter = NO_METER, maintenance = {}, nodeOptions }: ShardParts) {
+  constructor (parts: ShardParts) {
+    const { storage, archiveStore, signer, verify, clock, log, meter = NO_METER, maintenance = {}, nodeOptions } = parts
     this.self = signer.peerId
     this.storage = storage
+    this.archiveStore = archiveStore
     this.signer = signer
     this.verify = checkingSeals(verify, (certificate, number) => {
       this.catalog.checkSeal(certificate, number)

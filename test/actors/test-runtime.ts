@@ -35,6 +35,7 @@ export class TestRuntime extends ShardRuntime {
       hasHadRecoveryKeys: () => false,
       end: 0,
       dueErasures: () => undefined,
+      archivedBelow: () => 0,
       ...options.catalog
     }
     this.certificateVerifier = options.certificateVerifier ?? { verify: options.verify, checkForFork: async () => {} }

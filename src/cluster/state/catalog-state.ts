@@ -8,6 +8,7 @@ import { BlockKind, decodeGenesis, decodeSeal, streamIdOf } from '../../chain/in
 import { CatalogSnapshot as PbSnapshot } from '../../chain/pb/catalog.pb.js'
 import { isOperator } from '../../access/rules.js'
 import { access, restoreAccess } from './access.js'
+import { archive, detachArchive } from './archive.js'
 import { backups } from './backups.js'
 import { erasures } from './erasures.js'
 import { kafkaDefaults } from './kafka-defaults.js'
@@ -37,7 +38,8 @@ const MODULES: ReadonlyArray<CatalogModule<any>> = [
   streams,
   recoveries,
   backups,
-  kafkaDefaults
+  kafkaDefaults,
+  archive
 ]
 
 /**
@@ -157,6 +159,7 @@ export function applySeal (state: CatalogState, frame: Frame): void {
     replaceMembers(partOf(state, members), successor, recovery.joinKey, height)
     restoreAccess(partOf(state, access), state.cluster, successor.settings.writers, recovery.signer, height)
     setRecoveryKeys(partOf(state, recoveryKeys), successor.recoveryKeys!)
+    detachArchive(partOf(state, archive), partOf(state, streams))
     state.end = successor.baseHeight
     state.timestamp = timestamp
   }

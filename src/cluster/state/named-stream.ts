@@ -1,5 +1,5 @@
 import type { Genesis, Height, StreamId, Timestamp } from '../../chain/index.js'
-import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
+import type { ArchivingRecord, KafkaConfigs } from '../../chain/pb/catalog.pb.js'
 
 /** A stream that the catalog has named. */
 export interface NamedStream {
@@ -26,6 +26,8 @@ export interface NamedStream {
   readonly kafkaConfigs?: KafkaConfigs
   /** Kafka clients have deleted the records before this height */
   readonly kafkaStart?: Height
+  /** which of its segments are archived; for partition 0, also the options of all partitions */
+  readonly archiving?: ArchivingRecord
 }
 
 export interface Streams {

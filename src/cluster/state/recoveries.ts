@@ -5,7 +5,7 @@ import { RecoveriesPart as PbRecoveriesPart } from '../../chain/pb/catalog.pb.js
 import { isOperator } from '../../access/rules.js'
 import { access } from './access.js'
 import { sorted } from './catalog-module.js'
-import { streams } from './streams.js'
+import { lowerArchivedBelow, streams } from './streams.js'
 import type { CertifiedSeal, Height, Recovery, StreamId } from '../../chain/index.js'
 import type { ListedRecovery, StreamRecovered } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
@@ -52,6 +52,8 @@ export const recoveries: CatalogModule<Recoveries> = {
       return () => {
         for (const sealed of accepted.values()) {
           addRecovery(part, sealed, height)
+          // the numbers from there on are used again
+          lowerArchivedBelow(context.part(streams), sealed.recovery.stream, sealed.recovery.number)
         }
       }
     }

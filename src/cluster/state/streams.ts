@@ -49,7 +49,8 @@ import {
   firstGroupName,
   mayFind
 } from './stream-checks.js'
-import type { Height } from '../../chain/index.js'
+import type { Height, StreamId } from '../../chain/index.js'
+import type { ArchivingRecord } from '../../chain/pb/catalog.pb.js'
 import type { CatalogModule } from './catalog-module.js'
 import type { NamedStream, Streams } from './named-stream.js'
 
@@ -389,7 +390,8 @@ export const streams: CatalogModule<Streams> = {
         payer = '',
         hasReturned = false,
         kafkaConfigs,
-        kafkaStart
+        kafkaStart,
+        archiving
       }
     ) => ({
       payer,
@@ -400,7 +402,8 @@ export const streams: CatalogModule<Streams> = {
       roomBytes,
       quotaBytes,
       kafkaConfigs,
-      kafkaStart
+      kafkaStart,
+      archiving
     })),
     purged: [...purged].sort().map(id => idToHash(id))
   }),
@@ -413,9 +416,8 @@ export const streams: CatalogModule<Streams> = {
       purged: new Set(purged.map(hash => hashToId(hash))),
       laterPartitions: new Map()
     }
-    for (
-      const { genesis, height, purgeAt, roomBytes, quotaBytes, payer, hasReturned, kafkaConfigs, kafkaStart } of streams
-    ) {
+    for (const { genesis, height, ...record } of streams) {
+      const { purgeAt, roomBytes, quotaBytes, payer, hasReturned, kafkaConfigs, kafkaStart, archiving } = record
       const named = namedBy(genesis, height)
       if (named instanceof CatenaryError) {
         throw named
@@ -429,7 +431,8 @@ export const streams: CatalogModule<Streams> = {
         ...(payer === '' ? {} : { payer }),
         ...(hasReturned ? { hasReturned } : {}),
         ...(kafkaConfigs == null ? {} : { kafkaConfigs }),
-        ...(kafkaStart == null ? {} : { kafkaStart })
+        ...(kafkaStart == null ? {} : { kafkaStart }),
+        ...(archiving == null ? {} : { archiving })
       })
     }
 
@@ -462,6 +465,19 @@ function takeName (part: Streams, gone: NamedStream): void {
     part.byName.delete(gone.name)
   }
   replace(part, gone)
+}
+
+/** Changes how a stream is archived. */
+export function setArchiving (part: Streams, stream: StreamId, change: Partial<ArchivingRecord>): void {
+  const named = part.byId.get(stream)!
+  replace(part, { ...named, archiving: { archivedBelow: 0, isOff: false, ...named.archiving, ...change } })
+}
+
+/** Lets the segments of a stream from this number on no longer count as archived. */
+export function lowerArchivedBelow (part: Streams, stream: StreamId, number: number): void {
+  if ((part.byId.get(stream)?.archiving?.archivedBelow ?? 0) > number) {
+    setArchiving(part, stream, { archivedBelow: number })
+  }
 }
 
 /** Updates a stream. It has its name as long as it isn't removed. */

@@ -64,19 +64,7 @@ export class HashTree {
 
   /** Returns the hashes that lead from a leaf to the root over the first `count` leaves, the lowest first. */
   path (index: number, count = this.count): Uint8Array[] {
-    const path: Uint8Array[] = []
-    for (let from = 0, to = count; to - from > 1;) {
-      const middle = from + splitOf(to - from)
-      if (index < middle) {
-        path.unshift(this.#hashOf(middle, to))
-        to = middle
-      } else {
-        path.unshift(this.#hashOf(from, middle))
-        from = middle
-      }
-    }
-
-    return path
+    return siblingsOf(index, count).map(([from, to]) => this.#hashOf(from, to))
   }
 
   /** Returns the hash of a subtree, which begins at a multiple of its size rounded up to a power of two. */
@@ -107,6 +95,69 @@ export class HashTree {
   }
 }
 
+/**
+ * Some runs of a tree's leaves, with the paths of their first and last leaves. The path of each leaf in a run follows
+ * from these, and also its path in a smaller tree that ends in a run.
+ */
+export class PartialTree {
+  readonly #runs: Array<{ readonly from: number, readonly hashes: Uint8Array }> = []
+  readonly #subtrees = new Map<string, Uint8Array>()
+
+  /** Adds leaves, starting at an index: block hashes, side by side. */
+  addLeaves (from: number, hashes: Uint8Array): void {
+    this.#runs.push({ from, hashes })
+  }
+
+  /** Adds the path of a leaf in the tree over `count` leaves. */
+  addPath (index: number, count: number, path: readonly Uint8Array[]): void {
+    siblingsOf(index, count).slice(0, path.length).forEach(([from, to], at) => {
+      this.#subtrees.set(`${from}-${to}`, path[at]!)
+    })
+  }
+
+  /** Like the method of `HashTree`. Returns undefined if a hash is missing. */
+  path (index: number, count: number): Uint8Array[] | undefined {
+    const path = siblingsOf(index, count).map(([from, to]) => this.#hashOf(from, to))
+
+    return path.every(hash => hash != null) ? path : undefined
+  }
+
+  #hashOf (from: number, to: number): Uint8Array | undefined {
+    const run = this.#runs.find(run => run.from <= from && to <= run.from + run.hashes.length / HASH_BYTES)
+    if (run != null) {
+      const tree = new HashTree()
+      tree.append(run.hashes.subarray((from - run.from) * HASH_BYTES, (to - run.from) * HASH_BYTES))
+      return tree.root()
+    }
+    const known = this.#subtrees.get(`${from}-${to}`)
+    if (known != null || to - from === 1) {
+      return known
+    }
+    const middle = from + splitOf(to - from)
+    const left = this.#hashOf(from, middle)
+    const right = left && this.#hashOf(middle, to)
+
+    return left && right && nodeOf(left, right)
+  }
+}
+
+/** Returns the leaves `[from, to)` under each hash of a leaf's path, the lowest first. */
+function siblingsOf (index: number, count: number): Array<readonly [number, number]> {
+  const siblings: Array<readonly [number, number]> = []
+  for (let from = 0, to = count; to - from > 1;) {
+    const middle = from + splitOf(to - from)
+    if (index < middle) {
+      siblings.unshift([middle, to])
+      to = middle
+    } else {
+      siblings.unshift([from, middle])
+      from = middle
+    }
+  }
+
+  return siblings
+}
+
 /** Returns the length in bytes of the rows of a tree with this number of leaves. */
 export function treeBytes (count: number): number {
   let hashes = 0
@@ -127,16 +178,7 @@ export function rootOfPath (
   count: number,
   path: readonly Uint8Array[]
 ): Uint8Array | undefined {
-  const isRight: boolean[] = []
-  for (let from = 0, to = count; to - from > 1;) {
-    const middle = from + splitOf(to - from)
-    isRight.unshift(index >= middle)
-    if (index < middle) {
-      to = middle
-    } else {
-      from = middle
-    }
-  }
+  const isRight = siblingsOf(index, count).map(([from]) => from < index)
   if (index >= count || path.length !== isRight.length) {
     return undefined
   }

@@ -24,6 +24,7 @@ import type {
   Descriptor,
   Frame,
   Proof,
+  Settings,
   Shard,
   Signer
 } from '../../src/chain/index.js'
@@ -84,8 +85,9 @@ export class SignedStream {
   epoch = 1
   #timestamp = 1_700_000_000_000_002
 
-  constructor (capacity = 64 * 1024, recoveryKeys?: readonly string[]) {
-    const descriptor = { ...genesis.descriptor, capacity, recoveryKeys }
+  constructor (capacity = 64 * 1024, recoveryKeys?: readonly string[], changes: Partial<Settings> = {}) {
+    const settings = { ...genesis.descriptor.settings, ...changes }
+    const descriptor = { ...genesis.descriptor, capacity, recoveryKeys, settings }
     this.genesisBytes = encodeGenesis({ ...genesis, descriptor })
     this.stream = streamIdOf(this.genesisBytes)
     this.segments = [{

@@ -40,6 +40,10 @@ describe('examples/read_segment.py, a reader written from docs/formats.md (where
       .equal(['one', 'two', 'three'])
   })
 
+  it("reads the golden object of an archive's segment", () => {
+    expect(read(join(ROOT, 'test/fixtures/segment-object.bin')).at(-1)).to.include({ height: 20, data: 'last' })
+  })
+
   it('reads records and erased blocks, and follows a stream from file to file', () => {
     const header = segmentHeader({ content: 'records' })
     const record = encodeRecord({

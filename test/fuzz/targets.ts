@@ -2,6 +2,12 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import crc32c from 'crc-32/crc32c.js'
+import { ArchivedSegment } from '../../src/archive/archived-segment.js'
+import { SegmentFooter } from '../../src/archive/footer.pb.js'
+import { decodeMarker, parseSegmentObject } from '../../src/archive/layout.js'
+import { decodeFooter } from '../../src/archive/object-format.js'
+import { MemoryStore } from '../archive/memory-store.js'
+import { footerOf, GOLDEN_KEY, goldenObject } from '../archive/objects.js'
 import {
   decodeCertificate,
   decodeDescriptor,
@@ -14,6 +20,7 @@ import {
   decodeToken,
   encodeProof,
   encodeRecord,
+  firstSegment,
   framesOf,
   hashToId,
   parseFrame,
@@ -263,6 +270,9 @@ const appended = {
   receipt: decodeCertificate(files.get('receipt')!)
 }
 
+const object = goldenObject()
+const footer = footerOf(object)
+
 export const TARGETS: readonly Target[] = [
   { name: 'frames', samples: frames, read: readFrame },
   { name: 'frames side by side', samples: [Buffer.concat(frames), ...frames], read: bytes => [...framesOf(bytes)] },
@@ -434,6 +444,30 @@ export const TARGETS: readonly Target[] = [
         sealOffset: 4096,
         lastHash: Buffer.alloc(32)
       })
+  },
+  {
+    name: 'objects of segments',
+    samples: [object],
+    read: async bytes => {
+      const store = new MemoryStore()
+      await store.put(GOLDEN_KEY, bytes)
+      const listed = parseSegmentObject({ key: GOLDEN_KEY, bytes: bytes.length, modifiedMs: 0 })!
+      const first = firstSegment(await ArchivedSegment.genesisIn(store, listed))
+      const archived = await ArchivedSegment.open(store, listed, first, () => true)
+      await archived.chunksWith(archived.seal.certificate.hash)
+      archived.pathOf(1, archived.seal.certificate, await archived.readChunks(0, 1))
+      await archived.verify()
+    }
+  },
+  {
+    name: 'footers of objects',
+    samples: [footer],
+    read: bytes => decodeFooter(bytes, firstSegment(SegmentFooter.decode(footer).genesisBytes))
+  },
+  {
+    name: 'catenary.json',
+    samples: [Buffer.from(JSON.stringify({ format: 'archive', version: 1, cluster: CATALOG }))],
+    read: bytes => decodeMarker(bytes, 'the input')
   },
   { name: "the cluster's file", samples: [Buffer.from(clusterFile)], read: bytes => parseCluster(bytes.toString()) },
   {

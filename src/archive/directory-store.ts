@@ -12,6 +12,11 @@ const FILE_MODE = 0o600
 const FOLDER_MODE = 0o700
 /** how often a write creates its folder again, which a concurrent `remove` has found empty */
 const FOLDER_RETRIES = 5
+const REMEDIES: ReadonlyArray<readonly [codes: readonly string[], remedy: string]> = [
+  [['ENOSPC', 'EDQUOT'], '. Free some disk space'],
+  [['EACCES', 'EPERM', 'EROFS'], '. Allow this user to access it, or choose another directory'],
+  [['ENOENT', 'ENOTDIR'], '. Check the path']
+]
 
 /**
  * An object is written to a temporary file `<key>.<random>.tmp`, and then renamed. Listings include these files, so
@@ -109,10 +114,7 @@ export class DirectoryStore implements ObjectStore {
   async #create (path: string): Promise<FileHandle> {
     for (let retries = FOLDER_RETRIES;; retries--) {
       try {
-        const first = await mkdir(dirname(path), { recursive: true, mode: FOLDER_MODE })
-        for (let folder = dirname(path); first != null && folder.length >= first.length; folder = dirname(folder)) {
-          await syncPath(dirname(folder))
-        }
+        await makeFolder(dirname(path))
         return await open(path, 'wx', FILE_MODE)
       } catch (err) {
         if (retries === 0 || !isMissing(err)) {
@@ -132,11 +134,25 @@ export class DirectoryStore implements ObjectStore {
       return await call
     } catch (err) {
       const what = key === '' ? 'it' : key
-      throw new ArchiveUnavailableError(this.location, `could not ${verb} ${what}: ${(err as Error).message}`, {
-        cause: err
-      })
+      const { code = '', message } = err as NodeJS.ErrnoException
+      const remedy = REMEDIES.find(([codes]) => codes.includes(code))?.[1] ?? ''
+      throw new ArchiveUnavailableError(this.location, `could not ${verb} ${what}: ${message}${remedy}`, { cause: err })
     }
   }
+}
+
+/** With `recursive`, mkdir never returns where the system can't create directories, such as in /proc. */
+async function makeFolder (path: string): Promise<void> {
+  if (await unlessMissing(stat(path)) != null || dirname(path) === path) {
+    return
+  }
+  await makeFolder(dirname(path))
+  await mkdir(path, { mode: FOLDER_MODE }).catch((err: NodeJS.ErrnoException) => {
+    if (err.code !== 'EEXIST') {
+      throw err
+    }
+  })
+  await syncPath(dirname(path))
 }
 
 async function readRange (file: FileHandle, from: number, to: number): Promise<Uint8Array> {

@@ -34,6 +34,11 @@ export interface GetOptions extends StoreOptions {
   readonly range?: ByteRange | undefined
 }
 
+export interface PutOptions extends StoreOptions {
+  /** HTTP headers with which a bucket serves the object, with names in lower case */
+  readonly headers?: Readonly<Record<string, string>> | undefined
+}
+
 export interface ListOptions extends StoreOptions {
   readonly versions?: boolean
 }
@@ -49,8 +54,11 @@ export interface ObjectStore {
   /** The URL or the path, for messages. It never contains credentials. */
   readonly location: string
 
-  /** Writes an object durably. It is either complete or absent. A failed call may still have written it. */
-  put(key: string, body: Uint8Array | ObjectBody, options?: StoreOptions): Promise<void>
+  /**
+   * Writes an object durably. It is either complete or absent. A failed call may still have written it, and isn't
+   * repeated: try again with another key.
+   */
+  put(key: string, body: Uint8Array | ObjectBody, options?: PutOptions): Promise<void>
 
   /** Reads an object or a range of it, which must lie within the object. Returns undefined if there is no object. */
   get(key: string, options?: GetOptions): Promise<Uint8Array | undefined>

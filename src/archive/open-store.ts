@@ -1,14 +1,23 @@
 /** Opens the store that a URL or a path names. */
 import { existsSync, realpathSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
+import { systemClock } from '../base/clock.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import { DirectoryStore } from './directory-store.js'
+import { PublicStore } from './public-store.js'
+import { S3Store } from './s3-store.js'
 import { urlOf } from './store-url.js'
+import type { Clock } from '../base/clock.js'
 import type { ObjectStore } from './object-store.js'
+import type { Environment } from './signed-sender.js'
 
 export interface OpenStoreOptions {
   /** a node's data directory, in which the store must not lie */
   readonly dataDir?: string | undefined
+  /** has the `AWS_…` variables for the endpoint, the region and the keys @default process.env */
+  readonly env?: Environment | undefined
+  /** times retries and silence */
+  readonly clock?: Clock | undefined
 }
 
 /**
@@ -17,10 +26,11 @@ export interface OpenStoreOptions {
  *
  * @throws {InvalidArgumentError} if the URL has a password or an unknown scheme, or the directory is inside `dataDir`
  */
-export function openStore (location: string, { dataDir }: OpenStoreOptions = {}): ObjectStore {
+export function openStore (location: string, options: OpenStoreOptions = {}): ObjectStore {
+  const { dataDir, env = process.env, clock = systemClock } = options
   const url = urlOf(location)
   if (url != null) {
-    throw new InvalidArgumentError(`Invalid location ${url.href}: use the path of a directory`)
+    return url.protocol === 's3:' ? new S3Store(url, env, clock) : new PublicStore(url, clock)
   }
   if (dataDir != null && isWithin(realPathOf(location), realPathOf(dataDir))) {
     throw new InvalidArgumentError(

@@ -30,7 +30,7 @@ export function urlOf (location: string): URL | undefined {
 
   const text = location.replace(/\/+$/, '')
   const url = URL.canParse(text) ? new URL(text) : undefined
-  if (url == null || url.host === '' || url.pathname.includes('//')) {
+  if (url == null || url.host === '' || url.pathname.includes('//') || !isDecodable(url.pathname)) {
     throw new InvalidArgumentError(`Invalid location: the URL is malformed. ${FORMS}`)
   }
   if (scheme === 's3' && !/^[\w.-]+$/.test(url.host)) {
@@ -40,4 +40,13 @@ export function urlOf (location: string): URL | undefined {
   }
 
   return url
+}
+
+function isDecodable (path: string): boolean {
+  try {
+    decodeURIComponent(path)
+    return true
+  } catch {
+    return false
+  }
 }

@@ -1,7 +1,7 @@
 /** Published logs: streams that others can verify with their own tools. */
 import '../base/polyfill.js'
 
-export { folder } from './log-files.js'
+export { bucket, folder } from './log-files.js'
 export type { LogFiles } from './log-files.js'
 export { proveInLog } from './prove-in-log.js'
 export type { LoggedBlock, LogOptions } from './prove-in-log.js'

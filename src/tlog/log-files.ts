@@ -1,11 +1,14 @@
-/** Where a published log is stored: a local directory, or for reading any web server. */
+/** Where a published log is stored: a local directory, a bucket, or for reading any web server. */
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { StorageError } from '../base/errors.js'
+import PQueue from 'p-queue'
+import { openStore } from '../archive/open-store.js'
+import { InvalidArgumentError, StorageError } from '../base/errors.js'
+import { inParallel } from '../base/in-parallel.js'
 import { FileBatch } from '../storage/disk/file-batch.js'
 import { writeInstead } from '../storage/disk/fresh-file.js'
 
-/** The files of a published log, by path. Implement it to publish to a bucket. */
+/** The files of a published log, by path. Implement it to publish to other places than a directory or S3. */
 export interface LogFiles {
   /** Returns a file's content; undefined if it doesn't exist. */
   read(path: string): Promise<Uint8Array | undefined>
@@ -21,6 +24,10 @@ export interface LogFiles {
 }
 
 const MODE = 0o644
+const REQUESTS_AT_ONCE = 8
+/** as c2sp.org/tlog-tiles recommends: a tile never changes, whereas a checkpoint is replaced */
+const TILE_HEADERS = { 'cache-control': 'max-age=604800, immutable' }
+const TEXT_HEADERS = { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-cache' }
 /** what `writeInstead` leaves if the process is killed */
 const TEMPORARY = /^(?:checkpoint|log\.vkey)\.[0-9a-f]{12}$/
 
@@ -78,8 +85,46 @@ export function folder (path: string): Required<LogFiles> {
   }
 }
 
+/**
+ * Returns the files of a log in an S3-compatible bucket, such as `s3://acme-public/orders`. Its methods throw
+ * `ArchiveUnavailableError`.
+ *
+ * @param env - has the `AWS_…` variables for the endpoint, the region and the keys @default process.env
+ * @throws {InvalidArgumentError} if the URL is invalid
+ */
+export function bucket (url: string, env?: Readonly<Record<string, string | undefined>>): LogFiles {
+  if (!url.startsWith('s3://')) {
+    throw new InvalidArgumentError('Invalid location: a log is published to s3://BUCKET/PREFIX, or to a directory')
+  }
+  const store = openStore(url, { env })
+  const queue = new PQueue({ concurrency: REQUESTS_AT_ONCE })
+
+  return {
+    read: async file => await store.get(file),
+    write: async (file, bytes) => {
+      await queue.add(async () => {
+        await store.put(file, bytes, { headers: file.startsWith('tile/') ? TILE_HEADERS : TEXT_HEADERS })
+      })
+    },
+    tidy: async folder => {
+      // a bucket has no temporary files, and a listing of its root would include every tile
+      const keys = new Set<string>()
+      for await (const { key } of folder === '' ? [] : store.list(`${folder}/`)) {
+        keys.add(key)
+      }
+      const replaced = [...keys].filter(key => key.includes('.p/') && keys.has(key.slice(0, key.lastIndexOf('.p/'))))
+      await inParallel(replaced, REQUESTS_AT_ONCE, async key => {
+        await store.remove(key)
+      })
+    }
+  }
+}
+
 /** Returns the files of a log at a URL or in a local directory, for reading. */
 export function logAt (place: string, signal?: AbortSignal): Pick<LogFiles, 'read'> {
+  if (place.startsWith('s3://')) {
+    return bucket(place)
+  }
   if (!/^https?:\/\//.test(place)) {
     return folder(place)
   }

@@ -63,7 +63,7 @@ const POLICY_LENGTH_MAX = 1_000_000
 const RENEW_MS = 10 * 60_000
 
 export interface PublishOptions {
-  /** where to store the log: `folder(path)`, or your own functions */
+  /** where to store the log: `folder(path)`, `bucket(url)`, or your own functions */
   readonly to: LogFiles
   /**
    * the log's unique name, by convention a URL without its scheme, such as `example.com/orders`. It can never change

@@ -1,11 +1,12 @@
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
+import { urlOf } from '../../archive/store-url.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { durationOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { openOne } from '../open-stream.js'
 import { formatCount } from '../sizes.js'
-import { folder, publish } from '../../tlog/index.js'
+import { bucket, folder, publish } from '../../tlog/index.js'
 import { recoveryOption } from '../recoveries.js'
 
 export const command = defineCommand(
@@ -19,7 +20,7 @@ export const command = defineCommand(
         .positional('directory', {
           type: 'string',
           demandOption: true,
-          describe: 'directory for the log, which can be public: it contains hashes only'
+          describe: 'directory or s3://BUCKET/PREFIX for the log, which can be public: it contains hashes only'
         })
         .option('origin', {
           ...textOption("the log's permanent, unique name, such as example.com/orders"),
@@ -27,7 +28,9 @@ export const command = defineCommand(
         })
         .option(
           'log-key',
-          textOption("file of the log's private key, created on the first run [default: <directory>.key]")
+          textOption(
+            "file of the log's private key, created on the first run [default: <directory>.key; required for a bucket]"
+          )
         )
         .option(
           'policy',
@@ -40,11 +43,15 @@ export const command = defineCommand(
         .option('once', { type: 'boolean', default: false, describe: "stop at the stream's current end" }),
     run:
       ({ stream: name, directory, origin, logKey, policy, recovery: recoveries, every, once }) =>
-      async ({ client, terminal: { cwd, interrupt: signal }, output }) => {
+      async ({ client, terminal: { cwd, env, interrupt: signal }, output }) => {
+        const isBucket = urlOf(directory) != null
+        if (isBucket && logKey == null) {
+          throw new InvalidArgumentError("A bucket needs --log-key: name a local file for the log's private key")
+        }
         const stream = await openOne(client, name, 'A transparency log', signal)
         const path = resolve(cwd, directory)
         const last = await publish(stream, {
-          to: folder(path),
+          to: isBucket ? bucket(directory, env) : folder(path),
           origin,
           keyFile: logKey == null ? `${path}.key` : resolve(cwd, logKey),
           policy: policy == null ? undefined : await readFile(resolve(cwd, policy), 'utf8').catch((err: unknown) => {

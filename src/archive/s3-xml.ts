@@ -1,0 +1,47 @@
+/** Reads the XML documents of S3. Their elements have no attributes that matter, and never nest within their own kind. */
+
+const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
+/** storage classes from which objects can only be read after a restore */
+const UNREADABLE = ['GLACIER', 'DEEP_ARCHIVE']
+
+/** Returns the contents of all elements with this name. */
+export function elementsOf (xml: string, name: string): string[] {
+  return xml.split(`<${name}>`).slice(1).map(rest => rest.split(`</${name}>`, 1)[0]!)
+}
+
+/** Returns the text of the first element with this name. */
+export function textOf (xml: string, name: string): string | undefined {
+  return elementsOf(xml, name)[0]?.replace(
+    /&(#x[0-9a-f]{1,4}|#\d{1,4}|[a-z]+);/gi,
+    (entity, id: string) => id.startsWith('#') ? String.fromCharCode(Number(`0${id.slice(1)}`)) : ENTITIES[id] ?? entity
+  )
+}
+
+/** Describes the enabled rules of a lifecycle configuration that expire objects with this prefix, or hide them. */
+export function harmfulRulesIn (xml: string, prefix: string): string[] {
+  return elementsOf(xml, 'Rule').flatMap(rule => {
+    const covered = textOf(rule, 'Prefix') ?? ''
+    const overlaps = covered.startsWith(prefix) || prefix.startsWith(covered)
+    // objects have no tags
+    const needsTag = elementsOf(rule, 'Tag').some(tag => (textOf(tag, 'Key') ?? '') !== '')
+    if (textOf(rule, 'Status') !== 'Enabled' || !overlaps || needsTag) {
+      return []
+    }
+    const expirations = elementsOf(rule, 'Expiration').map(whenOf).flatMap(when =>
+      when == null ? [] : [`deletes objects ${when}`]
+    )
+    const moves = elementsOf(rule, 'Transition').flatMap(move => {
+      const to = textOf(move, 'StorageClass') ?? ''
+      return UNREADABLE.includes(to) ? [`moves objects to ${to} ${whenOf(move) ?? 'immediately'}`] : []
+    })
+    const harms = [...expirations, ...moves]
+
+    return harms.length === 0 ? [] : [`rule ${JSON.stringify(textOf(rule, 'ID') ?? '')} ${harms.join(' and ')}`]
+  })
+}
+
+function whenOf (action: string): string | undefined {
+  const [days, date] = [Number(textOf(action, 'Days') ?? 0), textOf(action, 'Date')]
+
+  return days > 0 ? `after ${days} days` : date == null ? undefined : `from ${date.slice(0, 10)} on`
+}

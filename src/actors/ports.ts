@@ -94,4 +94,8 @@ export interface MaintenanceOptions {
   readonly dropEveryMs?: number
   /** interval between comparisons of the nodes' numbers of masterships, in ms @default 10_000 */
   readonly balanceEveryMs?: number
+  /** time without progress after which the next holder archives a segment, in ms @default five minutes */
+  readonly archiveTakeoverMs?: number
+  /** interval between two sweeps of a stream's objects in the archive, in ms @default one day */
+  readonly archiveSweepEveryMs?: number
 }

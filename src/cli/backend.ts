@@ -13,6 +13,8 @@ export interface TestnetArguments {
   readonly input?: string
   /** also serve the console */
   readonly console: boolean
+  /** also enable an archive */
+  readonly archive: boolean
   /** serve Kafka clients, too */
   readonly kafka: boolean
   /** changes the cluster's defaults for topics */

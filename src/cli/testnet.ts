@@ -19,6 +19,7 @@ import type { Output, Terminal } from './terminal.js'
 const NODES_DEFAULT = 3
 /** Kafka's own port: the first node's */
 const KAFKA_PORT = 9092
+const ARCHIVE_FOLDER = 'archive'
 
 /** The file by which clients find a running testnet's nodes. */
 export interface TestnetFile extends ProcessMark {
@@ -316,6 +317,7 @@ async function checkFree (data: string, count: number): Promise<void> {
  * @param options.kafka - also serve Kafka clients
  * @param options.kafkaDefaults - changes the cluster's defaults for topics
  * @param options.console - also serve the console
+ * @param options.archive - enable an archive in the directory. Once it exists, the nodes always get it
  */
 export async function runTestnet (
   options: {
@@ -323,14 +325,17 @@ export async function runTestnet (
     readonly data?: string,
     readonly kafka?: boolean,
     readonly kafkaDefaults?: KafkaDefaultsOptions,
-    readonly console?: boolean
+    readonly console?: boolean,
+    readonly archive?: boolean
   },
   terminal: Terminal,
   output: Output
 ): Promise<void> {
   const data = resolve(terminal.cwd, options.data ?? TESTNET_FOLDER)
   output.note(`starting in ${data}`)
-  const testnet = await startTestnet({ nodes: options.nodes, data, kafka: options.kafka })
+  const archive = join(data, ARCHIVE_FOLDER)
+  const settings = options.archive === true || await exists(archive) ? ['--archive', archive] : []
+  const testnet = await startTestnet({ nodes: options.nodes, data, kafka: options.kafka, settings: () => settings })
   const kafka = testnet.kafkaServers.length === 0 ? undefined : testnet.kafkaServers.join()
   let stopConsole = async (): Promise<void> => {}
 
@@ -341,10 +346,16 @@ export async function runTestnet (
   }
 
   try {
-    if (options.kafkaDefaults != null) {
+    if (options.kafkaDefaults != null || options.archive === true) {
       const client = await connectOperator()
       try {
-        await client.cluster.setKafkaDefaults(options.kafkaDefaults)
+        if (options.kafkaDefaults != null) {
+          await client.cluster.setKafkaDefaults(options.kafkaDefaults)
+        }
+        if (options.archive === true) {
+          await client.cluster.archive.enable()
+          output.note(`sealed segments are archived in ${archive}`)
+        }
       } finally {
         await client.close()
       }

@@ -10,6 +10,15 @@ export type { CompactOptions } from './options.js'
 export type { CompactionState } from './stream.js'
 export type { CompactionResult } from '../protocols/admin/service.js'
 export { Client } from './client.js'
+export { ClusterArchive } from './admin/archive.js'
+export type {
+  ArchiveNodeStatus,
+  ArchiveStatus,
+  ArchiveStatusOptions,
+  EnableArchiveOptions,
+  StreamArchivingOptions
+} from './admin/archive.js'
+export type { DamagedObject, StreamArchiveReport } from '../protocols/admin/service.js'
 export { Cluster } from './admin/cluster.js'
 export { Delivery } from './groups/delivery.js'
 export { Group } from './groups/group.js'

@@ -519,6 +519,24 @@ export interface ScrubOptions {
 const TICKET_USES_MAX = 256
 const TICKET_MS_MAX = 365 * 24 * 3_600_000
 
+export const ARCHIVE_OPTIONS = {
+  enable: new Options('cluster.archive.enable', {
+    ...CALL_TABLE,
+    keepLocalMs: whole(0, Number.MAX_SAFE_INTEGER, 'milliseconds'),
+    takeOver: flag.or(false)
+  }),
+  disable: new Options('cluster.archive.disable', CALL_TABLE),
+  status: new Options('cluster.archive.status', { ...CALL_TABLE, inspect: flag.or(true) }),
+  configureStream: new Options('cluster.archive.configureStream', {
+    ...CALL_TABLE,
+    archive: flag,
+    keepLocalMs: custom<number | 'cluster'>(
+      "a whole number of milliseconds from 0, or 'cluster'",
+      value => value === 'cluster' || (Number.isSafeInteger(value) && value as number >= 0)
+    )
+  })
+}
+
 export const CLUSTER_OPTIONS = {
   nodes: new Options('cluster.nodes', CALL_TABLE),
   catalog: new Options('cluster.catalog', CALL_TABLE),

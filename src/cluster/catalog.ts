@@ -60,6 +60,7 @@ const OUTCOMES_MAX = 1024
 const AUTHORISE_TIMEOUT_MS = 10_000
 /** maximum number of blocks that are read ahead of those on disk */
 const AHEAD_MAX = 256
+const ARCHIVE_COMMANDS = ['archiveConfigured', 'streamArchiving', 'segmentsArchived'] as const
 
 export interface CatalogActorOptions {
   readonly clusterFile: {
@@ -93,6 +94,8 @@ export interface CatalogEvents {
   'stream:recovered': StreamId
   /** the data of blocks is due to be destroyed, as of this height in the catalog */
   'erasure:due': Height
+  /** segments were archived, or the options of the archive or of a stream in it have changed */
+  'archive:changed': undefined
 }
 
 /** The height of a command, and the reason if it was rejected. */
@@ -437,6 +440,8 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
         }
       } else if (isCommand && (command.change.erasureRequested?.delayMs === 0 || command.change.erasuresDue != null)) {
         events.emit('erasure:due', height)
+      } else if (isCommand && ARCHIVE_COMMANDS.some(name => command.change[name] != null)) {
+        events.emit('archive:changed', undefined)
       } else if (isCommand) {
         for (const { certificate } of command.change.streamsRecovered?.streams ?? []) {
           events.emit('stream:recovered', decodeCertificate(certificate).stream)

@@ -133,6 +133,7 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
   runtime => new LostWatch(runtime),
   runtime => new OutageLog(runtime),
   ({ removal }) => removal,
+  ({ archiving }) => archiving,
   ({ compactionVoter }) => compactionVoter,
   ({ compactor }) => compactor,
   ({ gate }) => ({

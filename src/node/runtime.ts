@@ -13,6 +13,7 @@ import { StreamQuota } from '../cluster/stream-quota.js'
 import { Takeover } from '../cluster/takeover.js'
 import { ANNOUNCE_INTERVAL_MS, PUT_AGAIN_MS } from '../directory/directory.js'
 import { StreamExistenceCache } from '../directory/stream-existence-cache.js'
+import { NodeArchive } from './archive/node-archive.js'
 import { CatalogStream } from './catalog-stream.js'
 import { createDirectory } from './create-directory.js'
 import { DataDirGenerations } from './data-dir-generations.js'
@@ -90,6 +91,7 @@ export class NodeRuntime extends ShardRuntime {
   readonly removal: Removal
   readonly quota: StreamQuota
   readonly access: Access
+  readonly archiving: NodeArchive
 
   readonly directory: Directory
   readonly directoryActor: DirectoryActor
@@ -139,6 +141,7 @@ export class NodeRuntime extends ShardRuntime {
     this.removal = new Removal(this)
     this.quota = new StreamQuota(this)
     this.access = new Access(this)
+    this.archiving = new NodeArchive(this)
 
     this.directory = createDirectory(this)
     this.directoryActor = new DirectoryActor(this, {

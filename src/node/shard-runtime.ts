@@ -113,7 +113,7 @@ export abstract class ShardRuntime {
     this.clockCheck = new ClockCheck(this)
     this.clock = this.clockCheck.clock
 
-    this.segments = new SegmentList(storage)
+    this.segments = new SegmentList(storage, stream => this.catalog.archivedBelow(stream))
     this.sealedSegments = new SealedSegments(this)
     this.offers = new SegmentOffers(this)
     this.sealHistory = new SealHistory(this)

@@ -2,8 +2,10 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Options, whole } from '../base/options.js'
+import { flag, Options, whole } from '../base/options.js'
 import { PEERS_MAX } from '../chain/index.js'
+import { connect } from '../connect.js'
+import { operatorKeyOf } from '../find-cluster.js'
 import { initCluster, nodeFolder } from './cluster-file.js'
 import { createNode } from './node.js'
 import type { OptionTable } from '../base/options.js'
@@ -12,18 +14,22 @@ import type { Node } from './node.js'
 export interface TestClusterOptions {
   /** number of nodes; streams have a copy on each, up to their `replication` @default 1 */
   readonly nodes?: number | undefined
+  /** move sealed segments to an archive in a directory, and delete them from the nodes immediately @default false */
+  readonly archive?: boolean | undefined
 }
 
 export interface TestCluster extends AsyncDisposable {
   /** multiaddrs of all nodes, for `connect({ peers })` */
   readonly peers: readonly string[]
+  /** the directory of the archive, for `openArchive`; undefined without the option `archive` */
+  readonly archive: string | undefined
   /** Stops the nodes and deletes their data. Close clients first. */
   stop(): Promise<void>
 }
 
 const OPTIONS = new Options(
   'startTestCluster',
-  { nodes: whole(1, PEERS_MAX).or(1) } satisfies OptionTable<TestClusterOptions>
+  { nodes: whole(1, PEERS_MAX).or(1), archive: flag.or(false) } satisfies OptionTable<TestClusterOptions>
 )
 
 /**
@@ -34,8 +40,9 @@ const OPTIONS = new Options(
  * @throws {StorageError} if the temporary directory can't be written to
  */
 export async function startTestCluster (options: TestClusterOptions = {}): Promise<TestCluster> {
-  const { nodes: count } = OPTIONS.of(options)
+  const { nodes: count, archive: hasArchive } = OPTIONS.of(options)
   const folder = await mkdtemp(join(tmpdir(), 'catenary-test-'))
+  const archive = hasArchive ? join(folder, 'archive') : undefined
   const nodes: Node[] = []
   const stop = async (): Promise<void> => {
     await Promise.all(nodes.map(async node => {
@@ -46,10 +53,19 @@ export async function startTestCluster (options: TestClusterOptions = {}): Promi
   try {
     const cluster = await initCluster(folder, { nodes: count, open: true })
     await Promise.all(cluster.nodes.map(async (_, index) => {
-      nodes.push(await createNode({ cluster, data: nodeFolder(folder, index) }))
+      nodes.push(await createNode({ cluster, data: nodeFolder(folder, index), archive }))
     }))
+    const peers = cluster.nodes.flatMap(({ addresses }) => addresses)
+    if (hasArchive) {
+      const client = await connect({ peers, keyFile: await operatorKeyOf(folder, folder) })
+      try {
+        await client.cluster.archive.enable({ keepLocalMs: 0 })
+      } finally {
+        await client.close()
+      }
+    }
 
-    return { peers: cluster.nodes.flatMap(({ addresses }) => addresses), stop, [Symbol.asyncDispose]: stop }
+    return { peers, archive, stop, [Symbol.asyncDispose]: stop }
   } catch (err) {
     await stop()
     throw err

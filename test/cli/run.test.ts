@@ -669,13 +669,23 @@ describe('the command line', () => {
     )
 
     expect(shell.calls).to.deep.equal([
-      { nodes: 5, data: 'd', demo: true, input: 'f', console: false, kafka: false, kafkaDefaults: undefined },
+      {
+        nodes: 5,
+        data: 'd',
+        demo: true,
+        input: 'f',
+        console: false,
+        archive: false,
+        kafka: false,
+        kafkaDefaults: undefined
+      },
       {
         nodes: undefined,
         data: undefined,
         demo: false,
         input: undefined,
         console: false,
+        archive: false,
         kafka: true,
         kafkaDefaults: { partitions: 6, autoCreateTopics: false }
       },

@@ -74,6 +74,7 @@ describe('the check whether a node can be stopped now', () => {
       members: () => NODES.map(peerId => ({ peerId, incarnation: '', zone: '', addresses: [] }))
     },
     segments: {
+      isArchived: () => false,
       all: () =>
         sealed.map(({ shards }, number) => ({
           stream: 'id',

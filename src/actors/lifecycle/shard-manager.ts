@@ -13,6 +13,7 @@ import {
   ProtocolError,
   StreamRemovedError,
   TrimmedError,
+  UnknownSegmentError,
   invariant
 } from '../../base/errors.js'
 import { BlockKind, bytesEqual } from '../../chain/index.js'
@@ -475,7 +476,7 @@ export class ShardManager {
     try {
       await sealHistory.fill(stream, number, this.#stop.signal)
       if (!segments.isWhole(stream)) {
-        await sealHistory.addToList(stream, segments.firstKept(stream)?.number ?? 0, number)
+        await sealHistory.addToList(stream, segments.firstNeeded(stream), number)
       }
     } catch (err) {
       if (!this.#stop.signal.aborted) {
@@ -687,6 +688,9 @@ export class ShardManager {
       from: () => {
         // a recovery may replace a seal that no node can complete: the shard then starts again
         verify.checkSeal?.(certificate, owner.descriptor.number)
+        if (this.#shards.get(owner.segment) !== owner) {
+          throw new UnknownSegmentError(owner.segment) // it was retired, because the segment is archived
+        }
         // if its shards have left, other members have it
         const nodes = new Set([...owner.descriptor.shards, ...peers.members()].map(({ peerId }) => peerId))
 

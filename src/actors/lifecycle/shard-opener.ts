@@ -48,7 +48,7 @@ export class ShardOpener {
 
   /**
    * Creates the empty shard on disk; returns undefined if there already is a record of it, whatever happened to its
-   * file, or if the record was deleted with a stream that has returned since: a shard's promises must never be
+   * file, or if the record was deleted because the segment is archived, or with a stream that has returned since: a shard's promises must never be
    * forgotten by creating it again.
    *
    * @throws {InvalidCertificateError} and other errors of `verifyOpenProof`; {@link NotAdmittedError} if no shard
@@ -85,6 +85,9 @@ export class ShardOpener {
     if (segments.isTrimmed(stream, descriptor.number)) {
       throw segments.trimmed(stream) // otherwise a deleted shard would be created again
     }
+    if (segments.isArchived(stream, descriptor.number)) {
+      return undefined
+    }
     if (!this.isHere(descriptor)) {
       events.emit('segment:missed', stream) // it may have to hold the previous segment
       throw new NotAdmittedError(`${signer.peerId} (${storage.incarnation})`, `the shards of segment ${segment}`)
@@ -96,7 +99,12 @@ export class ShardOpener {
     try {
       if (isNewHere) {
         const { number, firstKept } = descriptor
-        const from = Math.max(0, (firstKept?.number ?? 0) - 1, number - LISTED_FIRST_MAX)
+        const from = Math.max(
+          0,
+          (firstKept?.number ?? 0) - 1,
+          segments.firstNeeded(stream) - 1,
+          number - LISTED_FIRST_MAX
+        )
         await sealHistory.addToList(stream, from, number)
       }
       return await this.#create(header, request)

@@ -10,7 +10,7 @@ import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
 import type { Height, HeightRange, SegmentId, StreamId } from '../../chain/index.js'
-import type { QuarantinedFile, ShardRecord, Storage } from '../../storage/segment-store.js'
+import type { QuarantinedFile, SegmentHeader, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Scrubber } from '../sealed/scrubber.js'
 import type { SealedSegments } from '../sealed/sealed-segments.js'
 import type { SegmentList } from '../sealed/segment-list.js'
@@ -34,7 +34,7 @@ const SEAL_PAUSE_MS = 60_000
 
 export interface EraserOptions {
   readonly storage: Storage
-  readonly segments: Pick<SegmentList, 'get' | 'newest' | 'isTrimmed'>
+  readonly segments: Pick<SegmentList, 'get' | 'newest' | 'isTrimmed' | 'isArchived'>
   readonly trimmer: Pick<Trimmer, 'removeNow'>
   readonly sealedSegments: SealedSegments
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
@@ -316,10 +316,13 @@ export class Eraser extends Job {
   }
 
   async #removeQuarantined (files: readonly QuarantinedFile[]): Promise<void> {
-    const { storage, sealedSegments, log } = this.#options
+    const { storage, sealedSegments, segments, log } = this.#options
+    // without a complete copy here or in the archive, it may contain blocks that no other node has
+    const isSpare = ({ stream, segment, descriptor }: SegmentHeader): boolean =>
+      sealedSegments.serves(segment) ||
+      (sealedSegments.record(segment) == null && segments.isArchived(stream, descriptor.number))
     for (const { name, header } of files) {
-      // without a complete copy here, it may contain blocks that no other node has
-      if (header != null && sealedSegments.serves(header.segment)) {
+      if (header != null && isSpare(header)) {
         await storage.removeQuarantined(name)
         log('deleted damaged file %s: it contained data that must be erased', name)
       }

@@ -280,7 +280,8 @@ export class MissingSegmentFinder extends Job {
     const { segments, shards } = this.#options
     const waiting = shards.masterless(stream)
     const next = this.#next
-    const from = Math.min(next.get(stream) ?? 0, ...waiting.map(({ descriptor }) => descriptor.number))
+    const first = Math.max(next.get(stream) ?? 0, segments.firstNeeded(stream))
+    const from = Math.min(first, ...waiting.map(({ descriptor }) => descriptor.number))
     const { byNumber, end, keptFrom } = await this.#hints(stream, from)
 
     for (const owner of waiting.filter(({ descriptor: { number } }) =>
@@ -464,7 +465,7 @@ export class MissingSegmentFinder extends Job {
 
     return [...byNumber]
       .filter(([number, hints]) =>
-        !listed.has(number) && !segments.isTrimmed(stream, number) &&
+        !listed.has(number) && number >= segments.firstNeeded(stream) &&
         (hints.some(({ holders }) => holders.includes(self)) ||
           listed.get(number + 1)?.shards.some(({ peerId }) => peerId === self) === true)
       )

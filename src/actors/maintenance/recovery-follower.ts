@@ -60,7 +60,8 @@ export class RecoveryFollower extends Job {
     return !isListed
       ? undefined
       : segments.of(stream).filter(listed =>
-        listed.number >= from && listed.number < to && !declined.has(listed.segment) &&
+        listed.number >= Math.max(from, segments.firstNeeded(stream)) && listed.number < to &&
+        !declined.has(listed.segment) &&
         !sealedSegments.serves(listed.segment) && sealedSegments.record(listed.segment)?.isLastCopy !== true &&
         holdersOf(listed, members).some(({ peerId }) => peerId === self)
       ).length
@@ -127,12 +128,13 @@ export class RecoveryFollower extends Job {
     }
   }
 
-  /** Lists the segments before a number that aren't trimmed, from their seals. */
+  /** Lists the segments before a number that are neither trimmed nor archived, from their seals. */
   async #list (stream: StreamId, to: number): Promise<void> {
-    const { sealHistory } = this.#options
+    const { sealHistory, segments } = this.#options
     if (to > 0) {
       const { descriptor: { firstKept } } = await sealHistory.segment(stream, to - 1, this.signal)
-      await sealHistory.addToList(stream, Math.max(0, (firstKept?.number ?? 0) - 1), to)
+      const first = Math.min(to, Math.max(firstKept?.number ?? 0, segments.firstNeeded(stream)))
+      await sealHistory.addToList(stream, Math.max(0, first - 1), to)
     }
   }
 }

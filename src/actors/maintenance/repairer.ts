@@ -78,6 +78,7 @@ export interface RepairerOptions {
   readonly shards: Pick<ShardManager, 'isOpen'>
   readonly sealHistory: Pick<SealHistory, 'segment'>
   readonly events: Events<{
+    'archive:changed': unknown,
     'members:changed': unknown,
     'segment:copied': ShardRecord,
     'shard:opened': StreamId,
@@ -114,6 +115,9 @@ export class Repairer extends Job {
     options.events.on('members:changed', () => {
       this.#changedMs = options.clock.nowMs()
       this.wake()
+    })
+    options.events.on('archive:changed', () => {
+      this.#wanted = this.#wanted?.filter(({ stream, number }) => !options.segments.isArchived(stream, number))
     })
     options.events.on('shard:quarantined', () => {
       this.wake()
@@ -196,7 +200,7 @@ export class Repairer extends Job {
     return nowMs - this.#movingMs < MOVES_FIRST.afterMs
   }
 
-  /** Returns those of these segments that are assigned to this node and not complete here. */
+  /** Returns those of these segments that are assigned to this node, and neither complete here nor archived. */
   #lacking (segments: Iterable<ListedSegment>): ListedSegment[] {
     const { self, sealedSegments, shards, peers } = this.#options
     const lacking: ListedSegment[] = []
@@ -205,6 +209,7 @@ export class Repairer extends Job {
     for (const listed of segments) {
       if (
         !sealedSegments.serves(listed.segment) && !shards.isOpen(listed.segment) &&
+        !this.#options.segments.isArchived(listed.stream, listed.number) &&
         holdersOf(listed, members).some(({ peerId }) => peerId === self)
       ) {
         lacking.push(listed)
@@ -220,6 +225,7 @@ export class Repairer extends Job {
     for (const { segment, stream, number, state } of [...sealedSegments.records]) {
       if (
         state !== 'copying' || this.#copies.has(segment) || segments.get(segment) == null ||
+        segments.isArchived(stream, number) ||
         wanted.some(listed => listed.segment === segment)
       ) {
         continue

@@ -82,7 +82,7 @@ export class SurplusCopyCollector extends Job {
     const members = peers.members()
     const listed = segments.get(segment)
     const isOurs = listed == null || !sealedSegments.serves(segment) ||
-      segments.isTrimmed(listed.stream, listed.number) ||
+      listed.number < segments.firstNeeded(listed.stream) ||
       !activeMembers(members).some(({ peerId, isLost }) => peerId === self && isLost !== true) ||
       holdersOf(listed, members).some(({ peerId }) => peerId === self)
 

@@ -63,18 +63,21 @@ class ListEntry implements ListedSegment {
 /**
  * Lists the segments of all streams with a shard on this node: stored in the node's database, and in memory for
  * lookups. Trimmed segments are removed, except for the last one, whose shards signed the beginning of the first
- * segment that is kept.
+ * segment that is kept. Archived segments are removed once this node has no copy of them or of an earlier one.
  */
 export class SegmentList {
   readonly #storage: Storage
+  readonly #archivedBelow: (stream: StreamId) => number
   readonly #streams = new Map<StreamId, ListEntry[]>()
   readonly #segments = new Map<SegmentId, ListEntry>()
   /** descriptor of each stream's newest segment, which has the stream's settings */
   readonly #newest = new Map<StreamId, Descriptor>()
   readonly #kept = new Map<StreamId, FirstKept>()
 
-  constructor (storage: Storage) {
+  /** @param archivedBelow - returns the number of a stream's first segment that isn't archived */
+  constructor (storage: Storage, archivedBelow: (stream: StreamId) => number = () => 0) {
     this.#storage = storage
+    this.#archivedBelow = archivedBelow
   }
 
   /** @throws {StorageError} naming the segment whose entry is damaged */
@@ -145,6 +148,16 @@ export class SegmentList {
     return number < (this.#kept.get(stream)?.number ?? 0)
   }
 
+  /** Returns true if the catalog says that the archive has a segment, so that no node has to hold it. */
+  isArchived (stream: StreamId, number: number): boolean {
+    return number < this.#archivedBelow(stream)
+  }
+
+  /** Returns the number of the stream's first segment that is neither trimmed nor archived. */
+  firstNeeded (stream: StreamId): number {
+    return Math.max(this.#kept.get(stream)?.number ?? 0, this.#archivedBelow(stream))
+  }
+
   /** @throws {TrimmedError} if the segment is known to be trimmed */
   checkKept (segment: SegmentId): void {
     // a stream's first segment has its id
@@ -169,6 +182,16 @@ export class SegmentList {
   /** Deletes the entries of trimmed segments, so that the next start doesn't read them. */
   async forgetTrimmed (stream: StreamId): Promise<void> {
     await this.#storage.removeSegmentEntries(stream, Math.max(0, (this.#kept.get(stream)?.number ?? 0) - 1))
+  }
+
+  /** Removes the archived segments before a number, whose seals must be on this node. The newest entry stays. */
+  async forgetArchived (stream: StreamId, before: number): Promise<void> {
+    await this.#storage.removeSegmentEntries(stream, before)
+    const list = this.#streams.get(stream) ?? []
+    const count = Math.min(list.length - 1, lastIndexWhere(list, ({ number }) => number < before) + 1)
+    for (const { segment } of list.splice(0, count)) {
+      this.#segments.delete(segment)
+    }
   }
 
   /** Deletes all database entries of a purged stream, except its shards. */
@@ -222,12 +245,20 @@ export class SegmentList {
     return this.#streams.has(stream)
   }
 
-  /** Returns true if the list of kept segments has no gap, up to the newest known one. */
+  /** Returns true if the list has no gap from `firstNeeded` to the newest known segment. */
   isWhole (stream: StreamId): boolean {
     const list = this.of(stream)
-    const from = this.#kept.get(stream)?.number ?? 0
+    const from = this.firstNeeded(stream)
+    const count = list.length - 1 - lastIndexWhere(list, ({ number }) => number < from)
 
-    return list[0]?.number === from && list.at(-1)!.number === from + list.length - 1
+    return count > 0 && list.at(-1)!.number === from + count - 1
+  }
+
+  /** Returns the segment with a number, if it is listed. */
+  numbered (stream: StreamId, number: number): ListedSegment | undefined {
+    const listed = lastWhere(this.of(stream), segment => segment.number <= number)
+
+    return listed?.number === number ? listed : undefined
   }
 
   /** Returns a stream's segments by number, with gaps where this node never had a shard. */

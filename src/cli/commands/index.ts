@@ -11,6 +11,7 @@ const FILES: Readonly<Record<string, () => Promise<{ readonly command: Definitio
   bench: async () => await import('./bench.js'),
   completion: async () => await import('./completion.js'),
   scrub: async () => await import('./scrub.js'),
+  archive: async () => await import('./archive.js'),
   backup: async () => await import('./backup.js'),
   restore: async () => await import('./restore.js'),
   stream: async () => await import('./stream.js'),

@@ -27,9 +27,10 @@ import { Progress } from '../progress.js'
 import { describeRecovery, recoveryJson, recoveryKeyOf, recoveryKeyOption, skipOption } from '../recoveries.js'
 import { cellsOf, COLUMNS, listPartitions, listRemoved, listStreams } from '../stream-list.js'
 import { formatRetention, parseRetention } from '../retention.js'
-import { formatCount, formatSize, formatTime } from '../sizes.js'
+import { formatCount, formatDuration, formatSize, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
 import { UsageError } from '../usage-error.js'
+import { STREAM_ARCHIVE_OPTIONS } from './archive.js'
 import { eraseCommand } from './erase.js'
 import { erasuresCommand } from './erasures.js'
 import { verifyPipelines } from './pipeline.js'
@@ -112,6 +113,8 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           .option('writers', peers('peer id that can append, or * for everyone; can be repeated'))
           .option('readers', peers('peer id that may read, or *'))
           .option('admins', peers('peer id that may change and lock it, or *'))
+          .option('archive', STREAM_ARCHIVE_OPTIONS.archive)
+          .option('keep-local', STREAM_ARCHIVE_OPTIONS.keepLocal)
           .option('retention', retention),
       run: (
         {
@@ -128,6 +131,8 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           readers,
           admins,
           retention,
+          archive,
+          keepLocal,
           ...given
         }
       ) => {
@@ -151,6 +156,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           const stream = partitions === 1
             ? await client.createStream(name, settings, options)
             : await client.createStream(name, { ...settings, partitions }, options)
+          await configureArchive(client, stream, { archive, keepLocal }, options.signal)
           const copies = Math.min(
             ...partitionsOf(stream).map(({ genesis }) =>
               genesis == null ? Infinity : decodeGenesis(genesis).descriptor.shards.length
@@ -222,6 +228,8 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           )
           .option('readers', peers('peer id that may read, or *'))
           .option('admins', peers('peer id that may change and lock it, or *'))
+          .option('archive', STREAM_ARCHIVE_OPTIONS.archive)
+          .option('keep-local', STREAM_ARCHIVE_OPTIONS.keepLocal)
           .option('retention', retention),
       run:
         (
@@ -239,6 +247,8 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             readers,
             admins,
             retention,
+            archive,
+            keepLocal,
             ...flags
           }
         ) =>
@@ -267,11 +277,12 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             stream = await client.openPartitioned(stream.id, { signal })
             await confirmGrowth(stream, { partitions, yes }, terminal, output)
           }
+          const archiving = await configureArchive(client, stream, { archive, keepLocal }, signal)
           const settings = Object.keys(change).length === 0
             ? (await stream.info({ signal })).settings
             : await stream.alter(change, { signal })
           const facts = makeTable()
-          facts.push({ name: nameOf(stream) }, ...settingsRows(settings))
+          facts.push({ name: nameOf(stream) }, ...settingsRows(settings), ...archiving)
           await output.result({ stream: stream.id, settings }, facts.toString())
         }
     }),
@@ -441,6 +452,29 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
     })
   ]
 })
+
+/** Applies the options for the archive, which the catalog has instead of the settings. Returns rows that show them. */
+async function configureArchive (
+  client: Client,
+  stream: AnyStream,
+  { archive, keepLocal }: { readonly archive?: 'on' | 'off', readonly keepLocal?: number | 'cluster' },
+  signal: AbortSignal
+): Promise<Array<Record<string, string>>> {
+  if (archive == null && keepLocal == null) {
+    return []
+  }
+  checkWhole(stream, archive == null ? '--keep-local' : '--archive')
+  await client.cluster.archive.configureStream(stream.id, {
+    archive: archive == null ? undefined : archive === 'on',
+    keepLocalMs: keepLocal,
+    signal
+  })
+
+  return [
+    ...archive == null ? [] : [{ archive }],
+    ...keepLocal == null ? [] : [{ 'keep local': keepLocal === 'cluster' ? keepLocal : formatDuration(keepLocal) }]
+  ]
+}
 
 async function confirmGrowth (
   { name, partitions: { length } }: PartitionedStream,

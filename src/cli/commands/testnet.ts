@@ -27,6 +27,11 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
       })
       .option('num-partitions', KAFKA_DEFAULTS_OPTIONS.numPartitions)
       .option('auto-create-topics', KAFKA_DEFAULTS_OPTIONS.autoCreateTopics)
+      .option('archive', {
+        type: 'boolean',
+        default: false,
+        describe: 'move sealed segments to an archive, in the folder archive of the directory'
+      })
       .option('input', textOption('file whose lines the demo appends'))
       .option('console', {
         type: 'boolean',
@@ -34,22 +39,22 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
         describe: 'also serve a web page that shows the cluster and verifies its streams'
       })
       .example('$0 testnet --demo', 'show that a killed node loses nothing'),
-  runLocally: ({ nodes, data, demo, input, kafka, numPartitions: partitions, autoCreateTopics, console }) => {
+  runLocally: ({ nodes, data, demo, input, kafka, numPartitions: partitions, autoCreateTopics, console, archive }) => {
     if (input != null && !demo) {
       throw new UsageError('--input requires --demo')
     }
     if (console && demo) {
       throw new UsageError("--console and --demo can't be combined: the demo stops its nodes when it is done")
     }
-    if (kafka && demo) {
-      throw new UsageError("--kafka and --demo can't be combined")
+    if ((kafka || archive) && demo) {
+      throw new UsageError(`--${kafka ? 'kafka' : 'archive'} and --demo can't be combined`)
     }
     const kafkaDefaults = partitions == null && autoCreateTopics == null ? undefined : { partitions, autoCreateTopics }
     if (kafkaDefaults != null && !kafka) {
       throw new UsageError('--num-partitions and --auto-create-topics require --kafka')
     }
     return async ({ backend, terminal, output }) => {
-      await backend.testnet({ nodes, data, demo, input, kafka, kafkaDefaults, console }, terminal, output)
+      await backend.testnet({ nodes, data, demo, input, kafka, kafkaDefaults, console, archive }, terminal, output)
     }
   }
 })

@@ -35,6 +35,8 @@ import type { AdminService } from '../../protocols/admin/calls.js'
 import type {
   AccessEntry,
   AddPartitionsRequest,
+  ArchiveReport,
+  ArchiveReportRequest,
   AskAccess,
   AskHeld,
   AskObstacles,
@@ -76,6 +78,7 @@ import type { Trimmer } from '../../actors/maintenance/trimmer.js'
 import type { ChangeQuota } from './change-quota.js'
 import type { StreamCreator } from './stream-creator.js'
 import type { Client } from '../../client/index.js'
+import type { NodeArchive } from '../archive/node-archive.js'
 import type { CatalogStream } from '../catalog-stream.js'
 import type { Compactor } from '../compaction/compactor.js'
 import type { CompactionVoter } from '../compaction/compaction-voter.js'
@@ -94,6 +97,7 @@ export interface NodeAdminServiceOptions extends NodeStatusOptions {
   readonly trimmer: Pick<Trimmer, 'place'>
   readonly compactor: Pick<Compactor, 'compact' | 'hold'>
   readonly compactionVoter: Pick<CompactionVoter, 'vote'>
+  readonly archiving: Pick<NodeArchive, 'claim' | 'report'>
   readonly eraser: Pick<Eraser, 'state'>
   /** the node's own client */
   readonly client: Client
@@ -228,6 +232,9 @@ export class NodeAdminService implements AdminService {
         `${named.name} can't have a key index, because partitions were added, so the records of a key may be in several. Pipe it into a new stream with the setting`
       )
     }
+    if (change.keyIndex === true && owner.descriptor.settings.keyIndex !== true) {
+      await this.#checkNotArchived(stream)
+    }
     this.#options.changeQuota.count(caller, named, named?.name ?? ALL)
 
     const descriptorBytes = await changeSettings(owner, change)
@@ -263,6 +270,14 @@ export class NodeAdminService implements AdminService {
     await this.#options.shards.untilSealIsKnown(owner)
   }
 
+  async claimArchive (takeOver: boolean): Promise<string> {
+    return await this.#options.archiving.claim(takeOver)
+  }
+
+  async archiveReport (request: ArchiveReportRequest): Promise<ArchiveReport> {
+    return await this.#options.archiving.report(request)
+  }
+
   /** Returns the node's status, without streams that the caller may not find. */
   async status (caller: string): Promise<NodeStatus> {
     return await this.#status.read(caller)
@@ -291,7 +306,7 @@ export class NodeAdminService implements AdminService {
     }
 
     const { streamId, name = ALL, pattern = name } = Object.values(command.change).find(order => order != null) as {
-      readonly streamId?: Uint8Array,
+      readonly streamId?: Uint8Array | StreamId,
       readonly name?: string,
       readonly pattern?: string
     }
@@ -301,7 +316,11 @@ export class NodeAdminService implements AdminService {
     if (command.change.nodeAdmitted != null) {
       await checkNameIsFree(command.change.nodeAdmitted, signed.author, this.#options)
     }
-    const named = streamId?.length === HASH_BYTES ? catalog.byStream(hashToId(streamId)) : catalog.byName(pattern)
+    const named = typeof streamId === 'string'
+      ? catalog.byStream(streamId)
+      : streamId?.length === HASH_BYTES
+      ? catalog.byStream(hashToId(streamId))
+      : catalog.byName(pattern)
     this.#options.changeQuota.count(signed.author, named, pattern, bytes.length)
 
     const height = await catalogStream.append(bytes)
@@ -431,6 +450,21 @@ export class NodeAdminService implements AdminService {
     }
 
     return scrubber.progress
+  }
+
+  /** @throws {InvalidArgumentError} if the stream has archived segments: a key index needs them on the nodes */
+  async #checkNotArchived (stream: StreamId): Promise<void> {
+    const { catalog, catalogStream, segments } = this.#options
+    if (catalog.archive.claims.length > 0) {
+      await catalogStream.catchUp()
+    }
+    if (catalog.archivedBelow(stream) > (segments.firstKept(stream)?.number ?? 0)) {
+      throw new InvalidArgumentError(
+        `${
+          catalog.nameOf(stream)
+        } can't have a key index or be compacted, because it has archived segments. Pipe it into a new stream with the setting`
+      )
+    }
   }
 
   /** @throws {InvalidArgumentError} for the stream of a coordinator of transactions */

@@ -31,6 +31,9 @@ export async function heldBy (
   const has = (shards: readonly Shard[]): boolean => shards.some(({ peerId }) => peerId === peer)
 
   const listed = [...segments.all()].flatMap(({ segment, stream, number, shards, replication }) => {
+    if (segments.isArchived(stream, number)) {
+      return []
+    }
     const owner = manager.owner(segment)
     const isOpen = owner?.certificate == null && sealedSegments.record(segment)?.certificate == null &&
       segments.of(stream).at(-1)!.number === number
@@ -68,7 +71,7 @@ export async function heldBy (
   // include streams without any known segment, by their genesis: otherwise no node would report them. They may have
   // grown or been trimmed since
   const unlisted = [...catalog.streams].filter(({ stream, genesis: { descriptor } }) =>
-    segments.get(stream) == null && has(descriptor.shards)
+    segments.get(stream) == null && !segments.isArchived(stream, 0) && has(descriptor.shards)
   )
     .map(({ stream, genesis: { descriptor: { settings, shards } } }) => ({
       segment: stream,

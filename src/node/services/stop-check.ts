@@ -28,7 +28,7 @@ export interface StopCheckOptions {
   readonly self: string
   readonly shards: Pick<ShardManager, 'owners' | 'unopened'>
   readonly peers: Pick<NodePeers, 'isUp' | 'members' | 'askObstacles' | 'askHeld'>
-  readonly segments: Pick<SegmentList, 'all'>
+  readonly segments: Pick<SegmentList, 'all' | 'isArchived'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly catalog: Pick<CatalogActor, 'nameOf'>
   readonly clock: Clock
@@ -105,7 +105,7 @@ export class StopCheck {
     for (const listed of segments.all()) {
       const { segment, stream, number } = listed
       const nodes = holdersOf(listed, members).map(({ peerId }) => peerId).filter(peer => peer !== self)
-      if (nodes.length > 0 && sealedSegments.serves(segment)) {
+      if (nodes.length > 0 && sealedSegments.serves(segment) && !segments.isArchived(stream, number)) {
         onlyHere.set(segment, { reason: 'last-copy', stream: catalog.nameOf(stream) ?? stream, number, nodes })
       }
     }

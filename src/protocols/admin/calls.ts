@@ -31,6 +31,8 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   holdCompaction: { right: 'observe' },
   checkCompaction: { right: 'replicate' },
   tendCompanion: { right: 'replicate' },
+  claimArchive: { right: 'maintain' },
+  archiveReport: { right: 'observe' },
   status: { right: 'describe' },
   scrub: {
     right: 'maintain',

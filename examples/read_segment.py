@@ -101,7 +101,8 @@ def read(path, last_hash):
     height, hash_ = unpack_from("<Q", content, 88)[0], segment
     check(last_hash is None or last_hash == segment, "doesn't follow the previous file")
 
-    while any(content[at:at + 8]):
+    frame = bytes(8)
+    while frame[4] != SEAL and any(content[at:at + 8]):  # in an archive, more follows the seal
         check(content[at:at + 4] == b"CTN2", f"no frame at {at}")
         frame = content[at:at + unpack_from("<I", content, at + 8)[0]]
         check(unpack_from("<Q", frame, 16)[0] == height and frame[64:96] == hash_, f"a gap at height {height}")

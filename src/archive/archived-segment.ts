@@ -1,7 +1,7 @@
 import { ArchiveDamagedError, CatenaryError, InvalidProofError } from '../base/errors.js'
 import { nextTurn, systemClock } from '../base/clock.js'
 import { countOf, joined, without } from '../chain/heights.js'
-import { chainOf } from '../chain/proof-blocks.js'
+import { chainOf, PROVEN } from '../chain/proof-blocks.js'
 import {
   anchorEndOf,
   BlockKind,
@@ -10,6 +10,7 @@ import {
   erasedRanges,
   follows,
   HASH_BYTES,
+  headersOf,
   isCompanionName,
   isErasedIn,
   LEAF_EVERY,
@@ -61,9 +62,14 @@ const CANDIDATE_CHUNKS_MAX = 8
 export class ObjectGoneError extends ArchiveDamagedError {}
 
 /** A chunk whose frames lead to the segment's certificate. */
-export interface VerifiedChunk {
+export interface ProvenChunk {
   readonly index: number
   readonly bytes: Uint8Array
+  /** the leaves of the segment's tree among its blocks, side by side */
+  readonly leaves: Uint8Array
+}
+
+export interface VerifiedChunk extends ProvenChunk {
   readonly frames: readonly Frame[]
 }
 
@@ -172,6 +178,10 @@ export class ArchivedSegment {
     return this.#footer.chunks
   }
 
+  get footerBytes (): number {
+    return this.object.bytes - this.#footer.offset
+  }
+
   /** the size of its frames in bytes */
   get usedBytes (): number {
     const last = this.chunks.at(-1)!
@@ -232,7 +242,7 @@ export class ArchivedSegment {
         const bytes = all.subarray(place.offset - offset, place.offset - offset + place.length)
         const frames = await verifiedFramesOf(bytes)
         this.#checkChunk(place, frames, options.due)
-        chunks.push({ index: from + chunks.length, bytes, frames })
+        chunks.push({ index: from + chunks.length, bytes, frames, leaves: concat(frames.map(({ leaves }) => leaves!)) })
         await nextTurn(options.clock ?? systemClock)
       }
       return chunks
@@ -263,6 +273,10 @@ export class ArchivedSegment {
     if (without(erased, named).length > 0 || without(named, erased).length > 0) {
       throw wrong('lacks other data than its footer says')
     }
+    const anchorBlocks = anchorEndOf(place.end, this.seal.certificate) - place.end
+    if (place.anchor.blocksBytes.length !== anchorBlocks * (PROVEN.body + HASH_BYTES)) {
+      throw wrong("has an anchor that doesn't end at the next leaf")
+    }
     verifyAnchor(
       { from: place.end, to: place.end, prevHash: last.lastHash },
       place.anchor,
@@ -287,7 +301,7 @@ export class ArchivedSegment {
    * @param receipt - the seal's certificate, or an earlier receipt of the segment
    * @param chunks - those that `chunksForPath` names
    */
-  pathOf (end: Height, receipt: Certificate, chunks: readonly VerifiedChunk[]): Uint8Array[] {
+  pathOf (end: Height, receipt: Certificate, chunks: readonly ProvenChunk[]): Uint8Array[] {
     const { segment, descriptor: { baseHeight } } = this.segment
     const { certificate } = this.seal
     const leafEnd = anchorEndOf(end, receipt)
@@ -302,12 +316,13 @@ export class ArchivedSegment {
       leaf ??= at >= 0 && at < hashes.length ? hashes.subarray(at, at + HASH_BYTES) : undefined
       tree.addLeaves(from, hashes)
     }
-    for (const { index, frames } of chunks) {
+    for (const { index, bytes, leaves: own } of chunks) {
+      const frames = [...headersOf(bytes)]
       const place = this.chunks[index]!
       if (place.height > baseHeight && place.height % LEAF_EVERY === 0) {
         addLeaves(leaves(place.height) - 1, frames[0]!.prevHash)
       }
-      addLeaves(leaves(place.height), concat(frames.map(frame => frame.leaves!)))
+      addLeaves(leaves(place.height), own)
       const range = { from: place.end, to: place.end, prevHash: frames.at(-1)!.lastHash }
       const anchored = chainOf(range, place.anchor.blocksBytes, segment)
       if (anchored.end % LEAF_EVERY === 0) {

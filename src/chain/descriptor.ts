@@ -77,6 +77,15 @@ export function nextCapacity (
   return isFull ? segmentBytes : Math.min(segmentBytes, Math.max(capacity, FIRST_SEGMENT_BYTES))
 }
 
+/** Returns the totals in the descriptor after this one, if its segment has these bytes of frames before its seal. */
+export function totalsAfter (
+  { baseBytes = 0, baseFull = 0 }: Descriptor,
+  bytes: number,
+  isFull: boolean
+): { readonly baseBytes: number, readonly baseFull: number } {
+  return { baseBytes: baseBytes + bytes, baseFull: baseFull + Number(isFull) }
+}
+
 /** Returns how many of the shards form a majority. */
 export function majority (shards: number): number {
   return Math.floor(shards / 2) + 1
@@ -157,6 +166,10 @@ function checkPlace (descriptor: Descriptor): void {
   }
   if (genesis && baseHeight !== 0) {
     throw new InvalidDescriptorError(`the first segment starts at height 0, not ${baseHeight}`)
+  }
+  const { baseBytes = 0, baseFull = 0 } = descriptor
+  if (baseFull > number || (genesis && baseBytes > 0)) {
+    throw new InvalidDescriptorError(`segment ${number} can't follow ${baseFull} full segments and ${baseBytes} bytes`)
   }
   if (firstEpoch < 1) {
     throw new InvalidDescriptorError('first epoch is not above 0')

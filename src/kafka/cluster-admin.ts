@@ -32,7 +32,7 @@ export class ClusterAdmin {
     | 'CreateAcls'
     | 'DeleteAcls'
   > = {
-    DescribeLogDirs: (request, session) => this.#refusal(session) ?? this.#logDirs(request, session),
+    DescribeLogDirs: async (request, session) => this.#refusal(session) ?? await this.#logDirs(request, session),
     ElectLeaders: async (request, session) => await this.#elect(request, session),
     ListPartitionReassignments: (_, session) => this.#refusal(session) ?? {},
     DescribeClientQuotas: (_, session) => this.#refusal(session) ?? { entries: [] },
@@ -55,21 +55,25 @@ export class ClusterAdmin {
   }
 
   /** Reports the partitions whose newest segment has a replica on this node. */
-  #logDirs ({ topics }: RequestOf<'DescribeLogDirs'>, { peer }: Session): ResponseOf<'DescribeLogDirs'> {
+  async #logDirs ({ topics }: RequestOf<'DescribeLogDirs'>, { peer }: Session): Promise<ResponseOf<'DescribeLogDirs'>> {
     const { catalog, shards, storage } = this.#runtime
     const unseen = distinctPartitions<number>(index => index)
     const asked = topics ?? allTopics(catalog).map(({ name, stream }) => ({
       topic: name,
       partitions: catalog.partitionsOf(stream).map((_, index) => index)
     }))
-    const held = asked.map(({ topic, partitions }) => ({
+    const held = await Promise.all(asked.map(async ({ topic, partitions }) => ({
       name: topic,
-      partitions: unseen(topic, partitions).flatMap(partition => {
-        const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
-        const owner = typeof named === 'number' ? undefined : shards.tail(named.stream)
-        return owner == null ? [] : { partitionIndex: partition, partitionSize: shards.bytesOf(owner) }
-      })
-    }))
+      partitions: await Promise.all(
+        unseen(topic, partitions).flatMap(partition => {
+          const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
+          const owner = typeof named === 'number' ? undefined : shards.tail(named.stream)
+          return owner == null
+            ? []
+            : shards.bytesOf(owner).then(partitionSize => ({ partitionIndex: partition, partitionSize }))
+        })
+      )
+    })))
 
     return {
       results: [{

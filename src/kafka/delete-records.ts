@@ -23,7 +23,16 @@ const TRIM_CONCURRENCY = 16
 
 type Runtime = Pick<
   GatewayRuntime,
-  'self' | 'access' | 'catalog' | 'catalogStream' | 'client' | 'clock' | 'logger' | 'segments' | 'shards'
+  | 'self'
+  | 'access'
+  | 'catalog'
+  | 'catalogStream'
+  | 'client'
+  | 'clock'
+  | 'logger'
+  | 'segments'
+  | 'sealHistory'
+  | 'shards'
 >
 
 type AskedPartition = ItemOf<ItemOf<RequestOf<'DeleteRecords'>['topics']>['partitions']>
@@ -132,15 +141,15 @@ export class DeleteRecords {
    * so without that condition each call would find a small segment to trim, and leave another one.
    */
   async #trim (stream: StreamId): Promise<void> {
-    const { client, segments, shards } = this.#runtime
+    const { client, segments, sealHistory, shards } = this.#runtime
     const owner = shards.tail(stream)
-    const oldest = segments.at(stream, segments.firstKept(stream)?.height ?? 0)
-    const kept = segments.at(stream, startOf(this.#runtime, stream))
+    const oldest = await sealHistory.find(stream, { number: 0 })
+    const kept = await sealHistory.find(stream, { height: startOf(this.#runtime, stream) })
     if (owner == null || kept == null || kept.number === oldest?.number) {
       return
     }
     const { capacity } = (oldest == null ? undefined : await segments.descriptorOf(oldest.segment)) ?? owner.descriptor
-    if (shards.bytesOf(owner) - shards.bytesOf(owner, kept.number) >= capacity / 2) {
+    if (kept.baseBytes - (oldest?.baseBytes ?? 0) >= capacity / 2) {
       await (await client.openStream(stream)).trim({ before: kept.baseHeight })
     }
   }

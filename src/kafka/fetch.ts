@@ -3,7 +3,14 @@ import { LRUCache } from 'lru-cache'
 import { BlockKind, erasedRanges, headersOf } from '../chain/index.js'
 import { lruCache } from '../base/lru-cache.js'
 import { onAbort } from '../base/abort.js'
-import { ClosedError, NotAllowedError, QuotaError } from '../base/errors.js'
+import { ArchiveSlowError } from '../archive/archived-store.js'
+import {
+  ArchiveDamagedError,
+  ArchiveUnavailableError,
+  ClosedError,
+  NotAllowedError,
+  QuotaError
+} from '../base/errors.js'
 import { countOf } from '../chain/heights.js'
 import { batchOfSurvivors, markAppendTime, markerBatch, timesOf, toBatches } from './batch.js'
 import { distinctPartitions } from './distinct.js'
@@ -52,9 +59,14 @@ const GREATEST_TIME = -3
 const EARLIEST_LOCAL = -4
 const LATEST_TIERED = -5
 
-type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'segments' | 'client' | 'clock'> & {
-  readonly services: Pick<GatewayRuntime['services'], 'read'>
-}
+type Runtime =
+  Pick<
+    GatewayRuntime,
+    'catalog' | 'access' | 'shards' | 'segments' | 'sealHistory' | 'sealedSegments' | 'client' | 'clock'
+  > &
+  {
+    readonly services: Pick<GatewayRuntime['services'], 'read'>
+  }
 
 type FetchedPartition = ItemOf<ItemOf<ResponseOf<'Fetch'>['responses']>['partitions']>
 type ListPartition = ItemOf<ItemOf<RequestOf<'ListOffsets'>['topics']>['partitions']>
@@ -65,6 +77,8 @@ interface Found extends Outcome {
   bytes: number
   /** more records are there than fit */
   isFull: boolean
+  /** set if its next records are being loaded from the archive; settles when that has ended */
+  loading?: Promise<unknown>
 }
 
 /** A partition that this node serves to the client: it is the master, or the stream is locked and has none. */
@@ -259,7 +273,7 @@ export class Fetch {
   }
 
   /**
-   * Resolves with true when one of the streams may have more, a permission has changed, a node is lost or the request
+   * Resolves with true when one of the streams may have more, a load has ended, a permission has changed, a node is lost or the request
    * is interrupted, and with false when the time is over.
    */
   async #change (
@@ -281,7 +295,8 @@ export class Fetch {
     ]
     session.onInterruption(changed)
     try {
-      for (const { served, changes } of looks) {
+      for (const { served, changes, found } of looks) {
+        found?.loading?.then(changed, changed)
         if (typeof served !== 'number' && served.owner != null) {
           ends.push(served.owner.onChange(changed, changes))
         }
@@ -358,15 +373,17 @@ export class Fetch {
       for await (
         const frame of taken.found.isFull
           ? []
-          : this.#frames(served.stream, { from, to: taken.found.end, session })
+          : this.#frames(served.stream, { from, to: taken.found.end, session, archiveWaitMs: 0 })
       ) {
         if (!this.#take(served, frame, taken)) {
           break
         }
       }
     } catch (err) {
-      // a client over its quota gets the rest later
-      if (!(err instanceof QuotaError)) {
+      // a client over its quota gets the rest later, and no other partition has to wait for the archive
+      if (err instanceof ArchiveSlowError) {
+        taken.found.loading = err.loading
+      } else if (!(err instanceof QuotaError) && !(isOfArchive(err) && taken.found.bytes > 0)) {
         throw err
       }
     }
@@ -479,10 +496,15 @@ export class Fetch {
     return owner?.dataEnd ?? found
   }
 
-  /** Yields frames of data from this node's disk, and those that aren't there from other nodes. */
+  /** Yields frames of data from this node's disk or the archive, and those that aren't there from other nodes. */
   async *#frames (
     stream: StreamId,
-    { from, to, session: { peer, signal } }: { readonly from: Height, readonly to: Height, readonly session: Session }
+    { from, to, session: { peer, signal }, archiveWaitMs }: {
+      readonly from: Height,
+      readonly to: Height,
+      readonly session: Session,
+      readonly archiveWaitMs?: number
+    }
   ): AsyncGenerator<Frame, void, undefined> {
     const { services: { read }, client, access } = this.#runtime
     let at = from
@@ -492,7 +514,8 @@ export class Fetch {
         for await (const event of read.read(
           { stream, from: { type: 'height', height: at }, until: to, limit: 0, waitMs: 0, fresh: false },
           peer,
-          signal
+          signal,
+          archiveWaitMs
         )) {
           for (const frame of event.type === 'frames' ? headersOf(event.bytes) : []) {
             at = frame.end
@@ -502,7 +525,7 @@ export class Fetch {
           }
         }
       } catch (err) {
-        if (err instanceof NotAllowedError || err instanceof QuotaError) {
+        if (err instanceof NotAllowedError || err instanceof QuotaError || isOfArchive(err)) {
           throw err
         }
       }
@@ -603,18 +626,43 @@ export class Fetch {
     }
     switch (timestamp) {
       case EARLIEST:
-      case EARLIEST_LOCAL:
         return { offset: start }
+      case EARLIEST_LOCAL:
+        return { offset: Math.max(start, await this.#firstLocal(stream)) }
       case LATEST:
         return { offset: Math.max(start, end) }
-      case LATEST_TIERED:
-        return { offset: -1 }
+      case LATEST_TIERED: {
+        const archivedEnd = await this.#archivedEnd(stream)
+        return { offset: archivedEnd > start ? archivedEnd - 1 : -1 }
+      }
       case GREATEST_TIME:
         return await withGreatestTime(partition)
       default:
         return timestamp < 0 ? { errorCode: KAFKA.unsupportedVersion } : await firstSince(partition, timestamp)
     }
   }
+
+  /** Returns the height after the stream's archived segments; 0 if it has none. */
+  async #archivedEnd (stream: StreamId): Promise<Height> {
+    const number = this.#runtime.catalog.archivedBelow(stream)
+
+    return number === 0 ? 0 : (await this.#runtime.sealHistory.find(stream, { number }))?.baseHeight ?? 0
+  }
+
+  /** Returns the height from which on this node doesn't need the archive. */
+  async #firstLocal (stream: StreamId): Promise<Height> {
+    const { catalog, segments, sealedSegments } = this.#runtime
+    let first = { number: catalog.archivedBelow(stream), baseHeight: await this.#archivedEnd(stream) }
+    for (const listed of first.number === 0 ? [] : segments.of(stream).toReversed()) {
+      first = listed.number === first.number - 1 && sealedSegments.serves(listed.segment) ? listed : first
+    }
+
+    return first.baseHeight
+  }
+}
+
+function isOfArchive (err: unknown): boolean {
+  return err instanceof ArchiveSlowError || err instanceof ArchiveUnavailableError || err instanceof ArchiveDamagedError
 }
 
 function nothing ({ error, start, end, isFull = false }: Partial<Found> & Pick<Found, 'end'>): Found {

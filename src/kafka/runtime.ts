@@ -1,6 +1,8 @@
 /** What the gateway uses of its node. */
 import type { Access } from '../access/access.js'
 import type { ShardManager } from '../actors/lifecycle/shard-manager.js'
+import type { SealedSegments } from '../actors/sealed/sealed-segments.js'
+import type { SealHistory } from '../actors/sealed/seal-history.js'
 import type { SegmentList } from '../actors/sealed/segment-list.js'
 import type { Clock } from '../base/clock.js'
 import type { Events } from '../base/events.js'
@@ -18,7 +20,7 @@ import type { AdminService } from '../protocols/admin/calls.js'
 import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../protocols/admin/service.js'
 import type { AppendRequest, StoredFrame } from '../protocols/append/service.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
-import type { ReadService } from '../protocols/read/service.js'
+import type { ReadEvent, ReadRequest } from '../protocols/read/service.js'
 import type { CommitOffsetsRequest } from '../protocols/transaction/transaction.pb.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { Coordinating } from '../transactions/ports.js'
@@ -32,7 +34,16 @@ export interface GatewayRuntime {
   readonly access: Access
   readonly catalog: Pick<
     CatalogActor,
-    'end' | 'streams' | 'byName' | 'byStream' | 'partitionCount' | 'partitionsOf' | 'member' | 'rules' | 'kafkaDefaults'
+    | 'end'
+    | 'streams'
+    | 'byName'
+    | 'byStream'
+    | 'partitionCount'
+    | 'partitionsOf'
+    | 'member'
+    | 'rules'
+    | 'kafkaDefaults'
+    | 'archivedBelow'
   >
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
@@ -48,7 +59,9 @@ export interface GatewayRuntime {
   }
   readonly storage: Pick<Storage, 'capacityBytes' | 'roomBytes'>
   readonly shards: Pick<ShardManager, 'tail' | 'isLocked' | 'bytesOf'>
-  readonly segments: Pick<SegmentList, 'firstKept' | 'newest' | 'at' | 'descriptorOf'>
+  readonly segments: Pick<SegmentList, 'firstKept' | 'newest' | 'descriptorOf' | 'of'>
+  readonly sealHistory: Pick<SealHistory, 'find'>
+  readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly directory: Pick<Directory, 'masterOf' | 'cache'>
   /** the node's own client */
   readonly client: Client
@@ -68,7 +81,9 @@ export interface GatewayRuntime {
        */
       place(request: AppendRequest, peer: string): Promise<StoredFrame>
     },
-    readonly read: ReadService & {
+    readonly read: {
+      /** @param archiveWaitMs - how long to wait for the archive, before `ArchiveSlowError` */
+      read(request: ReadRequest, peer: string, signal: AbortSignal, archiveWaitMs?: number): AsyncIterable<ReadEvent>,
       /** Returns the last frames of a stream if that needs no waiting. The caller has checked the peer's permission. */
       readTail(
         stream: StreamId,

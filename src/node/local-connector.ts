@@ -24,14 +24,13 @@ import type { NodeGroupService } from './services/group-service.js'
 import type { NodeObserveService } from './services/observe-service.js'
 import type { NodeReadService } from './services/read-service.js'
 import type { NodeTransactionService } from './transactions/transaction-service.js'
-import type { ReadService } from '../protocols/read/service.js'
 import type { RecoverService } from '../protocols/recover/calls.js'
 import type { Guard } from '../protocols/wire/calls.js'
 import type { Network } from '../protocols/wire/network.js'
 
 export interface NodeServices {
   readonly append: Pick<NodeAppendService, 'append' | 'place'>
-  readonly read: ReadService & Pick<NodeReadService, 'readTail' | 'knowErasures'>
+  readonly read: Pick<NodeReadService, 'read' | 'readTail' | 'knowErasures'>
   readonly find: FindService
   readonly directory: DirectoryService
   readonly admin: AdminService

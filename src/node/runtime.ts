@@ -175,6 +175,10 @@ export class NodeRuntime extends ShardRuntime {
     this.client = clientOf(this, true)
   }
 
+  protected override async catchUp (): Promise<void> {
+    await this.catalogStream.catchUp()
+  }
+
   /** Returns the known addresses of a node. */
   readonly addressesOf = (peer: string): readonly string[] =>
     this.members.has(peer) ? this.members.addressesOf(peer) : this.directory.addressesOf(peer)

@@ -20,6 +20,7 @@ import { Repairer } from '../actors/maintenance/repairer.js'
 import { ShardReplacer } from '../actors/maintenance/shard-replacer.js'
 import { SurplusCopyCollector } from '../actors/maintenance/surplus-copy-collector.js'
 import { Trimmer } from '../actors/maintenance/trimmer.js'
+import { ArchiveCache } from '../archive/archive-cache.js'
 import { Events } from '../base/events.js'
 import { NO_METER } from '../base/meter.js'
 import { checkingSeals } from '../chain/index.js'
@@ -32,7 +33,7 @@ import type { ObjectStore } from '../archive/object-store.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Meter } from '../base/meter.js'
-import type { Signer, StreamId, VerifySignature } from '../chain/index.js'
+import type { HeightRange, Signer, StreamId, VerifySignature } from '../chain/index.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { NodeEvents } from './events.js'
 import type { RuntimeOptions } from './options.js'
@@ -83,6 +84,7 @@ export abstract class ShardRuntime {
   readonly sealedSegments: SealedSegments
   readonly offers: SegmentOffers
   readonly sealHistory: SealHistory
+  readonly archiveCache: ArchiveCache | undefined
   readonly scrubber: Scrubber
   readonly placement: Placement
   readonly shards: ShardManager
@@ -117,6 +119,7 @@ export abstract class ShardRuntime {
     this.sealedSegments = new SealedSegments(this)
     this.offers = new SegmentOffers(this)
     this.sealHistory = new SealHistory(this)
+    this.archiveCache = archiveStore && this.#cacheOf(archiveStore)
     this.scrubber = new Scrubber(this)
     this.placement = new Placement(this)
     this.shards = new ShardManager(this)
@@ -141,6 +144,32 @@ export abstract class ShardRuntime {
     ]
   }
 
+  /** Resolves once this node has applied everything that the catalog had before the call. */
+  protected async catchUp (): Promise<void> {}
+
+  #cacheOf (store: ObjectStore): ArchiveCache {
+    const cache = new ArchiveCache({
+      store,
+      verify: this.verify,
+      clock: this.clock,
+      bytesPerSecond: this.nodeOptions.archiveBytesPerSecond,
+      notDue: async archived => {
+        const notDue = (): HeightRange[] => archived.notDue(this.catalog.dueErasures(archived.segment.stream) ?? [])
+        if (notDue().length > 0) {
+          await this.catchUp()
+        }
+        return notDue()
+      }
+    })
+    for (const event of ['erasure:due', 'stream:purged', 'node:idle'] as const) {
+      this.events.on(event, () => {
+        cache.clear()
+      })
+    }
+
+    return cache
+  }
+
   /** Opens this node's shards, and starts their maintenance. */
   async startShards (): Promise<void> {
     await this.shards.start()
@@ -157,6 +186,7 @@ export abstract class ShardRuntime {
 
   async stopShards (): Promise<void> {
     this.ticker.stop()
+    this.archiveCache?.close()
     // concurrently, because jobs wait for shards
     await Promise.all([
       ...this.#jobs.map(async job => {

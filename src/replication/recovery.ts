@@ -12,6 +12,7 @@ import {
   SealReason,
   signRecovery,
   soleFrame,
+  totalsAfter,
   verifyFrame
 } from '../chain/index.js'
 import { BrokenChainError, InvalidArgumentError, InvalidCertificateError } from '../base/errors.js'
@@ -101,7 +102,7 @@ export async function sealByRecovery (request: RecoveryRequest): Promise<Recover
   const baseHeight = heightAfterGap(request, log)
   const frames = remains.addProducers(now)
   const epoch = Math.max(request.epoch ?? 0, receipt?.epoch ?? 0, descriptor.firstEpoch)
-  const successor = successorOf(request, { baseHeight, gap: baseHeight - (log.end + 1), epoch })
+  const successor = successorOf(request, { baseHeight, gap: baseHeight - (log.end + 1), epoch, bytes: log.bytes })
   const successorBytes = encodeDescriptor(successor)
   const frame = remains.push(controlFrame(
     log,
@@ -256,7 +257,12 @@ function heightAfterGap ({ segment: { stream }, createdAt, now, skip = 0 }: Reco
 
 function successorOf (
   { segment: { stream, segment, descriptor }, successor: plan, now }: RecoveryRequest,
-  { baseHeight, gap, epoch }: { readonly baseHeight: Height, readonly gap: number, readonly epoch: Epoch }
+  { baseHeight, gap, epoch, bytes }: {
+    readonly baseHeight: Height,
+    readonly gap: number,
+    readonly epoch: Epoch,
+    readonly bytes: number
+  }
 ): Descriptor {
   const number = descriptor.number + 1
 
@@ -266,6 +272,7 @@ function successorOf (
     predecessor: segment,
     baseHeight,
     baseTimestamp: now,
+    ...totalsAfter(descriptor, bytes, false),
     firstEpoch: epoch + 1,
     capacity: plan.capacity,
     shards: plan.shards,

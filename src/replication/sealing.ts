@@ -14,8 +14,10 @@ import {
   NODE_ZONE_BYTES_MAX,
   OWN_ID,
   PRODUCERS_MAX,
+  SealReason,
   SHARD_BYTES_MAX,
-  SHARDS_MAX
+  SHARDS_MAX,
+  totalsAfter
 } from '../chain/index.js'
 import { invariant } from '../base/errors.js'
 import { appendFrame } from './outbox.js'
@@ -84,7 +86,7 @@ export function seal (state: ShardState, request: SealRequest): void {
   const timestamp = Math.max(request.now, state.log.lastTimestamp)
   const successorBytes = request.successor == null
     ? undefined
-    : encodeDescriptor(successorOf(state, request.successor, { timestamp, endOfData }))
+    : encodeDescriptor(successorOf(state, request.successor, { timestamp, endOfData, reason: request.reason }))
   appendControl(
     state,
     BlockKind.seal,
@@ -156,7 +158,11 @@ function appendControl (state: ShardState, kind: BlockKind, data: Uint8Array, no
 function successorOf (
   { settings, log, hard }: ShardState,
   plan: SuccessorPlan,
-  { timestamp, endOfData }: { readonly timestamp: Timestamp, readonly endOfData: Height }
+  { timestamp, endOfData, reason }: {
+    readonly timestamp: Timestamp,
+    readonly endOfData: Height,
+    readonly reason: SealReason
+  }
 ): Descriptor {
   const { descriptor, stream, segment } = settings
   const generation = generationOf(plan)
@@ -174,6 +180,7 @@ function successorOf (
     predecessor: segment,
     baseHeight: log.end + 1,
     baseTimestamp: timestamp,
+    ...totalsAfter(descriptor, log.bytes, reason === SealReason.full),
     firstEpoch: hard.epoch + 1,
     capacity: plan.capacity,
     shards: plan.shards,

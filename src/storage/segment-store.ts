@@ -162,6 +162,13 @@ export interface SegmentStore {
   close(): Promise<void>
 }
 
+/** What reading needs of a segment, whether it is on this node or in the archive. */
+export interface ReadableStore
+  extends Pick<SegmentStore, 'header' | 'end' | 'load' | 'loadBlock' | 'read' | 'heightOf'>
+{
+  frameAt(height: Height): Omit<FramePlace, 'offset'> | undefined
+}
+
 /** What a node knows about one of its shards besides the segment's bytes. All of it is in the node's database. */
 export interface ShardRecord {
   readonly stream: StreamId

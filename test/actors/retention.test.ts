@@ -1,20 +1,23 @@
 import { expect } from 'chai'
-import { firstToKeep } from '../../src/actors/maintenance/retention.js'
-import type { Aging } from '../../src/actors/maintenance/retention.js'
+import { mayTrimBefore } from '../../src/actors/maintenance/retention.js'
+import type { Boundary } from '../../src/actors/maintenance/retention.js'
 
 const DAY_MS = 86_400_000
 const NOW = 100 * DAY_MS * 1000
 const all = { bytes: 0, ageMs: 0, segments: 0 }
 
-/** Segments 4 to 0, each of 10 bytes; the last block of number n is 4 - n days old. */
-function segments (change: Partial<Aging> = {}): Aging[] {
-  return [4, 3, 2, 1, 0].map(number => ({
-    number,
-    bytes: 10,
-    lastTimestamp: NOW - (4 - number) * DAY_MS * 1000,
-    isFull: true,
+/** The starts of segments 0 to 4 and the end. Each has 10 bytes; the last block of number n is 4 - n days old. */
+function segments (change: Partial<Boundary> = {}): Boundary[] {
+  return [0, 1, 2, 3, 4, 5].map(number => ({
+    baseBytes: 10 * number,
+    baseFull: number,
+    baseTimestamp: NOW - (5 - number) * DAY_MS * 1000,
     ...change
   }))
+}
+
+function firstToKeep (boundaries: readonly Boundary[], retention: typeof all, now: number): number {
+  return Math.max(0, boundaries.findLastIndex(start => mayTrimBefore(start, boundaries.at(-1)!, retention, now)))
 }
 
 describe('retention', () => {
@@ -47,8 +50,7 @@ describe('retention', () => {
     expect(firstToKeep(segments(), { ...all, ageMs: DAY_MS / 2 }, NOW + DAY_MS * 1000)).to.equal(5)
   })
 
-  it('does not count segments that were sealed early, or unknown sizes', () => {
-    expect(firstToKeep(segments({ isFull: false }), { ...all, segments: 1 }, NOW)).to.equal(0)
-    expect(firstToKeep(segments({ bytes: 0 }), { ...all, bytes: 1 }, NOW)).to.equal(0)
+  it('does not count segments that were sealed early', () => {
+    expect(firstToKeep(segments({ baseFull: 0 }), { ...all, segments: 1 }, NOW)).to.equal(0)
   })
 })

@@ -6,6 +6,7 @@ import { SealHistory } from '../../src/actors/sealed/seal-history.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
 import { verifySignature } from '../chain/examples.js'
 import { SignedStream } from '../chain/signed-stream.js'
+import type { StreamPosition } from '../../src/actors/sealed/seal-history.js'
 import type { ShardPeers } from '../../src/actors/ports.js'
 
 /** Segments on these shards, one after the other. */
@@ -28,7 +29,7 @@ describe('the newest segment, found by the seals', () => {
   let from: Map<string, number>
   let asked: string[]
   let sealHistory: SealHistory
-  let makeSealHistory: () => SealHistory
+  let makeSealHistory: (segments?: SegmentList) => SealHistory
   let storage: MemoryStorage
   const { signal } = new AbortController()
 
@@ -53,13 +54,13 @@ describe('the newest segment, found by the seals', () => {
           : shown.get(peer)!.seals.slice(request.from, request.from + request.limit)
       }
     }
-    makeSealHistory = () => new SealHistory({
+    makeSealHistory = (segments = new SegmentList(storage)) => new SealHistory({
       self: 'nobody',
       storage,
-      segments: new SegmentList(storage),
+      segments,
       sealedSegments: { records: [], record: () => undefined } as never,
       shards: { owner: () => undefined },
-      catalog: { genesisOf: () => ours.genesisBytes },
+      catalog: { genesisOf: () => ours.genesisBytes, archivedBelow: () => 2 },
       peers,
       offers: { ...peers, namesOf: () => [] },
       verify: verifySignature,
@@ -71,6 +72,27 @@ describe('the newest segment, found by the seals', () => {
   it('is the last one that certified seals lead to', async () => {
     shown.set('one', ours)
     expect((await sealHistory.newestOf(ours.stream, signal)).segment).to.equal(ours.segment.segment)
+  })
+
+  it('leaves seals in which earlier segments are found by their number, height, time and id', async () => {
+    const { stream, segments } = ours
+    const list = new SegmentList(storage)
+    await list.learn([{ ...segments[3]!, number: 3 }])
+    sealHistory = makeSealHistory(list)
+    const find = async (position: StreamPosition): Promise<number | undefined> =>
+      (await sealHistory.find(stream, position))?.number
+    expect(await find({ number: 2 }), 'without the seals').to.equal(0)
+    shown.set('one', ours)
+    await sealHistory.fill(stream, 3, signal)
+    const { baseHeight, baseTimestamp } = segments[2]!.descriptor
+
+    expect([await find({ number: 1 }), await find({ number: 9 })]).to.deep.equal([1, 3])
+    expect([await find({ height: baseHeight - 1 }), await find({ height: baseHeight })]).to.deep.equal([1, 2])
+    // the previous segment may have blocks of the same time
+    expect([await find({ time: 0 }), await find({ time: baseTimestamp }), await find({ time: baseTimestamp + 1 })])
+      .to.deep.equal([0, 1, 2])
+    expect((await sealHistory.archived(segments[1]!.segment))?.seal.certificate.end).to.equal(baseHeight)
+    expect(await sealHistory.archived(segments[2]!.segment), 'not archived').to.equal(undefined)
   })
 
   it('is found through the known segment, whatever chain removed nodes present', async () => {

@@ -6,27 +6,6 @@ import { MemoryStorage } from '../storage/memory-storage.js'
 import { firstDescriptor, laterDescriptor } from '../chain/examples.js'
 
 describe('the list of segments', () => {
-  it('finds a time at which a segment begins in the previous one, which may have blocks of the same time', async () => {
-    const storage = await MemoryStorage.make()
-    const list = new SegmentList(storage)
-    const [first, second] = [1, 2].map(byte => hashToId(Buffer.alloc(32, byte))) as [string, string]
-    const { baseTimestamp } = laterDescriptor
-    await list.learn([
-      { stream: first, segment: first, number: 0, descriptorBytes: encodeDescriptor(firstDescriptor) },
-      {
-        stream: first,
-        segment: second,
-        number: laterDescriptor.number,
-        descriptorBytes: encodeDescriptor({ ...laterDescriptor, firstKept: undefined })
-      }
-    ])
-
-    expect(list.atTime(first, baseTimestamp)?.segment).to.equal(first)
-    expect(list.atTime(first, baseTimestamp + 1)?.segment).to.equal(second)
-    expect(list.atTime(first, 0)?.segment).to.equal(first)
-    await storage.close()
-  })
-
   it('leaves out trimmed segments, and has the first one that is kept, also after a restart', async () => {
     const storage = await MemoryStorage.make()
     const ids = [0, 1, 2, 3].map(byte => hashToId(Buffer.alloc(32, byte + 1))) as [string, string, string, string]

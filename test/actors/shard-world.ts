@@ -10,6 +10,7 @@ import { eventually } from '../cluster/eventually.js'
 import { patientClock } from '../patient-clock.js'
 import { memoryLog } from './fixtures.js'
 import { TestRuntime } from './test-runtime.js'
+import type { SegmentStore } from '../../src/storage/segment-store.js'
 import type { Clock } from '../../src/base/clock.js'
 import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
 import type { ShardPeers } from '../../src/actors/ports.js'
@@ -379,7 +380,7 @@ export class ShardWorld {
   async texts (node: WorldNode, segment: SegmentId): Promise<string[]> {
     const { store, commitEnd } = await node.runtime.shards.readable(segment)
 
-    return store.readVerified(store.header.descriptor.baseHeight, commitEnd, Infinity)
+    return (store as SegmentStore).readVerified(store.header.descriptor.baseHeight, commitEnd, Infinity)
       .flatMap(bytes => [...framesOf(bytes)])
       .filter(frame => frame.kind === BlockKind.data)
       .flatMap(frame => [...frame.data()].map(data => Buffer.from(data).toString()))
@@ -399,6 +400,7 @@ export class ShardWorld {
         byNameOrAlias: () => undefined,
         byStream: () => undefined,
         partitionsOf: () => [],
+        archivedBelow: () => 0,
         listsOf: () => undefined,
         removedAt: () => undefined
       },

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { decodeDescriptor, SealReason } from '../../src/chain/index.js'
+import { trimmedTo } from '../../src/actors/maintenance/trimmer.js'
 import { trimBefore } from '../../src/node/services/stream-changes.js'
 import { producer, unplacedFrame } from '../chain/examples.js'
 import { systemClock } from '../../src/base/clock.js'
@@ -46,7 +47,9 @@ describe('expired data', () => {
       const owner = master?.tail(stream)
       try {
         await owner?.seal(SealReason.trimmed, {
-          firstKept: master!.runtime.trimmer.place(owner, number)
+          firstKept: number > owner.descriptor.number
+            ? { allBefore: owner.store.end }
+            : trimmedTo(owner, await master!.runtime.sealHistory.find(stream, { number }))
         })
         return owner != null
       } catch (err) {

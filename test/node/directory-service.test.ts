@@ -4,7 +4,7 @@ import { systemClock } from '../../src/base/clock.js'
 import { StreamExistenceCache } from '../../src/directory/stream-existence-cache.js'
 import { StreamNotFoundError, StreamUnavailableError } from '../../src/base/errors.js'
 import { NodeDirectoryService } from '../../src/node/services/directory-service.js'
-import type { CatalogActor, NamedStream } from '../../src/cluster/catalog.js'
+import type { NamedStream } from '../../src/cluster/catalog.js'
 import type { ShardManager } from '../../src/actors/lifecycle/shard-manager.js'
 import type { LookupKey } from '../../src/protocols/directory/service.js'
 import type { NodeDirectoryServiceOptions } from '../../src/node/services/directory-service.js'
@@ -26,10 +26,11 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
     named = []
     committed = []
     catchUps = 0
-    const catalog: Pick<CatalogActor, 'byNameOrAlias' | 'byStream' | 'partitionsOf' | 'listsOf' | 'removedAt'> = {
+    const catalog: NodeDirectoryServiceOptions['catalog'] = {
       partitionsOf: id => named.filter(({ stream }) => stream === id),
       byNameOrAlias: name => named.find(stream => stream.name === name),
       byStream: id => named.find(({ stream }) => stream === id),
+      archivedBelow: () => 0,
       listsOf: () => undefined,
       removedAt: () => undefined
     }
@@ -42,7 +43,7 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
       access: { check: async () => {} },
       shards: {} as unknown as ShardManager,
       segments: { has: () => false, get: () => undefined } as unknown as SegmentList,
-      sealHistory: { list: async () => [] },
+      sealHistory: { list: async () => [], between: async () => [], archived: async () => undefined },
       catalog,
       members: { has: peer => peer === 'a node', all: () => [], asOf: 0 },
       clock: systemClock,
@@ -107,8 +108,15 @@ describe('a node that has copied only the first segment of a stream from removed
       const service = new NodeDirectoryService({
         access: { check: async () => {} },
         shards: { isLocked: () => false, owner: () => undefined },
-        segments: { has: () => true, of: () => [first], descriptorBytesOf: async () => undefined },
+        segments: {
+          has: () => true,
+          of: () => [first],
+          firstKept: () => undefined,
+          descriptorBytesOf: async () => undefined
+        },
+        sealHistory: { between: async () => [] },
         catalog: {
+          archivedBelow: () => 0,
           byStream: () => ORDERS,
           listsOf: () => undefined,
           removedAt: (peer: string) => peer === 'old' ? 7 : undefined

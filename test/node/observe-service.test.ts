@@ -29,7 +29,7 @@ describe("a node's service for observers", () => {
       },
       shards: {
         owners: [orders, ownerOf('secret')],
-        bytesOf: (_owner: object, from?: number) => from === 0 ? 1_050 : 7
+        bytesOf: async () => 7
       },
       catalog: { byStream: () => undefined, state: { end: 1, parts: new Map([['members', { members: new Map() }]]) } },
       members: { all: () => [] },
@@ -69,7 +69,7 @@ describe("a node's service for observers", () => {
     await clock.advance(1)
     orders.store = { usedBytes: 400 }
     await clock.advance(30_000)
-    Object.assign(orders, { descriptor: { number: 1 }, store: { usedBytes: 50 } })
+    Object.assign(orders, { descriptor: { number: 1, baseBytes: 1_000 }, store: { usedBytes: 50 } })
     await clock.advance(30_000)
     await service.stop()
 

@@ -3,7 +3,7 @@ import type { NodeReadServiceOptions } from '../../src/node/services/read-servic
 
 type Parts = Pick<
   NodeAppendServiceOptions & NodeReadServiceOptions,
-  'shards' | 'segments' | 'scrubber' | 'catalog' | 'catalogStream' | 'generations' | 'keyConditions'
+  'shards' | 'segments' | 'sealHistory' | 'scrubber' | 'catalog' | 'catalogStream' | 'generations' | 'keyConditions'
 >
 
 /** What services need of a node, where one object of a test stands for all that have its shards. */
@@ -19,6 +19,7 @@ export function partsOf (shards: object): Parts {
 
   return {
     segments: {},
+    sealHistory: { find: async () => undefined },
     scrubber: {},
     ...shards,
     shards: readableShards,

@@ -30,7 +30,8 @@ function repeatsIn (frames: readonly Frame[], clock = new ManualClock()): Repeat
   }
 
   return new RepeatedAppends({
-    segments: { at: () => ({ segment: STREAM, stream: STREAM }), firstKept: () => undefined },
+    sealHistory: { find: async () => ({ segment: STREAM, stream: STREAM }) },
+    segments: { firstKept: () => undefined },
     shards: { readable: async () => ({ store, read: store.read }) },
     self: 'this node',
     peers: noPeers,

@@ -66,8 +66,8 @@ function damaged (complaints: string[]): object {
       descriptor: { shards: [], settings: { ...settings, writers: ['*'] } },
       append: async () => ({ segment, repeated: REPEATED })
     }),
+    sealHistory: { find: async () => ({ stream, segment }) },
     segments: {
-      at: () => ({ stream, segment }),
       of: () => [{ segment }],
       newest: () => undefined,
       firstKept: () => undefined
@@ -116,7 +116,8 @@ describe('a node without a shard of the segment that contains a repeated append'
         descriptor: { shards: [], settings: { ...settings, writers: ['*'] } },
         append: async () => ({ segment: 'the next one', repeated: REPEATED })
       }),
-      segments: { at: () => listed, get: () => listed, firstKept: () => undefined },
+      sealHistory: { find: async () => listed },
+      segments: { get: () => listed, firstKept: () => undefined },
       readable: async () => {
         throw new UnknownSegmentError(segment)
       }

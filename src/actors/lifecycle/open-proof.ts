@@ -19,7 +19,7 @@ import {
 import { verifyProducers } from '../../protocols/open/producers.js'
 import type { Certificate, DescribedSegment, Descriptor, Frame, SegmentId, StreamId } from '../../chain/index.js'
 import type { OpenProof, OpenRequest } from '../../protocols/open/service.js'
-import type { SegmentHeader, SegmentStore } from '../../storage/segment-store.js'
+import type { SegmentHeader, ReadableStore } from '../../storage/segment-store.js'
 import type { CertificateVerifier } from '../ports.js'
 
 export interface OpenProofContext {
@@ -120,7 +120,7 @@ async function provenBefore (
  * @param openProof - the open proof of the sealed segment itself
  */
 export async function successorOpenProof (
-  store: SegmentStore,
+  store: ReadableStore,
   openProof: OpenProof,
   certificate: NonNullable<OpenProof['certificate']>
 ): Promise<{ segment: SegmentId, openProof: OpenProof, successor: Descriptor } | undefined> {
@@ -157,7 +157,7 @@ export async function successorOpenProof (
 
 /** Returns the segment that the seal at the end of a log names, whether the seal is committed or not. */
 export async function successorOf (
-  store: SegmentStore
+  store: ReadableStore
 ): Promise<{ readonly segment: SegmentId, readonly descriptor: Descriptor } | undefined> {
   for await (const frame of framesBackwards(store)) {
     const descriptor = frame.kind === BlockKind.seal ? decodeSealFrame(frame).successor : undefined
@@ -167,7 +167,7 @@ export async function successorOf (
   return undefined
 }
 
-async function* framesBackwards (store: SegmentStore): AsyncGenerator<Frame> {
+async function* framesBackwards (store: ReadableStore): AsyncGenerator<Frame> {
   let height = store.end
 
   while (height > store.header.descriptor.baseHeight) {

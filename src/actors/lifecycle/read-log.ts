@@ -1,6 +1,6 @@
 import { framesOf } from '../../chain/index.js'
 import type { Frame, Height } from '../../chain/index.js'
-import type { SegmentStore } from '../../storage/segment-store.js'
+import type { ReadableStore } from '../../storage/segment-store.js'
 
 const PIECE_BYTES = 1024 * 1024
 
@@ -10,7 +10,7 @@ const PIECE_BYTES = 1024 * 1024
  * @param read - the store's own function returns data whose erasure is due, which must not leave the node
  * @throws {CorruptSegmentError}
  */
-export async function readLog (store: SegmentStore, from: Height, read: SegmentStore['read']): Promise<Uint8Array> {
+export async function readLog (store: ReadableStore, from: Height, read: ReadableStore['read']): Promise<Uint8Array> {
   if (from >= store.end || from < store.header.descriptor.baseHeight) {
     return new Uint8Array(0)
   }
@@ -20,7 +20,7 @@ export async function readLog (store: SegmentStore, from: Height, read: SegmentS
 }
 
 /** Yields all frames of a log. @throws {CorruptSegmentError} */
-export async function* framesOfLog (store: SegmentStore): AsyncGenerator<Frame, void, undefined> {
+export async function* framesOfLog (store: ReadableStore): AsyncGenerator<Frame, void, undefined> {
   const read = store.read.bind(store)
   for (let next = store.header.descriptor.baseHeight; next < store.end;) {
     for (const frame of framesOf(await readLog(store, next, read))) {

@@ -16,6 +16,7 @@ import {
   UnknownSegmentError,
   invariant
 } from '../../base/errors.js'
+import { ArchivedStore } from '../../archive/archived-store.js'
 import { BlockKind, bytesEqual } from '../../chain/index.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { producersOf } from '../../protocols/open/producers.js'
@@ -36,6 +37,8 @@ import { RecoveryQueue } from './recovery-queue.js'
 import { Roll } from './roll.js'
 import { ShardOpener } from './shard-opener.js'
 import { StreamBytes } from './stream-bytes.js'
+import type { ArchiveCache } from '../../archive/archive-cache.js'
+import type { ArchiveReader } from '../../archive/archived-store.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
@@ -52,7 +55,7 @@ import type {
 } from '../../chain/index.js'
 import type { Placement } from '../../placement/placement.js'
 import type { OpenRequest } from '../../protocols/open/service.js'
-import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
+import type { ReadableStore, SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Readable } from '../sealed/readable.js'
 import type { SealedSegments } from '../sealed/sealed-segments.js'
 import type { SealHistory } from '../sealed/seal-history.js'
@@ -92,6 +95,8 @@ export interface ShardManagerOptions {
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly sealHistory: SealHistory
+  /** undefined if this node has no archive */
+  readonly archiveCache: ArchiveCache | undefined
   readonly offers: Pick<SegmentOffers, 'namesOf' | 'copy'>
   readonly placement: Placement
   readonly ticker: ShardTicker
@@ -146,7 +151,7 @@ export class ShardManager {
   readonly #background: BackgroundWork
 
   constructor (options: ShardManagerOptions) {
-    const { storage, segments, sealedSegments, clock, log } = options
+    const { segments, sealedSegments, clock, log } = options
     const { signal } = this.#stop
     this.#options = options
     this.#supervisor = new Supervisor({ clock, log })
@@ -158,7 +163,7 @@ export class ShardManager {
         await this.#own(segment, undefined, { persist: true })
       }
     })
-    this.#bytes = new StreamBytes({ segments, storage, shards: this.#shards })
+    this.#bytes = new StreamBytes(options)
     setMaxListeners(Infinity, signal) // every pending handover adds a listener
     this.#opener = new ShardOpener(options, signal)
     this.#roll = new Roll(options, {
@@ -270,13 +275,9 @@ export class ShardManager {
     return this.#masterships
   }
 
-  /**
-   * Returns the size of one copy of an open segment's stream.
-   *
-   * @param from - number of the first segment to count @default the first one that is kept
-   */
-  bytesOf (owner: SegmentOwner, from?: number): number {
-    return this.#bytes.of(owner, from, false)
+  /** Returns the size of one copy of the kept frames of an open segment's stream, including archived ones. */
+  async bytesOf (owner: SegmentOwner): Promise<number> {
+    return await this.#bytes.of(owner)
   }
 
   owner (segment: SegmentId): SegmentOwner | undefined {
@@ -327,20 +328,27 @@ export class ShardManager {
   /**
    * Returns a segment's readable state, which is valid until the next `await`.
    *
+   * @param reader - on whose behalf an archived segment is loaded, if this node has no copy @default this node
    * @throws {UnknownSegmentError} if this node doesn't have it, {@link CorruptSegmentError} if it is quarantined,
    * {@link TrimmedError}
    */
-  async readable (segment: SegmentId): Promise<Readable> {
+  async readable (segment: SegmentId, reader?: ArchiveReader): Promise<Readable> {
     if (this.#recoveryQueue.has(segment)) {
       await this.#recoveryQueue.reopen(segment)
     }
     await this.checkKept(segment)
+    const { catalog, sealedSegments, sealHistory, archiveCache, self, clock } = this.#options
+    if (archiveCache != null && this.#shards.get(segment) == null && !sealedSegments.serves(segment)) {
+      const sealed = await sealHistory.archived(segment)
+      if (sealed != null) {
+        const store = new ArchivedStore(archiveCache, sealed, reader ?? { peer: self }, clock)
+        return sealedReadable(store, sealed.seal.certificate, catalog)
+      }
+    }
     const owner = this.#shards.get(segment)
-    if (owner == null && this.#options.sealedSegments.record(segment) == null && this.#supervisor.has(segment)) {
+    if (owner == null && sealedSegments.record(segment) == null && this.#supervisor.has(segment)) {
       throw new BusyError(`Segment ${segment} is being opened`)
     }
-
-    const { catalog, sealedSegments } = this.#options
 
     return owner == null
       ? sealedReadable(await sealedSegments.store(segment), sealedSegments.record(segment)?.certificate, catalog)
@@ -348,7 +356,7 @@ export class ShardManager {
   }
 
   /** Like `readable`, for a stream's newest segment. Returns undefined unless this node has an open shard of it. */
-  readableTail (stream: StreamId): Readable | undefined {
+  readableTail (stream: StreamId): Readable<SegmentStore> | undefined {
     const owner = this.#shards.tail(stream)
 
     return owner == null || owner.stopped ? undefined : readableOf(owner, this.#options.catalog)
@@ -358,7 +366,7 @@ export class ShardManager {
    * Waits for a limited time while the segment after a sealed one is being opened on this node. Returns the peer id of
    * its master if this node has no shard of it.
    */
-  async untilNextIsOpen (store: SegmentStore): Promise<string | undefined> {
+  async untilNextIsOpen (store: ReadableStore): Promise<string | undefined> {
     const next = await successorOf(store)
     if (next == null || !this.#opener.isHere(next.descriptor)) {
       return next?.descriptor.shards[next.descriptor.master]!.peerId
@@ -593,13 +601,15 @@ export class ShardManager {
         ticker.wake(owner)
       },
       mayGrow: async (owner, keptFrom, settings) => {
-        await quota?.reserve(owner.stream, this.#bytes.withNext(owner, keptFrom, settings))
+        await quota?.reserve(owner.stream, await this.#bytes.withNext(owner, keptFrom, settings))
       },
       onMaster: owner => {
         events.emit('master:elected', owner)
         if (quota != null && owner.descriptor.firstKept != null) {
           this.#background.add(
-            quota.release(owner.stream, this.#bytes.of(owner) * owner.descriptor.settings.replication)
+            this.#bytes.ofCopies(owner).then(async bytes => {
+              await quota.release(owner.stream, bytes)
+            })
           )
         }
       },

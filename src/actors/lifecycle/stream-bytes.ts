@@ -1,10 +1,12 @@
 /**
- * Computes the disk space of a stream, as the master of its newest segment knows it, to check quotas before the next
+ * Computes the size of a stream from its descriptors, wherever its segments are, to check quotas before the next
  * segment.
  */
 import { nextCapacity } from '../../chain/index.js'
-import type { SegmentId, Settings } from '../../chain/index.js'
-import type { Storage } from '../../storage/segment-store.js'
+import { PAGE_BYTES } from '../../storage/segments/segment-header.js'
+import type { Settings } from '../../chain/index.js'
+import type { ShardCatalog } from '../ports.js'
+import type { SealHistory } from '../sealed/seal-history.js'
 import type { SegmentList } from '../sealed/segment-list.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 
@@ -12,12 +14,9 @@ import type { SegmentOwner } from '../shard/segment-owner.js'
 const FREE_SHARE = 0.1
 
 export interface StreamBytesOptions {
-  readonly segments: SegmentList
-  readonly storage: Pick<Storage, 'fileBytes'>
-  readonly shards: {
-    /** returns the owner of an open segment */
-    get(segment: SegmentId): SegmentOwner | undefined
-  }
+  readonly segments: Pick<SegmentList, 'firstKept'>
+  readonly sealHistory: Pick<SealHistory, 'find'>
+  readonly catalog: Pick<ShardCatalog, 'archivedBelow'>
 }
 
 export class StreamBytes {
@@ -27,38 +26,69 @@ export class StreamBytes {
     this.#options = options
   }
 
-  /**
-   * Returns the size of one copy, in bytes.
-   *
-   * @param keptFrom - number of the first segment to count @default the first one that is kept
-   * @param isGrowing - count the newest segment with its full capacity @default true
-   */
-  of (
-    { stream, store, descriptor: { number, capacity, settings, firstKept, compacted } }: SegmentOwner,
-    keptFrom = this.#options.segments.firstKept(stream)?.number ?? 0,
-    isGrowing = true
-  ): number {
-    const { segments, storage, shards } = this.#options
-    const { segment: newest } = store.header
-    const others = segments.of(stream).filter(other => other.number >= keptFrom && other.segment !== newest)
-      .map(({ segment }) => shards.get(segment)?.store.usedBytes ?? storage.fileBytes(segment) ?? settings.segmentBytes)
-    const own = number < keptFrom ? 0 : isGrowing ? capacity : store.usedBytes
-    const generation = keptFrom <= (firstKept?.number ?? 0) ? compacted?.bytes ?? 0 : 0
+  /** Returns the size of one copy of the frames that are kept, in bytes. */
+  async of (owner: SegmentOwner): Promise<number> {
+    const from = this.#firstKept(owner)
 
-    return others.reduce((sum, bytes) => sum + bytes, own + generation)
+    return await this.#sealed(owner, from) + (from > owner.descriptor.number ? 0 : owner.store.usedBytes) +
+      generationOf(owner, from)
+  }
+
+  /** Returns the disk space of all copies together, with the newest segment at its full capacity. */
+  async ofCopies (owner: SegmentOwner): Promise<number> {
+    return await this.#ofCopies(owner, this.#firstKept(owner), owner.descriptor.capacity, 0)
   }
 
   /**
-   * Returns the size of all copies together after another segment was added and those before a number were trimmed. If
-   * a change of settings ends the newest segment, it counts with its actual size, and a small part is free: an
-   * exhausted quota must not prevent the change.
+   * Like `ofCopies`, after another segment was added and those before a number were trimmed. If a change of settings
+   * ends the newest segment, it counts with its actual size, and a small part is free: an exhausted quota must not
+   * prevent the change.
    */
-  withNext (owner: SegmentOwner, keptFrom = 0, settings?: Settings): number {
-    const { settings: now } = owner.descriptor
-    const next = settings ?? now
-    const free = settings == null ? 0 : owner.descriptor.capacity * FREE_SHARE
+  async withNext (owner: SegmentOwner, keptFrom = 0, settings?: Settings): Promise<number> {
+    const { descriptor, store } = owner
+    const next = settings ?? descriptor.settings
+    const from = Math.max(keptFrom, this.#firstKept(owner))
+    const before = settings == null
+      ? await this.#ofCopies(owner, from, descriptor.capacity, 0)
+      : await this.#ofCopies(owner, from, store.usedBytes, descriptor.capacity * FREE_SHARE)
 
-    return Math.max(0, this.of(owner, keptFrom, settings == null) - free) * now.replication +
-      nextCapacity(owner.descriptor, next, settings == null) * next.replication
+    return before + nextCapacity(descriptor, next, settings == null) * next.replication
   }
+
+  /** Archived segments count once. Each file also has a header, so that empty segments aren't free. */
+  async #ofCopies (owner: SegmentOwner, from: number, newestBytes: number, freeBytes: number): Promise<number> {
+    const { number, settings } = owner.descriptor
+    const files = async (from: number): Promise<number> =>
+      await this.#sealed(owner, from) + Math.max(0, number - from) * PAGE_BYTES
+    const firstLocal = Math.max(from, this.#options.catalog.archivedBelow(owner.stream))
+    const local = await files(firstLocal)
+    const archived = firstLocal === from ? 0 : await files(from) - local
+    const copy = local + (from > number ? 0 : newestBytes) + generationOf(owner, from)
+
+    return archived + Math.max(0, copy - freeBytes) * settings.replication
+  }
+
+  /** Returns the size of the frames from a segment up to the newest one. Unknown segments count as full. */
+  async #sealed (
+    { stream, descriptor: { number, baseBytes = 0, settings } }: SegmentOwner,
+    from: number
+  ): Promise<number> {
+    if (from === 0 || from >= number) {
+      return from >= number ? 0 : baseBytes
+    }
+    const first = await this.#options.sealHistory.find(stream, { number: from })
+
+    return first?.number === from
+      ? baseBytes - first.baseBytes
+      : Math.min(baseBytes, (number - from) * settings.segmentBytes)
+  }
+
+  #firstKept ({ stream }: SegmentOwner): number {
+    return this.#options.segments.firstKept(stream)?.number ?? 0
+  }
+}
+
+/** Returns the size of the stream's generation, unless keeping it from this segment on trims that. */
+function generationOf ({ descriptor: { firstKept, compacted } }: SegmentOwner, from: number): number {
+  return from <= (firstKept?.number ?? 0) ? compacted?.bytes ?? 0 : 0
 }

@@ -1,43 +1,26 @@
 /** Decides which segments a stream's retention policy requires. Pure. */
 import type { Settings, Timestamp } from '../../chain/index.js'
 
-/** The properties of a segment that retention uses. */
-export interface Aging {
-  readonly number: number
-  /** size of its file; 0 if unknown here, so that more is kept */
-  readonly bytes: number
-  /** maximum timestamp of its blocks */
-  readonly lastTimestamp: Timestamp
-  /** it was sealed because it was full: only such segments count towards a number of segments */
-  readonly isFull: boolean
+/** A position between two segments, by what the stream has before it, including what was trimmed. */
+export interface Boundary {
+  readonly baseBytes: number
+  /** only segments that were sealed because they were full count towards a number of segments */
+  readonly baseFull: number
+  /** no block before it has a later time */
+  readonly baseTimestamp: Timestamp
 }
 
 /**
- * Returns the number of the oldest segment to keep. A segment is trimmed, with all earlier ones, if no bound of the
- * policy requires it; without any bound everything is kept.
+ * Returns true if no bound of the policy requires anything before a boundary. Without any bound everything is kept.
  *
- * @param newestFirst - known segments without gaps; reads only as many as are kept
+ * @param end - the end of the stream
  */
-export function firstToKeep (
-  newestFirst: Iterable<Aging>,
+export function mayTrimBefore (
+  boundary: Boundary,
+  end: Boundary,
   { bytes, ageMs, segments }: NonNullable<Settings['retention']>,
   now: Timestamp
-): number {
-  let [newerBytes, newerFull] = [0, 0]
-  if (bytes === 0 && ageMs === 0 && segments === 0) {
-    return 0
-  }
-
-  for (const segment of newestFirst) {
-    const isWanted = (bytes > 0 && newerBytes < bytes) ||
-      (ageMs > 0 && segment.lastTimestamp > now - ageMs * 1000) ||
-      (segments > 0 && newerFull < segments)
-    if (!isWanted) {
-      return segment.number + 1
-    }
-    newerBytes += segment.bytes
-    newerFull += segment.isFull ? 1 : 0
-  }
-
-  return 0
+): boolean {
+  return (bytes > 0 || ageMs > 0 || segments > 0) && end.baseBytes - boundary.baseBytes >= bytes &&
+    end.baseFull - boundary.baseFull >= segments && (ageMs === 0 || boundary.baseTimestamp <= now - ageMs * 1000)
 }

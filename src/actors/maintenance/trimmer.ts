@@ -4,23 +4,24 @@
  * with trimmed segments delete them after a delay, one file at a time.
  */
 import PQueue from 'p-queue'
-import { decodeSealFrame, firstKeptBy, parseFrame, SealReason } from '../../chain/index.js'
+import { decodeSealFrame, firstKeptBy, parseFrame, SealReason, totalsAfter } from '../../chain/index.js'
 import { NoRoomError } from '../../base/errors.js'
-import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { Job } from '../runtime/job.js'
-import { firstToKeep } from './retention.js'
+import { mayTrimBefore } from './retention.js'
 import type { Clock } from '../../base/clock.js'
-import type { SegmentId, Settings, StreamId } from '../../chain/index.js'
+import type { Settings, StreamId } from '../../chain/index.js'
+import type { Events } from '../../base/events.js'
+import type { ShardCatalog } from '../ports.js'
 import type { Logger } from '../../base/log.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { RoomRequest } from '../../placement/ports.js'
 import type { ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { SealedSegments } from '../sealed/sealed-segments.js'
-import type { SegmentList } from '../sealed/segment-list.js'
+import type { ListedSegment, SegmentList } from '../sealed/segment-list.js'
 import type { SealChange } from '../shard/sealing.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ClockCheck } from './clock-check.js'
-import type { Aging } from './retention.js'
+import type { Boundary } from './retention.js'
 import type { SealHistory } from '../sealed/seal-history.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
 
@@ -28,6 +29,8 @@ import type { ShardManager } from '../lifecycle/shard-manager.js'
 const LOOK_EVERY_MS = 60_000
 /** pause between two files, in ms */
 const PACE_MS = 50
+/** the first segment to keep, and those that become it while the open segment fills */
+const CANDIDATES = 4
 /** minimum and maximum pause between two early seals of a stream, in ms; it doubles each time */
 const EARLY_PAUSE_MIN_MS = 60_000
 const EARLY_PAUSE_MAX_MS = 24 * 60 * 60_000
@@ -38,6 +41,8 @@ export interface TrimmerOptions {
   readonly sealedSegments: SealedSegments
   readonly sealHistory: SealHistory
   readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'retire'>
+  readonly catalog: Pick<ShardCatalog, 'archivedBelow'>
+  readonly events: Pick<Events<{ 'master:elected': SegmentOwner }>, 'on'>
   readonly clockCheck: ClockCheck
   readonly clock: Clock
   readonly log: Logger
@@ -53,7 +58,8 @@ export class Trimmer extends Job {
   readonly #seen = new Map<StreamId, Array<{ readonly number: number, readonly atMs: number }>>()
   /** for each stream: the number before which the database only has the seals */
   readonly #forgotten = new Map<StreamId, number>()
-  readonly #full = new Map<SegmentId, boolean>()
+  /** for each open segment: the archived segments that its seal is likely to keep first, ascending */
+  readonly #archived = new WeakMap<SegmentOwner, readonly ListedSegment[]>()
   readonly #removing = new PQueue({ concurrency: 1 })
 
   constructor (options: TrimmerOptions) {
@@ -61,6 +67,12 @@ export class Trimmer extends Job {
     super('trimming', Math.min(LOOK_EVERY_MS, Math.max(1, trimDelayMs)), options)
     this.#options = options
     this.#trimDelayMs = trimDelayMs
+    options.events.on('master:elected', owner => {
+      const lookingUp = this.#lookUpOrLog(owner)
+      if (lookingUp != null) {
+        this.beside(lookingUp)
+      }
+    })
   }
 
   /**
@@ -80,36 +92,38 @@ export class Trimmer extends Job {
     if (retention == null || (retention.ageMs > 0 && !clockCheck.isGood)) {
       return undefined
     }
+    const end = endOf(owner, reason)
+    if (mayTrimBefore(end, end, retention, at)) {
+      return { allBefore: owner.store.end }
+    }
+    const mayBeFirst = (segment: ListedSegment): boolean =>
+      segment.number <= owner.descriptor.number && mayTrimBefore(segment, end, retention, at)
+    const [listed] = segments.around(owner.stream, mayBeFirst)
+    const archived = this.#archived.get(owner)?.findLast(mayBeFirst)
 
-    return this.place(
+    return trimmedTo(
       owner,
-      firstToKeep(this.#newestFirst(owner, reason), retention, at),
+      archived != null && archived.number > (listed?.number ?? -1) ? archived : listed,
       segments.firstKept(owner.stream)
     )
   }
 
   /**
-   * Returns the segment with this number in the form that a seal contains, or the first known one after it; undefined
-   * if that trims nothing.
+   * Searches the seals for the first segment to keep, for `keptAfter`, which can't wait and only knows listed segments.
+   * Returns undefined if the stream has no archived segments or no retention.
    */
-  place (
-    owner: SegmentOwner,
-    number: number,
-    present = firstKeptBy(owner.descriptor, owner.segment)
-  ): SealChange['firstKept'] {
-    const { descriptor, segment, stream } = owner
-    if (number <= (present?.number ?? 0)) {
-      // a generation counts as the segment before its horizon
-      return number === present?.number && descriptor.compacted != null ? present : undefined
+  lookUp (owner: SegmentOwner, { retention }: Settings = owner.descriptor.settings): Promise<void> | undefined {
+    const { catalog, segments, sealHistory, clock } = this.#options
+    const { stream, descriptor: { number } } = owner
+    if (retention == null || catalog.archivedBelow(stream) <= (segments.firstKept(stream)?.number ?? 0)) {
+      return undefined
     }
-    if (number > descriptor.number) {
-      return { allBefore: owner.store.end }
-    }
+    const [end, now] = [endOf(owner, SealReason.trimmed), clock.nowMicros()]
 
-    const kept = this.#options.segments.of(stream).find(listed => listed.number >= number) ??
-      { number: descriptor.number, segment, baseHeight: descriptor.baseHeight }
-
-    return { number: kept.number, id: kept.segment, height: kept.baseHeight }
+    return sealHistory.findLast(stream, segment => mayTrimBefore(segment, end, retention, now)).then(async found => {
+      const from = found?.number ?? segments.firstKept(stream)?.number ?? 0
+      this.#archived.set(owner, await sealHistory.between(stream, from, Math.min(from + CANDIDATES, number)))
+    })
   }
 
   /**
@@ -184,8 +198,24 @@ export class Trimmer extends Job {
     return gone.reduce((sum, { segment }) => sum + (storage.fileBytes(segment) ?? 0), 0)
   }
 
+  #lookUpOrLog (owner: SegmentOwner): Promise<void> | undefined {
+    return this.lookUp(owner)?.catch((err: unknown) => {
+      this.#options.log(
+        'could not apply the retention of stream %s to its archived segments, will retry: %e',
+        owner.stream,
+        err
+      )
+    })
+  }
+
   protected async run (): Promise<void> {
     const { clockCheck } = this.#options
+    for (const owner of [...this.#options.shards.owners].filter(({ role }) => role === 'master')) {
+      const lookingUp = this.#lookUpOrLog(owner)
+      if (lookingUp != null) {
+        await lookingUp
+      }
+    }
     const isAging = ({ descriptor: { settings } }: SegmentOwner): boolean => (settings.retention?.ageMs ?? 0) > 0
     const aging = [...this.#options.shards.owners].filter(owner =>
       owner.role === 'master' && owner.certificate == null && isAging(owner)
@@ -247,53 +277,6 @@ export class Trimmer extends Job {
     const lastedMs = (baseTimestamp - (before?.baseTimestamp ?? baseTimestamp)) / 1000
 
     return baseTimestamp + 1000 * Math.min(EARLY_PAUSE_MAX_MS, Math.max(EARLY_PAUSE_MIN_MS, 2 * lastedMs))
-  }
-
-  *#newestFirst (owner: SegmentOwner, reason: SealReason): Iterable<Aging> {
-    const { storage, segments, sealedSegments, shards } = this.#options
-    const { store, descriptor: { number, baseTimestamp } } = owner
-    yield {
-      number,
-      bytes: store.usedBytes,
-      lastTimestamp: store.frameAt(store.end - 1)?.timestamp ?? baseTimestamp,
-      isFull: reason === SealReason.full
-    }
-
-    let next: { readonly segment: SegmentId, readonly baseTimestamp: number } = {
-      segment: owner.segment,
-      baseTimestamp
-    }
-    for (const listed of segments.of(owner.stream).filter(listed => listed.number < number).reverse()) {
-      // the file of a segment that was just sealed, or is incomplete here, has its maximum size
-      const fileBytes = sealedSegments.serves(listed.segment) ? storage.fileBytes(listed.segment) : undefined
-      yield {
-        number: listed.number,
-        bytes: shards.owner(listed.segment)?.store.usedBytes ?? fileBytes ?? 0,
-        lastTimestamp: next.baseTimestamp,
-        isFull: this.#endedFull(next.segment, owner)
-      }
-      next = listed
-    }
-    const { firstKept, compacted } = owner.descriptor
-    if (firstKept != null && compacted != null) {
-      yield { number: firstKept.number - 1, bytes: compacted.bytes, lastTimestamp: next.baseTimestamp, isFull: true }
-    }
-  }
-
-  /** Returns true if the previous segment is known to have been full. */
-  #endedFull (next: SegmentId, owner: SegmentOwner): boolean {
-    if (next === owner.segment) {
-      return reasonOf(owner.openProof) === SealReason.full
-    }
-    const known = this.#full.get(next)
-    const record = this.#options.sealedSegments.record(next)
-    if (known != null || record == null) {
-      return known ?? false
-    }
-    const isFull = reasonOf(decodeOpenProof(record.openProof)) === SealReason.full
-    this.#full.set(next, isFull)
-
-    return isFull
   }
 
   async #removeDue (): Promise<void> {
@@ -367,7 +350,6 @@ export class Trimmer extends Job {
     }
     await sealHistory.fill(stream, number + 1, this.signal)
     await sealedSegments.remove(segment)
-    this.#full.delete(segment)
   }
 
   /** Runs one deletion at a time. */
@@ -375,6 +357,28 @@ export class Trimmer extends Job {
     const turn = this.#removing.add(work)
     this.beside(this.#removing.onIdle())
     await turn
+  }
+}
+
+/** Returns what a seal contains to keep a stream from a segment on; undefined if that trims nothing. */
+export function trimmedTo (
+  { descriptor, segment }: SegmentOwner,
+  kept: ListedSegment | undefined,
+  present = firstKeptBy(descriptor, segment)
+): SealChange['firstKept'] {
+  if (kept == null || kept.number <= (present?.number ?? 0)) {
+    // a generation counts as the segment before its horizon
+    return kept != null && kept.number === present?.number && descriptor.compacted != null ? present : undefined
+  }
+
+  return { number: kept.number, id: kept.segment, height: kept.baseHeight }
+}
+
+/** Returns the end of a stream if its open segment is sealed now. */
+function endOf ({ store, descriptor }: SegmentOwner, reason: SealReason): Boundary {
+  return {
+    ...totalsAfter(descriptor, store.usedBytes, reason === SealReason.full),
+    baseTimestamp: store.frameAt(store.end - 1)?.timestamp ?? descriptor.baseTimestamp
   }
 }
 

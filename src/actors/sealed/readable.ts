@@ -1,13 +1,14 @@
 import { endOfFrames, isCompanionName, withoutData } from '../../chain/index.js'
 import { CorruptSegmentError } from '../../base/errors.js'
+import type { ArchivedStore } from '../../archive/archived-store.js'
 import type { Certificate, Height, SegmentId } from '../../chain/index.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
-import type { SegmentStore } from '../../storage/segment-store.js'
+import type { ReadableStore, SegmentStore } from '../../storage/segment-store.js'
 import type { ShardCatalog } from '../ports.js'
 
 /** The currently readable part of a segment. */
-export interface Readable {
-  readonly store: SegmentStore
+export interface Readable<Store extends ReadableStore = SegmentStore | ArchivedStore> {
+  readonly store: Store
   /**
    * Like the store's own `read`, but without data whose erasure is due, even if it is still on disk. Everything that
    * leaves the node for readers and writers is read by this function.
@@ -36,7 +37,7 @@ export interface Readable {
 type CatalogErasures = Pick<ShardCatalog, 'dueErasures'>
 
 /** Returns the readable part of a shard that is open, or was sealed recently. */
-export function readableOf (owner: SegmentOwner, catalog: CatalogErasures): Readable {
+export function readableOf (owner: SegmentOwner, catalog: CatalogErasures): Readable<SegmentStore> {
   const { store, commitEnd, endKnown, isCurrent: current, certificate, changes } = owner
 
   return {
@@ -53,7 +54,7 @@ export function readableOf (owner: SegmentOwner, catalog: CatalogErasures): Read
 
 /** Returns the readable part of a sealed shard: all of it. */
 export function sealedReadable (
-  store: SegmentStore,
+  store: SegmentStore | ArchivedStore,
   certificate: Certificate | undefined,
   catalog: CatalogErasures
 ): Readable {
@@ -69,7 +70,7 @@ export function sealedReadable (
   }
 }
 
-function readerOf (store: SegmentStore, catalog: CatalogErasures): SegmentStore['read'] {
+function readerOf (store: ReadableStore, catalog: CatalogErasures): SegmentStore['read'] {
   return (from, to, maxBytes) => {
     const { stream, descriptor } = store.header
     const due = descriptor.settings.erasable === true ? catalog.dueErasures(stream) : undefined

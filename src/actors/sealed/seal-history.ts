@@ -10,14 +10,18 @@ import { withTimeout } from '../../base/deadline.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { SEALS_PER_TURN, SealWalk } from '../../protocols/directory/seal-walk.js'
 import { nextTurn } from '../../base/clock.js'
+import { listedOf } from './segment-list.js'
+import type { SealedSegment } from '../../archive/archive-cache.js'
 import type { Clock } from '../../base/clock.js'
 import type {
   CertifiedSeal,
   Checkpoint,
   DescribedSegment,
+  Height,
   SegmentEntry,
   SegmentId,
   StreamId,
+  Timestamp,
   VerifySignature
 } from '../../chain/index.js'
 import type { CheckedSeal } from '../../protocols/directory/seal-walk.js'
@@ -26,11 +30,14 @@ import type { Storage } from '../../storage/segment-store.js'
 import type { ShardCatalog, ShardPeers } from '../ports.js'
 import type { SealedSegments } from './sealed-segments.js'
 import type { SegmentOffers } from './segment-offers.js'
-import type { SegmentList } from './segment-list.js'
+import type { ListedSegment, SegmentList } from './segment-list.js'
 
 const ASK_TIMEOUT_MS = 5_000
 /** number of seals that are saved together */
 const PAGE_SEALS = 256
+
+/** A position in a stream. */
+export type StreamPosition = { readonly number: number } | { readonly height: Height } | { readonly time: Timestamp }
 
 export interface SealHistoryOptions {
   /** peer id of this node */
@@ -42,7 +49,7 @@ export interface SealHistoryOptions {
     /** returns the owner of an open segment */
     owner(segment: SegmentId): { readonly openProof: OpenProof } | undefined
   }
-  readonly catalog: Pick<ShardCatalog, 'genesisOf'>
+  readonly catalog: Pick<ShardCatalog, 'genesisOf' | 'archivedBelow'>
   readonly peers: Pick<ShardPeers, 'members' | 'isUp'>
   readonly offers: Pick<SegmentOffers, 'namesOf' | 'seals'>
   readonly verify: VerifySignature
@@ -193,6 +200,81 @@ export class SealHistory {
     return await this.#walk.newestAfter(known, signal) ?? known
   }
 
+  /**
+   * Returns the kept segment with a number or a height, or the last one that begins before a time; the first one for an
+   * earlier position. It also finds those that the segment list lacks, such as archived ones, in this node's seals. If
+   * these are missing too, the result may be an earlier segment, or undefined.
+   */
+  async find (stream: StreamId, position: StreamPosition): Promise<ListedSegment | undefined> {
+    const first = this.#options.segments.firstKept(stream)?.number ?? 0
+
+    return await this.findLast(
+      stream,
+      ({ number, baseHeight, baseTimestamp }) =>
+        number === first || ('number' in position
+          ? number <= position.number
+          : 'height' in position
+          ? baseHeight <= position.height
+          : baseTimestamp < position.time)
+    )
+  }
+
+  /** Like `find`, for the last kept segment with a property that all earlier ones have too. */
+  async findLast (stream: StreamId, holds: (segment: ListedSegment) => boolean): Promise<ListedSegment | undefined> {
+    const { segments } = this.#options
+    const [before, after] = segments.around(stream, holds)
+    let found = before
+    let low = before == null ? segments.firstKept(stream)?.number ?? 0 : before.number + 1
+    for (let high = after?.number ?? low; low < high;) {
+      const middle = Math.floor((low + high) / 2)
+      const segment = await this.#unlisted(stream, middle)
+      if (segment != null && holds(segment)) {
+        ;[found, low] = [segment, middle + 1]
+      } else {
+        high = middle
+      }
+    }
+
+    return found
+  }
+
+  /** Returns the segments with the numbers `[from, before)`, as far as this node has the seals that name them. */
+  async between (stream: StreamId, from: number, before: number): Promise<ListedSegment[]> {
+    const found: ListedSegment[] = []
+    for (let number = from; number < before; number++) {
+      const segment = await this.#unlisted(stream, number)
+      if (segment == null) {
+        break
+      }
+      if (found.push(segment) % SEALS_PER_TURN === 0) {
+        await nextTurn(this.#options.clock)
+      }
+    }
+
+    return found
+  }
+
+  /** Returns an archived segment with its seal; undefined if it isn't archived, or this node lacks the seals. */
+  async archived (id: SegmentId): Promise<SealedSegment | undefined> {
+    const { storage, catalog } = this.#options
+    const seal = await storage.keptSeal(id)
+    const stream = seal?.certificate.stream
+    if (seal == null || stream == null || catalog.archivedBelow(stream) === 0) {
+      return undefined
+    }
+    const number = (namedBySeal(stream, seal.frameBytes)?.descriptor.number ?? Infinity) - 1
+    const segment = number < catalog.archivedBelow(stream) ? await this.#saved(stream, number) : undefined
+
+    // after a recovery, the number may belong to another segment
+    return segment?.segment === id && seal.certificate.segment === id ? { ...segment, seal } : undefined
+  }
+
+  async #unlisted (stream: StreamId, number: number): Promise<ListedSegment | undefined> {
+    const segment = await this.#saved(stream, number)
+
+    return segment && listedOf(segment)
+  }
+
   /** Forgets how many seals of a stream are here, after some of them were deleted. */
   forget (stream: StreamId): void {
     this.#found.delete(stream)
@@ -236,21 +318,27 @@ export class SealHistory {
 
   /** Returns the segment with this number, proven by the seal before it or the genesis. */
   async #segmentAt (stream: StreamId, number: number): Promise<DescribedSegment> {
+    const segment = await this.#saved(stream, number)
+    if (segment == null) {
+      throw new StreamUnavailableError(stream)
+    }
+
+    return segment
+  }
+
+  /** Like `#segmentAt`, but returns undefined if that seal or the genesis is missing. */
+  async #saved (stream: StreamId, number: number): Promise<DescribedSegment | undefined> {
     if (number === 0) {
       const genesisBytes = this.#options.catalog.genesisOf(stream)
-      if (genesisBytes == null) {
-        throw new StreamUnavailableError(stream)
-      }
-      return firstSegment(genesisBytes)
+      return genesisBytes && firstSegment(genesisBytes)
     }
 
     const [seal] = await this.#options.storage.keptSeals(stream, number - 1, 1)
     if (seal == null) {
       this.#missed(stream, number - 1)
-      throw new StreamUnavailableError(stream)
     }
 
-    return namedBySeal(stream, seal.frameBytes)!
+    return seal && namedBySeal(stream, seal.frameBytes)
   }
 
   /**

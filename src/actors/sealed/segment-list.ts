@@ -1,6 +1,7 @@
 import { decodeDescriptor, firstKeptBy } from '../../chain/index.js'
 import { StorageError, TrimmedError } from '../../base/errors.js'
 import type {
+  DescribedSegment,
   Descriptor,
   FirstKept,
   Height,
@@ -19,9 +20,20 @@ export interface ListedSegment {
   readonly number: number
   readonly baseHeight: Height
   readonly baseTimestamp: Timestamp
+  /** the bytes of the frames, and the number of full segments, before it */
+  readonly baseBytes: number
+  readonly baseFull: number
   readonly shards: readonly Shard[]
   /** requested number of copies */
   readonly replication: number
+}
+
+/** Returns the entry that a segment would have in the list. */
+export function listedOf ({ stream, segment, descriptor }: Omit<DescribedSegment, 'descriptorBytes'>): ListedSegment {
+  const { number, baseHeight, baseTimestamp, baseBytes = 0, baseFull = 0, shards, settings: { replication } } =
+    descriptor
+
+  return { stream, segment, number, baseHeight, baseTimestamp, baseBytes, baseFull, shards, replication }
 }
 
 /** Properties that consecutive segments of a stream usually share; they also share the object. */
@@ -35,6 +47,8 @@ class ListEntry implements ListedSegment {
     readonly number: number,
     readonly baseHeight: Height,
     readonly baseTimestamp: Timestamp,
+    readonly baseBytes: number,
+    readonly baseFull: number,
     placement: SegmentPlacement
   ) {
     this.#placement = placement
@@ -256,7 +270,7 @@ export class SegmentList {
 
   /** Returns the segment with a number, if it is listed. */
   numbered (stream: StreamId, number: number): ListedSegment | undefined {
-    const listed = lastWhere(this.of(stream), segment => segment.number <= number)
+    const [listed] = this.around(stream, segment => segment.number <= number)
 
     return listed?.number === number ? listed : undefined
   }
@@ -266,17 +280,15 @@ export class SegmentList {
     return this.#streams.get(stream) ?? []
   }
 
-  /** Returns the segment that contains a height, if known. */
-  at (stream: StreamId, height: Height): ListedSegment | undefined {
-    return lastWhere(this.of(stream), segment => segment.baseHeight <= height)
-  }
+  /** Returns the last listed segment with a property that all earlier ones have too, and the listed one after it. */
+  around (
+    stream: StreamId,
+    holds: (segment: ListedSegment) => boolean
+  ): readonly [ListedSegment | undefined, ListedSegment | undefined] {
+    const list = this.of(stream)
+    const index = lastIndexWhere(list, holds)
 
-  /**
-   * Returns the last segment that begins before a time, or the first one if there is none. A segment that begins
-   * exactly at that time isn't enough, because the one before it may have blocks of the same time.
-   */
-  atTime (stream: StreamId, time: Timestamp): ListedSegment | undefined {
-    return lastWhere(this.of(stream), segment => segment.baseTimestamp < time) ?? this.of(stream)[0]
+    return [list[index], list[index + 1]]
   }
 
   #add (entry: SegmentEntry): void {
@@ -294,6 +306,8 @@ export class SegmentList {
       descriptor.number,
       descriptor.baseHeight,
       descriptor.baseTimestamp,
+      descriptor.baseBytes ?? 0,
+      descriptor.baseFull ?? 0,
       placement
     )
 
@@ -325,13 +339,6 @@ export class SegmentList {
       }
     }
   }
-}
-
-function lastWhere (
-  list: readonly ListedSegment[],
-  holds: (segment: ListedSegment) => boolean
-): ListedSegment | undefined {
-  return list[lastIndexWhere(list, holds)]
 }
 
 /** Returns -1 if there is none. */

@@ -1,9 +1,9 @@
 import { BlockKind, decodeSeal, parseFrame } from '../../chain/index.js'
 import type { SealRecovery } from '../../chain/index.js'
-import type { SegmentStore } from '../../storage/segment-store.js'
+import type { ReadableStore } from '../../storage/segment-store.js'
 
 /** Returns what the seal at the end of a log says about its recovery; undefined if it ends with another block. */
-export async function recoveryInSeal (store: SegmentStore): Promise<SealRecovery | undefined> {
+export async function recoveryInSeal (store: ReadableStore): Promise<SealRecovery | undefined> {
   const { end, header: { descriptor: { baseHeight } } } = store
   if (end === baseHeight) {
     return undefined

@@ -1,24 +1,20 @@
 /** Finds out what a restore has to do for each stream. It changes nothing. */
-import { stat } from 'node:fs/promises'
-import { firstToKeep } from '../../actors/maintenance/retention.js'
+import { mayTrimBefore } from '../../actors/maintenance/retention.js'
 import { CatenaryError, InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../base/errors.js'
 import {
-  decodeSealFrame,
   fromBase64,
   governingName,
   isInternalStreamName,
-  parseFrame,
   partitionName,
-  SealReason,
-  targetOfPipelineStream
+  targetOfPipelineStream,
+  totalsAfter
 } from '../../chain/index.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { streams } from '../../cluster/state/streams.js'
-import { fileOf, segmentsOf } from '../backed-up-frames.js'
+import { segmentsOf } from '../backed-up-frames.js'
 import { backupSource } from '../backup-source.js'
 import { currentCatalog, namedStreams } from '../catalog-replay.js'
 import { inParallel } from '../../base/in-parallel.js'
-import { timelineOf } from '../manifest.js'
 import type { Settings, Signer, StreamId } from '../../chain/index.js'
 import type { RecoveryPlan, Survey } from '../../client/admin/recover.js'
 import type { RecoverySource } from '../../client/admin/recovery-source.js'
@@ -229,22 +225,15 @@ async function trimmedOf (
   retention: NonNullable<Settings['retention']>
 ): Promise<number> {
   const now = client.recoverer.nowMicros
-  const segments = await segmentsOf(runs.folder, backedUp)
-  const files = await runs.folder.segments(backedUp.id)
-  const seals = await runs.folder.seals(backedUp.id, timelineOf(backedUp))
-  const ages = await inParallel(segments, 1, async ({ descriptor: { number } }) => {
-    const file = fileOf(files, number, backedUp)
-    const next = segments[number - backedUp.firstSegment + 1]
-    return {
-      number,
-      bytes: file == null ? 0 : (await stat(file.path)).size,
-      // the last one gets its seal now
-      lastTimestamp: next?.descriptor.baseTimestamp ?? now,
-      isFull: next != null &&
-        decodeSealFrame(parseFrame(seals[number]!.frameBytes)).reason === SealReason.full
-    }
-  })
-  const kept = firstToKeep(ages.toReversed(), retention, now)
+  const descriptors = (await segmentsOf(runs.folder, backedUp)).map(({ descriptor }) => descriptor)
+  const starts = descriptors.map(({ baseBytes = 0, baseFull = 0, baseTimestamp }) => ({
+    baseBytes,
+    baseFull,
+    baseTimestamp
+  }))
+  // the last one gets its seal now
+  const end = { ...totalsAfter(descriptors.at(-1)!, backedUp.lastBytes, false), baseTimestamp: now }
+  const kept = [...starts, end].findLast(start => mayTrimBefore(start, end, retention, now))
 
-  return ages.reduce((sum, { number, bytes }) => sum + (number < kept ? bytes : 0), 0)
+  return kept == null ? 0 : kept.baseBytes - starts[0]!.baseBytes
 }

@@ -5,7 +5,7 @@ import { companionName, FIRST_SEGMENT_BYTES, FRAME_BYTES_MAX, SealReason } from 
 import { changeSettings, hasData, trimBefore } from '../services/stream-changes.js'
 import { entryAt } from './compaction-job.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
-import type { Trimmer } from '../../actors/maintenance/trimmer.js'
+import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Clock } from '../../base/clock.js'
 import type { Descriptor, Height, Settings } from '../../chain/index.js'
@@ -17,7 +17,7 @@ export interface CompanionOptions {
   readonly catalog: Pick<CatalogActor, 'byStream'>
   readonly client: Client
   readonly segments: SegmentList
-  readonly trimmer: Pick<Trimmer, 'place'>
+  readonly sealHistory: Pick<SealHistory, 'findLast'>
   readonly clock: Clock
 }
 

@@ -20,6 +20,7 @@ import { GenerationReader } from '../../client/read/generation-reader.js'
 import { holdersOf } from '../../placement/holders.js'
 import { fingerprintOf } from '../../protocols/find/service.js'
 import { hasKeyDigest } from './record-key.js'
+import { listedOf } from '../../actors/sealed/segment-list.js'
 import type { Scrubber } from '../../actors/sealed/scrubber.js'
 import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../../actors/sealed/segment-list.js'
@@ -297,13 +298,14 @@ export class KeySearch {
       return known
     }
 
-    const { segment, descriptor: { baseHeight, baseTimestamp, shards, settings: { replication } } } = await withTimeout(
-      clock,
-      FORWARD_TIMEOUT_MS,
-      undefined,
-      async signal => await client.context.proven.at({ stream, genesisBytes: undefined }, number, signal)
+    const proven = listedOf(
+      await withTimeout(
+        clock,
+        FORWARD_TIMEOUT_MS,
+        undefined,
+        async signal => await client.context.proven.at({ stream, genesisBytes: undefined }, number, signal)
+      )
     )
-    const proven = { stream, segment, number, baseHeight, baseTimestamp, shards, replication }
     this.#unlisted.set(name(), proven)
 
     return proven

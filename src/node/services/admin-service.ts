@@ -72,6 +72,7 @@ import { attestSegments } from '../../actors/sealed/attest.js'
 import { LISTED_MAX } from '../../chain/pb/options.pb.js'
 import { tendCompanion } from '../compaction/companion.js'
 import type { Scrubber } from '../../actors/sealed/scrubber.js'
+import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { Eraser } from '../../actors/maintenance/eraser.js'
 import type { Trimmer } from '../../actors/maintenance/trimmer.js'
@@ -94,7 +95,8 @@ export interface NodeAdminServiceOptions extends NodeStatusOptions {
   readonly creator: StreamCreator
   readonly changeQuota: ChangeQuota
   readonly scrubber: Scrubber
-  readonly trimmer: Pick<Trimmer, 'place'>
+  readonly trimmer: Pick<Trimmer, 'lookUp'>
+  readonly sealHistory: Pick<SealHistory, 'findLast'>
   readonly compactor: Pick<Compactor, 'compact' | 'hold'>
   readonly compactionVoter: Pick<CompactionVoter, 'vote'>
   readonly archiving: Pick<NodeArchive, 'claim' | 'report'>
@@ -237,7 +239,7 @@ export class NodeAdminService implements AdminService {
     }
     this.#options.changeQuota.count(caller, named, named?.name ?? ALL)
 
-    const descriptorBytes = await changeSettings(owner, change)
+    const descriptorBytes = await changeSettings(owner, change, this.#options.trimmer)
     await this.#options.shards.untilSealIsKnown(owner)
 
     return descriptorBytes

@@ -9,6 +9,8 @@ import {
 import type { StreamExistenceCache } from '../../directory/stream-existence-cache.js'
 import { anchorPathOf, SHARDS_MAX } from '../../chain/index.js'
 import { successorOf } from '../../actors/lifecycle/open-proof.js'
+import { listedOf } from '../../actors/sealed/segment-list.js'
+import { ArchivedStore } from '../../archive/archived-store.js'
 import { holdersOf } from '../../placement/holders.js'
 import { recoveryInSeal } from '../../actors/shard/recovery-in-seal.js'
 import type { Access } from '../../access/access.js'
@@ -48,8 +50,11 @@ export interface NodeDirectoryServiceOptions {
   readonly access: Pick<Access, 'check'>
   readonly shards: Pick<ShardManager, 'isLocked' | 'owner' | 'readable'>
   readonly segments: SegmentList
-  readonly sealHistory: Pick<SealHistory, 'list'>
-  readonly catalog: Pick<CatalogActor, 'byNameOrAlias' | 'byStream' | 'partitionsOf' | 'listsOf' | 'removedAt'>
+  readonly sealHistory: Pick<SealHistory, 'list' | 'between' | 'archived'>
+  readonly catalog: Pick<
+    CatalogActor,
+    'byNameOrAlias' | 'byStream' | 'partitionsOf' | 'listsOf' | 'removedAt' | 'archivedBelow'
+  >
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
     catchUp(): Promise<void>
@@ -218,9 +223,9 @@ export class NodeDirectoryService implements DirectoryService {
     return seals.filter(({ frameBytes }) => (bytes += frameBytes.length) <= SEALS_BYTES_MAX)
   }
 
-  async certify ({ stream, segment, height }: CertifyRequest): Promise<CertifiedHeight> {
+  async certify ({ stream, segment, height }: CertifyRequest, peer: string): Promise<CertifiedHeight> {
     const { shards } = this.#options
-    const { store, certificate } = await shards.readable(segment).catch((err: unknown) => {
+    const { store, certificate } = await shards.readable(segment, { peer }).catch((err: unknown) => {
       // another node may have the segment, or an undamaged copy of it
       throw err instanceof UnknownSegmentError || err instanceof CorruptSegmentError
         ? new StreamUnavailableError(stream, [], [], { cause: err })
@@ -245,7 +250,11 @@ export class NodeDirectoryService implements DirectoryService {
       throw new StreamUnavailableError(stream, [])
     }
 
-    return { receipt, path: anchorPathOf(height + 1, receipt, await store.hashTree(), baseHeight) }
+    const path = store instanceof ArchivedStore
+      ? await store.pathOf(height + 1, receipt)
+      : anchorPathOf(height + 1, receipt, await store.hashTree(), baseHeight)
+
+    return { receipt, path }
   }
 
   async #isNamed (stream: StreamId): Promise<boolean> {
@@ -261,7 +270,7 @@ export class NodeDirectoryService implements DirectoryService {
    * Returns the stream of a key, if this node knows it. Reads the catalog first for an unknown name, which may be new.
    */
   async #streamOf (key: LookupKey): Promise<StreamId | undefined> {
-    const { segments, catalog, catalogStream } = this.#options
+    const { catalog, catalogStream } = this.#options
     if ('name' in key) {
       if (this.#idsOf(key.name).length === 0) {
         await catalogStream.catchUp()
@@ -273,20 +282,44 @@ export class NodeDirectoryService implements DirectoryService {
       return named.stream
     }
 
-    return 'stream' in key ? key.stream : segments.get(key.segment)?.stream
+    return 'stream' in key ? key.stream : (await this.#segment(key.segment))?.stream
+  }
+
+  /** Returns a segment that is listed or archived. */
+  async #segment (id: SegmentId): Promise<ListedSegment | undefined> {
+    const { segments, sealHistory } = this.#options
+    const listed = segments.get(id)
+    const archived = listed == null ? await sealHistory.archived(id) : undefined
+
+    return archived == null || segments.isTrimmed(archived.stream, archived.descriptor.number)
+      ? listed
+      : listedOf(archived)
+  }
+
+  /** Returns the kept segments from a number on that this node knows, including archived ones. */
+  async #page (stream: StreamId, fromNumber: number, limit: number): Promise<ListedSegment[]> {
+    const { segments, sealHistory, catalog } = this.#options
+    const from = Math.max(fromNumber, segments.firstKept(stream)?.number ?? 0)
+    const archived = await sealHistory.between(stream, from, Math.min(from + limit, catalog.archivedBelow(stream)))
+
+    return [...archived, ...segments.of(stream).filter(({ number }) => number >= from + archived.length)].slice(
+      0,
+      limit
+    )
   }
 
   async #answer (stream: StreamId, { key, fromNumber, limit }: LookupRequest): Promise<LookupAnswer> {
     const { shards, segments, catalog, addressesOf, directory } = this.#options
     const members = { all: this.#options.members.all(), isRemoved: (peer: string) => catalog.removedAt(peer) != null }
     const membersAsOf = this.#options.members.asOf
-    const list = segments.of(stream)
-    const last = list.at(-1)!
+    const asked = 'segment' in key && fromNumber == null ? await this.#segment(key.segment) : undefined
+    const page = fromNumber == null ? undefined : await this.#page(stream, fromNumber, Math.min(limit, SEGMENTS_MAX))
+    const last = segments.of(stream).at(-1)
+    if (last == null) {
+      throw new StreamUnavailableError(stream, []) // it was purged meanwhile
+    }
     const locked = shards.isLocked(stream)
-    const asked = 'segment' in key ? list.find(({ segment }) => segment === key.segment) : undefined
-    const chosen = fromNumber == null
-      ? [asked ?? last]
-      : list.filter(segment => segment.number >= fromNumber).slice(0, Math.min(limit, SEGMENTS_MAX))
+    const chosen = page ?? [asked == null || segments.isTrimmed(stream, asked.number) ? last : asked]
     const owner = shards.owner(last.segment)
     const descriptorBytes = owner?.store.header.descriptorBytes ?? await segments.descriptorBytesOf(last.segment)
     const named = catalog.byStream(stream)
@@ -333,7 +366,8 @@ export class NodeDirectoryService implements DirectoryService {
   /** Returns the size of a segment's frames; undefined if it can't be read here. */
   async #usedBytes (segment: SegmentId): Promise<number | undefined> {
     try {
-      return (await this.#options.shards.readable(segment)).store.usedBytes
+      const { store } = await this.#options.shards.readable(segment)
+      return store instanceof ArchivedStore ? undefined : store.usedBytes
     } catch {
       return undefined // another node may have it
     }

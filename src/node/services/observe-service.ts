@@ -35,9 +35,9 @@ interface Written {
   readonly blocks: number
   /** counted from the first recording. The size of the stream is no substitute, because trimming reduces it */
   readonly bytes: number
-  /** number and size of the open segment */
+  /** the number of the open segment, and the bytes of all frames up to its end */
   readonly number: number
-  readonly usedBytes: number
+  readonly total: number
 }
 
 export interface NodeObserveServiceOptions extends NodeStatusOptions {
@@ -86,11 +86,16 @@ export class NodeObserveService extends Job implements ObserveService {
     const { clock, shards } = this.#options
     const written = new Map<StreamId, Written>()
     for (const owner of shards.owners) {
-      const { role, stream, commitEnd, descriptor: { number }, store: { usedBytes } } = owner
+      const { role, stream, commitEnd, descriptor: { number, baseBytes = 0 }, store } = owner
       if (role === 'master' && number > (written.get(stream)?.number ?? -1)) {
-        const before = this.#written.get(stream) ?? { bytes: 0, number, usedBytes }
-        const grown = (before.number === number ? usedBytes : shards.bytesOf(owner, before.number)) - before.usedBytes
-        written.set(stream, { blocks: commitEnd, bytes: before.bytes + Math.max(0, grown), number, usedBytes })
+        const total = baseBytes + store.usedBytes
+        const before = this.#written.get(stream) ?? { bytes: 0, total }
+        written.set(stream, {
+          blocks: commitEnd,
+          bytes: before.bytes + Math.max(0, total - before.total),
+          number,
+          total
+        })
       }
     }
     this.#written = written
@@ -146,11 +151,13 @@ export class NodeObserveService extends Job implements ObserveService {
     const { clock, shards } = this.#options
     const mastered = [...shards.owners].filter(({ role }) => role === 'master')
 
-    return (await judged(clock, mastered, owner => this.#status.mayFind(caller, owner))).map(owner => ({
+    const visible = await judged(clock, mastered, owner => this.#status.mayFind(caller, owner))
+
+    return await Promise.all(visible.map(async owner => ({
       stream: owner.stream,
-      bytes: shards.bytesOf(owner),
+      bytes: await shards.bytesOf(owner),
       retention: owner.descriptor.settings.retention ?? NO_RETENTION
-    }))
+    })))
   }
 
   async logLines ({ after }: { readonly after: number }): Promise<readonly ObservedLine[]> {

@@ -20,6 +20,7 @@ import {
   StreamNotFoundError,
   UnknownSegmentError
 } from '../../base/errors.js'
+import { ArchivedStore } from '../../archive/archived-store.js'
 import { NO_METER } from '../../base/meter.js'
 import { TAIL_EVERY_MS, UNANCHORED_BYTES_MAX } from '../../protocols/read/service.js'
 import type { QuotaError } from '../../base/errors.js'
@@ -31,6 +32,8 @@ import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { Readable } from '../../actors/sealed/readable.js'
 import type { ReadEvent, ReadRequest, ReadService } from '../../protocols/read/service.js'
 import type { Scrubber } from '../../actors/sealed/scrubber.js'
+import type { SealHistory } from '../../actors/sealed/seal-history.js'
+import type { ArchiveReader } from '../../archive/archived-store.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { CatalogStream } from '../catalog-stream.js'
@@ -67,6 +70,7 @@ const PAUSE_MS_MAX = 2_000
 export interface NodeReadServiceOptions {
   readonly shards: Pick<ShardManager, 'readable' | 'readableTail' | 'owner' | 'tail' | 'isLocked' | 'untilNextIsOpen'>
   readonly segments: SegmentList
+  readonly sealHistory: Pick<SealHistory, 'find'>
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
   readonly catalog: Pick<CatalogActor, 'isNamed'>
   readonly catalogStream: Pick<CatalogStream, 'catchUp' | 'isRead'>
@@ -101,23 +105,31 @@ export class NodeReadService implements ReadService {
     this.#bytes = meter.counter('catenary_read_bytes_total', 'Bytes of the frames sent to readers')
   }
 
-  async *read (request: ReadRequest, peer: string, signal: AbortSignal): AsyncIterable<ReadEvent> {
+  /** @param archiveWaitMs - how long to wait for a load from the archive, before `ArchiveSlowError` @default 2_000 */
+  async *read (
+    request: ReadRequest,
+    peer: string,
+    signal: AbortSignal,
+    archiveWaitMs?: number
+  ): AsyncIterable<ReadEvent> {
+    const reader = this.#archiveReader(peer, request.stream, archiveWaitMs)
     const end = await this.#options.access.checkRead(peer, request.stream)
-    let segment = this.#segmentOf(request)
-    let readable = await this.#readableNow(segment, request)
+    let segment = request.segment ?? await this.#segmentOf(request)
+    let readable = await this.#readableNow(segment, request, reader)
     if (
       request.segment == null && request.from.type === 'end' && readable.sealed &&
       !this.#isLast(request.stream, segment)
     ) {
       await this.#untilNextIsOpen(request.stream, readable)
-      segment = this.#segmentOf(request)
-      readable = await this.#readableNow(segment, request)
+      segment = await this.#segmentOf(request)
+      readable = await this.#readableNow(segment, request, reader)
     }
 
-    readable = await this.#loadedFor(request, readable, segment)
+    readable = await this.#loadedFor(request, readable, segment, reader)
     const { descriptor, descriptorBytes } = readable.store.header
-    const height = this.#startOf(request, readable) ?? await this.#confirmedStart(segment, request, readable)
-    readable = await this.#options.shards.readable(segment)
+    const height = await this.#startOf(request, readable) ??
+      await this.#confirmedStart(segment, request, readable, reader)
+    readable = await this.#options.shards.readable(segment, reader)
     const certificate = request.anchors === true ? readable.certificate : undefined
     yield {
       type: 'segment',
@@ -148,7 +160,7 @@ export class NodeReadService implements ReadService {
       if (end === Infinity || next >= end) {
         this.#options.access.demand(peer, 'read', { stream: request.stream })
       }
-      readable = await this.#options.shards.readable(segment)
+      readable = await this.#options.shards.readable(segment, reader)
       const { commitEnd } = readable
 
       if (next >= commitEnd && readable.sealed) {
@@ -190,7 +202,7 @@ export class NodeReadService implements ReadService {
             )
             unanchored = isAnchored ? 0 : unanchored
             yield isAnchored
-              ? { type: 'frames', bytes, commitEnd, anchor: await this.#anchor(certificate, next) }
+              ? { type: 'frames', bytes, commitEnd, anchor: await this.#anchor(certificate, next, reader) }
               : { type: 'frames', bytes, commitEnd }
           }
           if (next >= until) {
@@ -280,12 +292,24 @@ export class NodeReadService implements ReadService {
   }
 
   /** Returns the anchor of the frame that ends at a height. @throws {CorruptSegmentError} */
-  async #anchor (certificate: Certificate, end: Height): Promise<Anchor> {
+  async #anchor (certificate: Certificate, end: Height, reader: ArchiveReader): Promise<Anchor> {
     const { segment } = certificate
     const until = anchorEndOf(end, certificate)
     const blocks: Uint8Array[] = []
-    for (let next = end; next < until;) {
-      const pieces = this.#pieces(segment, await this.#options.shards.readable(segment), next, until)
+    for (let next = end;;) {
+      const readable = await this.#options.shards.readable(segment, reader)
+      const { store } = readable
+      if (store instanceof ArchivedStore) {
+        return await store.anchorOf(end)
+      }
+      if (next >= until) {
+        const tree = await this.#reported(segment, store.hashTree())
+        return {
+          blocksBytes: concat(blocks),
+          path: anchorPathOf(end, certificate, tree, store.header.descriptor.baseHeight)
+        }
+      }
+      const pieces = this.#pieces(segment, readable, next, until)
       if (pieces instanceof Promise) {
         await pieces
       } else {
@@ -293,12 +317,22 @@ export class NodeReadService implements ReadService {
         next = endOfPieces(pieces, next, segment)
       }
     }
-    const { store } = await this.#options.shards.readable(segment)
-    const tree = await this.#reported(segment, store.hashTree())
+  }
+
+  /** Describes a reader for the archive. Verifying a whole object on its behalf counts against its quota. */
+  #archiveReader (peer: string, stream: StreamId, waitMs: number | undefined): ArchiveReader {
+    const { rates } = this.#options.access
 
     return {
-      blocksBytes: concat(blocks),
-      path: anchorPathOf(end, certificate, tree, store.header.descriptor.baseHeight)
+      peer,
+      waitMs,
+      charge: bytes => {
+        const over = rates.over(peer, 'read', stream)
+        if (over != null) {
+          throw over
+        }
+        rates.count(peer, 'read', stream, { bytes, blocks: 0 })
+      }
     }
   }
 
@@ -314,20 +348,25 @@ export class NodeReadService implements ReadService {
   }
 
   /** Loads the index that is needed to search for a block by its hash or time. */
-  async #loadedFor ({ from }: ReadRequest, readable: Readable, segment: SegmentId): Promise<Readable> {
+  async #loadedFor (
+    { from }: ReadRequest,
+    readable: Readable,
+    segment: SegmentId,
+    reader: ArchiveReader
+  ): Promise<Readable> {
     const load = ({ store }: Readable): Promise<void> | undefined =>
       this.#load(
         segment,
         from.type === 'block'
           ? store.loadBlock(from.hash)
-          : from.type === 'time'
+          : from.type === 'time' && !(store instanceof ArchivedStore)
           ? store.load(store.header.descriptor.baseHeight, store.end, 1)
           : undefined
       )
     let loaded = readable
     for (let loading = load(loaded); loading != null; loading = load(loaded)) {
       await loading
-      loaded = await this.#options.shards.readable(segment)
+      loaded = await this.#options.shards.readable(segment, reader)
     }
 
     return loaded
@@ -338,10 +377,10 @@ export class NodeReadService implements ReadService {
    *
    * @throws {NotKnownYetError} if the block is, or may be, at the end, and the end isn't known
    */
-  #startOf (
+  async #startOf (
     { segment: asked, from, fresh }: ReadRequest,
     { store, commitEnd, endKnown, sealed }: Readable
-  ): Height | undefined {
+  ): Promise<Height | undefined> {
     const { stream, segment, descriptor } = store.header
     const { segments } = this.#options
     const kept = segments.firstKept(stream)
@@ -378,7 +417,7 @@ export class NodeReadService implements ReadService {
         if (kept?.number === descriptor.number && descriptor.baseTimestamp >= from.time) {
           throw segments.trimmed(stream)
         }
-        const height = store.heightAt(from.time)
+        const height = store instanceof ArchivedStore ? await store.findTime(from.time) : store.heightAt(from.time)
         return Math.max(descriptor.baseHeight, (height != null && height < commitEnd ? height : endOrThrow()) - 1)
       }
       case 'block': {
@@ -394,15 +433,20 @@ export class NodeReadService implements ReadService {
    *
    * @throws {BlockNotFoundError} {@link NotKnownYetError}
    */
-  async #confirmedStart (segment: SegmentId, request: ReadRequest, readable: Readable): Promise<Height> {
+  async #confirmedStart (
+    segment: SegmentId,
+    request: ReadRequest,
+    readable: Readable,
+    reader: ArchiveReader
+  ): Promise<Height> {
     let height: Height | undefined
     if (!readable.sealed && !request.fresh) {
       if (this.#options.shards.owner(segment)?.role !== 'master') {
         throw new NotKnownYetError(segment, readable.commitEnd)
       }
-      height = this.#startOf(
+      height = await this.#startOf(
         request,
-        await this.#loadedFor(request, await this.#confirmed(segment, request.stream), segment)
+        await this.#loadedFor(request, await this.#confirmed(segment, request.stream, reader), segment, reader)
       )
     }
     if (height == null) {
@@ -433,11 +477,9 @@ export class NodeReadService implements ReadService {
     })
   }
 
-  #segmentOf ({ stream, segment, from }: ReadRequest): SegmentId {
-    const { segments, catalog, catalogStream } = this.#options
-    if (segment != null) {
-      return segment
-    }
+  /** Returns the segment in which a read begins that doesn't name one. */
+  async #segmentOf ({ stream, from }: ReadRequest): Promise<SegmentId> {
+    const { segments, sealHistory, catalog, catalogStream } = this.#options
     if (from.type === 'block') {
       throw new InvalidArgumentError('A block is read by its token: the segment is missing')
     }
@@ -445,13 +487,10 @@ export class NodeReadService implements ReadService {
     if (from.type === 'height' && from.height < (segments.firstKept(stream)?.height ?? 0)) {
       throw segments.trimmed(stream)
     }
-    const listed = from.type === 'start'
-      ? segments.of(stream)[0]
-      : from.type === 'end'
+    const listed = from.type === 'end'
       ? segments.of(stream).at(-1)
-      : from.type === 'height'
-      ? segments.at(stream, from.height)
-      : segments.atTime(stream, from.time)
+      : await sealHistory.find(stream, from.type === 'start' ? { number: 0 } : from) ??
+        (from.type === 'height' ? undefined : segments.of(stream)[0])
     if (listed == null) {
       throw !catalogStream.isRead || catalog.isNamed(stream)
         ? new UnknownSegmentError(`of stream ${stream}`)
@@ -461,18 +500,18 @@ export class NodeReadService implements ReadService {
     return listed.segment
   }
 
-  async #readableNow (segment: SegmentId, { stream, fresh }: ReadRequest): Promise<Readable> {
-    const readable = await this.#options.shards.readable(segment)
+  async #readableNow (segment: SegmentId, { stream, fresh }: ReadRequest, reader: ArchiveReader): Promise<Readable> {
+    const readable = await this.#options.shards.readable(segment, reader)
     const { header } = readable.store
     if (header.stream !== stream) {
       throw new InvalidArgumentError(`Segment ${segment} is of stream ${header.stream}, not of ${stream}`)
     }
     if (header.descriptor.settings.erasable === true && this.#mayLackErasures) {
       await this.#readErasures()
-      return await (fresh ? this.#confirmed(segment, stream) : this.#options.shards.readable(segment))
+      return await (fresh ? this.#confirmed(segment, stream, reader) : this.#options.shards.readable(segment, reader))
     }
 
-    return fresh ? await this.#confirmed(segment, stream) : readable
+    return fresh ? await this.#confirmed(segment, stream, reader) : readable
   }
 
   /** Resolves once this node may serve data that could have been erased while it was away. */
@@ -564,7 +603,7 @@ export class NodeReadService implements ReadService {
     }
   }
 
-  async #confirmed (segment: SegmentId, stream: StreamId): Promise<Readable> {
+  async #confirmed (segment: SegmentId, stream: StreamId, reader: ArchiveReader): Promise<Readable> {
     const { shards, addressesOf } = this.#options
     const owner = shards.owner(segment)
     // a certified end is final, and its master may be the only remaining shard
@@ -575,7 +614,7 @@ export class NodeReadService implements ReadService {
       await owner.confirm(CONFIRM_TIMEOUT_MS)
     }
 
-    return await shards.readable(segment)
+    return await shards.readable(segment, reader)
   }
 }
 

@@ -16,6 +16,7 @@ import { nextTurn } from '../../base/clock.js'
 import type { Certificate, Frame, Height, SegmentId, Sequence, StreamId } from '../../chain/index.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { ShardPeers } from '../../actors/ports.js'
+import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { ListedSegment } from '../../actors/sealed/segment-list.js'
 import type { Readable } from '../../actors/sealed/readable.js'
 import type { Clock } from '../../base/clock.js'
@@ -47,6 +48,7 @@ const LOOKED_THROUGH_BYTES = 1024 * 1024
 export interface RepeatedAppendsOptions {
   readonly shards: Pick<ShardManager, 'readable'>
   readonly segments: SegmentList
+  readonly sealHistory: Pick<SealHistory, 'find'>
   readonly self: string
   readonly peers: Pick<ShardPeers, 'copy' | 'members' | 'isUp'>
   readonly clock: Clock
@@ -222,8 +224,8 @@ export class RepeatedAppends {
   }
 
   async #framesAt (stream: StreamId, height: Height, bytes: number): Promise<FoundRepeats> {
-    const { segments, self } = this.#options
-    const listed = segments.at(stream, height)
+    const { segments, sealHistory, self } = this.#options
+    const listed = await sealHistory.find(stream, { height })
     if (height < (segments.firstKept(stream)?.height ?? 0)) {
       throw segments.trimmed(stream) // it was written and has been trimmed
     }

@@ -11,9 +11,10 @@ import {
   SealReason,
   SHARD_BYTES_MAX
 } from '../../chain/index.js'
+import { trimmedTo } from '../../actors/maintenance/trimmer.js'
 import { BlockNotFoundError, BusyError, InvalidDescriptorError } from '../../base/errors.js'
 import type { Descriptor, Height, Settings } from '../../chain/index.js'
-import type { SegmentList } from '../../actors/sealed/segment-list.js'
+import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { Trimmer } from '../../actors/maintenance/trimmer.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { SettingsChange } from '../../protocols/admin/service.js'
@@ -25,10 +26,15 @@ const CONFIRM_TIMEOUT_MS = 5_000
  * if they already have these values.
  *
  * @param owner - the master of the stream's open segment
+ * @param trimmer - lets the seal apply a new retention to archived segments
  * @throws {InvalidDescriptorError} naming the invalid setting
  * @throws {BusyError} if the segment was sealed for another reason meanwhile: retry with the next one
  */
-export async function changeSettings (owner: SegmentOwner, change: SettingsChange): Promise<Uint8Array> {
+export async function changeSettings (
+  owner: SegmentOwner,
+  change: SettingsChange,
+  trimmer?: Pick<Trimmer, 'lookUp'>
+): Promise<Uint8Array> {
   const { descriptor } = owner
   const settings = changed(descriptor.settings, change)
   checkChange(descriptor, settings)
@@ -37,6 +43,10 @@ export async function changeSettings (owner: SegmentOwner, change: SettingsChang
     return owner.store.header.descriptorBytes
   }
 
+  const lookingUp = trimmer?.lookUp(owner, settings)
+  if (lookingUp != null) {
+    await lookingUp
+  }
   await owner.seal(SealReason.settings, { settings })
 
   return successorOf(owner, SealReason.settings)
@@ -53,16 +63,21 @@ export async function changeSettings (owner: SegmentOwner, change: SettingsChang
 export async function trimBefore (
   owner: SegmentOwner,
   before: Height,
-  { segments, trimmer }: { readonly segments: SegmentList, readonly trimmer: Pick<Trimmer, 'place'> }
+  { sealHistory }: { readonly sealHistory: Pick<SealHistory, 'findLast'> }
 ): Promise<Uint8Array> {
   const { descriptor, stream } = owner
   if (before > owner.store.end) {
     throw new BlockNotFoundError(`height ${before}`)
   }
-  const number = before >= owner.store.end && hasData(owner)
-    ? descriptor.number + 1
-    : (segments.at(stream, before)?.number ?? 0)
-  const firstKept = trimmer.place(owner, number)
+  const firstKept = before >= owner.store.end && hasData(owner)
+    ? { allBefore: owner.store.end }
+    : trimmedTo(
+      owner,
+      await sealHistory.findLast(
+        stream,
+        ({ number, baseHeight }) => number <= descriptor.number && baseHeight <= before
+      )
+    )
   if (firstKept == null) {
     await owner.confirm(CONFIRM_TIMEOUT_MS)
     return owner.store.header.descriptorBytes

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { systemClock } from '../base/clock.js'
 import { ArchiveUnavailableError } from '../base/errors.js'
 import { renameFile, syncPath } from '../storage/disk/portable-files.js'
 import { checkKey } from './object-store.js'
@@ -10,6 +11,8 @@ import type { GetOptions, ListedObject, ObjectBody, ObjectStore, StoreOptions } 
 
 const FILE_MODE = 0o600
 const FOLDER_MODE = 0o700
+const SYNC_BYTES = 256 * 1024
+const QUICK_SYNC_MS = 50
 /** how often a write creates its folder again, which a concurrent `remove` has found empty */
 const FOLDER_RETRIES = 5
 const REMEDIES: ReadonlyArray<readonly [codes: readonly string[], remedy: string]> = [
@@ -38,10 +41,15 @@ export class DirectoryStore implements ObjectStore {
     const file = await io(this.#create(temporary))
     try {
       try {
-        let bytes = 0
+        let [bytes, untilSyncBytes] = [0, SYNC_BYTES]
         for await (const chunk of body instanceof Uint8Array ? [body] : body.chunks) {
           signal?.throwIfAborted()
-          await io(file.writeFile(chunk))
+          for (let at = 0; at < chunk.length;) {
+            const part = chunk.subarray(at, at + untilSyncBytes)
+            await io(file.writeFile(part))
+            at += part.length
+            untilSyncBytes = untilSyncBytes - part.length || await io(syncIfQuick(file))
+          }
           bytes += chunk.length
         }
         if (!(body instanceof Uint8Array) && bytes !== body.bytes) {
@@ -139,6 +147,17 @@ export class DirectoryStore implements ObjectStore {
       throw new ArchiveUnavailableError(this.location, `could not ${verb} ${what}: ${message}${remedy}`, { cause: err })
     }
   }
+}
+
+/**
+ * Syncs a file in small parts, because a node on the same disk would wait for the sync of a whole segment. Returns the
+ * bytes until the next sync, which never comes if this one was slow: a mounted bucket uploads the whole file each time.
+ */
+async function syncIfQuick (file: FileHandle): Promise<number> {
+  const startedMs = systemClock.nowMs()
+  await file.datasync()
+
+  return systemClock.nowMs() - startedMs > QUICK_SYNC_MS ? Infinity : SYNC_BYTES
 }
 
 /** With `recursive`, mkdir never returns where the system can't create directories, such as in /proc. */

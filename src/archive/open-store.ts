@@ -55,3 +55,8 @@ function realPathOf (path: string): string {
 
   return dirname(full) === full ? full : join(realPathOf(dirname(full)), basename(full))
 }
+
+/** Returns a URL as it is, and resolves a path. @throws {InvalidArgumentError} if the URL is invalid */
+export function resolveLocation (cwd: string, location: string): string {
+  return urlOf(location) == null ? resolve(cwd, location) : location
+}

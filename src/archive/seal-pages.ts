@@ -21,6 +21,8 @@ export interface WriteSealPagesOptions extends StoreOptions {
   readonly before: number
   /** returns the seals of `limit` consecutive segments */
   readonly seals: (from: number, limit: number) => Promise<readonly CertifiedSeal[]> | readonly CertifiedSeal[]
+  /** also reads the older full pages, and replaces those that are damaged or of another history @default false */
+  readonly readsAll?: boolean
   readonly clock: Clock
 }
 
@@ -103,7 +105,10 @@ export async function writeSealPages (store: ObjectStore, options: WriteSealPage
   for (let first = 0; first < before; first += PAGE_SEALS) {
     const count = Math.min(PAGE_SEALS, before - first)
     const listed = pages.get(first) ?? []
-    if (first + 2 * PAGE_SEALS < before && listed.length === 1 && listed[0]!.count === PAGE_SEALS) {
+    if (
+      options.readsAll !== true && first + 2 * PAGE_SEALS < before && listed.length === 1 &&
+      listed[0]!.count === PAGE_SEALS
+    ) {
       continue
     }
     const seals = await options.seals(first, count)

@@ -11,13 +11,15 @@ import {
   verifyCertificate,
   verifySeal
 } from '../chain/index.js'
-import { CatenaryError, InvalidBackupError } from '../base/errors.js'
+import { ArchivedSegment } from '../archive/archived-segment.js'
+import { ArchiveDamagedError, CatenaryError, InvalidBackupError } from '../base/errors.js'
 import { isIn } from '../chain/heights.js'
-import { damaged, framesIn } from './frame-file.js'
-import { isInHole, lastBlockOf, timelineOf } from './manifest.js'
-import type { BlockCursor, DescribedSegment, Frame, Height, HeightRange } from '../chain/index.js'
-import type { BackupFolder, SegmentFile } from './backup-folder.js'
+import { isInHole, lastBlockOf, lastSegmentOf, timelineOf } from './manifest.js'
+import { readParts } from './open-parts.js'
+import type { BlockCursor, CertifiedSeal, DescribedSegment, Frame, Height, HeightRange } from '../chain/index.js'
+import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
+import type { StreamFiles } from './stream-files.js'
 
 /** A segment of a backed-up stream, with the part that the run contains. */
 export interface BackedUpSegment extends DescribedSegment {
@@ -49,9 +51,9 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
       throw new InvalidBackupError('its genesis or its receipt belongs to another stream')
     }
     const segments: BackedUpSegment[] = []
-    for (const seal of await folder.seals(id, timelineOf(stream))) {
-      if (at == null || at.segment === last.segment) {
-        break // later seals belong to later runs
+    for (const seal of (await folder.seals(id)).before(last.segment) ?? []) {
+      if (at == null) {
+        break
       }
       const { end, hash } = seal.certificate
       segments.push({ ...at, end, endHash: hash, isLost: isInHole(stream, at.descriptor.baseHeight) })
@@ -67,7 +69,7 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
 
     return segments.slice(stream.firstSegment)
   } catch (err) {
-    throw err instanceof CatenaryError
+    throw err instanceof CatenaryError && !err.retryable
       ? new InvalidBackupError(
         `stream ${name} can't be verified: ${err.message}. If the cluster still exists, move the folder streams/${id} elsewhere and run catenary backup. Otherwise restore an earlier run`,
         { cause: err }
@@ -76,42 +78,111 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
   }
 }
 
-/** Returns the file of a segment in a stream's timeline. */
-export function fileOf (
-  files: readonly SegmentFile[],
-  number: number,
-  stream: BackedUpStream
-): SegmentFile | undefined {
-  return files.find(file => file.number === number && file.timeline === timelineOf(stream, number))
+/** Returns the seals before a stream's last segment in a run. @throws {InvalidBackupError} if one is missing */
+export async function sealsOf (folder: BackupFolder, stream: BackedUpStream): Promise<CertifiedSeal[]> {
+  const last = lastSegmentOf(stream)
+  const seals = last == null ? undefined : (await folder.seals(stream.id)).before(last)
+  if (seals == null) {
+    throw new InvalidBackupError(
+      `the seals of ${stream.name} are missing or damaged in streams/${stream.id}. If the cluster still exists, run catenary backup. Otherwise restore an earlier run`
+    )
+  }
+
+  return seals
 }
 
 /**
- * Yields the verified frames of a segment. @throws {InvalidBackupError} naming the file, if it is damaged or missing
+ * Yields the verified frames of a segment. They share memory that stays valid.
+ *
+ * @throws {InvalidBackupError} naming the file, if it is damaged or missing
  */
 export async function* framesOfSegment (
-  files: readonly SegmentFile[],
-  { segment, descriptor, end, endHash }: BackedUpSegment,
+  folder: BackupFolder,
+  files: StreamFiles,
+  segment: BackedUpSegment,
   stream: BackedUpStream
 ): AsyncGenerator<Frame, void, undefined> {
-  const file = fileOf(files, descriptor.number, stream)
-  if (file == null) {
-    throw new InvalidBackupError(
-      `the file of segment ${descriptor.number} is missing in streams/${stream.id}. If the cluster still exists, run catenary backup, which copies it again`
-    )
-  }
-  let last: Frame | undefined
-  for await (
-    const frame of framesIn(file.path, end, { end: descriptor.baseHeight, hash: idToHash(segment) })
-  ) {
-    last = frame
-    if (frame.end >= end && !bytesEqual(frame.lastHash, endHash)) {
-      throw damaged(file.path, `the last block below height ${end} isn't the one that the shards signed`)
+  const { descriptor: { number }, end, endHash } = segment
+  const parts = files.beginningOf(segment, timelineOf(stream, number)).filter(({ from }) => from < end)
+  try {
+    const hasParts = files.sealed(number, endHash) == null && (parts.at(-1)?.end ?? 0) >= end
+    const object = hasParts ? undefined : await objectWith(folder, files, segment)
+    for await (const { frames } of object?.verifiedChunks() ?? readParts(folder, parts, idToHash(segment.segment))) {
+      for (const frame of frames) {
+        if (frame.end >= end && !bytesEqual(frame.lastHash, endHash)) {
+          const { key } = object?.object ?? parts.at(-1)!
+          throw folder.damaged(key, `the last block below height ${end} isn't the one that the shards signed`)
+        }
+        yield frame
+        if (frame.end >= end) {
+          return
+        }
+      }
     }
-    yield frame
+  } catch (err) {
+    throw asBackupError(folder, err)
   }
-  if (last?.end !== end) {
-    throw damaged(file.path, `it has no frame that ends at height ${end}`)
+}
+
+/**
+ * Verifies every byte of a segment's files.
+ *
+ * @param onBytes - is called with the size of each part that was verified, and may throw
+ * @throws {InvalidBackupError} naming the file, if it is damaged or missing
+ */
+export async function verifySegment (
+  folder: BackupFolder,
+  files: StreamFiles,
+  segment: BackedUpSegment,
+  stream: BackedUpStream,
+  onBytes: (bytes: number) => void
+): Promise<void> {
+  if (files.sealed(segment.descriptor.number, segment.endHash) == null) {
+    for await (const { length } of framesOfSegment(folder, files, segment, stream)) {
+      onBytes(length)
+    }
+    return
   }
+  try {
+    await (await objectWith(folder, files, segment)).verify({ pace: async bytes => onBytes(bytes) })
+  } catch (err) {
+    throw asBackupError(folder, err)
+  }
+}
+
+/** Opens the object that has a run's blocks of a segment. If that was open then, its last block shows which one. */
+async function objectWith (
+  folder: BackupFolder,
+  files: StreamFiles,
+  segment: BackedUpSegment
+): Promise<ArchivedSegment> {
+  const { descriptor: { number }, end, endHash } = segment
+  const sealed = files.sealed(number, endHash)
+  if (sealed != null) {
+    return await ArchivedSegment.open(folder.store, sealed, segment, folder.verify)
+  }
+  for (const object of files.objectsAt(number)) {
+    try {
+      const opened = await ArchivedSegment.open(folder.store, object, segment, folder.verify)
+      const [chunk] = await opened.readChunks(opened.chunkAt(end - 1), opened.chunkAt(end - 1) + 1)
+      if (chunk!.frames.some(frame => bytesEqual(frame.lastHash, endHash))) {
+        return opened
+      }
+    } catch (err) {
+      // it may be intact, and belong to another history
+      if (!(err instanceof ArchiveDamagedError)) {
+        throw err
+      }
+    }
+  }
+
+  throw new InvalidBackupError(
+    `a file of segment ${number} is missing or damaged in streams/${files.stream}. If the cluster still exists, run catenary backup, which copies a missing one again`
+  )
+}
+
+function asBackupError (folder: BackupFolder, err: unknown): unknown {
+  return err instanceof ArchiveDamagedError ? folder.damaged(err.key, err.reason) : err
 }
 
 /** Yields the data blocks in these ranges that a run contains, ascending. Each cursor is valid until the next one. */
@@ -120,12 +191,12 @@ export async function* blocksWithin (
   stream: BackedUpStream,
   ranges: readonly HeightRange[]
 ): AsyncGenerator<{ readonly segment: DescribedSegment, readonly cursor: BlockCursor }, void, undefined> {
-  const files = await folder.segments(stream.id)
+  const files = await folder.files(stream.id)
   for (const segment of ranges.length === 0 ? [] : await segmentsOf(folder, stream)) {
     if (segment.isLost || rangesWithin(ranges, segment.descriptor.baseHeight, segment.end).length === 0) {
       continue
     }
-    for await (const frame of framesOfSegment(files, segment, stream)) {
+    for await (const frame of framesOfSegment(folder, files, segment, stream)) {
       const within = frame.kind === BlockKind.data ? rangesWithin(ranges, frame.height, frame.end) : []
       for (const cursor = frame.cursor(); within.length > 0 && cursor.next();) {
         if (isIn(within, cursor.height)) {

@@ -104,9 +104,9 @@ async function* framesFrom (
   companion: BackedUpStream,
   from: Height
 ): AsyncGenerator<Frame, void, undefined> {
-  const files = await folder.segments(companion.id)
+  const files = await folder.files(companion.id)
   for (const segment of (await segmentsOf(folder, companion)).filter(({ end, isLost }) => end > from && !isLost)) {
-    for await (const frame of framesOfSegment(files, segment, companion)) {
+    for await (const frame of framesOfSegment(folder, files, segment, companion)) {
       if (frame.kind === BlockKind.data) {
         yield frame
       }

@@ -3,7 +3,7 @@ import { InvalidBackupError } from '../base/errors.js'
 import { BlockKind, decodeCertificate, fromBase64, restOfFrame } from '../chain/index.js'
 import { foundCatalog } from '../cluster/state/catalog-state.js'
 import { decodeOpenProof } from '../protocols/open/codec.js'
-import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
+import { framesOfSegment, sealsOf, segmentsOf } from './backed-up-frames.js'
 import { replayCatalog } from './catalog-replay.js'
 import { timelineOf } from './manifest.js'
 import type { Certificate, CertifiedSeal, Frame, Height, SegmentId } from '../chain/index.js'
@@ -11,8 +11,9 @@ import type { RecoverySource, SourceSegment } from '../client/admin/recovery-sou
 import type { CatalogState } from '../cluster/state/catalog-state.js'
 import type { OpenProof } from '../protocols/open/service.js'
 import type { BackedUpSegment } from './backed-up-frames.js'
-import type { BackupFolder, SegmentFile } from './backup-folder.js'
+import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
+import type { StreamFiles } from './stream-files.js'
 
 /**
  * Returns the source of a stream, or of the catalog, as a run has it. It reads the stream's last two files.
@@ -20,17 +21,9 @@ import type { BackedUpStream, Manifest } from './manifest.js'
  * @throws {InvalidBackupError} naming a damaged or missing file; so do the source's methods
  */
 export async function backupSource (folder: BackupFolder, stream: BackedUpStream): Promise<RecoverySource> {
-  const { id, firstSegment } = stream
   const segments = await segmentsOf(folder, stream)
-  // later seals belong to later runs
-  const seals = (await folder.seals(id, timelineOf(stream))).slice(
-    0,
-    segments.at(-1)?.descriptor.number ?? firstSegment
-  )
-  if (seals.length < firstSegment) {
-    throw new InvalidBackupError(`the seals of ${stream.name} are missing in streams/${id}. Restore an earlier run`)
-  }
-  const source = new BackupSource(folder, stream, await folder.segments(id), segments, seals)
+  const seals = await sealsOf(folder, stream)
+  const source = new BackupSource(folder, stream, await folder.files(stream.id), segments, seals)
   await source.readEnd()
 
   return source
@@ -68,7 +61,7 @@ class BackupSource implements RecoverySource {
   newest: OpenProof | undefined
   readonly #folder: BackupFolder
   readonly #stream: BackedUpStream
-  readonly #files: readonly SegmentFile[]
+  readonly #files: StreamFiles
   readonly #segments: readonly BackedUpSegment[]
   readonly #seals: CertifiedSeal[]
   readonly #receipt: Certificate | undefined
@@ -78,7 +71,7 @@ class BackupSource implements RecoverySource {
   constructor (
     folder: BackupFolder,
     stream: BackedUpStream,
-    files: readonly SegmentFile[],
+    files: StreamFiles,
     segments: readonly BackedUpSegment[],
     seals: CertifiedSeal[]
   ) {
@@ -126,7 +119,7 @@ class BackupSource implements RecoverySource {
   }
 
   async *#framesFrom (segment: BackedUpSegment, from: Height, signal: AbortSignal): AsyncGenerator<Frame> {
-    for await (const frame of framesOfSegment(this.#files, segment, this.#stream)) {
+    for await (const frame of framesOfSegment(this.#folder, this.#files, segment, this.#stream)) {
       signal.throwIfAborted()
       if (frame.end > from) {
         yield frame.height < from ? restOfFrame(frame, from) : frame
@@ -171,7 +164,8 @@ class BackupSource implements RecoverySource {
   }
 
   async #endOf (index: number): Promise<SegmentEnd> {
-    const end = this.#ends.get(index) ?? endOf(framesOfSegment(this.#files, this.#segments[index]!, this.#stream))
+    const end = this.#ends.get(index) ??
+      endOf(framesOfSegment(this.#folder, this.#files, this.#segments[index]!, this.#stream))
     this.#ends.set(index, end)
 
     return await end

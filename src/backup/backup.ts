@@ -86,19 +86,19 @@ export interface BackupReport {
 }
 
 /**
- * Backs up the catalog and all streams of a running cluster to a directory. The first run copies everything,
+ * Backs up the catalog and all streams of a running cluster to a directory, or to `s3://bucket/prefix` with the `AWS_…` variables of this process. The first run copies everything,
  * later runs only what has changed. An interrupted backup continues where it stopped.
  *
  * @throws {NotAllowedError} unless the client's key has the rights `observe` and `read` on all streams
  * @throws {InvalidArgumentError} if the directory contains anything else, or another process writes to it
  * @throws {StreamUnavailableError} naming the streams that couldn't be read, after completing a run with all others
- * @throws {StorageError} {@link InvalidBackupError} naming the file and what to do
+ * @throws {ArchiveUnavailableError} {@link InvalidBackupError} naming the file and what to do
  */
 export async function backup (client: Client, directory: string, options: BackupOptions = {}): Promise<BackupReport> {
   const { bytesPerSecond, keep, onProgress, signal: given = new AbortController().signal } = BACKUP_OPTIONS.of(options)
   const cluster = await clusterWithRights(client, BACKUP_RIGHTS, 'back up', given)
   const folder = await BackupFolder.claim(directory, cluster, client.trustKeys)
-  const lock = await lockFolder(directory)
+  const lock = await lockFolder(folder.store)
   const stop = new AnySignal(given, lock.lost)
   const { signal } = stop
   try {

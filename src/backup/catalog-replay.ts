@@ -40,9 +40,9 @@ export async function replayCatalog (
   signal: AbortSignal,
   onApplied?: OnApplied
 ): Promise<void> {
-  const files = await folder.segments(catalog.id)
+  const files = await folder.files(catalog.id)
   for (const segment of await segmentsOf(folder, catalog)) {
-    for await (const frame of segment.end > state.end ? framesOfSegment(files, segment, catalog) : []) {
+    for await (const frame of segment.end > state.end ? framesOfSegment(folder, files, segment, catalog) : []) {
       signal.throwIfAborted()
       await applyFrame(state, frame, onApplied)
     }

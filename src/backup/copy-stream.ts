@@ -15,22 +15,24 @@ import {
   restOfFrame,
   toBase64
 } from '../chain/index.js'
-import { BrokenChainError, InvalidBackupError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
+import { BrokenChainError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
 import { inParallel } from '../base/in-parallel.js'
 import { hashAt } from '../client/read/hash-at.js'
 import { WITHOUT_GAP_BLOCKS } from '../client/stream.js'
 import { encodeOpenProof } from '../protocols/open/codec.js'
-import { findEnd } from './backup-folder.js'
 import { lostBlocks } from './lost-blocks.js'
 import { holesField, isInHole, lastBlockOf, timelineOf } from './manifest.js'
+import { hashBelow } from './open-parts.js'
+import { SegmentWriter } from './segment-writer.js'
 import type { StreamLists } from '../access/rules.js'
 import type { CertifiedSeal, Descriptor, Height, HeightRange, Receipt, Recovery, Settings } from '../chain/index.js'
 import type { WantedSegment } from '../client/admin/recover.js'
-import type { Stream, VerifiedBatch } from '../client/index.js'
+import type { Stream } from '../client/index.js'
 import type { OpenProof } from '../protocols/open/service.js'
-import type { BackupFolder, SegmentFile, SegmentFileWriter } from './backup-folder.js'
+import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
 import type { Pace } from './pace.js'
+import type { OpenPart, StreamFiles } from './stream-files.js'
 
 /** no producer has this id, so a proof contains no data */
 const NOBODY = new Uint8Array(PRODUCER_BYTES).fill(0xff)
@@ -256,9 +258,7 @@ async function copyCut (
 ): Promise<CopiedStream> {
   const { stream: { id }, genesis, settings, isLocked, firstSegment, from, end, receipt, recoveries } = cut
   const seals = await copySeals(cut, context)
-  const { lastBytes, lost } = receipt == null
-    ? { lastBytes: 0, lost: [] }
-    : await copyMissing({ ...cut, seals }, before, context)
+  const lost = receipt == null ? [] : await copyMissing({ ...cut, seals }, before, context)
   const openProof = firstSegment === 0 || lost[0]?.from === from
     ? undefined
     : (firstSegment === before?.firstSegment ? before.openProof : undefined) ??
@@ -271,7 +271,6 @@ async function copyCut (
     firstSegment,
     from,
     end,
-    lastBytes,
     genesis: toBase64(genesis),
     ...receipt == null ? {} : { receipt: toBase64(encodeCertificate(receipt)) },
     ...openProof == null ? {} : { openProof },
@@ -301,61 +300,55 @@ function segmentAt ({ stream, genesis, seals }: StreamCut, number: number): Pick
 /** Returns the seals before the last segment, which it stores unless the backup has them. */
 async function copySeals (cut: StreamCut, { folder, signal }: CopyContext): Promise<readonly CertifiedSeal[]> {
   const { stream, firstSegment, receipt } = cut
-  if (cut.seals == null) {
-    // their file may be damaged, or have been deleted
-    const stored = await folder.seals(stream.id, timelineOf(cut)).catch(() => [])
-    const isComplete = receipt == null
-      ? stored.length >= firstSegment
-      : receipt.segment === stream.id ||
-        stored.some(({ certificate }) => hashToId(certificate.hash) === receipt.segment)
-    if (isComplete) {
-      return stored
-    }
+  // their pages may be damaged, or have been deleted
+  const stored = cut.seals == null && receipt != null
+    ? (await folder.seals(stream.id)).before(receipt.segment)
+    : undefined
+  if (stored != null) {
+    return stored
   }
   const seals = cut.seals ??
-    (receipt == null ? await stream.seals(0, firstSegment, signal) : await sealsBefore(stream, receipt, signal))
-  if (seals.length > 0) {
-    await folder.writeSeals(stream.id, timelineOf(cut), seals)
-  }
+    (receipt != null
+      ? await sealsBefore(stream, receipt, signal)
+      : firstSegment === 0
+      ? []
+      : await stream.seals(0, firstSegment, signal))
+  await folder.writeSeals(stream.id, seals)
 
   return seals
 }
 
-/** The end of what a file contains: a longer file is cut there before it is continued. */
-interface FileEnd {
-  readonly file: SegmentFile
-  readonly bytes: number
-  readonly hash: Uint8Array
-}
-
-/** Heights of which the backup lacks the blocks, and the file that has the beginning of their first segment. */
+/** Heights of which the backup lacks the blocks, and the parts that have the beginning of their first segment. */
 interface MissingRange extends HeightRange {
-  readonly file: SegmentFile | undefined
+  readonly parts: readonly OpenPart[]
 }
 
-/** Copies all missing ranges. Returns the size of the last segment's file, and the heights that no node has. */
+/** Copies all missing ranges. Returns the heights that no node has. */
 async function copyMissing (
   cut: StreamCut,
   before: BackedUpStream | undefined,
   context: CopyContext
-): Promise<{ readonly lastBytes: number, readonly lost: readonly HeightRange[] }> {
+): Promise<readonly HeightRange[]> {
   const { stream, firstSegment, end } = cut
-  const files = (await context.folder.segments(stream.id)).filter(({ number, timeline }) =>
+  const { folder } = context
+  const files = await folder.files(stream.id)
+  const last = files.parts.find(({ number, timeline }) =>
     number >= firstSegment && timeline === timelineOf(cut, number)
-  ).sort((a, b) => a.number - b.number)
-  const last = files.at(-1)
+  )
   if (last != null && last.end > end) { // an interrupted run has copied them
-    throw lostBlocks(stream.name, `it ends at height ${end}, and ${last.path} at ${last.end}`)
+    throw lostBlocks(stream.name, `it ends at height ${end}, and ${folder.pathOf(last.key)} at ${last.end}`)
   }
 
   const { ranges, lost } = await findMissing(cut, files, before, context)
-  let bytes = 0
-  for (const { from, to, file } of ranges) {
-    const known = file == null ? undefined : await endOf(file, before, stream)
-    bytes = await copyRange(cut, { from, until: to }, known, context)
+  for (const { from, to, parts } of ranges) {
+    const known = before?.end === from ? lastBlockOf(before) : undefined
+    const after = parts.length === 0
+      ? undefined
+      : { path: folder.pathOf(parts.at(-1)!.key), hash: known?.hash ?? await hashBelow(folder, parts, from) }
+    await copyRange(cut, files, { from, until: to, after }, context)
   }
 
-  return { lastBytes: last?.end === end ? (await endOf(last, before, stream)).bytes : bytes, lost }
+  return lost
 }
 
 /**
@@ -366,48 +359,65 @@ async function copyMissing (
  */
 async function findMissing (
   cut: StreamCut,
-  files: readonly SegmentFile[],
+  files: StreamFiles,
   before: BackedUpStream | undefined,
   context: CopyContext
 ): Promise<{ readonly ranges: readonly MissingRange[], readonly lost: readonly HeightRange[] }> {
   const { stream, firstSegment, seals, receipt } = cut
   const { folder, openProofOf, signal } = context
   const last = 1 + seals!.findIndex(({ certificate }) => hashToId(certificate.hash) === receipt!.segment)
-  const fileAt = new Map(files.map(file => [file.number, file]))
-  const proofs = (await folder.openProofs(stream.id)).filter(({ number, timeline }) =>
-    timeline === timelineOf(cut, number)
-  )
+  const proofs = files.openProofs.filter(({ number, timeline }) => timeline === timelineOf(cut, number))
   const proven = new Set([0, ...proofs.map(({ number }) => number)])
-  const incomplete = Array.from({ length: last + 1 - firstSegment }, (_, index) => {
-    const number = firstSegment + index
-    return { number, file: fileAt.get(number), to: number === last ? cut.end : seals![number]!.certificate.end }
-  }).filter(({ number, file, to }) => file?.end !== to || !proven.has(number))
+  const incomplete = Array.from({ length: last + 1 - firstSegment }, (_, index) => firstSegment + index).flatMap(
+    number => {
+      const { end: to, hash } = number === last ? receipt! : seals![number]!.certificate
+      const isSealed = files.sealed(number, hash) != null
+      if (isSealed && proven.has(number)) {
+        return []
+      }
+      const { segment, after } = segmentAt(cut, number)
+      const parts = files.beginningOf(segment, timelineOf(cut, number))
+      return [{
+        number,
+        segment,
+        after,
+        to,
+        parts,
+        isComplete: isSealed || (number === last && parts.at(-1)?.end === to)
+      }]
+    }
+  )
 
-  const found = await inParallel(incomplete, PROOFS_AT_ONCE, async ({ number, file, to }) => {
-    const { segment, after } = segmentAt(cut, number)
-    const from = segment.descriptor.baseHeight
-    if (number === last && file != null && proven.has(number)) {
-      return { number, file, from, to, isLost: false }
+  const found = await inParallel(
+    incomplete,
+    PROOFS_AT_ONCE,
+    async ({ number, segment, after, to, parts, isComplete }) => {
+      const from = segment.descriptor.baseHeight
+      if (number === last && parts.length > 0 && proven.has(number)) {
+        return { number, parts, from, to, isComplete, isLost: false }
+      }
+      const wasLost = isComplete || (before != null && isInHole(before, from))
+      const openProof = await openProofOf({ segment, after, end: to, wasLost })
+      if (openProof != null && !proven.has(number)) {
+        await folder.writeOpenProof(stream.id, { number, timeline: timelineOf(cut, number) }, openProof)
+      }
+      return { number, parts, from, to, isComplete, isLost: openProof == null }
     }
-    const wasLost = file?.end === to || (before != null && isInHole(before, from))
-    const openProof = await openProofOf({ segment, after, end: to, wasLost })
-    if (openProof != null && !proven.has(number)) {
-      await folder.writeOpenProof(stream.id, { number, timeline: timelineOf(cut, number) }, openProof)
-    }
-    return { number, file, from, to, isLost: openProof == null }
-  })
+  )
 
   const ranges: MissingRange[] = []
   const lost: HeightRange[] = []
-  for (const { number, file, from, to, isLost } of found.filter(({ file, to }) => file?.end !== to)) {
+  for (const { number, parts, from, to, isLost } of found.filter(({ isComplete }) => !isComplete)) {
     if (isLost && (stream.id === folder.cluster || (number === last && !await keepSuccessor(cut, last + 1, context)))) {
       throw new StreamUnavailableError(stream.name, [], [`no node has its segment ${number}`])
     } else if (isLost) {
       lost.push({ from, to })
-    } else if (file == null && ranges.at(-1)?.to === from) {
+    } else if (parts.length === 0 && ranges.at(-1)?.to === from) {
       ranges.push({ ...ranges.pop()!, to })
+    } else if ((parts.at(-1)?.end ?? from) >= to) {
+      throw lostBlocks(stream.name, `its segment ${number} ends before ${folder.pathOf(parts.at(-1)!.key)} does`)
     } else {
-      ranges.push({ from: file?.end ?? from, to, file })
+      ranges.push({ from: parts.at(-1)?.end ?? from, to, parts })
     }
   }
   if (lost.length > 0 && (await provenStart(stream, signal)).from > lost[0]!.from) {
@@ -432,41 +442,35 @@ async function keepSuccessor (cut: StreamCut, number: number, { folder, openProo
   return openProof != null
 }
 
-/** Finds the end of a file, by the previous manifest if that file hasn't changed since. */
-async function endOf (file: SegmentFile, before: BackedUpStream | undefined, stream: Stream): Promise<FileEnd> {
-  const last = before?.end === file.end ? lastBlockOf(before) : undefined
-  if (last != null) {
-    return { file, bytes: before!.lastBytes, hash: last.hash }
-  }
-  const { bytes, hash } = await findEnd(file)
-  if (bytes === 0) {
-    throw new InvalidBackupError(`${file.path} of ${stream.name} is empty. Delete it and run catenary backup again`)
-  }
-
-  return { file, bytes, hash }
+/** Heights to copy, and the end of the file that they continue. */
+interface CopiedRange {
+  readonly from: Height
+  readonly until: Height
+  readonly after: { readonly path: string, readonly hash: Uint8Array } | undefined
 }
 
 /**
- * Reads blocks and writes them into the files of their segments, the first of which may exist already. Returns the size
- * of the last file.
+ * Reads blocks and writes them into the files of their segments.
  *
- * @throws {BrokenChainError} if a file doesn't end with the block that the shards have signed
+ * @throws {BrokenChainError} if a file wouldn't end with the block that the shards have signed
+ * @throws {InvalidBackupError} if the cluster has lost blocks that the backup contains
  */
 async function copyRange (
-  { stream, receipt, seals, recoveries }: StreamCut,
-  { from, until }: { readonly from: Height, readonly until: Height },
-  known: FileEnd | undefined,
+  cut: StreamCut,
+  files: StreamFiles,
+  { from, until, after }: CopiedRange,
   { folder, pace, onRead, signal }: CopyContext
-): Promise<number> {
-  let writer: SegmentFileWriter | undefined
+): Promise<void> {
+  const { stream, receipt, seals, genesis: genesisBytes } = cut
+  let writer: SegmentWriter | undefined
   let at = from
   let lastHash: Uint8Array = new Uint8Array(0)
-  const certificates = [...seals!.map(({ certificate }) => certificate), receipt!]
-  const signed = new Map(certificates.map(({ end, hash }) => [end, hash]))
-  const checkSigned = (): void => {
-    if (writer != null && !equals(signed.get(at) ?? new Uint8Array(0), lastHash)) {
+  const signed = new Map([...seals!.map(({ certificate }) => certificate), receipt!].map(each => [each.end, each]))
+  const finish = async (): Promise<void> => {
+    if (writer != null && !equals(signed.get(at)?.hash ?? new Uint8Array(0), lastHash)) {
       throw new BrokenChainError(`a node sent other blocks of ${stream.name} than its shards have signed`, at - 1)
     }
+    await writer?.finish(signed.get(at))
   }
   try {
     for await (const batch of stream.frames({ from, until, signal })) {
@@ -476,17 +480,17 @@ async function copyRange (
       if (frames.length === 0) {
         continue
       }
-      if (at === from && known != null) {
-        checkFollows(batch, frames[0]!.prevHash, known, stream)
+      if (at === from && after != null && !equals(frames[0]!.prevHash, after.hash)) {
+        throw lostBlocks(stream.name, `its blocks below height ${batch.from} are not those in ${after.path}`)
       }
       if (writer?.number !== batch.number) {
-        checkSigned()
-        await writer?.finish(at)
-        writer = await folder.writeSegment(
-          stream.id,
-          { number: batch.number, timeline: timelineOf({ recoveries }, batch.number) },
-          known?.file.number === batch.number ? known : undefined
-        )
+        await finish()
+        if (batch.number > seals!.length) {
+          throw new BrokenChainError(`a node sent a segment of ${stream.name} that its seals don't name`, at)
+        }
+        const { segment } = segmentAt(cut, batch.number)
+        const timeline = timelineOf(cut, batch.number)
+        writer = new SegmentWriter(folder, { files, segment, timeline, genesisBytes, signal })
       }
       await writer.write(frames)
       at = frames.at(-1)!.end
@@ -498,19 +502,9 @@ async function copyRange (
     if (at < until) {
       throw new StreamUnavailableError(stream.name)
     }
-    checkSigned()
+    await finish()
   } catch (err) {
     await writer?.abandon()
     throw err
-  }
-  await writer?.finish(at)
-
-  return writer?.bytes ?? known?.bytes ?? 0
-}
-
-/** @throws {InvalidBackupError} if the cluster has lost blocks that the backup contains */
-function checkFollows (batch: VerifiedBatch, prevHash: Uint8Array, { file, hash }: FileEnd, stream: Stream): void {
-  if (!equals(prevHash, hash)) {
-    throw lostBlocks(stream.name, `its blocks below height ${batch.from} are not those in ${file.path}`)
   }
 }

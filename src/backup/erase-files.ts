@@ -1,17 +1,22 @@
-import { rm, stat } from 'node:fs/promises'
-import { InvalidBackupError } from '../base/errors.js'
-import { eraseInPlace, hasDataIn, rangesWithin } from '../chain/index.js'
-import { startOf } from './backup-folder.js'
-import { framesIn } from './frame-file.js'
-import type { Frame, Height, StreamId } from '../chain/index.js'
+import { ArchivedSegment } from '../archive/archived-segment.js'
+import { sealNameOf } from '../archive/layout.js'
+import { writeSegmentObject } from '../archive/write-segment-object.js'
+import { systemClock } from '../base/clock.js'
+import { ArchiveDamagedError, CorruptSegmentError, InvalidBackupError } from '../base/errors.js'
+import { hasDataIn, rangesWithin, withoutData } from '../chain/index.js'
+import { decodeSegmentHeader, SEGMENT_HEADER_BYTES_MAX } from '../storage/segments/segment-header.js'
+import { readParts, writePart } from './open-parts.js'
+import type { SegmentObject } from '../archive/layout.js'
+import type { ListedObject } from '../archive/object-store.js'
 import type { Run } from '../chain/heights.js'
-import type { BackupFolder, SegmentFile } from './backup-folder.js'
-
-const WRITE_BYTES = 4 * 1024 * 1024
+import type { StreamId } from '../chain/index.js'
+import type { BackupFolder } from './backup-folder.js'
+import type { FramePiece } from './open-parts.js'
+import type { OpenPart } from './stream-files.js'
 
 /**
  * Destroys the data of erased blocks in the files of a stream, which all runs share, so no run can bring it back. This
- * includes what an interrupted run has left: unfinished files, and frames after the height in a file's name.
+ * includes what an interrupted run has left.
  *
  * @param damaged - what happens to a file that is too damaged to be rewritten: deleting it is the only remedy if no run
  *   will copy the stream again
@@ -28,72 +33,97 @@ export async function eraseInFiles (
   if (runs.length === 0) {
     return
   }
-  await folder.removeUnfinished(stream)
-  const files = await folder.segments(stream)
-  for (const [index, file] of files.entries()) {
-    const [before, next] = [files[index - 1], files[index + 1]].map(other =>
-      other?.timeline === file.timeline ? other : undefined
-    )
-    if (await (isCompanion ? hasSurvivorIn(file, runs) : mayContain(runs, before?.end ?? 0, next))) {
-      await rewrite(folder, stream, file, runs, isCompanion).catch(async (err: unknown) => {
-        if (damaged === 'report' || !(err instanceof InvalidBackupError)) {
-          throw err
-        }
-        await rm(file.path)
-      })
-    }
-  }
-}
-
-/** Returns true if any of the heights is between `from` and the beginning of the next file. */
-async function mayContain (runs: readonly Run[], from: Height, next: SegmentFile | undefined): Promise<boolean> {
-  const isBelow = (to: Height): boolean => rangesWithin(runs, from, to).length > 0
-
-  return next == null ? isBelow(Infinity) : isBelow(next.end) && isBelow(await startOf(next).catch(() => next.end))
-}
-
-/** Returns true unless a companion's file is known to lack data of these heights. */
-async function hasSurvivorIn (file: SegmentFile, runs: readonly Run[]): Promise<boolean> {
-  let bytes = 0
-  try {
-    for await (const frame of framesIn(file.path, file.end)) {
-      if (hasDataIn(frame, runs, true)) {
-        return true
+  const { objects, parts, unfinished } = await folder.files(stream)
+  await folder.remove(unfinished)
+  const seals = await folder.seals(stream)
+  const heights = new Map(seals.all.map(({ certificate: { segment, hash, end } }) => [
+    sealNameOf(hash),
+    { from: seals.naming(segment)?.certificate.end ?? 0, end }
+  ]))
+  const mayHaveData = ({ from, end } = { from: 0, end: Infinity }): boolean =>
+    isCompanion || rangesWithin(runs, from, end).length > 0
+  const replace = async (file: ListedObject, copying: Promise<boolean>): Promise<void> => {
+    const isReplaced = await copying.catch((err: unknown) => {
+      const isOfObject = err instanceof ArchiveDamagedError || err instanceof CorruptSegmentError
+      const reported = isOfObject ? folder.damaged(file.key, err.reason) : err
+      if (damaged === 'report' || !(reported instanceof InvalidBackupError)) {
+        throw reported
       }
-      bytes += frame.length
-    }
-    return bytes < (await stat(file.path)).size
-  } catch {
-    return true // rewriting it reports the damage
+      return true
+    })
+    await folder.remove(isReplaced ? [file] : [])
+  }
+
+  for (const object of objects.filter(({ seal }) => mayHaveData(heights.get(seal)))) {
+    await replace(object, copyObject(folder, object, runs, isCompanion))
+  }
+  for (const part of parts.filter(part => mayHaveData(part))) {
+    await replace(part, copyPart(folder, stream, part, runs, isCompanion))
   }
 }
 
-/** Replaces a file by a copy without the data. */
-async function rewrite (
+/** Writes a copy without the data. Returns false if there is none of it. */
+async function copyObject (
+  folder: BackupFolder,
+  object: SegmentObject,
+  due: readonly Run[],
+  isCompanion: boolean
+): Promise<boolean> {
+  const { store, verify } = folder
+  // no run may have its segment any more, and the object has to verify against its own seal only
+  const header = await store.get(object.key, {
+    range: { from: 0, to: Math.min(object.bytes, SEGMENT_HEADER_BYTES_MAX) }
+  })
+  const segment = decodeSegmentHeader(Buffer.from(header ?? []), object.key)
+  const old = await ArchivedSegment.open(store, object, segment, verify)
+  if (isCompanion ? !await hasData(old.verifiedChunks(), due, true) : old.notErased(due).length === 0) {
+    return false
+  }
+  const { genesisBytes, seal: { certificate } } = old
+  await folder.retrying(async () =>
+    await writeSegmentObject(store, {
+      segment,
+      genesisBytes,
+      certificate,
+      frames: () => old.frames(),
+      due,
+      clock: systemClock
+    })
+  )
+
+  return true
+}
+
+/** Like `copyObject`. */
+async function copyPart (
   folder: BackupFolder,
   stream: StreamId,
-  file: SegmentFile,
-  ranges: readonly Run[],
+  part: OpenPart,
+  due: readonly Run[],
   isCompanion: boolean
-): Promise<void> {
-  const writer = await folder.writeSegment(stream, file)
-  let frames: Frame[] = []
-  let bytes = 0
-  try {
-    for await (const frame of framesIn(file.path, file.end)) {
-      eraseInPlace(frame, ranges, isCompanion)
-      frames.push(frame)
-      bytes += frame.length
-      if (bytes >= WRITE_BYTES) {
-        await writer.write(frames)
-        frames = []
-        bytes = 0
-      }
-    }
-    await writer.write(frames)
-  } catch (err) {
-    await writer.abandon()
-    throw err
+): Promise<boolean> {
+  if (!await hasData(readParts(folder, [part]), due, isCompanion)) {
+    return false
   }
-  await writer.finish(file.end)
+  await writePart(folder, stream, part, 'frames', async function* () {
+    for await (const { bytes } of readParts(folder, [part])) {
+      yield withoutData(bytes, due, isCompanion)
+    }
+  })
+
+  return true
+}
+
+async function hasData (
+  pieces: AsyncIterable<FramePiece>,
+  due: readonly Run[],
+  isCompanion: boolean
+): Promise<boolean> {
+  for await (const { frames } of pieces) {
+    if (frames.some(frame => hasDataIn(frame, due, isCompanion))) {
+      return true
+    }
+  }
+
+  return false
 }

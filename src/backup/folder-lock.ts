@@ -1,21 +1,23 @@
 /**
- * Lets one process at a time write to a backup, also across hosts. A lock is a numbered file that its holder keeps
- * touching. A process that finds only abandoned ones creates the next number, which only one can do.
+ * Lets one process at a time write to a backup, also across hosts, and without conditional writes. A process writes a
+ * file of its own, and holds the lock once it has listed no other live one. Of two that see each other, the one with
+ * the greater name withdraws. The holder keeps rewriting its file.
  */
-import { readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { join } from 'node:path'
+import { Backoff } from '../base/backoff.js'
 import { systemClock } from '../base/clock.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import { isRunning, thisProcess } from '../base/process-mark.js'
-import { failedFile } from './failed-file.js'
+import { fromText, toText } from '../chain/index.js'
+import type { ObjectStore } from '../archive/object-store.js'
 import type { ProcessMark } from '../base/process-mark.js'
 
-const LOCK_FILE = /^in-use-(\d+)\.json$/
-const RENEW_MS = 5_000
+const PREFIX = 'in-use-'
+const RENEW_MS = 10_000
 const EXPIRY_MS = 45_000
 
-type Holder = Partial<ProcessMark> & { readonly host?: string }
+type Holder = Partial<ProcessMark> & { readonly host?: string, readonly isHeld?: boolean }
+type Other = Holder & { readonly key: string, readonly isLive: boolean }
 
 export interface FolderLock {
   /** aborts if the lock has expired, for example while this process was suspended, and another one has taken it */
@@ -25,94 +27,102 @@ export interface FolderLock {
   release(): Promise<void>
 }
 
-/** Locks a directory. @throws {InvalidArgumentError} if another process is writing to it; {@link StorageError} */
-export async function lockFolder (folder: string): Promise<FolderLock> {
-  const pathOf = (number: number): string => join(folder, `in-use-${number}.json`)
-  const abandoned = await abandonedLocks(folder)
-  const path = pathOf(Math.max(0, ...abandoned.values()) + 1)
-  // the random id tells this lock from a later one with the same number
-  const content = `${JSON.stringify({ host: hostname(), ...await thisProcess(), id: systemClock.randomHex(8) })}\n`
-  await writeFile(path, content, { flag: 'wx', mode: 0o600 }).catch((err: NodeJS.ErrnoException) => {
-    throw err.code === 'EEXIST' ? inUse(folder, {}) : failedFile('write', path, err)
-  })
-
+/** Locks a backup. @throws {InvalidArgumentError} if another process is writing to it; {@link ArchiveUnavailableError} */
+export async function lockFolder (store: ObjectStore): Promise<FolderLock> {
+  const key = `${PREFIX}${systemClock.randomHex(8)}.json`
+  const own = { host: hostname(), ...await thisProcess() }
+  const write = async (isHeld: boolean): Promise<void> => {
+    await store.put(key, fromText(`${JSON.stringify({ ...own, isHeld })}\n`))
+  }
   const lost = new AbortController()
-  const isHeld = async (): Promise<boolean> => await readFile(path, 'utf8').catch(unlessMissing(path)) === content
-  const renew = async (): Promise<void> => {
-    if (!await isHeld()) {
-      lost.abort(new InvalidArgumentError(`another process has taken over ${folder}. Run the backup again after it`))
+  const extend = async (): Promise<void> => {
+    lost.signal.throwIfAborted()
+    const exists = await store.get(key) != null
+    if (exists) {
+      await write(true)
+    }
+    // another process may have deleted the file just before it was rewritten
+    if (!exists || (await othersOf(store, key)).some(({ isLive, isHeld }) => isLive && isHeld === true)) {
+      lost.abort(
+        new InvalidArgumentError(`another process has taken over ${store.location}. Run the backup again after it`)
+      )
     }
     lost.signal.throwIfAborted()
-    const now = systemClock.nowMicros() / 1e6
-    await utimes(path, now, now).catch(() => {/* some mounted buckets can't; the lock then expires */})
-  }
-  const stopRenewing = systemClock.every(RENEW_MS, () => {
-    renew().catch(() => {/* `lost` reports it */})
-  })
-  const release = async (): Promise<void> => {
-    stopRenewing()
-    if (await isHeld()) {
-      await rm(path, { force: true })
-    }
   }
 
   try {
-    // numbers start again after a release, so another process may have created a different one meanwhile
-    for (const other of (await abandonedLocks(folder, path)).keys()) {
-      await rm(other, { force: true })
-    }
+    await write(false)
+    await waitUntilAlone(store, key)
+    await extend()
   } catch (err) {
-    await release()
+    await store.remove(key).catch(() => {/* it expires */})
     throw err
   }
 
-  return { lost: lost.signal, renew, release }
+  // one at a time, so that none writes the file after its release
+  let renewing = Promise.resolve()
+  const renew = async (): Promise<void> => {
+    const extended = renewing.then(extend)
+    renewing = extended.catch(() => {/* the caller gets it */})
+    await extended
+  }
+  const stopRenewing = systemClock.every(RENEW_MS, () => {
+    renew().catch(() => {/* `lost` reports it, and the next one may reach the store */})
+  })
+
+  return {
+    lost: lost.signal,
+    renew,
+    release: async () => {
+      stopRenewing()
+      await renewing
+      await store.remove(key).catch(() => {/* it expires, and the run's own result matters more */})
+    }
+  }
 }
 
-/** Returns the number of each lock by its path. @throws {InvalidArgumentError} if one is in use */
-async function abandonedLocks (folder: string, own?: string): Promise<Map<string, number>> {
-  const locks = new Map<string, number>()
-  for (const name of await readdir(folder).catch(unlessMissing(folder)) ?? []) {
-    const [, number] = LOCK_FILE.exec(name) ?? []
-    const path = join(folder, name)
-    if (number == null || path === own) {
-      continue
+/** Deletes the abandoned locks in the end. @throws {InvalidArgumentError} if another process comes first */
+async function waitUntilAlone (store: ObjectStore, key: string): Promise<void> {
+  for (const backoff = new Backoff();; await systemClock.delay(backoff.next())) {
+    const others = await othersOf(store, key)
+    const first = others.find(other => other.isLive && (other.isHeld !== false || other.key < key))
+    if (first != null) {
+      const holder = first.pid == null ? 'another process' : `process ${first.pid} on ${String(first.host)}`
+      throw new InvalidArgumentError(
+        `${holder} is writing to ${store.location}. Wait for it. If it was killed, its lock expires within ${
+          EXPIRY_MS / 1000
+        } s`
+      )
     }
-    const holder = holderIn(await readFile(path, 'utf8').catch(unlessMissing(path)))
-    const { mtimeMs = 0 } = await stat(path).catch(unlessMissing(path)) ?? {}
-    const isLive = holder.host === hostname()
-      ? await isRunning(holder as ProcessMark)
-      : systemClock.nowMicros() / 1000 - mtimeMs < EXPIRY_MS
-    if (isLive) {
-      throw inUse(folder, holder)
+    if (others.every(({ isLive }) => !isLive)) {
+      for (const other of others) {
+        await store.remove(other.key)
+      }
+      return
     }
-    locks.set(path, Number(number))
+  }
+}
+
+async function othersOf (store: ObjectStore, own: string): Promise<Other[]> {
+  const others: Other[] = []
+  for await (const { key, modifiedMs } of store.list(PREFIX)) {
+    const bytes = key === own || !key.endsWith('.json') ? undefined : await store.get(key)
+    if (bytes != null) {
+      const holder = holderIn(bytes)
+      const isLive = holder.host === hostname()
+        ? await isRunning(holder as ProcessMark)
+        : systemClock.nowMicros() / 1000 - modifiedMs < EXPIRY_MS
+      others.push({ ...holder, key, isLive })
+    }
   }
 
-  return locks
+  return others
 }
 
-function holderIn (text: string | undefined): Holder {
+function holderIn (bytes: Uint8Array): Holder {
   try {
-    return { ...JSON.parse(text ?? '') as Holder }
+    return { ...JSON.parse(toText(bytes)) as Holder }
   } catch {
-    return {} // it is still being written
-  }
-}
-
-function inUse (folder: string, { pid, host }: Holder): InvalidArgumentError {
-  const holder = pid == null ? 'another process' : `process ${pid} on ${String(host)}`
-
-  return new InvalidArgumentError(
-    `${holder} is writing to ${folder}. Wait for it. If it was killed, its lock expires within ${EXPIRY_MS / 1000} s`
-  )
-}
-
-function unlessMissing (path: string): (err: NodeJS.ErrnoException) => undefined {
-  return err => {
-    if (err.code !== 'ENOENT') {
-      throw failedFile('read', path, err)
-    }
-    return undefined
+    return {} // it counts until it expires
   }
 }

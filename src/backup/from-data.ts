@@ -1,7 +1,13 @@
 /** Adds a run to a backup from the files of stopped nodes, for a cluster whose catalog has lost its majority. */
 import { AnySignal } from '../base/abort.js'
 import { systemClock } from '../base/clock.js'
-import { CatenaryError, InvalidArgumentError, StorageError, WrongDirectoryError } from '../base/errors.js'
+import {
+  ArchiveUnavailableError,
+  CatenaryError,
+  InvalidArgumentError,
+  StorageError,
+  WrongDirectoryError
+} from '../base/errors.js'
 import { fromBase64, toText } from '../chain/index.js'
 import { CatalogStore } from '../cluster/catalog-store.js'
 import { access } from '../cluster/state/access.js'
@@ -9,7 +15,7 @@ import { foundCatalog, partOf } from '../cluster/state/catalog-state.js'
 import { decodeOpenProof } from '../protocols/open/codec.js'
 import { CLUSTER_VALUE, isInitialised, openFileStorage } from '../storage/index.js'
 import { verifySignature } from '../transport/signatures.js'
-import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
+import { segmentsOf, verifySegment } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { streamsToBackUp } from './catalog-replay.js'
 import { dataSource } from './data-source.js'
@@ -73,7 +79,7 @@ export async function backupFromData (
       }
     }
     const folder = await BackupFolder.claim(directory, cluster!, trustKeys)
-    const lock = await lockFolder(directory)
+    const lock = await lockFolder(folder.store)
     const stop = new AnySignal(signal, lock.lost)
     try {
       return await addRun(folder, nodes, stop.signal, async () => await lock.renew())
@@ -157,7 +163,10 @@ async function addRun (
       streams.push(backedUp)
     } catch (err) {
       // one damaged stream must not keep the others out of the backup
-      if (signal.aborted || !(err instanceof CatenaryError) || err instanceof StorageError) {
+      if (
+        signal.aborted || !(err instanceof CatenaryError) || err instanceof StorageError ||
+        err instanceof ArchiveUnavailableError
+      ) {
         throw err
       }
       missing.push({ name, reason: err.message })
@@ -214,11 +223,8 @@ function noCatalog (part: string): InvalidArgumentError {
 
 /** Verifies that the last file leads to the stream's end, in case it existed before. @throws {InvalidBackupError} */
 async function verifyEnd (folder: BackupFolder, stream: BackedUpStream): Promise<void> {
-  const files = await folder.segments(stream.id)
+  const files = await folder.files(stream.id)
   for (const segment of (await segmentsOf(folder, stream)).slice(-1)) {
-    const frames = framesOfSegment(files, segment, stream)
-    while ((await frames.next()).done !== true) {
-      // reading verifies
-    }
+    await verifySegment(folder, files, segment, stream, () => {})
   }
 }

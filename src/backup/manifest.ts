@@ -3,6 +3,7 @@ import {
   decodeCertificate,
   fromBase64,
   fromText,
+  hashToId,
   idToHash,
   isGroupStreamName,
   isInternalStreamName,
@@ -12,9 +13,10 @@ import {
 } from '../chain/index.js'
 import { InvalidBackupError } from '../base/errors.js'
 import { joined } from '../chain/heights.js'
+import { decodeOpenProof } from '../protocols/open/codec.js'
 import type { HashId, Height, HeightRange, Recovery, SegmentId, Settings, StreamId } from '../chain/index.js'
 
-/** version of the directory's layout and of manifests */
+/** version of manifests */
 export const BACKUP_VERSION = 2
 
 export interface BackedUpStream {
@@ -27,8 +29,6 @@ export interface BackedUpStream {
   readonly from: Height
   /** height after the last block */
   readonly end: Height
-  /** size of the last segment's file up to `end` */
-  readonly lastBytes: number
   /** the encoded genesis, in base64 */
   readonly genesis: string
   /** the encoded receipt of its last segment, in base64. It is for `end`, unless `unsigned` is set */
@@ -62,7 +62,7 @@ export interface Manifest {
 }
 
 /**
- * Returns the id of the recovery whose folder has a segment's file, by default the newest one's; undefined for the
+ * Returns the id of the recovery whose folder has a segment's parts and open proof, by default the newest one's; undefined for the
  * stream's own folder. A recovery gives its segment another end, and the numbers after it are used again.
  */
 export function timelineOf ({ recoveries }: Pick<BackedUpStream, 'recoveries'>, number = Infinity): string | undefined {
@@ -78,6 +78,14 @@ export function lastBlockOf (
   }
 
   return receipt == null ? undefined : decodeCertificate(fromBase64(receipt))
+}
+
+/** Returns the segment of a stream's last block in a run, or the empty one with which it begins. */
+export function lastSegmentOf (stream: BackedUpStream): SegmentId | undefined {
+  const { id, firstSegment, openProof } = stream
+  const { certificate } = openProof == null ? {} : decodeOpenProof(fromBase64(openProof))
+
+  return lastBlockOf(stream)?.segment ?? (firstSegment === 0 ? id : certificate && hashToId(certificate.hash))
 }
 
 /** Blocks that a run lacks, because no node had their segments. */
@@ -134,7 +142,7 @@ export function decodeManifest (bytes: Uint8Array, path: string): Manifest {
 }
 
 /** @throws {InvalidBackupError} */
-export function checkVersion (version: unknown, path: string): void {
+function checkVersion (version: unknown, path: string): void {
   if (version !== BACKUP_VERSION) {
     throw new InvalidBackupError(
       `${path} has the format ${

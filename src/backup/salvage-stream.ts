@@ -17,30 +17,27 @@ import {
 } from '../chain/index.js'
 import { chooseCut } from '../client/admin/choose-cut.js'
 import { encodeOpenProof } from '../protocols/open/codec.js'
-import { findEnd } from './backup-folder.js'
+import { sealsOf } from './backed-up-frames.js'
 import { backupSource } from './backup-source.js'
 import { checkRecoveries } from './check-history.js'
 import { segmentSettingsOf } from './copy-stream.js'
 import { lostBlocks } from './lost-blocks.js'
 import { holesField, timelineOf } from './manifest.js'
-import type { CertifiedSeal, DescribedSegment, Height, HeightRange, Timestamp } from '../chain/index.js'
+import { hashBelow } from './open-parts.js'
+import { SegmentWriter } from './segment-writer.js'
+import type { Certificate, CertifiedSeal, DescribedSegment, Height, HeightRange, Timestamp } from '../chain/index.js'
 import type { Cut } from '../client/admin/choose-cut.js'
 import type { RecoverySource, SourceSegment } from '../client/admin/recovery-source.js'
-import type { BackupFolder, SegmentFile } from './backup-folder.js'
+import type { BackupFolder } from './backup-folder.js'
 import type { CopiedStream } from './copy-stream.js'
 import type { BackedUpStream } from './manifest.js'
+import type { SegmentWriterOptions } from './segment-writer.js'
 
 export interface SalvageContext {
   readonly folder: BackupFolder
   /** called for each frame that is added to the backup */
   readonly onCopied: (bytes: number, timestamp: Timestamp) => void
   readonly signal: AbortSignal
-}
-
-/** The end of a segment's file. */
-interface FileEnd {
-  readonly bytes: number
-  readonly hash: Uint8Array
 }
 
 /**
@@ -70,41 +67,44 @@ export async function salvageStream (
     await checkRecoveries(all, before, async number => segments[number]!)
   }
   const recoveries = all.map(({ id, number }) => ({ id, number }))
-  const timeline = timelineOf({ recoveries })
-  if (seals.length > (await folder.seals(id, timeline).catch(() => [])).length) {
-    await checkExtends(folder, before, timeline, segments, descriptor.settings.name)
-    await folder.writeSeals(id, timeline, seals)
+  if (before != null && timelineOf(before) === timelineOf({ recoveries })) {
+    checkExtends(await sealsOf(folder, before), seals, descriptor.settings.name)
   }
+  await folder.writeSeals(id, seals)
 
   const kept = firstKeptBy(descriptor, cut.segment.segment)?.number ?? 0
   const copies = new Map([[descriptor.number, cut.copy]])
   for (let number = kept; number < descriptor.number; number++) {
     copies.set(number, await completeCopy(sources, segments[number]!, seals[number]!, signal))
   }
-  const files = await folder.segments(id)
+  const files = await folder.files(id)
   const isEmpty = cut.height === descriptor.baseHeight
   const last = descriptor.number - Number(isEmpty)
   // a run ends with a file, so without that one it has no blocks
   const first = last >= kept && copies.get(last) == null ? descriptor.number : kept
   const endOf = (number: number): Height => seals[number]?.certificate.end ?? cut.height
-  let fileEnd: FileEnd | undefined
+  let lastHash: Uint8Array | undefined
   const lost: HeightRange[] = first === kept ? [] : [{ from: segments[kept]!.descriptor.baseHeight, to: endOf(last) }]
   for (let number = first; number <= last; number++) {
     const place = { number, timeline: timelineOf({ recoveries }, number) }
-    const file = files.find(file => file.number === number && file.timeline === place.timeline)
     const copy = copies.get(number)
     if (copy == null) {
       lost.push({ from: segments[number]!.descriptor.baseHeight, to: endOf(number) })
-    } else if (number === last || file?.end !== endOf(number)) {
-      if (number > 0) {
-        await folder.writeOpenProof(id, place, copy.openProof)
-      }
-      fileEnd = await copySegment(segments[number]!, copy, { ...place, end: endOf(number), file }, context)
+      continue
     }
+    const certificate = seals[number]?.certificate ?? lock
+    const isStored = certificate != null && files.sealed(number, certificate.hash) != null
+    if (number > 0 && (number === last || !isStored)) {
+      await folder.writeOpenProof(id, place, copy.openProof)
+    }
+    const options = { files, segment: segments[number]!, timeline: place.timeline, genesisBytes, signal }
+    lastHash = isStored
+      ? certificate.hash
+      : await copySegment(options, copy, { end: endOf(number), certificate }, context)
   }
 
-  const receipt = fileEnd == null ? undefined : lock ?? (isEmpty ? seals[last]!.certificate : cut.receipt)
-  const end = fileEnd == null ? descriptor.baseHeight : endOf(last)
+  const receipt = lastHash == null ? undefined : lock ?? (isEmpty ? seals[last]!.certificate : cut.receipt)
+  const end = lastHash == null ? descriptor.baseHeight : endOf(last)
   const openProof = first === descriptor.number ? cut.openProof : copies.get(first)?.openProof
 
   return {
@@ -114,12 +114,11 @@ export async function salvageStream (
     firstSegment: first,
     from: segments[first]!.descriptor.baseHeight,
     end,
-    lastBytes: fileEnd?.bytes ?? 0,
     genesis: toBase64(genesisBytes),
     ...receipt == null ? {} : { receipt: toBase64(encodeCertificate(receipt)) },
-    ...fileEnd == null || receipt?.end === end
+    ...lastHash == null || receipt?.end === end
       ? {}
-      : { unsigned: { segment: cut.segment.segment, hash: hashToId(fileEnd.hash) } },
+      : { unsigned: { segment: cut.segment.segment, hash: hashToId(lastHash) } },
     ...first === 0 || openProof == null ? {} : { openProof: toBase64(encodeOpenProof(openProof)) },
     ...holesField(lost),
     ...recoveries.length === 0 ? {} : { recoveries }
@@ -148,17 +147,10 @@ async function sealsBefore (
   return seals.reverse()
 }
 
-/** @throws {InvalidBackupError} if these segments would replace other ones of the same timeline */
-async function checkExtends (
-  folder: BackupFolder,
-  before: BackedUpStream | undefined,
-  timeline: string | undefined,
-  segments: readonly DescribedSegment[],
-  name: string
-): Promise<void> {
-  const stored = before == null ? [] : await folder.seals(before.id, timeline)
-  const number = stored.findIndex(({ certificate }, index) =>
-    hashToId(certificate.hash) !== segments[index + 1]!.segment
+/** @throws {InvalidBackupError} if the seals are of another history than the stored ones */
+function checkExtends (stored: readonly CertifiedSeal[], seals: readonly CertifiedSeal[], name: string): void {
+  const number = stored.slice(0, seals.length).findIndex(({ certificate }, index) =>
+    !bytesEqual(certificate.hash, seals[index]!.certificate.hash)
   )
   if (number >= 0) {
     throw lostBlocks(name, `its segment ${number} has another seal than in the backup`)
@@ -181,41 +173,48 @@ async function completeCopy (
   return undefined
 }
 
-/** Continues a segment's file up to a height, and returns where that is in the file. */
+/** Continues a segment's files up to a height, and returns the hash of the last block below it. */
 async function copySegment (
-  { stream, segment, descriptor }: DescribedSegment,
+  options: SegmentWriterOptions,
   copy: SourceSegment,
-  { file, end, ...place }: Omit<SegmentFile, 'path'> & { readonly file: SegmentFile | undefined },
+  { end, certificate }: { readonly end: Height, readonly certificate: Certificate | undefined },
   { folder, onCopied, signal }: SalvageContext
-): Promise<FileEnd> {
+): Promise<Uint8Array> {
+  const { files, segment, timeline } = options
+  const parts = files.beginningOf(segment, timeline)
+  const writer = new SegmentWriter(folder, options)
   // an interrupted run may have copied more
-  const known = file == null ? undefined : await findEnd({ ...file, end: Math.min(file.end, end) })
-  let [at, hash] = [file?.end ?? descriptor.baseHeight, known?.hash ?? idToHash(segment)]
-  if (at >= end) {
-    return known!
+  let hash = parts.length === 0 ? idToHash(segment.segment) : await hashBelow(folder, parts, Math.min(writer.end, end))
+  if (writer.end >= end) {
+    if (certificate != null) {
+      throw lostBlocks(
+        segment.descriptor.settings.name,
+        `it is sealed at height ${end - 1}, and the backup has more blocks`
+      )
+    }
+    return hash
   }
-  const writer = await folder.writeSegment(stream, place, file == null ? undefined : { file, bytes: known!.bytes })
   try {
-    for await (const whole of copy.frames(at, signal)) {
+    for await (const whole of copy.frames(writer.end, signal)) {
       if (whole.height >= end) {
         break // a seal without a certificate
       }
-      const frame = whole.height < at ? restOfFrame(whole, at) : whole
+      const frame = whole.height < writer.end ? restOfFrame(whole, writer.end) : whole
       if (!verifyFrame(frame) || !bytesEqual(frame.prevHash, hash)) {
         throw lostBlocks(
-          descriptor.settings.name,
-          `its block at height ${at} is damaged, or doesn't follow the backup's`
+          segment.descriptor.settings.name,
+          `its block at height ${writer.end} is damaged, or doesn't follow the backup's`
         )
       }
       await writer.write([frame])
       onCopied(frame.length, frame.timestamp)
-      ;[at, hash] = [frame.end, Uint8Array.from(frame.lastHash)]
+      hash = Uint8Array.from(frame.lastHash)
     }
+    await writer.finish(certificate)
   } catch (err) {
     await writer.abandon()
     throw err
   }
-  await writer.finish(at)
 
-  return { bytes: writer.bytes, hash }
+  return hash
 }

@@ -2,7 +2,7 @@ import { InvalidBackupError } from '../base/errors.js'
 import { abortSignal, callback, listOf, Options, whole } from '../base/options.js'
 import { firstSegment, fromBase64, namedBySeal } from '../chain/index.js'
 import { peer } from '../client/validators.js'
-import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
+import { segmentsOf, verifySegment } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { backupSource } from './backup-source.js'
 import { countsOf, holesOf, timelineOf } from './manifest.js'
@@ -52,7 +52,7 @@ export interface VerifiedBackup {
  * segment's shards for its seal and for the stream's end.
  *
  * @throws {InvalidBackupError} if the directory contains no backup, or the manifest is damaged
- * @throws {StorageError} if a file can't be read
+ * @throws {ArchiveUnavailableError} if the directory or the bucket can't be read
  */
 export async function verifyBackup (directory: string, options: VerifyBackupOptions = {}): Promise<VerifiedBackup> {
   const { run: chosen, recoveryKey, trustKeys, onProgress, signal } = VERIFY_OPTIONS.of(options)
@@ -74,15 +74,15 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
   return { run, moment: new Date(moment), cluster, ...countsOf(manifest), bytes, holes: holesOf(streams), errors }
 
   async function verify (stream: BackedUpStream): Promise<void> {
-    const files = await folder.segments(stream.id)
+    const files = await folder.files(stream.id)
     for (const segment of (await segmentsOf(folder, stream)).filter(({ isLost }) => !isLost)) {
       const { number } = segment.descriptor
       await folder.openProof(stream.id, { number, timeline: timelineOf(stream, number) })
-      for await (const frame of framesOfSegment(files, segment, stream)) {
+      await verifySegment(folder, files, segment, stream, verified => {
         signal?.throwIfAborted()
-        bytes += frame.length
+        bytes += verified
         onProgress?.(bytes)
-      }
+      })
     }
     await generationIn(folder, manifest, stream)
     // a stream without blocks still needs its seals

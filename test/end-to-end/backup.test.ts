@@ -1,5 +1,4 @@
-import { existsSync } from 'node:fs'
-import { mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdtemp, open, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -10,11 +9,11 @@ import { copyStream, cutStream } from '../../src/backup/copy-stream.js'
 import { backup, restore, verifyBackup } from '../../src/backup/index.js'
 import { Pace } from '../../src/backup/pace.js'
 import {
+  ArchiveUnavailableError,
   BrokenChainError,
   InvalidArgumentError,
   InvalidBackupError,
   NotAllowedError,
-  StorageError,
   StreamNotFoundError,
   StreamUnavailableError
 } from '../../src/base/errors.js'
@@ -24,11 +23,13 @@ import { chooseCut } from '../../src/client/admin/choose-cut.js'
 import { encodeOpenProof } from '../../src/protocols/open/codec.js'
 import { openStreamOfGroup } from '../../src/kafka/groups/group-streams.js'
 import { makeKey, OPERATOR_KEY_FILE, peerIdOf } from '../../src/transport/keys.js'
+import { flipBit, segmentFilesOf } from '../backup/damage.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { addOffsets } from '../kafka/add-offsets.js'
+import type { FileHandle } from 'node:fs/promises'
 import type { StreamCut } from '../../src/backup/copy-stream.js'
 import type { Client, Stream, StreamInfo } from '../../src/client/index.js'
 
@@ -120,18 +121,15 @@ describe('a backup of a cluster', () => {
   })
 
   it('names a damaged file, which the next run copies again after it was deleted', async () => {
-    const files = join(folder, 'streams', orders.id)
-    const name = (await readdir(files)).filter(name => name.endsWith('.frames')).sort()[1]!
-    const bytes = await readFile(join(files, name))
-    bytes[bytes.length >> 1]! ^= 1
-    await writeFile(join(files, name), bytes)
+    const file = (await segmentFilesOf(folder, orders.id))[1]!
+    await flipBit(file)
 
     const { errors } = await verifyBackup(folder)
     expect(errors).to.have.length(1)
-    expect(errors[0]).to.be.instanceOf(InvalidBackupError).with.property('message').that.includes(name)
-    await rm(join(files, name))
+    expect(errors[0]).to.be.instanceOf(InvalidBackupError).with.property('message').that.includes(file)
+    await rm(file)
     expect((await verifyBackup(folder)).errors).to.have.length(1)
-    expect((await backup(client, folder)).bytes).to.be.within(bytes.length, bytes.length + BLOCK_BYTES)
+    expect((await backup(client, folder)).bytes).to.be.within(SEGMENT_BYTES / 2, SEGMENT_BYTES)
     expect((await verifyBackup(folder)).errors).to.have.length(0)
   })
 
@@ -337,23 +335,29 @@ describe('a backup of a cluster', () => {
     ])
   })
 
-  it('names the file for which the disk is full, keeps earlier runs valid, and continues (on Linux)', async function () {
-    if (!existsSync('/dev/full')) {
-      this.skip()
-    }
+  it('names the file for which the disk is full, keeps earlier runs valid, and continues', async () => {
     const large = await client.createStream('large', { segmentBytes: SEGMENT_BYTES })
     await large.append('first')
     const { run } = await backup(client, folder)
     await Promise.all(Array.from({ length: 80 }, async () => await large.append(Buffer.alloc(BLOCK_BYTES))))
-    // every write to this device fails with ENOSPC
-    const file = join(folder, 'streams', large.id, '0000000001.part')
-    await symlink('/dev/full', file)
+    const handle = await open(join(folder, 'catenary.json'))
+    await handle.close()
+    const files = Object.getPrototypeOf(handle) as { writeFile: (this: FileHandle, bytes: Uint8Array) => Promise<void> }
+    const { writeFile } = files
+    // the frames of a sealed segment don't fit
+    files.writeFile = async function (bytes) {
+      if (bytes.length > SEGMENT_BYTES / 2) {
+        throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
+      }
+      await writeFile.call(this, bytes)
+    }
+    const failure = await failureOf(backup(client, folder)).finally(() => Object.assign(files, { writeFile }))
 
-    expect(await failureOf(backup(client, folder))).to.be.instanceOf(StorageError).with.property('message').that
-      .includes(file).and.includes('Free some disk space')
-    expect(existsSync(file)).to.equal(false)
+    expect(failure).to.be.instanceOf(ArchiveUnavailableError).with.property('message').that
+      .includes(`streams/${large.id}/0000000000-`).and.includes('Free some disk space')
+    expect((await readdir(join(folder, 'streams', large.id))).filter(name => name.endsWith('.tmp'))).to.deep.equal([])
     expect(await verifyBackup(folder)).to.deep.include({ run, errors: [] })
-    expect((await backup(client, folder)).bytes).to.be.within(BLOCK_BYTES, SEGMENT_BYTES)
+    expect((await backup(client, folder)).bytes).to.be.within(80 * BLOCK_BYTES, 2 * SEGMENT_BYTES)
     expect(await verifyBackup(folder)).to.deep.include({ run: run + 1, errors: [] })
     await large.remove()
   })

@@ -25,6 +25,7 @@ import { createNode } from '../../src/node/node.js'
 import { restoreCluster } from '../../src/node/restore-cluster.js'
 import { partLogger } from '../../src/observe/log.js'
 import { loadKey, makeKey, OPERATOR_KEY_FILE, peerIdOf, signerOf } from '../../src/transport/keys.js'
+import { segmentFilesOf } from '../backup/damage.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Checkpoint } from '../../src/chain/index.js'
@@ -225,11 +226,11 @@ describe('a cluster that is restored from a backup', () => {
   })
 
   it('leaves no files if its catalog is damaged', async () => {
-    const [file] = await (await BackupFolder.open(folder)).segments(old.file.cluster)
-    await writeFile(file!.path, 'damaged')
+    const [file] = await segmentFilesOf(folder, old.file.cluster)
+    await writeFile(file!, 'damaged')
 
     expect(await failureOf(restoreCluster(join(root, 'damaged'), { backup: folder, nodes: 1, recoveryKey: 'new' })))
-      .to.be.instanceOf(InvalidBackupError).with.property('message').that.includes(file!.path)
+      .to.be.instanceOf(InvalidBackupError).with.property('message').that.includes(file)
     expect(await readdir(root)).not.to.include('damaged')
   })
 

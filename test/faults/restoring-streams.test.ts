@@ -1,5 +1,5 @@
 /** Streams of a living cluster come back from its backup, under their own ids. */
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -12,6 +12,7 @@ import { verifySignature } from '../../src/transport/signatures.js'
 import { keyOf } from '../chain/signed-stream.js'
 import { collect } from '../client/support.js'
 import { filesWith } from '../cluster/data-files.js'
+import { flipBit, segmentFilesOf } from '../backup/damage.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
@@ -48,11 +49,8 @@ describe('a restore in a living cluster', () => {
   }
 
   async function damage ({ id }: Stream, index: number): Promise<string> {
-    const names = (await readdir(join(folder, 'streams', id))).filter(name => name.endsWith('.frames')).sort()
-    const path = join(folder, 'streams', id, names.at(index)!)
-    const bytes = await readFile(path)
-    bytes[bytes.length >> 1]! ^= 1
-    await writeFile(path, bytes)
+    const path = (await segmentFilesOf(folder, id)).at(index)!
+    await flipBit(path)
     return path
   }
 

@@ -181,11 +181,11 @@ async function copyBlocks (
       }
     }
     const from = Math.max(writer.next, generation?.horizon ?? 0)
-    const files = await folder.segments(backedUp.id)
+    const files = await folder.files(backedUp.id)
     for (
       const segment of (await segmentsOf(folder, backedUp)).filter(({ end, isLost }) => !isLost && end > from)
     ) {
-      for await (const frame of framesOfSegment(files, segment, backedUp)) {
+      for await (const frame of framesOfSegment(folder, files, segment, backedUp)) {
         if (frame.kind === BlockKind.data && frame.end > writer.next) {
           for (const cursor = frame.cursor(); cursor.next();) {
             if (cursor.height >= writer.next && !cursor.isErased && !isIn(erased, cursor.height)) {

@@ -11,7 +11,7 @@ import {
 } from '../../chain/index.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { streams } from '../../cluster/state/streams.js'
-import { segmentsOf } from '../backed-up-frames.js'
+import { segmentsOf, verifySegment } from '../backed-up-frames.js'
 import { backupSource } from '../backup-source.js'
 import { currentCatalog, namedStreams } from '../catalog-replay.js'
 import { inParallel } from '../../base/in-parallel.js'
@@ -225,14 +225,19 @@ async function trimmedOf (
   retention: NonNullable<Settings['retention']>
 ): Promise<number> {
   const now = client.recoverer.nowMicros
-  const descriptors = (await segmentsOf(runs.folder, backedUp)).map(({ descriptor }) => descriptor)
+  const segments = await segmentsOf(runs.folder, backedUp)
+  const descriptors = segments.map(({ descriptor }) => descriptor)
+  let lastBytes = 0
+  for (const last of segments.slice(-1).filter(({ isLost }) => !isLost)) {
+    await verifySegment(runs.folder, await runs.folder.files(backedUp.id), last, backedUp, bytes => lastBytes += bytes)
+  }
   const starts = descriptors.map(({ baseBytes = 0, baseFull = 0, baseTimestamp }) => ({
     baseBytes,
     baseFull,
     baseTimestamp
   }))
   // the last one gets its seal now
-  const end = { ...totalsAfter(descriptors.at(-1)!, backedUp.lastBytes, false), baseTimestamp: now }
+  const end = { ...totalsAfter(descriptors.at(-1)!, lastBytes, false), baseTimestamp: now }
   const kept = [...starts, end].findLast(start => mayTrimBefore(start, end, retention, now))
 
   return kept == null ? 0 : kept.baseBytes - starts[0]!.baseBytes

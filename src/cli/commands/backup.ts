@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { resolveLocation } from '../../archive/open-store.js'
 import { backup, listBackupRuns, verifyBackup } from '../../backup/index.js'
 import { peerIdOf } from '../../transport/keys.js'
 import { numberOption, sizeOption } from '../arguments.js'
@@ -15,7 +16,11 @@ import type { Syntax } from '../syntax.js'
 const RATE_MAX = 2 ** 40
 
 export const directoryArgument = (cli: Syntax): Syntax<{ directory: string }> =>
-  cli.positional('directory', { type: 'string', demandOption: true, describe: 'directory of the backup' })
+  cli.positional('directory', {
+    type: 'string',
+    demandOption: true,
+    describe: 'directory or s3://BUCKET/PREFIX of the backup'
+  })
 
 export const runOption = numberOption(
   { min: 1, max: Number.MAX_SAFE_INTEGER, whole: true },
@@ -33,7 +38,7 @@ export const command = defineCommand(
       defineCommand('list <directory>', 'list the runs of a backup, which needs no cluster', {
         options: directoryArgument,
         runLocally: ({ directory }) => async ({ terminal, output }) => {
-          const runs = await listBackupRuns(resolve(terminal.cwd, directory))
+          const runs = await listBackupRuns(resolveLocation(terminal.cwd, directory))
           const table = makeTable(['run', 'as of', 'streams', 'groups', 'missing'])
           table.push(...runs.map(run =>
             'error' in run
@@ -52,7 +57,7 @@ export const command = defineCommand(
             const recoveryKey = key == null ? undefined : peerIdOf(await keyOf(key, terminal.cwd))
             const progress = new Progress(terminal, output, 'verified {value} MiB', 0)
             const { run, moment, cluster, streams, groups, bytes, holes, errors } = await verifyBackup(
-              resolve(terminal.cwd, directory),
+              resolveLocation(terminal.cwd, directory),
               {
                 run: chosen,
                 recoveryKey,
@@ -112,7 +117,7 @@ export const command = defineCommand(
       const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
       const report = await backup(
         client,
-        resolve(terminal.cwd, directory),
+        resolveLocation(terminal.cwd, directory),
         {
           bytesPerSecond,
           keep,
@@ -164,7 +169,7 @@ async function backUpData (
   { options: { trustKey: trustKeys }, terminal: { cwd, interrupt: signal }, output }: LocalContext
 ): Promise<void> {
   const { backupFromData } = await import('../../backup/from-data.js')
-  const report = await backupFromData(resolve(cwd, directory), data.map(path => resolve(cwd, path)), {
+  const report = await backupFromData(resolveLocation(cwd, directory), data.map(path => resolve(cwd, path)), {
     trustKeys,
     signal
   })

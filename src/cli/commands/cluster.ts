@@ -1,4 +1,5 @@
 import { relative, resolve } from 'node:path'
+import { resolveLocation } from '../../archive/open-store.js'
 import { PEERS_MAX } from '../../chain/index.js'
 import { CLUSTER_FILE, initCluster, nodeFolder } from '../../node/cluster-file.js'
 import { OPERATOR_KEY_FILE, signerOf } from '../../transport/keys.js'
@@ -51,7 +52,9 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
           })
           .option(
             'restore',
-            textOption('directory of a backup whose cluster the new nodes continue, with the same id and permissions')
+            textOption(
+              'directory or bucket of a backup whose cluster the new nodes continue, with the same id and permissions'
+            )
           )
           .option(
             'recovery-key',
@@ -219,7 +222,7 @@ async function restored (
   ])
   const { cluster, recovery, run, moment, former } = await restoreCluster(folder, {
     ...layout,
-    backup: resolve(cwd, backup),
+    backup: resolveLocation(cwd, backup),
     recoveryKey: key == null ? 'new' : signerOf(await keyOf(key.file, cwd, key.flag)),
     joinKey: joinSecret == null ? undefined : (await JoinSecret.read(resolve(cwd, joinSecret))).key,
     trustKeys,

@@ -1,6 +1,7 @@
 /** The command that destroys the data of single blocks. */
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
+import { resolveLocation } from '../../archive/open-store.js'
 import { lostErasures } from '../../backup/lost-erasures.js'
 import { trimmedRecords } from '../../backup/trimmed-records.js'
 import { CatenaryError, NotAllowedError, StreamLockedError } from '../../base/errors.js'
@@ -114,7 +115,7 @@ export const eraseCommand = defineCommand<EraseArguments>(
         }
         const found = again == null
           ? await blocksIn(client, { ...given, name: name! }, terminal)
-          : await lostErasures(client, resolve(terminal.cwd, again), name, terminal.interrupt)
+          : await lostErasures(client, resolveLocation(terminal.cwd, again), name, terminal.interrupt)
         await eraseBlocks(client, found, given, terminal, output)
       }
     }
@@ -250,7 +251,7 @@ async function blocksIn (
     // asked afterwards, so that blocks which are trimmed meanwhile aren't missed
     const descriptor = await stream.provenDescriptor(signal)
     const below = Math.min(descriptor.firstKept?.height ?? 0, kept[0]?.height ?? Infinity)
-    const trimmed = below === 0 || backup == null ? [] : await trimmedRecords(resolve(cwd, backup), {
+    const trimmed = below === 0 || backup == null ? [] : await trimmedRecords(resolveLocation(cwd, backup), {
       cluster: (await client.status({ signal })).find(({ status }) => status != null)!.status!.cluster,
       stream: stream.id,
       key,

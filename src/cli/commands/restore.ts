@@ -1,4 +1,4 @@
-import { resolve } from 'node:path'
+import { resolveLocation } from '../../archive/open-store.js'
 import { restore } from '../../backup/index.js'
 import { textOption } from '../arguments.js'
 import { isTransactionStreamName } from '../../chain/index.js'
@@ -52,7 +52,7 @@ export const command = defineCommand(
       }
       return async ({ client, terminal, output }) => {
         const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
-        const report = await restore(client, resolve(terminal.cwd, directory), {
+        const report = await restore(client, resolveLocation(terminal.cwd, directory), {
           run,
           streams,
           prefix,

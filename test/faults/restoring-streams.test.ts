@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { backup, listBackupRuns, restore, verifyBackup } from '../../src/backup/index.js'
 import { systemClock } from '../../src/base/clock.js'
-import { InvalidArgumentError, LostBlocksError, NotAllowedError } from '../../src/base/errors.js'
+import { DeadlineError, InvalidArgumentError, LostBlocksError, NotAllowedError } from '../../src/base/errors.js'
 import { verifyProof } from '../../src/chain/index.js'
 import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
@@ -171,6 +171,30 @@ describe('a restore in a living cluster', () => {
       }
     }, { signal: stop.signal })
     expect(billed.sort((a, b) => a - b)).to.deep.equal([...Array(90).keys()])
+  })
+
+  it('brings back a skipped group when it is repeated', async () => {
+    const partly = await create('partly', 2)
+    await partly.group('audit', { from: 'start' }).create()
+    await backup(client, folder)
+    await purge(partly)
+
+    const { recoverer } = client
+    const survey = recoverer.survey.bind(recoverer)
+    recoverer.survey = async (id, ...rest) =>
+      id === partly.id ? await survey(id, ...rest) : await Promise.reject(new DeadlineError('A node is late'))
+    const late = new Proxy(client, {
+      get: (_, name) => {
+        const value: unknown = name === 'recoverer' ? recoverer : Reflect.get(client, name)
+        return typeof value === 'function' ? value.bind(client) : value
+      }
+    })
+    const first = await restore(late, folder, { streams: ['partly'] })
+    const second = await restore(client, folder, { streams: ['partly'] })
+
+    expect([first, second].map(({ streams, skipped }) => [streams.map(({ name }) => name), skipped.length]))
+      .to.deep.equal([[['partly'], 1], [['partly', 'partly/groups/audit'], 0]])
+    expect(second.backup).to.deep.equal({ run: 2 })
   })
 
   it('brings back a locked stream without a recovery', async () => {

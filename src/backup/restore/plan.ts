@@ -46,19 +46,25 @@ interface Candidate {
   readonly isPurged: boolean
 }
 
-/**
- * @returns the steps; the streams that a recent restore has completed; and those that can't be restored
- * @throws {InvalidArgumentError} if the backup lacks a named stream, or no key may sign one of the recoveries
- */
-export async function planRestore (
-  restoring: Restoring
-): Promise<{ readonly steps: Step[], readonly repeated: RestoredStream[], readonly skipped: SkippedStream[] }> {
+interface Steps {
+  readonly steps: Step[]
+  /** the streams that a recent restore has completed */
+  readonly repeated: RestoredStream[]
+  /** the streams that can't be restored */
+  readonly skipped: SkippedStream[]
+  /** names of the purged streams that are to return */
+  readonly purged: ReadonlySet<string>
+}
+
+/** @throws {InvalidArgumentError} if the backup lacks a named stream, or no key may sign one of the recoveries */
+export async function planRestore (restoring: Restoring): Promise<Steps> {
   const { client, runs, options: { streams: names }, signal } = restoring
   const { recoverer } = client
   const state = await currentCatalog(client, runs.folder.cluster, signal)
   const steps: Step[] = []
   const repeated: RestoredStream[] = []
   const skipped: SkippedStream[] = []
+  const purged = new Set<string>()
 
   // each family is a named stream with those that belong to it; without names, all streams are one
   for (const name of names == null ? [undefined] : new Set(names)) {
@@ -69,7 +75,10 @@ export async function planRestore (
     }
     const before = steps.length + repeated.length + skipped.length
     await inParallel(family, STREAMS_AT_ONCE, async candidate => {
-      const { name, stream } = candidate
+      const { name, stream, isPurged } = candidate
+      if (isPurged) {
+        purged.add(name)
+      }
       try {
         const { isNeeded, ...step } = await stepOf(restoring, candidate)
         const recovery = step.plan.needs === 'nothing' ? step.plan.recovery : undefined
@@ -96,7 +105,7 @@ export async function planRestore (
     recoverer.checkKey(plan, { signer })
   }
 
-  return { steps: unique.sort((a, b) => NAMES.compare(a.planned.name, b.planned.name)), repeated, skipped }
+  return { steps: unique.sort((a, b) => NAMES.compare(a.planned.name, b.planned.name)), repeated, skipped, purged }
 }
 
 /** Turns the failure of one stream into its reason. @throws those errors that concern all streams */

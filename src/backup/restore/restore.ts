@@ -74,7 +74,7 @@ export async function restore (client: Client, directory: string, given: Restore
     )
   }
 
-  const { steps, repeated, skipped } = await planRestore(restoring)
+  const { steps, repeated, skipped, purged } = await planRestore(restoring)
   if (steps.length > 0) {
     await onPlan?.({ ...known, streams: steps.map(({ planned }) => planned), skipped })
   }
@@ -86,9 +86,15 @@ export async function restore (client: Client, directory: string, given: Restore
     damage: done.damage
   }
 
-  return report.streams.some(({ recovery }) => recovery != null)
-    ? { ...report, backup: await backUpAgain(restoring, directory) }
-    : report
+  if (report.streams.every(({ recovery }) => recovery == null)) {
+    return report
+  }
+  // a new run would lack the streams that are still purged, and a repeat looks for them in the newest run
+  if (report.skipped.some(({ name }) => purged.has(name))) {
+    return { ...report, backup: { omitted: 'first repeat the restore, because purged streams were skipped' } }
+  }
+
+  return { ...report, backup: await backUpAgain(restoring, directory) }
 }
 
 /** Saves the recoveries, so that a later restore continues this history. It deletes no run. */

@@ -185,11 +185,14 @@ export function whyNotCompact (
     return `compact.minLagMs must be from ${COMPACT_LAG_MS_MIN} to maxLagMs, ${compact.maxLagMs}, not ${compact.minLagMs}`
   }
 
-  return whyNotKeyIndex(settings)?.replace('keyIndex', 'compact') ?? (keyIndex !== true
-    ? 'compact needs keyIndex: turn both on or off'
-    : isStreamName(companion) && isCompanionName(companionName(name))
-    ? undefined
-    : `compact is not available for ${name}, because its survivors need a stream with the name ${companion}, which is too long or reserved`)
+  if (keyIndex !== true) {
+    return 'compact needs keyIndex: turn both on or off'
+  }
+
+  return whyNotKeyIndex(settings)?.replace('keyIndex', 'compact') ??
+    (isStreamName(companion) && isCompanionName(companionName(name))
+      ? undefined
+      : `compact is not available for ${name}, because its survivors need a stream with the name ${companion}, which is too long or reserved`)
 }
 
 /** @throws {InvalidDescriptorError} naming the setting that is out of range */

@@ -6,6 +6,7 @@ import {
   decodeGenesis,
   encodeDescriptor,
   idToHash,
+  isCompanionName,
   isHashId,
   isStreamName,
   parseToken,
@@ -18,6 +19,7 @@ import {
   BusyError,
   HasPartitionsError,
   InvalidArgumentError,
+  NotAllowedError,
   ProtocolError,
   StreamExistsError,
   StreamNotFoundError
@@ -165,6 +167,9 @@ export class Client {
     const { ifExists, signal } = CALL_OPTIONS.createStream.of(options)
     if (isHashId(name)) {
       throw new InvalidArgumentError(`createStream: invalid name ${name}: it looks like the id of a stream`)
+    }
+    if (isCompanionName(name)) {
+      throw new NotAllowedError(this.peerId, 'make', `${name}, whose name is reserved for the survivors of compactions`)
     }
 
     try {

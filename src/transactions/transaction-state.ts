@@ -210,22 +210,22 @@ export class TransactionState {
   add (request: ProducerRequest, streams: readonly StreamId[], group: OffsetsGroup | undefined, now: Now): void {
     const stored = this.checkProducer(request)
     checkNotDecided(request.id, stored)
-    streams.forEach(stream => {
-      this.#checkNotClosed(stream)
-    })
+    const key = kafkaKey(request.id)
     const targets = [...new Set([...stored.targets, ...streams])]
     const isNewGroup = group != null && !stored.groups.some(({ name }) => name === group.name)
     const groups = isNewGroup ? [...stored.groups, group] : stored.groups
-    if (new Set([...targets, ...stored.sequences.map(({ target }) => target)]).size > TRANSACTION_TARGETS_MAX) {
-      throw new Refusal(
-        'overLimit',
-        `A transactional producer can write to at most ${TRANSACTION_TARGETS_MAX} partitions`
-      )
+    try {
+      streams.forEach(stream => {
+        this.#checkNotClosed(stream)
+      })
+      checkLimits({ ...stored, targets, groups })
+    } catch (err) {
+      // librdkafka aborts the transaction that it could not open, and stops if that fails
+      if (stored.phase === 'idle' && stored.outcome !== 'abort') {
+        this.#put(key, { ...stored, outcome: 'abort' }, now)
+      }
+      throw err
     }
-    if (groups.length > TRANSACTION_GROUPS_MAX) {
-      throw new Refusal('overLimit', `A transaction can have the offsets of at most ${TRANSACTION_GROUPS_MAX} groups`)
-    }
-    const key = kafkaKey(request.id)
     if (stored.phase === 'idle') {
       const opened = { ...stored, phase: 'open', number: this.#count(1), beganMs: now.wallMs, targets, groups } as const
       this.#put(key, opened, now)
@@ -239,12 +239,15 @@ export class TransactionState {
    * Stages a frame, unless the open transaction already has its sequences: then the caller must compare the records.
    *
    * @param sequence - Kafka's, of the first record
+   * @param isRemoved - a producer continues the sequences of a removed stream in the next one with its name
    * @returns the number of the transaction's records for this target before the frame's
    */
   stage (
     request: ProducerRequest,
     sequence: number,
-    frame: FrameToStage
+    frame: FrameToStage,
+    now: Now,
+    isRemoved: (stream: StreamId) => boolean = () => false
   ): { readonly before: number, readonly isRepeat: boolean } {
     const { target, count, bytes } = frame
     const stored = this.checkProducer(request)
@@ -253,7 +256,11 @@ export class TransactionState {
     }
     const transaction = this.#unfinished.get(kafkaKey(request.id))!
     const staged = transaction.byTarget.get(target)?.count ?? 0
-    const next = ((stored.sequences.find(next => next.target === target)?.sequence ?? 0) + staged) % SEQUENCES
+    const known = stored.sequences.find(next => next.target === target)
+    const isFree = staged === 0 && (known == null
+      ? stored.sequences.some(other => other.sequence === sequence && isRemoved(other.target))
+      : known.sequence == null)
+    const next = isFree ? sequence : ((known?.sequence ?? 0) + staged) % SEQUENCES
     const behind = (next - sequence % SEQUENCES + SEQUENCES) % SEQUENCES
     if (behind > 0) {
       if (behind < count || behind > staged) {
@@ -265,6 +272,10 @@ export class TransactionState {
       throw new Refusal('overLimit', `A transaction can have at most ${TRANSACTION_BYTES_MAX} bytes`)
     }
     this.#admitBytes(transaction.peer, chargedBytes(bytes.length))
+    if (isFree) {
+      const sequences = [...stored.sequences.filter(next => next !== known), { target, sequence }]
+      this.#put(transaction.key, { ...stored, sequences }, now)
+    }
     this.#stage(transaction, frame)
 
     return { before: staged, isRepeat: false }
@@ -285,6 +296,9 @@ export class TransactionState {
     const known = new Map(stored.sequences.map(next => [next.target, next]))
     for (const [target, { count }] of transaction.byTarget) {
       known.set(target, { target, sequence: ((known.get(target)?.sequence ?? 0) + count) % SEQUENCES })
+    }
+    for (const target of outcome === 'abort' ? stored.targets.filter(target => !known.has(target)) : []) {
+      known.set(target, { target })
     }
     const ended = { ...stored, outcome, sequences: [...known.values()] }
     if (outcome === 'abort') {
@@ -499,6 +513,18 @@ class Shares {
 
 function isSame (a: ProducerEpoch, b: ProducerEpoch | undefined): boolean {
   return a.id === b?.id && a.epoch === b.epoch
+}
+
+function checkLimits ({ targets, sequences, groups }: StoredId): void {
+  if (new Set([...targets, ...sequences.map(({ target }) => target)]).size > TRANSACTION_TARGETS_MAX) {
+    throw new Refusal(
+      'overLimit',
+      `A transactional producer can write to at most ${TRANSACTION_TARGETS_MAX} partitions`
+    )
+  }
+  if (groups.length > TRANSACTION_GROUPS_MAX) {
+    throw new Refusal('overLimit', `A transaction can have the offsets of at most ${TRANSACTION_GROUPS_MAX} groups`)
+  }
 }
 
 function checkNotDecided (id: string, stored: StoredId | undefined): void {

@@ -368,6 +368,23 @@ describe('transactions', () => {
       expect(await committing).to.equal(KAFKA.none)
     })
 
+    it('write what they staged before a stream became compacted, and need keys from then on', async () => {
+      const stream = await create('turned')
+      const one = await producer('turner')
+      const withoutKey = async (value: string): Promise<unknown> =>
+        await client.transaction(tx => {
+          tx.append(stream, { value })
+        })
+      await one.add('turned')
+      await one.produce('turned', ['staged'])
+      await withoutKey('before')
+      await stream.alter({ compact: true })
+
+      expect(await failureOf(withoutKey('after'))).to.be.instanceOf(MalformedRecordError)
+      expect(await one.end('commit')).to.equal(KAFKA.none)
+      expect(await valuesOf(stream)).to.deep.equal(['before', 'staged'])
+    })
+
     it('drop the records for a stream that was removed, and write the others', async () => {
       const [removed, kept] = [await create('removed'), await create('kept')]
       const one = await producer('dropper')

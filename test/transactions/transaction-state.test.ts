@@ -90,26 +90,62 @@ describe('the state of a coordinator of transactions', () => {
 
   it('continues sequences across transactions and failovers, and around their limit', () => {
     const request = open()
-    state.stage(request, 0, frame(A, 2 ** 31 - 1))
+    state.stage(request, 0, frame(A, 2 ** 31 - 1), now)
     state.end(request, 'abort', now)
     state.add(request, [A], undefined, now)
-    state.stage(request, 2 ** 31 - 1, frame(A, 3))
+    state.stage(request, 2 ** 31 - 1, frame(A, 3), now)
     failOver()
 
-    expect([state.stage(request, 0, frame(A, 2)), state.stage(request, 2, frame(A, 1))])
+    expect([state.stage(request, 0, frame(A, 2), now), state.stage(request, 2, frame(A, 1), now)])
       .to.deep.equal([{ before: 1, isRepeat: true }, { before: 3, isRepeat: false }])
     // a gap, a sequence of the last transaction, a batch that is only partly new, and a stream that wasn't added
     expect(
       [[4, A, 1], [2 ** 31 - 2, A, 1], [2, A, 2], [0, B, 1]].map(([sequence, target, count]) =>
-        refusalOf(() => state.stage(request, sequence as number, frame(target as string, count as number)))
+        refusalOf(() => state.stage(request, sequence as number, frame(target as string, count as number), now))
       )
     ).to.deep.equal(['outOfOrder', 'outOfOrder', 'outOfOrder', 'invalidState'])
   })
 
+  it('accepts any first sequence for a partition whose batches were all refused, but only once', () => {
+    const request = open()
+    state.stage(request, 0, frame(A, 2), now)
+    state.end(request, 'abort', now)
+    failOver()
+    state.add(request, [A, B], undefined, now)
+
+    expect(refusalOf(() => state.stage(request, 3, frame(A, 1), now))).to.equal('outOfOrder')
+    expect(state.stage(request, 3, frame(B, 2), now)).to.deep.equal({ before: 0, isRepeat: false })
+    failOver()
+    expect([2, 6, 3, 5].map(sequence => refusalOf(() => state.stage(request, sequence, frame(B, 2), now))))
+      .to.deep.equal(['outOfOrder', 'outOfOrder', undefined, undefined])
+  })
+
+  it('continues the sequences of a removed stream in a new one', () => {
+    const request = init()
+    state.add(request, [A], undefined, now)
+    state.stage(request, 0, frame(A, 4), now)
+    state.end(request, 'abort', now)
+    state.add(request, [B], undefined, now)
+    const stage = (sequence: number, isRemoved: boolean): string | undefined =>
+      refusalOf(() => state.stage(request, sequence, frame(B, 1), now, () => isRemoved))
+
+    expect([stage(4, false), stage(5, true), stage(4, true), stage(5, false)])
+      .to.deep.equal(['outOfOrder', 'outOfOrder', undefined, undefined])
+  })
+
+  it('lets a producer abort a transaction whose first partition was refused', () => {
+    const request = init()
+    state.close(A, now)
+
+    expect(refusalOf(() => state.add(request, [A], undefined, now))).to.equal('closed')
+    expect((['commit', 'abort'] as const).map(outcome => refusalOf(() => state.end(request, outcome, now))))
+      .to.deep.equal(['invalidState', undefined])
+  })
+
   it('reserves sequences in the order of the decisions, and keeps a decided id busy until it is finished', () => {
     const [one, other] = [open(), open('other')]
-    state.stage(one, 0, frame(A, 5))
-    state.stage(other, 0, frame(A, 7))
+    state.stage(one, 0, frame(A, 5), now)
+    state.stage(other, 0, frame(A, 7), now)
     state.end(other, 'commit', now)
     failOver()
     state.end(one, 'commit', now)
@@ -173,7 +209,7 @@ describe('the state of a coordinator of transactions', () => {
   it('limits the bytes of a transaction and of a peer, and the streams of an epoch', () => {
     const fill = (request: ProducerRequest): readonly [number, string] => {
       for (let count = 0;; count++) {
-        const refusal = refusalOf(() => state.stage(request, count, frame(A, 1, MIB)))
+        const refusal = refusalOf(() => state.stage(request, count, frame(A, 1, MIB), now))
         if (refusal != null) {
           return [count, refusal]
         }

@@ -143,7 +143,13 @@ async function eraseBlocks (
   }
   const wanted = [...found, ...copies].filter(({ blocks }) => blocks.length > 0)
   if (wanted.length === 0) {
-    throw new Error([`nothing to erase: ${name} has no such records`, ...left].join('. '))
+    const isCompacted = found.some(({ stream }) => stream.settings.compact != null)
+    const superseded = isCompacted && given.recordKey != null
+      ? [
+        `If a compaction has dropped the key, trimmed files may still have its values. To destroy those too, run "catenary table delete ${name} KEY" and erase again`
+      ]
+      : []
+    throw new Error([`nothing to erase: ${name} has no such records`, ...superseded, ...left].join('. '))
   }
   for (const { stream, blocks } of wanted) {
     output.note(`to erase: ${formatCount(blocks.length, 'block')} of ${nameOf(stream)}`)

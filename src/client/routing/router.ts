@@ -92,7 +92,18 @@ export class Router {
             target.master,
             attempts,
             retrySignal,
-            async ({ peer }) => await this.ask(peer, request, signal, answerMs ?? Math.max(1, leftMs()))
+            async ({ peer }) => {
+              const limitMs = answerMs ?? Math.max(1, Math.ceil(leftMs()))
+              return await this.ask(peer, request, signal, limitMs).catch((err: unknown) => {
+                const before = attempts.failures.get(peer.peerId)
+                if (before == null || !(err instanceof DeadlineError) || leftMs() > 0 || limitMs > deadlineMs / 2) {
+                  throw err
+                }
+                // an attempt that was cut off reports less than the one before it
+                this.#metadata.nodeHealth.failed(peer.peerId, before)
+                throw before
+              })
+            }
           )
         : async () =>
           await this.#askEach(attempts, request, {

@@ -163,12 +163,17 @@ export class Transactions {
     const call = lastCall + 1
     /** number of attempts that may have taken effect, or may still do so */
     let inDoubt = 0
+    /** the coordinator's report of what the transaction waits for, if that was its last answer */
+    let waiting: DeadlineError | undefined
     const attempt = async (peer: PeerAddresses, signal: AbortSignal): Promise<readonly Height[]> => {
       inDoubt++
       try {
         return await connector.commitTransaction(peer, { coordinator, name, call, targets, acks: tx.acks }, signal)
       } catch (err) {
         inDoubt -= Number(isRefusal(err))
+        if (!signal.aborted) {
+          waiting = err instanceof DeadlineError ? err : undefined
+        }
         if (err instanceof PartitionsChangedError && await tx.refresh(err, signal)) {
           targets = tx.route(random)
           throw new BusyError(err.message, 1)
@@ -189,8 +194,9 @@ export class Transactions {
           ? cause
           : err
       }
+      const { message } = waiting ?? err as Error
       throw FINAL.some(kind => err instanceof kind) || limits.retrySignal?.aborted === true ? err : new DeadlineError(
-        `The transaction was not confirmed, so it may be committed, but only completely: ${(err as Error).message}`,
+        `The transaction was not confirmed, so it may be committed, but only completely: ${message}`,
         { cause: err }
       )
     }

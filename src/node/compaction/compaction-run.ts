@@ -245,7 +245,7 @@ export class CompactionRun {
       const owner = await masteredTail(this.#options, this.#base.stream, this.#signal)
       const { shards, settings } = owner.descriptor
       if (!isPlanFor(plan, owner.descriptor) || settings.compact == null) {
-        throw new CompactionError('the stream was trimmed, recovered or changed meanwhile')
+        throw new OvertakenError('the stream was trimmed, recovered or changed meanwhile')
       }
       const valid = votes.filter(vote => shards.some(shard => isSameShard(shard, vote)))
       const missing = majority(shards.length) - valid.length
@@ -328,3 +328,6 @@ export class CompactionRun {
 function isSameShard (shard: Shard, vote: ShardSignature): boolean {
   return shard.peerId === vote.peerId && shard.incarnation === vote.incarnation
 }
+
+/** Another change of the stream has come first, which is no fault. */
+export class OvertakenError extends CompactionError {}

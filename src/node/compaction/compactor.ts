@@ -4,7 +4,7 @@ import { BusyError, CompactionError, InvalidArgumentError, NotMasterError } from
 import { companionName, firstKeptBy, SealReason, toHex } from '../../chain/index.js'
 import { decide, hasExpired, overdueMs } from '../../compaction/schedule.js'
 import { hasData } from '../services/stream-changes.js'
-import { CompactionRun, masteredTail } from './compaction-run.js'
+import { CompactionRun, masteredTail, OvertakenError } from './compaction-run.js'
 import { resultSoon } from './result-soon.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
@@ -172,7 +172,8 @@ export class Compactor extends Job {
           )
           progress.retryAtMs = clock.nowMs() + progress.pauseMs
           this.#failed.add()
-          log.error('could not compact %s, will retry in %d s: %e', name, progress.pauseMs / 1000, err)
+          const report = err instanceof OvertakenError ? log : log.error
+          report('could not compact %s, will retry in %d s: %e', name, progress.pauseMs / 1000, err)
         }
       }
     }

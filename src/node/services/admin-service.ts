@@ -103,7 +103,7 @@ export interface NodeAdminServiceOptions extends NodeStatusOptions {
   readonly eraser: Pick<Eraser, 'state'>
   /** the node's own client */
   readonly client: Client
-  readonly services: { readonly transaction: Pick<NodeTransactionService, 'closingFor'> }
+  readonly services: { readonly transaction: Pick<NodeTransactionService, 'closingFor' | 'formatChanged'> }
   readonly stopCheck: StopCheck
   readonly log: Logger
   readonly catalogStream: CatalogStream
@@ -241,6 +241,9 @@ export class NodeAdminService implements AdminService {
 
     const descriptorBytes = await changeSettings(owner, change, this.#options.trimmer)
     await this.#options.shards.untilSealIsKnown(owner)
+    if (change.compact != null || change.segmentBytes != null) {
+      await this.#options.services.transaction.formatChanged(stream)
+    }
 
     return descriptorBytes
   }

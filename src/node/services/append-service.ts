@@ -186,7 +186,8 @@ export class NodeAppendService implements AppendService {
       throw new InvalidFrameError('an append must not have blocks whose data is erased', 5)
     }
     if (settings.content === 'records') {
-      checkRecordFrame(frame, settings.compact != null)
+      // a committed transaction must be written, even if it was staged before the stream became compacted
+      checkRecordFrame(frame, settings.compact != null && this.#coordinatorProducer(peer, producerName) == null)
     }
     if (
       frame.sequence !== 0 && !bytesEqual(frame.producer, this.#producerId(peer, producerName)) &&

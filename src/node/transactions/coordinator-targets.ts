@@ -57,4 +57,9 @@ export class CoordinatorTargets {
 
     return await format
   }
+
+  /** Drops what is known of a target whose settings have changed. */
+  forget (target: StreamId): void {
+    this.#known.delete(target)
+  }
 }

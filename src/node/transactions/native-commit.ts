@@ -15,7 +15,7 @@ import { TRANSACTION_RECORDS_MAX } from '../../chain/pb/options.pb.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../../transactions/coordinator-streams.js'
 import { COMMIT_BYTES_MAX, RECORD_BYTES_MAX, stagedFrameBytesMax } from '../../transactions/limits.js'
 import { Refusal } from '../../transactions/refusal.js'
-import { nativeKey } from '../../transactions/transaction-state.js'
+import { idOfKey, nativeKey } from '../../transactions/transaction-state.js'
 import type { Access } from '../../access/access.js'
 import type { Clock } from '../../base/clock.js'
 import type { Frame, Height, StreamId } from '../../chain/index.js'
@@ -77,7 +77,12 @@ export async function commitNative (
   })
   const ends = await coordinator.finished(key, WAIT_MS)
   if (ends == null) {
-    throw new DeadlineError('The transaction is committed, and is still being written')
+    const { waitsFor, error } = coordinator.reports().find(({ id }) => id === idOfKey(key)) ?? {}
+    throw new DeadlineError(
+      `The coordinator has committed it, and is still writing to ${waitsFor ?? 'its streams'}${
+        error == null ? '' : `: ${error}`
+      }`
+    )
   }
 
   return await Promise.all(request.targets.map(async ({ stream }) => ends.get(stream) ?? await endOf(stream, options)))

@@ -4,14 +4,17 @@ import { BlockCursor, bytesEqual, decodeRecord, encodeRecord, Frame, parseFrame 
 import { Refusal } from '../../transactions/refusal.js'
 import { kafkaKey } from '../../transactions/transaction-state.js'
 import type { StreamId } from '../../chain/index.js'
+import type { CatalogActor } from '../../cluster/catalog.js'
 import type { StagedRecords, StageRequest, StageResult } from '../../protocols/transaction/transaction.pb.js'
 import type { TransactionCoordinator } from './transaction-coordinator.js'
+
+type Catalog = Pick<CatalogActor, 'byStream' | 'whyGone'>
 
 /** Stages batches in their order. Resolves with the result of each, once all are committed. */
 export async function stageRecords (
   { id, batches }: StageRequest,
   coordinator: TransactionCoordinator,
-  hasRecords: (target: StreamId) => boolean
+  catalog: Catalog
 ): Promise<StageResult[]> {
   return await coordinator.answer(async () => {
     const admissions = batches.map(async ({ target }) => await coordinator.targets.admit(target))
@@ -25,7 +28,7 @@ export async function stageRecords (
         coordinator.state.checkProducer({ id, producer })
         await admissions[index]
         results.push(
-          refusals.get(target) ?? { before: await stageBatch(id, batch, coordinator, hasRecords(target)), message: '' }
+          refusals.get(target) ?? { before: await stageBatch(id, batch, coordinator, catalog), message: '' }
         )
       } catch (err) {
         if (!(err instanceof Refusal || err instanceof CatenaryError)) {
@@ -46,12 +49,14 @@ async function stageBatch (
   id: string,
   { target, producer, sequence, frame: bytes }: StagedRecords,
   coordinator: TransactionCoordinator,
-  hasRecords: boolean
+  catalog: Catalog
 ): Promise<number> {
   const frame = parseFrame(bytes)
   // copied, because a view would keep the whole request in the cache
   const staged = { target, count: frame.count, bytes: new Uint8Array(bytes) }
-  const { before, isRepeat } = coordinator.state.stage({ id, producer }, sequence, staged)
+  const isRemoved = (stream: StreamId): boolean => catalog.whyGone(stream) != null
+  const { before, isRepeat } = coordinator.state.stage({ id, producer }, sequence, staged, coordinator.now, isRemoved)
+  const hasRecords = catalog.byStream(target)?.genesis.descriptor.settings.content === 'records'
   // a client may use the sequences of a send that it has given up for other records
   if (isRepeat && !await hasSameRecords({ id, target, before, frame, hasRecords }, coordinator)) {
     throw new Refusal('outOfOrder', `The transaction has other records with sequence ${sequence}`)

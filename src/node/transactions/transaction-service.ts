@@ -2,7 +2,8 @@
  * Serves `transaction/1`, with the coordinators of the streams `/groups/transactions-N` that this node is master of.
  */
 import { LRUCache } from 'lru-cache'
-import { withDeadline } from '../../base/deadline.js'
+import { unlessAborted } from '../../base/abort.js'
+import { withDeadline, withTimeout } from '../../base/deadline.js'
 import {
   BusyError,
   InvalidArgumentError,
@@ -64,6 +65,8 @@ const LOAD_TIMEOUT_MS = 10 * 60_000
 /** how long a call waits for a load, or for transactions to be written, in ms: then its caller repeats it */
 const PATIENCE_MS = 5_000
 const REPEAT_AFTER_MS = 50
+/** how long a change of settings waits for the coordinators, in ms */
+const FORGET_MS = 2_000
 /** how often this node looks for streams whose master it has become, in ms */
 const TAKE_OVER_EVERY_MS = 1_000
 
@@ -191,13 +194,7 @@ export class NodeTransactionService implements TransactionService {
   }
 
   async stageRecords (request: StageRequest, peer: string): Promise<StageResult[]> {
-    const { catalog } = this.#options
-
-    return await stageRecords(
-      request,
-      await this.coordinator(request.coordinator, peer),
-      target => catalog.byStream(target)?.genesis.descriptor.settings.content === 'records'
-    )
+    return await stageRecords(request, await this.coordinator(request.coordinator, peer), this.#options.catalog)
   }
 
   async inquireTransaction ({ coordinator: stream, id, abort }: InquireRequest, peer: string): Promise<Inquiry> {
@@ -228,6 +225,11 @@ export class NodeTransactionService implements TransactionService {
       }
     }
     await coordinator.save() // otherwise the next coordinator would ask the locked stream what it has
+  }
+
+  async forgetTarget ({ coordinator: stream, target }: CloseTargetRequest, peer: string): Promise<void> {
+    const coordinator = await this.coordinator(stream, peer)
+    coordinator.targets.forget(target)
   }
 
   async cleanCoordinator ({ coordinator: stream, asOf }: CleanRequest, peer: string): Promise<CleanPart> {
@@ -286,20 +288,10 @@ export class NodeTransactionService implements TransactionService {
    * @throws {NotMasterError} if this node wasn't the stream's master throughout
    */
   async closingFor (target: StreamId, lock: () => Promise<void>): Promise<void> {
-    const { catalog, catalogStream, client, shards } = this.#options
+    const { shards } = this.#options
     const { segment, epoch } = shards.tail(target) ?? {}
     this.#locking.add(target)
-    if (!isInternalStreamName(catalog.nameOf(target) ?? '')) {
-      // a coordinator that is created later asks this node first
-      await catalogStream.catchUp()
-      await Promise.all(
-        TRANSACTION_STREAMS.flatMap(name => catalog.byName(name) ?? []).map(async ({ stream: coordinator }) => {
-          await client.transactions.callMaster(coordinator, async (connector, peer, signal) => {
-            await connector.closeTarget(peer, { coordinator, target }, signal)
-          })
-        })
-      )
-    }
+    await this.#callCoordinators('closeTarget', target)
     const owner = shards.tail(target)
     if (owner?.segment !== segment || owner?.epoch !== epoch) {
       throw new NotMasterError(target)
@@ -308,6 +300,36 @@ export class NodeTransactionService implements TransactionService {
     if (shards.isLocked(target)) {
       this.#locking.delete(target)
     }
+  }
+
+  /** Makes the coordinators ask for a stream's format again. One that doesn't answer does so within a few seconds. */
+  async formatChanged (target: StreamId): Promise<void> {
+    const { clock, logger } = this.#options
+    await withTimeout(clock, FORGET_MS, undefined, async signal => {
+      await unlessAborted(this.#callCoordinators('forgetTarget', target, signal), signal)
+    }).catch((err: unknown) => {
+      logger('transactions')('could not notify all coordinators of the new settings of %s: %e', target, err)
+    })
+  }
+
+  async #callCoordinators (
+    call: 'closeTarget' | 'forgetTarget',
+    target: StreamId,
+    signal?: AbortSignal
+  ): Promise<void> {
+    const { catalog, catalogStream, client } = this.#options
+    if (isInternalStreamName(catalog.nameOf(target) ?? '')) {
+      return
+    }
+    // a coordinator that is created later asks this node first
+    await catalogStream.catchUp()
+    await Promise.all(
+      TRANSACTION_STREAMS.flatMap(name => catalog.byName(name) ?? []).map(async ({ stream: coordinator }) => {
+        await client.transactions.callMaster(coordinator, async (connector, peer, signal) => {
+          await connector[call](peer, { coordinator, target }, signal)
+        }, signal)
+      })
+    )
   }
 
   async #create (name: string): Promise<StreamId> {

@@ -20,6 +20,7 @@ export const TRANSACTION = defineCalls('/catenary/transaction/1', {
   stageRecords: { right: 'replicate' },
   inquireTransaction: { right: 'replicate' },
   closeTarget: { right: 'replicate' },
+  forgetTarget: { right: 'replicate' },
   cleanCoordinator: { right: 'replicate' },
   checkTarget: { right: 'replicate' },
   commitOffsets: { right: 'replicate' },

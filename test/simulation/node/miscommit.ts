@@ -81,9 +81,9 @@ const MISTAKES = {
   'restaged-batch': [
     'a batch that is sent twice',
     () =>
-      replace(TransactionState, 'stage', (_, stage, request, sequence, frame) => {
-        const result = stage(request, sequence, frame)
-        return result.isRepeat ? stage(request, sequence + frame.count, frame) : result
+      replace(TransactionState, 'stage', (_, stage, request, sequence, frame, now) => {
+        const result = stage(request, sequence, frame, now)
+        return result.isRepeat ? stage(request, sequence + frame.count, frame, now) : result
       })
   ],
   'trusted-repeat': [
@@ -93,9 +93,9 @@ const MISTAKES = {
   'unadded-partition': [
     'a batch that arrives after its abort',
     () =>
-      replace(TransactionState, 'stage', (state, stage, request, sequence, frame) => {
-        state.add(request, [frame.target], undefined, { ms: 0, wallMs: state.get(kafkaKey(request.id))!.usedMs })
-        return stage(request, sequence, frame)
+      replace(TransactionState, 'stage', (state, stage, request, sequence, frame, now) => {
+        state.add(request, [frame.target], undefined, now)
+        return stage(request, sequence, frame, now)
       })
   ],
   'any-outcome': ['an abort after a commit without an answer', () =>

@@ -1,7 +1,7 @@
 /** Computes the hash chain through a frame. The master fills it in; everyone else verifies it. */
 import { InvariantError } from '../base/errors.js'
 import { bytesEqual } from './bytes.js'
-import { linksLater, linksOf } from './frame-hashes.js'
+import { areHashesWanted, linksLater, linksOf } from './frame-hashes.js'
 import { AT } from './frame-layout.js'
 import { allocate } from './native.js'
 import { writeUint64 } from './numbers.js'
@@ -68,6 +68,11 @@ export function verifyFrameWithHashes (frame: Frame): boolean {
   }
 
   return isValid
+}
+
+/** Like `verifyFrame`, for readers: it keeps the whole hashes for as long as the process uses those of its frames. */
+export function verifyReadFrame (frame: Frame): boolean {
+  return frame.prefixes == null && areHashesWanted() ? verifyFrameWithHashes(frame) : verifyFrame(frame)
 }
 
 /**

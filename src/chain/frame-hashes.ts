@@ -33,6 +33,11 @@ export function noteHashesUsed (): void {
   framesToKeep = KEPT_FRAMES
 }
 
+/** Returns true if the whole hashes of the next frame that is read will probably be used. Call it once per frame. */
+export function areHashesWanted (): boolean {
+  return framesToKeep > 0 && framesToKeep-- > 0
+}
+
 /** Computes the chain from the frame's own header. @param hashes - receives the whole hash of each block */
 export function linksOf (frame: Uint8Array, height: Height, count: number, hashes?: Uint8Array): Links {
   const links = newLinks(height, count)
@@ -51,8 +56,7 @@ export async function linksLater (
   count: number
 ): Promise<(Links & { readonly hashes: Uint8Array | undefined }) | undefined> {
   const { lastHash, prefixes, leaves } = newLinks(height, count)
-  const hashes = framesToKeep > 0 ? allocate(count * HASH_BYTES) : undefined
-  framesToKeep = Math.max(0, framesToKeep - 1)
+  const hashes = areHashesWanted() ? allocate(count * HASH_BYTES) : undefined
   const isLinked = await frameChain.linkLater?.(frame, lastHash, prefixes, leaves, hashes)
 
   return isLinked === true ? { lastHash, prefixes, leaves, hashes } : undefined

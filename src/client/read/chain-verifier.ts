@@ -16,7 +16,8 @@ import {
   parseFrame,
   restOfFrame,
   streamIdOf,
-  verifyFrame
+  verifyFrame,
+  verifyReadFrame
 } from '../../chain/index.js'
 import { BrokenChainError } from '../../base/errors.js'
 import type { Descriptor, Frame, Height, Seal, SegmentId, StreamId, Timestamp } from '../../chain/index.js'
@@ -262,7 +263,7 @@ export class ChainVerifier {
     if (end == null && frame.timestamp < descriptor.baseTimestamp) {
       throw broken(`time ${frame.timestamp} is before that of its segment`)
     }
-    if (!verifyFrame(frame)) {
+    if (!verifyReadFrame(frame)) {
       throw broken('the hashes of the blocks do not match the frame')
     }
     if (this.#end == null) {

@@ -186,10 +186,16 @@ export function survivorsIn (frames: readonly Frame[], from: Height, to: Height)
 }
 
 function* bySegment (survivors: readonly Survivor[]): Generator<Survivor[], void, undefined> {
-  for (let [from, to] = [0, 1]; to <= survivors.length; to++) {
-    if (to === survivors.length || !survivors[to]!.isBeside(survivors[from]!)) {
-      yield survivors.slice(from, to)
-      from = to
+  for (let [from, to] = [0, 0]; from < survivors.length; from = to) {
+    // the survivors of a segment follow each other, so a binary search finds their end
+    for (let after = survivors.length; to < after;) {
+      const middle = (to + after) >>> 1
+      if (survivors[middle]!.isBeside(survivors[from]!)) {
+        to = middle + 1
+      } else {
+        after = middle
+      }
     }
+    yield survivors.slice(from, to)
   }
 }

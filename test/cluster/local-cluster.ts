@@ -25,6 +25,8 @@ export type LocalOptions =
     readonly zone?: (index: number) => string,
     /** port of 127.0.0.1 at which each node serves Kafka clients @default none */
     readonly kafkaPorts?: readonly number[],
+    /** gives all nodes the folder `archive` in the cluster's directory @default false */
+    readonly hasArchive?: boolean,
     /** only the operator has permissions @default all clients have all permissions */
     readonly closed?: boolean
   }
@@ -104,13 +106,14 @@ export class LocalCluster {
   }
 
   async startNode (index: number, options: Partial<NodeOptions> = {}): Promise<Node> {
-    const { roomBytes, kafkaPorts, closed: _, zone: __, ...shared } = this.#options
+    const { roomBytes, kafkaPorts, hasArchive, closed: _, zone: __, ...shared } = this.#options
     const kafka = kafkaPorts == null ? undefined : [`${kafkaPorts[index]}`]
     const node = await createNode({
       cluster: this.file,
       data: this.data(index),
       roomBytes: roomBytes?.(index),
       kafka,
+      archive: hasArchive === true ? join(this.dir, 'archive') : undefined,
       ...shared,
       ...options
     })

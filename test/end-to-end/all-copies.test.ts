@@ -168,6 +168,23 @@ describe('erasing a record', () => {
         return await inFiles(new RegExp(staging.map(({ stream }) => stream).join('|')))
       }
     },
+    'the archive': {
+      copy: async () => {
+        await catenary('stream create letters --content records --segment-size 64KiB --keep-local 0s')
+        const letters = await client.openStream('letters')
+        await letters.append({ key: 'ada', value: `a letter to ${MARKER}` })
+        for (let count = 0; count < 20; count++) {
+          await letters.append({ key: 'alan', value: 'x'.repeat(SEGMENT_BYTES / 10) })
+        }
+        await eventually('only the archive has it', async () => {
+          const { streams } = await client.cluster.archive.status()
+          return streams.some(({ name, archived, localCopies }) =>
+            name === 'letters' && archived > 0 && localCopies === 0
+          )
+        })
+      },
+      read: async () => await inFiles(/archive.*\.segment$/)
+    },
     backups: {
       copy: async () => await catenary('backup backup'),
       read: async () => await inFiles(/backup/)
@@ -198,8 +215,13 @@ describe('erasing a record', () => {
 
   before(async () => {
     kafkaPorts = await freePorts(3)
-    cluster = await LocalCluster.start(3, { kafkaPorts, onLog: ({ message }) => logged.push(message) })
+    cluster = await LocalCluster.start(3, {
+      kafkaPorts,
+      hasArchive: true,
+      onLog: ({ message }) => logged.push(message)
+    })
     client = await cluster.operator()
+    await catenary('archive enable')
     orders = await client.createStream('orders', { keyIndex: true, ...SMALL })
     // this one is in a sealed segment, and later ones are in the open segment
     await appendMarked()
@@ -226,7 +248,8 @@ describe('erasing a record', () => {
 
     await catenary('stream erase orders --record-key ada --derived --now --no-tombstone')
     await catenary('stream erase users --record-key ada --now')
-    await Promise.all(['orders', 'users', 'invoices', 'orders.dead', 'old/orders'].map(async name => {
+    await catenary('stream erase letters --record-key ada --now')
+    await Promise.all(['orders', 'users', 'letters', 'invoices', 'orders.dead', 'old/orders'].map(async name => {
       await catenary(`stream erasures ${name} --wait`)
     }))
     await catenary('backup backup')

@@ -6,12 +6,14 @@
  */
 import { firstSegment, namedBySeal, verifySeal } from '../../chain/index.js'
 import { StreamUnavailableError } from '../../base/errors.js'
+import { readSealPages } from '../../archive/seal-pages.js'
 import { withTimeout } from '../../base/deadline.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { SEALS_PER_TURN, SealWalk } from '../../protocols/directory/seal-walk.js'
 import { nextTurn } from '../../base/clock.js'
 import { listedOf } from './segment-list.js'
 import type { SealedSegment } from '../../archive/archive-cache.js'
+import type { ObjectStore } from '../../archive/object-store.js'
 import type { Clock } from '../../base/clock.js'
 import type {
   CertifiedSeal,
@@ -43,6 +45,8 @@ export interface SealHistoryOptions {
   /** peer id of this node */
   readonly self: string
   readonly storage: Storage
+  /** has the seals of archived segments @default none */
+  readonly archiveStore?: ObjectStore | undefined
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly shards: {
@@ -130,7 +134,7 @@ export class SealHistory {
       signal.throwIfAborted()
       const ours = own(number) ?? (await storage.keptSeals(stream, number, 1))[0]
       if (ours == null && page.length === 0) {
-        page = await this.#walk.next(at, signal)
+        page = await this.#next(at, signal)
       }
       const { seal, next } = ours == null ? page[0]! : { seal: ours, next: await verifySeal(at, ours, verify) }
       page = page.slice(1)
@@ -146,6 +150,32 @@ export class SealHistory {
       } else if (fresh.length % SEALS_PER_TURN === 0) {
         await nextTurn(this.#options.clock)
       }
+    }
+  }
+
+  /** Returns the seals from a segment on: those of another node, or else a page of the archive. */
+  async #next (from: DescribedSegment, signal: AbortSignal): Promise<CheckedSeal[]> {
+    const { archiveStore, catalog, verify, clock } = this.#options
+    const { stream, segment, descriptor: { number } } = from
+    try {
+      return await this.#walk.next(from, signal)
+    } catch (err) {
+      if (archiveStore == null || number >= catalog.archivedBelow(stream) || signal.aborted) {
+        throw err
+      }
+      const { value: seals } = await readSealPages(archiveStore, { stream, segment, number }, { signal }).next()
+      const checked: CheckedSeal[] = []
+      // later seals may be those of a history that was cut off
+      for (const seal of seals?.slice(0, catalog.archivedBelow(stream) - number) ?? []) {
+        const next = await verifySeal(checked.at(-1)?.next ?? from, seal, verify)
+        if (checked.push({ seal, next }) % SEALS_PER_TURN === 0) {
+          await nextTurn(clock)
+        }
+      }
+      if (checked.length === 0) {
+        throw err
+      }
+      return checked
     }
   }
 

@@ -88,8 +88,8 @@ export class ArchiveEraser extends Job {
   }
 
   protected async run (): Promise<void> {
-    const { catalogStream, clock } = this.#runtime
-    if (!catalogStream.isRead || clock.nowMs() < this.#quietUntilMs) {
+    const { clock } = this.#runtime
+    if (clock.nowMs() < this.#quietUntilMs) {
       return
     }
     for (const [stream, lastDue] of await this.#unchecked()) {

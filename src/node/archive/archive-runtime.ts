@@ -30,7 +30,7 @@ export interface ArchiveRuntime {
   readonly cluster: StreamId
   readonly archiveStore: ObjectStore | undefined
   readonly catalog: CatalogActor
-  readonly catalogStream: Pick<CatalogStream, 'isRead' | 'catchUp' | 'submit'>
+  readonly catalogStream: Pick<CatalogStream, 'catchUp' | 'submit'>
   readonly storage: Storage
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments

@@ -9,7 +9,7 @@ import { ArchiveDamagedError } from '../../base/errors.js'
 import { groupBy } from '../../base/group-by.js'
 import { isHashId } from '../../chain/index.js'
 import { tieOf } from '../../placement/rank.js'
-import { isNeverArchived, rankedHolders, sealedBelow } from './archive-runtime.js'
+import { isNeverArchived, policyOf, rankedHolders, sealedBelow } from './archive-runtime.js'
 import { Retries } from './retries.js'
 import type { SegmentObject } from '../../archive/layout.js'
 import type { ListedObject, ObjectStore } from '../../archive/object-store.js'
@@ -86,8 +86,8 @@ export class ArchiveSweeper extends Job {
   }
 
   protected async run (signal: AbortSignal): Promise<void> {
-    const { cluster, catalog, catalogStream, segments, shards, clock } = this.#runtime
-    if (!catalog.archive.enabled || !catalogStream.isRead) {
+    const { cluster, catalog, segments, shards, clock } = this.#runtime
+    if (!catalog.archive.enabled) {
       return
     }
     const isMaster = shards.tail(cluster)?.role === 'master'
@@ -235,11 +235,21 @@ export class ArchiveSweeper extends Job {
 
   /** Deletes what a stream no longer needs, and verifies one of its objects. */
   async #sweep (stream: StreamId, trimmedBelow: number): Promise<void> {
-    const { catalog, segments, clock } = this.#runtime
+    const { catalog, segments, sealedSegments, clock } = this.#runtime
     const { own, others } = await this.inspect(stream, this.signal)
     await this.removeAbandoned(others)
     for (const { key } of [...own.values()].flat().filter(({ number }) => number < trimmedBelow)) {
       await this.#objects.remove(key)
+    }
+    // this also replaces pages that were lost, and deletes those that two nodes have both written
+    await this.#objects.writeSeals(stream, Math.min(catalog.archivedBelow(stream), segments.newest(stream)!.number))
+    // the newest sealed segment can stay unrecorded for a long time
+    const last = segments.numbered(stream, sealedBelow(this.#runtime, stream) - 1)
+    if (
+      last != null && !own.has(last.number) && sealedSegments.serves(last.segment) &&
+      policyOf(this.#runtime, stream).mode === 'on'
+    ) {
+      await this.#objects.ensureUploaded(await this.#objects.certified(stream, last.number))
     }
     const kept = [...own.keys()].filter(number => !segments.isTrimmed(stream, number))
     const chosen = kept[Math.floor(clock.random() * kept.length)]

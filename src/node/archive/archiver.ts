@@ -2,16 +2,13 @@
  * Uploads sealed segments, verifies their objects once the next segment is sealed too, and records that in the catalog.
  * The first of a segment's holders starts immediately, and each other one after a time without progress.
  */
-import { writeSealPages } from '../../archive/seal-pages.js'
 import { Job } from '../../actors/runtime/job.js'
 import { unlessAborted } from '../../base/abort.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { RateLimiter } from '../../base/rate-limiter.js'
 import { isShortOfRoom, policyOf, rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
 import { Retries } from './retries.js'
-import type { ObjectStore } from '../../archive/object-store.js'
 import type { SegmentId, StreamId } from '../../chain/index.js'
-import type { ArchiveClaim } from './archive-claim.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
 import type { SegmentObjects } from './segment-objects.js'
 
@@ -46,8 +43,6 @@ interface Progress {
 
 export class Archiver extends Job {
   readonly #runtime: ArchiveRuntime
-  readonly #store: ObjectStore
-  readonly #claim: ArchiveClaim
   readonly #objects: SegmentObjects
   readonly #progress = new Map<StreamId, Progress>()
   readonly #active = new Set<StreamId>()
@@ -57,11 +52,9 @@ export class Archiver extends Job {
   /** the earliest time of the next record; Infinity while one is in progress */
   #recordAtMs = 0
 
-  constructor (runtime: ArchiveRuntime, store: ObjectStore, claim: ArchiveClaim, objects: SegmentObjects) {
+  constructor (runtime: ArchiveRuntime, objects: SegmentObjects) {
     super('archiving', LOOK_EVERY_MS, runtime)
     this.#runtime = runtime
-    this.#store = store
-    this.#claim = claim
     this.#objects = objects
     this.#retries = new Retries(runtime.clock, RETRY)
     this.#recordRetries = new Retries(runtime.clock, RETRY)
@@ -72,8 +65,8 @@ export class Archiver extends Job {
   }
 
   protected run (): void {
-    const { catalog, catalogStream, segments, clock } = this.#runtime
-    if (!catalog.archive.enabled || !catalogStream.isRead) {
+    const { catalog, segments, clock } = this.#runtime
+    if (!catalog.archive.enabled) {
       this.#progress.clear() // the store may be another one when it is enabled again
       return
     }
@@ -181,7 +174,7 @@ export class Archiver extends Job {
 
   /** Writes the seals of the verified segments, and then records them. */
   async #record (verified: ReadonlyArray<readonly [StreamId, Progress]>): Promise<void> {
-    const { catalogStream, sealHistory, peers, clock, log } = this.#runtime
+    const { catalogStream, peers, clock, log } = this.#runtime
     const { signal } = this
     const entries = verified.map(([streamId, { verifiedBelow, recovery }]) => ({
       streamId,
@@ -191,11 +184,7 @@ export class Archiver extends Job {
     const written = await inParallel(entries, STREAMS_MAX, async entry => {
       const { streamId: stream, archivedBelow: before } = entry
       try {
-        await this.#claim.confirmWritable(signal)
-        await sealHistory.fill(stream, before, signal)
-        const seals = async (from: number, limit: number): ReturnType<typeof sealHistory.list> =>
-          await sealHistory.list(stream, from, limit)
-        await writeSealPages(this.#store, { stream, before, seals, clock, signal })
+        await this.#objects.writeSeals(stream, before)
         return [entry]
       } catch (err) {
         this.#fail(this.#recordRetries, stream)

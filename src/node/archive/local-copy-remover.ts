@@ -58,9 +58,9 @@ export class LocalCopyRemover extends Job {
   }
 
   protected async run (signal: AbortSignal): Promise<void> {
-    const { catalog, catalogStream, clock, log } = this.#runtime
+    const { catalog, clock, log } = this.#runtime
     if (
-      !catalog.archive.enabled || !catalogStream.isRead || !this.#retries.isDue('store') ||
+      !catalog.archive.enabled || !this.#retries.isDue('store') ||
       (clock.nowMs() < this.#searchAtMs && !isShortOfRoom(this.#runtime))
     ) {
       return

@@ -54,7 +54,7 @@ export class NodeArchive {
     runtime.eraser.addCopies(async () => await eraser.left())
     this.#parts = { claim, objects, sweeper }
     this.#jobs = [
-      new Archiver(runtime, store, claim, objects),
+      new Archiver(runtime, objects),
       new LocalCopyRemover(runtime, claim, objects),
       sweeper,
       eraser

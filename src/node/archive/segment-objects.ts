@@ -4,6 +4,7 @@
  */
 import { ArchivedSegment, ObjectGoneError } from '../../archive/archived-segment.js'
 import { listSegment, sealNameOf, segmentPrefix, supersedes } from '../../archive/layout.js'
+import { writeSealPages } from '../../archive/seal-pages.js'
 import { framesOfStore, writeSegmentObject } from '../../archive/write-segment-object.js'
 import { paceBetweenAppends } from '../../actors/maintenance/pace.js'
 import { ArchiveDamagedError, BusyError, CatenaryError } from '../../base/errors.js'
@@ -41,6 +42,7 @@ export class SegmentObjects {
   readonly #paceRead: (bytes: number) => Promise<void>
   /** by the prefix of their objects */
   readonly #damaged = new Map<string, DamagedSegment>()
+  readonly #settling = new Map<string, Promise<void>>()
   readonly #uploads = new Set<{ readonly stream: StreamId, readonly done: Promise<unknown> }>()
   /** when an upload of each stream last failed */
   readonly #failedMs = new Map<StreamId, number>()
@@ -115,16 +117,23 @@ export class SegmentObjects {
    */
   async settle (segment: CertifiedSegment, versions = false): Promise<void> {
     const { stream, number } = segment
+    // one at a time, so that this node's jobs don't repeat each other's uploads
+    const prefix = segmentPrefix(stream, number)
+    while (this.#settling.has(prefix)) {
+      await this.#settling.get(prefix)
+    }
+    const done = this.#settle(segment, versions).finally(() => this.#settling.delete(prefix))
+    this.#settling.set(prefix, done.catch(() => {}))
     try {
-      await this.#settle(segment, versions)
-      this.#damaged.delete(segmentPrefix(stream, number))
+      await done
+      this.#damaged.delete(prefix)
     } catch (err) {
       const isWaiting = err instanceof NoObjectError && number >= this.#runtime.catalog.archivedBelow(stream)
       if (err instanceof ArchiveDamagedError && !(err instanceof ObjectGoneError) && !isWaiting) {
-        if (!this.#damaged.has(segmentPrefix(stream, number))) {
+        if (!this.#damaged.has(prefix)) {
           this.#runtime.log.error('could not verify segment %d of %s in the archive: %e', number, stream, err)
         }
-        this.#damaged.set(segmentPrefix(stream, number), { stream, number, reason: err.reason })
+        this.#damaged.set(prefix, { stream, number, reason: err.reason })
       }
       throw err
     }
@@ -213,6 +222,22 @@ export class SegmentObjects {
       }
     }
     await this.settle(segment)
+  }
+
+  /** Makes the pages of seals cover the stream's segments before a number. */
+  async writeSeals (stream: StreamId, before: number): Promise<void> {
+    const { sealHistory, clock } = this.#runtime
+    if (before > 0) {
+      await this.#claim.confirmWritable(this.#signal)
+      await this.certified(stream, before - 1)
+      await writeSealPages(this.#store, {
+        stream,
+        before,
+        seals: async (from, limit) => await sealHistory.list(stream, from, limit),
+        clock,
+        signal: this.#signal
+      })
+    }
   }
 
   /** Resolves once the uploads of a stream that have begun can no longer add an object. */

@@ -310,7 +310,11 @@ export class NodeDirectoryService implements DirectoryService {
 
   async #answer (stream: StreamId, { key, fromNumber, limit }: LookupRequest): Promise<LookupAnswer> {
     const { shards, segments, catalog, addressesOf, directory } = this.#options
-    const members = { all: this.#options.members.all(), isRemoved: (peer: string) => catalog.removedAt(peer) != null }
+    const members: KnownMembers = {
+      all: this.#options.members.all(),
+      isRemoved: peer => catalog.removedAt(peer) != null,
+      placedLike: listed => segments.isArchived(stream, listed.number) ? segments.of(stream).at(-1) ?? listed : listed
+    }
     const membersAsOf = this.#options.members.asOf
     const asked = 'segment' in key && fromNumber == null ? await this.#segment(key.segment) : undefined
     const page = fromNumber == null ? undefined : await this.#page(stream, fromNumber, Math.min(limit, SEGMENTS_MAX))
@@ -382,6 +386,8 @@ function unfinished (name: string): StreamUnavailableError {
 interface KnownMembers {
   readonly all: readonly PlacementMember[]
   readonly isRemoved: (peer: string) => boolean
+  /** returns the newest segment for an archived one, because its holders have the seals for reading the archive */
+  readonly placedLike: (listed: ListedSegment) => ListedSegment
 }
 
 function info (listed: ListedSegment, sealed: boolean, members: KnownMembers): SegmentInfo {
@@ -394,9 +400,11 @@ function info (listed: ListedSegment, sealed: boolean, members: KnownMembers): S
  * Returns the nodes that may have a sealed segment: its shards that weren't removed, and the nodes that replace missing
  * ones. A shard that isn't a known member comes last, because it may have joined only now.
  */
-function holding (listed: ListedSegment, { all: members, isRemoved }: KnownMembers): Shard[] {
+function holding (listed: ListedSegment, { all: members, isRemoved, placedLike }: KnownMembers): Shard[] {
   const shards = listed.shards.filter(({ peerId }) => !isRemoved(peerId))
-  const others = holdersOf(listed, members).filter(({ peerId }) => shards.every(shard => shard.peerId !== peerId))
+  const others = holdersOf(placedLike(listed), members).filter(({ peerId }) =>
+    shards.every(shard => shard.peerId !== peerId)
+  )
   if (others.length === 0) {
     return [...shards]
   }

@@ -48,6 +48,15 @@ export const SOONEST: Readonly<Record<Mistake, number>> = {
   'unvoted-seal': 0,
   'early-tombstone': 0,
   'unerased-copy': 0,
+  'unrecorded-deletion': 0,
+  'unchecked-deletion': 0,
+  'unclaimed-deletion': 0,
+  'ignored-lifecycle': 0,
+  'unread-object': 2,
+  'removed-rival': 3,
+  'swept-too-far': 0,
+  'swept-in-grace': 0,
+  'unerased-object': 0,
   ...Object.fromEntries(TRANSACTION_MISTAKES.map(mistake => [mistake, 0])) as Record<TransactionMistake, number>
 }
 

@@ -19,7 +19,7 @@ import type { Stream } from '../../../src/client/index.js'
 import type { ClusterFile } from '../../../src/node/cluster-file.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { Profile } from './profile.js'
-import type { BrokenNode, Life, NodeOutcome, World } from './world.js'
+import type { BrokenNode, Life, NodeOutcome, SimMachine, World } from './world.js'
 
 const APPEND_EVERY_MS = 15
 
@@ -102,7 +102,7 @@ export class CalmCluster implements World {
     machine.start(cluster)
   }
 
-  removed (): void {}
+  removed (_machine: SimMachine, _path: string): void {}
 
   powerLost (): void {}
 

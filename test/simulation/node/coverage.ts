@@ -28,7 +28,16 @@ export const FAULTS = [
   'machines lost permanently',
   'folders restored',
   'liars',
-  'answers forged'
+  'answers forged',
+  'failed requests to the archive',
+  'unanswered requests to the archive',
+  'late requests to the archive',
+  'slow requests to the archive',
+  'lost requests to the archive',
+  'damaged requests to the archive',
+  'outages of the archive',
+  'empty mounts',
+  'objects lost'
 ] as const
 export const EVENTS = [
   'elections',
@@ -78,7 +87,9 @@ export const EVENTS = [
   'compactions',
   'automatic compactions',
   'false compactions',
-  'missed deletes'
+  'missed deletes',
+  'archived copies deleted',
+  'objects deleted'
 ] as const
 
 export type Counted = typeof FAULTS[number] | typeof EVENTS[number]

@@ -183,11 +183,13 @@ export class Machine implements SimMachine {
     for (const writes of (await journalOf(this.disk)).values()) {
       this.#world.coverage.count('writes found in journals', writes.length)
     }
+    const archive = this.#world.archiveOf?.(this, life)
     const storage = await DiskStorage.open(
       { folder: this.name, disk, values },
       {
         clock: process,
         bootId: this.bootId,
+        roomBytes: archive?.roomBytes,
         journal: this.#world.profile.journal ? JOURNAL : undefined,
         tailCache: this.#world.profile.bypassesCache ? TAIL_CACHE : undefined,
         onWarning: warning => {
@@ -199,6 +201,7 @@ export class Machine implements SimMachine {
       cluster,
       members: life.members,
       storage,
+      archiveStore: archive?.store,
       signer: signerOf(this.peerId),
       verify,
       clock: process,
@@ -221,6 +224,7 @@ export class Machine implements SimMachine {
         ...(this.#world.profile.moves ? { repairDelayMs: REPAIR_DELAY_MS, lostAfterMs: LOST_AFTER_MS } : {})
       },
       maintenance: {
+        ...archive?.maintenance,
         ...(this.isLiar || this.#world.broken.has('trusted-clock') ? { clockApartMaxMs: Infinity } : {}),
         ...(this.#world.profile.moves ? { dropEveryMs: DROP_EVERY_MS } : {})
       },

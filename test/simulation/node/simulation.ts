@@ -18,6 +18,7 @@ import { clusterOf } from '../../../src/node/cluster-file.js'
 import { holdersOf } from '../../../src/placement/holders.js'
 import { random } from '../../../src/replication/random.js'
 import { Timeline } from '../timeline.js'
+import { ArchiveSimulation } from './archive-simulation.js'
 import { Coverage } from './coverage.js'
 import { Faults } from './faults.js'
 import { Health, isDamaged, isHalfCopied, pathOf, stateOf } from './health.js'
@@ -30,6 +31,7 @@ import { checkProof, checkReceipts } from './proofs.js'
 import { SimClient, valuesOf } from './sim-client.js'
 import { SimErasures } from './sim-erasures.js'
 import { SimFlows } from './sim-flows.js'
+import { ARCHIVE_MISTAKES } from './misarchive.js'
 import { misjudge } from './misjudge.js'
 import { GrowthSimulation } from './growth-simulation.js'
 import { GROWTH_MISTAKES } from './misgrow.js'
@@ -78,6 +80,8 @@ const GROWTH_EVERY = 20
 const TRANSACTIONS_EVERY = 20
 /** one of so many seeds compacts a stream */
 const COMPACTIONS_EVERY = 20
+/** one of so many seeds has an archive */
+const ARCHIVES_EVERY = 20
 
 const BRIEF_MOVES = { ...MOVES, machines: 4, faultMs: 4_000 }
 
@@ -767,6 +771,13 @@ export async function simulateNodes (
       : broken.some(mistake => COMPACTION_MISTAKES.includes(mistake))
   ) {
     return await new CompactionSimulation(seed, trace, broken).run()
+  }
+  if (
+    broken == null || broken.length === 0
+      ? seed % ARCHIVES_EVERY === 10
+      : broken.some(mistake => ARCHIVE_MISTAKES.includes(mistake))
+  ) {
+    return await new ArchiveSimulation(seed, trace, broken).run()
   }
   if ((broken == null || broken.length === 0) && seed % TRANSACTIONS_EVERY === TRANSACTIONS_EVERY - 4) {
     const turn = Math.floor(seed / TRANSACTIONS_EVERY)

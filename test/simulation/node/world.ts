@@ -1,4 +1,6 @@
 /** What the parts of a simulation of whole nodes know of one another. */
+import type { MaintenanceOptions } from '../../../src/actors/ports.js'
+import type { ObjectStore } from '../../../src/archive/object-store.js'
 import type { DescribedSegment, SegmentId, StreamId } from '../../../src/chain/index.js'
 import type { MemberList } from '../../../src/cluster/member-list.js'
 import type { NodeCore } from '../../../src/node/node-core.js'
@@ -68,7 +70,7 @@ export interface SimMachine {
  * should hold it, without asking whether they do; one that trims by its clock, whatever the others' say; a pipeline
  * that each process runs under another name; nodes that believe a folder which was restored from a snapshot; nodes that
  * want one that drains, or count on one that was removed, or begin with the members of their first day; clients that
- * take one node's word; and what `misjudge.ts` and `misrecover.ts` have.
+ * take one node's word; and what `misjudge.ts`, `misrecover.ts` and `misarchive.ts` have.
  */
 export type BrokenNode =
   'same-boot' |
@@ -107,7 +109,16 @@ export type BrokenNode =
   'kept-record' |
   'unvoted-seal' |
   'early-tombstone' |
-  'unerased-copy'
+  'unerased-copy' |
+  'unrecorded-deletion' |
+  'unchecked-deletion' |
+  'unclaimed-deletion' |
+  'ignored-lifecycle' |
+  'unread-object' |
+  'removed-rival' |
+  'swept-too-far' |
+  'swept-in-grace' |
+  'unerased-object'
 
 /** Blocks that no node still has, although they were decided. */
 export interface Lost {
@@ -115,6 +126,12 @@ export interface Lost {
   readonly values: ReadonlySet<string>
   /** when the last of them went */
   readonly lastMs: number
+}
+
+export interface NodeArchiveParts {
+  readonly store: ObjectStore | undefined
+  readonly roomBytes: number | undefined
+  readonly maintenance: MaintenanceOptions
 }
 
 export interface World {
@@ -147,6 +164,8 @@ export interface World {
   readonly trace: ((line: string) => void) | undefined
   /** returns what serves Kafka clients on a node @default nothing */
   readonly kafka?: ((life: Life) => NodeParts['kafka']) | undefined
+  /** Returns what a node needs for an archive. @default it has none */
+  archiveOf?(machine: SimMachine, life: Life): NodeArchiveParts
   /** Something threw that must not. */
   fail(err: unknown): void
 }

@@ -1,0 +1,365 @@
+import { expect } from 'chai'
+import { createMarker } from '../../../src/archive/layout.js'
+import { failureOf } from '../../cluster/eventually.js'
+import { ArchivingCluster, SEGMENT_BYTES } from './archiving-cluster.js'
+import { peerIdOf } from './keys.js'
+import type { Stream, StreamArchiveReport } from '../../../src/client/index.js'
+
+const HOUR_MS = 3_600_000
+const OTHER_CLAIM = `claims/${'f'.repeat(32)}`
+
+describe('nodes with an archive', () => {
+  let cluster: ArchivingCluster
+  let orders: Stream
+  let texts: string[]
+  let heights: number[]
+
+  const start = async (prepare = (): void => {}): Promise<void> => {
+    cluster = new ArchivingCluster(1)
+    prepare()
+    await cluster.pass(1_500)
+    orders = await cluster.until(cluster.operator.createStream('orders', { segmentBytes: SEGMENT_BYTES }))
+    ;[texts, heights] = [[], []]
+  }
+  const enable = async (keepLocalMs = 0, takeOver = false): Promise<unknown> =>
+    await cluster.until(cluster.archive.enable({ keepLocalMs, takeOver }))
+  /** Appends until so many segments are sealed. */
+  const fill = async (sealed: number): Promise<void> => {
+    while (Math.max(...files().flat()) < sealed) {
+      texts.push(`order ${texts.length};`)
+      heights.push(await cluster.until(cluster.append(orders, texts.at(-1)!)))
+    }
+  }
+  const files = (): number[][] => cluster.machines.map(machine => cluster.filesOf(machine, orders.id))
+  const onAll = (...numbers: number[]): number[][] => cluster.machines.map(() => numbers)
+  const objects = (): number[] => cluster.bucket.objectsOf(orders.id).map(({ number }) => number)
+  const keyOf = (number: number): string => cluster.bucket.objectsOf(orders.id).find(o => o.number === number)!.key
+  const put = (key: string, data: Uint8Array = new Uint8Array(0), modifiedMs = 0): unknown =>
+    cluster.bucket.memory.objects.set(key, { data, modifiedMs })
+  const keys = (prefix = ''): string[] =>
+    [...cluster.bucket.memory.objects.keys()].filter(key => key.startsWith(prefix))
+  const report = async (): Promise<StreamArchiveReport> =>
+    (await cluster.until(cluster.archive.status())).streams.find(({ name }) => name === 'orders')!
+  const problems = async (): Promise<string> => (await cluster.until(cluster.archive.status())).problems.join('\n')
+  const refusal = async (call: Promise<unknown>): Promise<string> => (await cluster.until(failureOf(call))).message
+  const expectAllBlocks = async (): Promise<void> => {
+    expect(await cluster.until(cluster.textsOf('orders'))).to.deep.equal(texts)
+  }
+  const restart = async (...machines: ArchivingCluster['machines']): Promise<void> => {
+    machines.forEach(machine => {
+      machine.die(true)
+      machine.start(cluster.cluster)
+    })
+    await cluster.pass(3_000)
+  }
+  const unstated = async (): Promise<string[]> =>
+    (await cluster.until(orders.erasures.report())).missing.map(({ reason }) => reason)
+
+  afterEach(() => {
+    cluster.end()
+  })
+
+  it('upload each segment once, keep their copies as long as the stream says, and list only what they hold', async () => {
+    await start()
+    await enable(HOUR_MS)
+    await fill(6)
+    await cluster.pass(3_000)
+    expect([objects(), files()]).to.deep.equal([[0, 1, 2, 3, 4, 5], onAll(0, 1, 2, 3, 4, 5, 6)])
+    expect(await report()).to.include({ archivedBelow: 5, archived: 5, localCopies: 15, waiting: 0 })
+
+    await cluster.until(cluster.archive.configureStream(orders.id, { keepLocalMs: 0, archive: false }))
+    await fill(8)
+    await cluster.pass(3_000)
+    expect([objects().length, files()[0]!.length]).to.deep.equal([6, 9])
+
+    await cluster.until(cluster.archive.configureStream(orders.id, { archive: true }))
+    await cluster.pass(4_000)
+    expect([objects().length, files()]).to.deep.equal([8, onAll(7, 8)])
+    await restart(...cluster.machines)
+    for (const { life } of cluster.machines) {
+      const entries = await cluster.until(life!.storage!.segmentEntries(orders.id, 0, 100))
+      expect(entries.map(({ number }) => number)).to.deep.equal([6, 7, 8])
+    }
+    await expectAllBlocks()
+    expect(await refusal(orders.alter({ keyIndex: true }))).to.contain('it has archived segments')
+  })
+
+  it("don't archive streams with a key index, or internal ones", async () => {
+    await start()
+    await enable()
+    const table = await cluster.until(
+      cluster.operator.createStream('table', { keyIndex: true, segmentBytes: SEGMENT_BYTES })
+    )
+    await cluster.until(orders.group('billing').create())
+    for (let count = 0; count < 30; count++) {
+      await cluster.until(table.append({ key: 'k', value: 'x'.repeat(7_000) }))
+    }
+    await cluster.pass(3_000)
+
+    expect(keys('streams/')).to.deep.equal([])
+    expect((await cluster.until(cluster.archive.status())).streams.map(({ name, mode }) => `${name} ${mode}`))
+      .to.deep.equal(['orders on', 'table excluded'])
+  })
+
+  it('refuse to enable a location that not all of them reach, or that has something else', async () => {
+    await start(() => {
+      cluster.withoutArchive.add(cluster.machines[1]!)
+    })
+    const { memory } = cluster.bucket
+    expect(await refusal(cluster.archive.enable())).to.contain('node-2').and.contain('without --archive')
+    expect(keys()).to.deep.equal([])
+    cluster.withoutArchive.clear()
+    await restart(cluster.machines[1]!)
+
+    put('photo.jpg')
+    expect(await refusal(cluster.archive.enable())).to.contain('photo.jpg')
+    for (
+      const [format, id, words] of [
+        ['backup', cluster.cluster.cluster, 'a backup'],
+        ['archive', orders.id, orders.id]
+      ] as const
+    ) {
+      memory.objects.clear()
+      await createMarker(memory, { format, cluster: id })
+      expect(await refusal(cluster.archive.enable({ takeOver: true }))).to.contain(words)
+      expect(keys()).to.deep.equal(['catenary.json'])
+    }
+    memory.objects.clear()
+    expect((await cluster.until(failureOf(cluster.client(peerIdOf(100)).cluster.archive.enable()))).name)
+      .to.equal('NotAllowedError')
+
+    cluster.bucket.faultOf = (operation, _, node) => operation === 'list' && node === 'node 2' ? 'failed' : undefined
+    expect(await refusal(cluster.archive.enable())).to.contain("node-3 doesn't")
+    expect((await cluster.until(cluster.archive.status())).enabled).to.equal(false)
+  })
+
+  it('only read once another history has claimed the archive, until they take it over', async () => {
+    await start()
+    await enable()
+    await fill(3)
+    await cluster.pass(3_000)
+    put(OTHER_CLAIM)
+    await cluster.pass(11_000)
+    await fill(5)
+    await cluster.pass(3_000)
+
+    expect([objects(), files()]).to.deep.equal([[0, 1, 2], onAll(2, 3, 4, 5)])
+    expect(await report()).to.include({ waiting: 2 })
+    expect(await problems()).to.contain(OTHER_CLAIM)
+    await expectAllBlocks()
+    expect(await refusal(cluster.archive.enable())).to.contain('--take-over')
+
+    await enable(0, true)
+    await cluster.pass(10_000)
+    expect([keys('claims/').length, files(), await problems()]).to.deep.equal([1, onAll(4, 5), ''])
+
+    // an empty mount is no new archive
+    const { memory } = cluster.bucket
+    cluster.bucket.memory = cluster.bucket.newMemory()
+    expect(await refusal(cluster.archive.enable())).to.contain('has archived segments')
+    expect(keys()).to.deep.equal([])
+    cluster.bucket.memory = memory
+  })
+
+  it('renew the claim after an hour, and add no other one while the store refuses it', async () => {
+    await start()
+    await enable()
+    const [first] = keys('claims/')
+    const refused = new Set<string>()
+    cluster.bucket.faultOf = (operation, key) => operation === 'put' && refused.add(key).size > 0 ? 'failed' : undefined
+    const anHourLater = async (): Promise<void> => {
+      cluster.machines.forEach(({ wall }) => {
+        wall.offsetMicros += HOUR_MS * 1000
+      })
+      await restart(...cluster.machines)
+      await cluster.pass(70_000)
+    }
+    await anHourLater()
+    expect([keys('claims/'), refused.size]).to.deep.equal([[first], 1])
+
+    cluster.bucket.faultOf = () => undefined
+    await anHourLater()
+    expect(keys('claims/')).to.deep.equal([...refused])
+  })
+
+  it('upload a lost or damaged object again before they delete their copies, and report one that is gone', async () => {
+    await start()
+    await enable(HOUR_MS)
+    await fill(4)
+    await cluster.pass(3_000)
+    cluster.bucket.memory.objects.delete(keyOf(0))
+    cluster.bucket.damage(keyOf(1))
+    cluster.bucket.memory.rules = ['expires after 30 days']
+    await enable()
+    await cluster.pass(3_000)
+    expect(files()).to.deep.equal(onAll(0, 1, 2, 3, 4))
+
+    cluster.bucket.memory.objects.delete(keyOf(2))
+    expect(await problems()).to.contain('expires after 30 days')
+    cluster.bucket.memory.rules = undefined
+    await enable()
+    await cluster.pass(20_000)
+    expect(files()).to.deep.equal(onAll(3, 4))
+    await expectAllBlocks()
+
+    for (const { key } of cluster.bucket.objectsOf(orders.id).filter(({ number }) => number === 1)) {
+      cluster.bucket.memory.objects.delete(key)
+    }
+    put(`streams/${orders.id}/notes.txt`)
+    const { streams, problems: found, warnings } = await cluster.until(cluster.archive.status())
+    expect(streams[0]).to.deep.include({ damaged: [{ number: 1, reason: 'it has no object' }], unknownNames: 1 })
+    expect([found.length, warnings.length]).to.deep.equal([1, 2])
+  })
+
+  it('stop at three invalid objects of a segment, and keep their copies', async () => {
+    await start()
+    await enable()
+    cluster.bucket.faultOf = operation => operation === 'get' ? 'damaged' : undefined
+    await fill(2)
+    await cluster.pass(20_000)
+
+    expect([objects().filter(number => number === 0).length, files()]).to.deep.equal([3, onAll(0, 1, 2)])
+    expect(await report()).to.include({ archivedBelow: 0, damagedCount: 1 })
+  })
+
+  it("take a writer's data with little room, although the first uploader fails and the store stops", async () => {
+    await start(() => {
+      // the catalog's first segment takes 8 MiB
+      cluster.roomBytes = 8 * 1024 * 1024 + 10 * SEGMENT_BYTES
+    })
+    await enable(HOUR_MS)
+    let broken: string | undefined
+    cluster.bucket.faultOf = (operation, key, node) =>
+      operation === 'put' && key.endsWith('.segment') && (broken ??= node) === node ? 'failed' : undefined
+    await fill(15)
+    cluster.bucket.memory.isDown = true
+    void cluster.sleep(10_000).then(() => {
+      cluster.bucket.memory.isDown = false
+    })
+    await fill(40)
+
+    // five minutes for a rank, or one for a record, would take far longer
+    expect(cluster.timeline.nowMs).to.be.below(90_000)
+    await expectAllBlocks()
+  })
+
+  it('copy no archived segment to a new disk, and retire a shard that has missed its seal', async () => {
+    await start()
+    await enable()
+    await fill(1)
+    const [wiped, away] = [cluster.machines[0]!, cluster.machines[1]!]
+    away.die(true)
+    await fill(7)
+    await cluster.pass(4_000)
+    away.start(cluster.cluster)
+    await cluster.pass(25_000)
+    const { archivedBelow } = await report()
+    expect(Math.min(...files().flat())).to.equal(archivedBelow)
+
+    await enable(HOUR_MS)
+    await fill(archivedBelow + 5)
+    await cluster.pass(3_000)
+    const needed = (await report()).archivedBelow
+    wiped.wipe()
+    wiped.start(cluster.cluster)
+    await cluster.pass(15_000)
+    expect([files()[0]![0], files()[2]![0]]).to.deep.equal([needed, archivedBelow])
+    expect(await wiped.life!.core!.whyUnready()).to.deep.equal([])
+    await expectAllBlocks()
+  })
+
+  it('take the seals from the archive if no node has them', async () => {
+    await start()
+    await enable()
+    await fill(5)
+    await cluster.pass(3_000)
+    for (const machine of cluster.machines) {
+      await cluster.until(machine.life!.storage!.forgetStream(orders.id, 0))
+    }
+    await restart(...cluster.machines)
+    await fill(7)
+    await cluster.pass(3_000)
+
+    await expectAllBlocks()
+  })
+
+  it('delete the objects of trimmed and purged streams, but never those with another seal or name', async () => {
+    await start(() => {
+      cluster.maintenance = { archiveSweepEveryMs: 5_000 }
+    })
+    await enable()
+    await fill(4)
+    await cluster.pass(3_000)
+    const [foreign, unknown] = [keyOf(0).replace(/-\w{16}-/, `-${'0'.repeat(16)}-`), `streams/${orders.id}/notes.txt`]
+    const [abandoned, recent] = [`${keyOf(2)}.${'a'.repeat(12)}.tmp`, `${keyOf(2)}.${'b'.repeat(12)}.tmp`]
+    ;[foreign, unknown, abandoned].forEach(key => put(key))
+    put(recent, undefined, Number.MAX_SAFE_INTEGER)
+    const { segments } = await cluster.until(orders.info())
+    await cluster.until(cluster.archive.disable())
+    await cluster.until(orders.trim({ before: segments[2]!.baseHeight }))
+    await cluster.pass(11_000)
+    expect(objects()).to.deep.equal([0, 0, 1, 2, 3])
+
+    await enable()
+    await cluster.pass(16_000)
+    expect(objects()).to.deep.equal([0, 2, 3, 4])
+    expect(keys()).to.include.members([foreign, unknown, recent]).and.not.include(abandoned)
+    expect(await report()).to.include({ foreignObjects: 1, unknownNames: 1, damagedCount: 0 })
+
+    await cluster.until(orders.remove({ graceMs: 0 }))
+    await cluster.pass(12_000)
+    expect(keys('streams/')).to.deep.equal([unknown])
+  })
+
+  it('state an erasure only once no object, version or temporary file has the data', async () => {
+    await start()
+    await enable()
+    await fill(3)
+    await cluster.pass(3_000)
+    const [old] = cluster.bucket.objectsOf(orders.id)
+    const temporary = `${old!.key}.${'a'.repeat(12)}.tmp`
+    cluster.bucket.memory.versions.push({ key: old!.key, bytes: old!.bytes, modifiedMs: 0, version: 'locked' })
+    put(temporary, undefined, Number.MAX_SAFE_INTEGER)
+    await cluster.until(orders.erase([heights[0]!], { delayMs: 0 }))
+    await cluster.pass(2_000)
+
+    expect(cluster.bucket.keysWith(texts.shift()!)).to.deep.equal([])
+    expect(cluster.bucket.objectsOf(orders.id).map(({ form }) => form)).to.deep.equal([1, 0, 0])
+    await cluster.pass(2_000)
+    for (const remove of [
+      () => cluster.bucket.memory.objects.delete(temporary),
+      () => cluster.bucket.memory.versions.pop()
+    ]) {
+      expect((await unstated()).filter(reason => reason.includes(old!.id))).to.have.length(3)
+      remove()
+      await cluster.pass(10_000)
+    }
+    await cluster.pass(10_000)
+    expect(await unstated()).to.deep.equal([])
+    await restart(cluster.machines[0]!)
+    expect(await unstated()).to.deep.equal([])
+    await expectAllBlocks()
+  })
+
+  it('state no erasure while an earlier upload may still arrive, also after a restart', async () => {
+    await start()
+    await enable()
+    let uploader: string | undefined
+    cluster.bucket.faultOf = (operation, key, node) => {
+      const isFirst = operation === 'put' && key.endsWith('.segment') && uploader == null
+      uploader ??= isFirst ? node : undefined
+      return isFirst ? 30_000 : undefined
+    }
+    await fill(1)
+    await cluster.pass(1_500)
+    await cluster.until(orders.erase([heights[0]!], { delayMs: 0 }))
+    await cluster.pass(14_000)
+    expect(await unstated()).to.have.length(1)
+    await restart(cluster.machines.find(({ name }) => name === uploader)!)
+    await cluster.pass(20_000)
+    expect([cluster.bucket.keysWith(texts[0]!).length, (await unstated()).length]).to.deep.equal([1, 1])
+
+    await cluster.pass(42_000)
+    expect([cluster.bucket.keysWith(texts[0]!), await unstated()]).to.deep.equal([[], []])
+  })
+})

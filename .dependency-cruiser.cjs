@@ -6,7 +6,7 @@ const { peerDependencies } = require('./package.json')
  */
 const folders = [
   ['cli'],
-  ['node'],
+  ['node', 'offline'],
   ['backup'],
   ['console'],
   ['kafka'],

@@ -34,7 +34,8 @@ const LIBRARY = {
   node: 'dist/src/node/index.js',
   chain: 'dist/src/chain/index.js',
   tlog: 'dist/src/tlog/index.js',
-  backup: 'dist/src/backup/index.js'
+  backup: 'dist/src/backup/index.js',
+  archive: 'dist/src/offline/index.js'
 }
 /** modules that the console never runs */
 const LEFT_OUT_OF_CONSOLE = [
@@ -173,7 +174,7 @@ async function writeCommonJs () {
 async function writeWeb () {
   const { metafile } = await build({
     ...COMMON,
-    entryPoints: { client: LIBRARY.client, chain: LIBRARY.chain },
+    entryPoints: { client: LIBRARY.client, chain: LIBRARY.chain, archive: LIBRARY.archive },
     outdir: webOutput,
     format: 'esm',
     platform: 'browser',

@@ -3,11 +3,11 @@ import PQueue from 'p-queue'
 import { ArchiveDamagedError, ArchiveUnavailableError, BusyError, ClosedError } from '../base/errors.js'
 import { lruCache } from '../base/lru-cache.js'
 import { RateLimiter } from '../base/rate-limiter.js'
-import { bytesEqual, concat, PREFIX_WORDS, toHex } from '../chain/index.js'
+import { bytesEqual, concat, toHex } from '../chain/index.js'
 import { ArchivedSegment, ObjectGoneError, REQUEST_CHUNKS_MAX } from './archived-segment.js'
 import { listSegment, sealNameOf, segmentPrefix } from './layout.js'
 import { verifiedFramesOf } from './object-format.js'
-import { wordOf } from './token-table.js'
+import { heightAmong } from './token-table.js'
 import type { Clock } from '../base/clock.js'
 import type { CertifiedSeal, DescribedSegment, Height, HeightRange, VerifySignature } from '../chain/index.js'
 import type { ProvenChunk } from './archived-segment.js'
@@ -295,7 +295,7 @@ export class ArchiveCache {
     const name = `${nameOf(sealed)} ${toHex(hash)}`
     const search = async (archived: ArchivedSegment): Promise<Height> => {
       for (const index of await this.#inTurn(reader, async () => await archived.chunksWith(hash, { signal }))) {
-        const height = await heightIn(await this.chunk(archived, index, reader), hash)
+        const height = heightAmong(await verifiedFramesOf((await this.chunk(archived, index, reader)).bytes), hash)
         if (height != null) {
           return height
         }
@@ -364,17 +364,4 @@ function nameOf ({ seal }: SealedSegment): string {
 
 function chunkNameOf ({ object }: ArchivedSegment, index: number): string {
   return `${object.key} ${index}`
-}
-
-async function heightIn ({ bytes }: ProvenChunk, hash: Uint8Array): Promise<Height | undefined> {
-  const word = wordOf(hash)
-  for (const frame of await verifiedFramesOf(bytes)) {
-    for (let index = 0; index < frame.count; index++) {
-      if (frame.prefixes![index * PREFIX_WORDS] === word && bytesEqual(frame.hashOf(index), hash)) {
-        return frame.height + index
-      }
-    }
-  }
-
-  return undefined
 }

@@ -7,6 +7,7 @@ import {
   BlockKind,
   bytesEqual,
   concat,
+  decodeCertificate,
   erasedRanges,
   follows,
   HASH_BYTES,
@@ -42,6 +43,7 @@ import type {
   Frame,
   Height,
   HeightRange,
+  SegmentId,
   Timestamp,
   VerifySignature
 } from '../chain/index.js'
@@ -159,6 +161,22 @@ export class ArchivedSegment {
       }
       return genesisBytes
     })
+  }
+
+  /** Returns the id of the segment that an object's footer names, which isn't verified. */
+  static async segmentIn (
+    store: ObjectStore,
+    object: SegmentObject,
+    { signal }: StoreOptions = {}
+  ): Promise<SegmentId> {
+    return await blaming(
+      object,
+      undefined,
+      signal,
+      async () =>
+        decodeCertificate(SegmentFooter.decode((await readFooter(store, object, signal)).footer).certificateBytes)
+          .segment
+    )
   }
 
   get genesisBytes (): Uint8Array {
@@ -374,7 +392,9 @@ export class ArchivedSegment {
   }
 
   /** Reads the whole object, and verifies that each byte is what an upload of this segment would write. */
-  async verify (options: VerifyObjectOptions = {}): Promise<void> {
+  async verify (
+    options: VerifyObjectOptions & { readonly onFrames?: (frames: readonly Frame[]) => void } = {}
+  ): Promise<void> {
     const { clock = systemClock, signal } = options
     const ending = new ObjectEnding(this.segment, this.seal.certificate)
     const compare = async (expected: Uint8Array, offset: number, part: string): Promise<void> => {
@@ -390,6 +410,7 @@ export class ArchivedSegment {
       await compare(encodeSegmentHeader(this.segment), 0, 'header')
       for await (const { frames } of this.verifiedChunks(options)) {
         ending.add(frames)
+        options.onFrames?.(frames)
       }
       const rest = concat(await ending.finish(this.genesisBytes, clock))
       const offset = this.chunks[0]!.offset + this.usedBytes

@@ -3,8 +3,9 @@
  * bytes, both big-endian, sorted. A reader loads one page to find the chunk of a token.
  */
 import { nextTurn } from '../base/clock.js'
-import { allocate, PREFIX_WORDS } from '../chain/index.js'
+import { allocate, bytesEqual, PREFIX_WORDS } from '../chain/index.js'
 import type { Clock } from '../base/clock.js'
+import type { Frame, Height } from '../chain/index.js'
 
 export const TOKEN_ENTRY_BYTES = 6
 export const TOKEN_PAGE_ENTRIES = 4096
@@ -93,7 +94,7 @@ export function tokenPagesOf (blocks: number): number {
 }
 
 /** Returns the first word of a hash, by which the table is sorted. */
-export function wordOf (bytes: Uint8Array, at = 0): number {
+function wordOf (bytes: Uint8Array, at = 0): number {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getUint32(at)
 }
 
@@ -121,4 +122,18 @@ export function chunksIn (pages: Uint8Array, hash: Uint8Array): number[] {
   }
 
   return [...chunks]
+}
+
+/** Returns the height of the block with a hash in verified frames; undefined if there is none. */
+export function heightAmong (frames: readonly Frame[], hash: Uint8Array): Height | undefined {
+  const word = wordOf(hash)
+  for (const frame of frames) {
+    for (let index = 0; index < frame.count; index++) {
+      if (frame.prefixes![index * PREFIX_WORDS] === word && bytesEqual(frame.hashOf(index), hash)) {
+        return frame.height + index
+      }
+    }
+  }
+
+  return undefined
 }

@@ -14,6 +14,7 @@ const SOURCE = `
   import { verifyProofFile } from 'catenary/chain'
   import { publish } from 'catenary/tlog'
   import { backup } from 'catenary/backup'
+  import { openArchive } from 'catenary/archive'
 
   export async function produce (peers: string[]): Promise<number> {
     const log: Client = await connect({ peers })
@@ -22,7 +23,7 @@ const SOURCE = `
     const text: string = height
     return text.length
   }
-  export { backup, createNode, publish, verifyProofFile }
+  export { backup, createNode, openArchive, publish, verifyProofFile }
 `
 const { CommonJS, Node16, NodeNext } = ts.ModuleKind
 const { Node10, Node16: ByNode16, NodeNext: ByNodeNext } = ts.ModuleResolutionKind

@@ -102,7 +102,7 @@ describe('what is quick to start', () => {
     }
     const listed = components.map(({ purl }) => decodeURIComponent(purl.replace(/^pkg:npm\/|\?.*/g, '')))
     // esbuild names each module in a comment, except in the console, which is minified
-    const code = ['src/bin/catenary.js', 'src/web/client.js', 'src/web/chain.js'].map(read)
+    const code = ['src/bin/catenary.js', 'src/web/client.js', 'src/web/chain.js', 'src/web/archive.js'].map(read)
     const parts = new Set<string>()
     for (const text of code) {
       for (const [part] of text.matchAll(/part-\w+\.js/g)) {

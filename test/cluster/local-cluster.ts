@@ -16,7 +16,10 @@ import type { NodeOptions } from '../../src/node/options.js'
 
 export type LocalOptions =
   Partial<
-    Pick<NodeOptions, 'dht' | 'gossip' | 'http' | 'kafkaCertificate' | 'onLog' | 'repairBytesPerSecond' | 'trimDelayMs'>
+    Pick<
+      NodeOptions,
+      'archive' | 'dht' | 'gossip' | 'http' | 'kafkaCertificate' | 'onLog' | 'repairBytesPerSecond' | 'trimDelayMs'
+    >
   > &
   {
     /** room of node `index` */

@@ -1,20 +1,28 @@
 import { named } from '../arguments.js'
 import { defineCommand } from '../command.js'
+import { archiveOptions, withArchive } from '../from-archive.js'
 import { checkToken } from '../place.js'
 import { valueOf } from '../records.js'
 import { blockAsObject } from './read.js'
+import type { Client } from '../../client/index.js'
+import type { Archive } from '../../offline/index.js'
+import type { LocalContext } from '../command.js'
 
 export const command = defineCommand('fetch <token>', 'print one block', {
-  options: cli => cli.positional('token', { type: 'string', demandOption: true, describe: "the block's token" }),
-  run: ({ token: text }) => {
-    const token = named('<token>', () => checkToken(text))
-    return async ({ client, terminal: { interrupt: signal }, output }) => {
-      const stream = await client.openStreamOf(token, { signal })
-      const block = await stream.fetch(token, { signal })
-      const isRecord = stream.settings.content === 'records'
-      await output.write(
-        output.isJson ? `${JSON.stringify(blockAsObject(block, isRecord))}\n` : valueOf(block, isRecord)
-      )
-    }
-  }
+  options: cli =>
+    cli.positional('token', { type: 'string', demandOption: true, describe: "the block's token" })
+      .options(archiveOptions).requires('accept-erased', 'archive'),
+  runLocally: given => {
+    named('<token>', () => checkToken(given.token))
+    return withArchive(given, async (archive, context) => await fetch(archive, given.token, context))
+  },
+  run: ({ token }) => async context => await fetch(context.client, token, context)
 })
+
+async function fetch (source: Client | Archive, token: string, { terminal, output }: LocalContext): Promise<void> {
+  const { interrupt: signal } = terminal
+  const stream = await source.openStreamOf(token, { signal })
+  const block = await stream.fetch(token, { signal })
+  const isRecord = stream.settings.content === 'records'
+  await output.write(output.isJson ? `${JSON.stringify(blockAsObject(block, isRecord))}\n` : valueOf(block, isRecord))
+}

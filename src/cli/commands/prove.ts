@@ -5,8 +5,11 @@ import { InvalidArgumentError } from '../../base/errors.js'
 import { PartitionedStream } from '../../client/index.js'
 import { named, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
+import { archiveOptions, withArchive } from '../from-archive.js'
 import { onePartition, openAny } from '../open-stream.js'
 import { checkToken, logPlace } from '../place.js'
+import type { Proof } from '../../chain/index.js'
+import type { LocalContext } from '../command.js'
 
 export const command = defineCommand(
   'prove <stream> <block>',
@@ -34,10 +37,21 @@ export const command = defineCommand(
           )
         )
         .requires('log', 'out').requires('out', 'log')
-        .conflicts('log', 'seals'),
+        .conflicts('log', 'seals', 'archive')
+        .options(archiveOptions).requires('accept-erased', 'archive'),
+    runLocally: given => {
+      const wanted = wantedOf(given.block)
+      return withArchive(given, async (archive, context) => {
+        const { interrupt: signal } = context.terminal
+        const stream = await archive.openStream(given.stream, { signal })
+        const proof = await stream.prove(typeof wanted === 'string' ? wanted : { ...wanted, signal })
+        await print(proof, given.seals, async () => encodeSeals(stream.id, await stream.seals(signal)), context)
+      })
+    },
     run: ({ stream: name, block, seals, log, out }) => {
-      const wanted = /^\d{1,15}$/.test(block) ? { height: Number(block) } : named('<block>', () => checkToken(block))
-      return async ({ client, terminal: { cwd, interrupt: signal }, output }) => {
+      const wanted = wantedOf(block)
+      return async context => {
+        const { client, terminal: { cwd, interrupt: signal }, output } = context
         const whole = await openAny(client, name, signal)
         const stream = whole instanceof PartitionedStream && typeof wanted === 'string'
           ? await whole.partitionOf(wanted, { signal })
@@ -60,19 +74,33 @@ export const command = defineCommand(
           return
         }
         const proof = await stream.prove(typeof wanted === 'string' ? wanted : { ...wanted, signal })
-        if (seals != null && proof.compacted != null) {
-          throw new InvalidArgumentError('--seals: the proof of a survivor of a compaction contains its own seals')
-        }
-        if (seals != null) {
-          await written('--seals', async () => {
-            await writeFile(resolve(cwd, seals), encodeSeals(stream.id, await stream.seals(0, undefined, signal)))
-          })
-        }
-        await output.write(encodeProof(seals == null ? proof : { ...proof, seals: [] }))
+        await print(proof, seals, async () => encodeSeals(stream.id, await stream.seals(0, undefined, signal)), context)
       }
     }
   }
 )
+
+function wantedOf (block: string): string | { readonly height: number } {
+  return /^\d{1,15}$/.test(block) ? { height: Number(block) } : named('<block>', () => checkToken(block))
+}
+
+/** Prints a proof. With a file for the seals, it writes them there instead. */
+async function print (
+  proof: Proof,
+  sealsFile: string | undefined,
+  seals: () => Promise<Uint8Array>,
+  { terminal: { cwd }, output }: LocalContext
+): Promise<void> {
+  if (sealsFile != null && proof.compacted != null) {
+    throw new InvalidArgumentError('--seals: the proof of a survivor of a compaction contains its own seals')
+  }
+  if (sealsFile != null) {
+    await written('--seals', async () => {
+      await writeFile(resolve(cwd, sealsFile), await seals())
+    })
+  }
+  await output.write(encodeProof(sealsFile == null ? proof : { ...proof, seals: [] }))
+}
 
 async function written (option: string, write: () => Promise<void>): Promise<void> {
   await write().catch((err: unknown) => {

@@ -6,10 +6,12 @@ import { formatHeights } from '../../client/partitions/position.js'
 import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, positionOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
+import { archiveOptions, withArchive } from '../from-archive.js'
 import { onePartition, openAny, partitionOption } from '../open-stream.js'
 import { checkToken } from '../place.js'
 import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../records.js'
 import { UsageError } from '../usage-error.js'
+import type { Settings } from '../../chain/index.js'
 import type {
   Client,
   From,
@@ -22,15 +24,25 @@ import type {
 } from '../../client/index.js'
 import type { Definition } from '../command.js'
 import type { AnyStream } from '../open-stream.js'
+import type { Syntax } from '../syntax.js'
 import type { Output, Terminal } from '../terminal.js'
 
 export const command = readingCommand('read <name>', 'print blocks up to the current end', false)
+
+function withArchiveOptions (cli: Syntax): Syntax<{ readonly archive?: string, readonly acceptErased?: boolean }> {
+  return cli.options(archiveOptions).requires('accept-erased', 'archive').conflicts(
+    'archive',
+    'partition',
+    'record-key',
+    'last'
+  )
+}
 
 /** Defines `read` or `follow`, which differ in where they start and whether they end. */
 export function readingCommand (words: string, describe: string, follow: boolean): Definition {
   return defineCommand(words, describe, {
     options: cli =>
-      cli
+      (follow ? cli as ReturnType<typeof withArchiveOptions> : withArchiveOptions(cli))
         .positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
         .option('partition', partitionOption)
         .option(
@@ -69,27 +81,35 @@ export function readingCommand (words: string, describe: string, follow: boolean
           describe: 'print raw blocks, each preceded by its length (4 bytes, little-endian)'
         })
         .option('format', textOption(`format of a line: ${FORMAT_WORDS}`, checkFormat)),
-    run: ({ name, partition, recordKey, from, until, after, last, limit, tokens, binary, format, json }) => {
-      if (format != null && (tokens || binary || json)) {
-        throw new UsageError(`--format can't be combined with ${tokens ? '--tokens' : binary ? '--binary' : '--json'}`)
-      }
-      if (binary && (tokens || json)) {
-        throw new UsageError(
-          tokens
-            ? "--binary can't be combined with --tokens: append --binary could not read the output"
-            : "--binary can't be combined with --json"
-        )
-      }
-      return async ({ client, terminal, output }) => {
-        await read(
-          client,
-          { name, partition, recordKey, from, until, after, last, limit, tokens, binary, format, follow },
-          terminal,
-          output
-        )
-      }
+    runLocally: given => {
+      checkOutput(given)
+      return withArchive(given, async (archive, { terminal, output }) => {
+        const { name, from, after, until, limit } = given
+        const { interrupt: signal } = terminal
+        const stream = await archive.openStream(name, { signal })
+        await print(stream.batches({ from, after, until, limit, signal }), stream.settings, given, terminal, output)
+      })
+    },
+    run: given => async ({ client, terminal, output }) => {
+      await read(client, { ...given, follow }, terminal, output)
     }
   })
+}
+
+/** How blocks are printed. */
+type OutputArguments = Pick<ReadArguments, 'tokens' | 'binary' | 'format'>
+
+function checkOutput ({ tokens, binary, format, json }: OutputArguments & { readonly json: boolean }): void {
+  if (format != null && (tokens || binary || json)) {
+    throw new UsageError(`--format can't be combined with ${tokens ? '--tokens' : binary ? '--binary' : '--json'}`)
+  }
+  if (binary && (tokens || json)) {
+    throw new UsageError(
+      tokens
+        ? "--binary can't be combined with --tokens: append --binary could not read the output"
+        : "--binary can't be combined with --json"
+    )
+  }
 }
 
 interface ReadArguments {
@@ -133,37 +153,21 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
     if (after != null || last != null || typeof from === 'number' || typeof until === 'number') {
       onePartition(stream, after != null ? '--after' : last != null ? '--last' : 'A height')
     }
-    const isRecord = stream.settings.content === 'records'
-    const print = options.format == null ? undefined : parseFormat(options.format)
     const place = follow && from === 'end' ? await endAt(stream, terminal) : from
     if (follow) {
       output.say({ event: 'following', name: stream.name, stream: stream.id, from: place }, [
         `following ${stream.name}${typeof place === 'number' ? ` from height ${place}` : ''}`
       ])
     }
-    let isEmpty = true
     const range = { from: place, until, limit, follow, signal }
     const batches = stream instanceof PartitionedStream
       ? merged = stream.batches(range as PartitionedReadOptions)
       : recordKey == null
       ? batchesOf(stream, { ...range, after, last })
       : oneByOne(stream.stream({ ...range, after, last, key: recordKey }))
-    for await (const batch of batches) {
-      const parts: Uint8Array[] = []
-      for (const block of batch.blocks()) {
-        if (print != null) {
-          parts.push(Buffer.from(print(block, isRecord) as Uint8Array), NEWLINE)
-        } else {
-          format(block, options, isRecord, output.isJson, parts)
-        }
-      }
-      if (parts.length > 0) {
-        isEmpty = false
-        await output.write(Buffer.concat(parts))
-      }
-      if (terminal.stdout.destroyed) {
-        return
-      }
+    const isEmpty = await print(batches, stream.settings, options, terminal, output) === 0
+    if (terminal.stdout.destroyed) {
+      return
     }
     if (isEmpty && place === 'end' && limit > 0) {
       output.say({ event: 'nothing', from: place }, [
@@ -193,6 +197,38 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
       output.say({ event: 'stopped', position }, [`to continue, use --from ${position}`])
     }
   }
+}
+
+/** Prints blocks until they end or the output is closed. Returns their number. */
+async function print (
+  batches: AsyncIterable<{ blocks(): Iterable<StreamBlock> }>,
+  { content }: Pick<Settings, 'content'>,
+  options: OutputArguments,
+  terminal: Terminal,
+  output: Output
+): Promise<number> {
+  const isRecord = content === 'records'
+  const lineOf = options.format == null ? undefined : parseFormat(options.format)
+  let count = 0
+  for await (const batch of batches) {
+    const parts: Uint8Array[] = []
+    for (const block of batch.blocks()) {
+      count++
+      if (lineOf != null) {
+        parts.push(Buffer.from(lineOf(block, isRecord) as Uint8Array), NEWLINE)
+      } else {
+        format(block, options, isRecord, output.isJson, parts)
+      }
+    }
+    if (parts.length > 0) {
+      await output.write(Buffer.concat(parts))
+    }
+    if (terminal.stdout.destroyed) {
+      break
+    }
+  }
+
+  return count
 }
 
 /** Reads batches. A position beyond the end yields nothing, whether the stream is locked or not. */
@@ -233,7 +269,7 @@ async function endOfOne (stream: Stream, { startedAtMs, interrupt: signal }: Ter
 
 function format (
   block: StreamBlock,
-  { tokens, binary }: ReadArguments,
+  { tokens, binary }: OutputArguments,
   isRecord: boolean,
   isJson: boolean,
   parts: Uint8Array[]

@@ -19,6 +19,7 @@ import { parseHeights } from '../../client/partitions/position.js'
 import { durationOption, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
 import { nodeInTable } from '../addresses.js'
 import { defineCommand } from '../command.js'
+import { archiveOptions, withArchive } from '../from-archive.js'
 import { isConfirmed } from '../confirm.js'
 import { placeWords } from '../group-arguments.js'
 import { checkWhole, nameOf, onePartition, openAny, openOne, partitionsOf } from '../open-stream.js'
@@ -35,7 +36,7 @@ import { eraseCommand } from './erase.js'
 import { erasuresCommand } from './erasures.js'
 import { verifyPipelines } from './pipeline.js'
 import { compactCommand, compactOf, describeCompact, describeCompaction, withCompact } from './compact.js'
-import type { Client, From, Position, Stream } from '../../client/index.js'
+import type { Client, From, Position, Stream, VerifyOptions, VerifyResult } from '../../client/index.js'
 import type { Settings } from '../../chain/index.js'
 import type { AnyStream } from '../open-stream.js'
 import type { Output, Terminal } from '../terminal.js'
@@ -435,7 +436,21 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             textOption(
               'URL or directory of a published log, which must contain the hash of every block up to its checkpoint'
             )
-          ),
+          )
+          .options(archiveOptions).requires('accept-erased', 'archive').conflicts('archive', 'log'),
+      runLocally: given => {
+        if (given.archive != null && given.lineage) {
+          throw new UsageError("--lineage can't be combined with --archive")
+        }
+        return withArchive(given, async (archive, { terminal, output }) => {
+          const stream = await archive.openStream(given.name, { signal: terminal.interrupt })
+          const { result, text } = await verifyStream(stream, stream.name, terminal, output)
+          const last = result.token == null
+            ? 'it has no data blocks'
+            : `the last block is ${result.token}. Later ones may be missing here, so compare it with a token from elsewhere`
+          await output.result(result, `${text}\n${last}`)
+        })
+      },
       run: ({ name, lineage, log }) => async ({ client, terminal, output }) => {
         const stream = await openAny(client, name, terminal.interrupt)
         if (log != null) {
@@ -648,7 +663,7 @@ async function trimStream (
 async function verifyAll (stream: AnyStream, terminal: Terminal, output: Output): Promise<void> {
   const all = []
   for (const partition of partitionsOf(stream)) {
-    all.push(await verifyStream(partition, terminal, output))
+    all.push(await verifyStream(partition, nameOf(partition), terminal, output))
   }
   await output.result(
     stream instanceof PartitionedStream ? { partitions: all.map(({ result }) => result) } : all[0]!.result,
@@ -656,11 +671,12 @@ async function verifyAll (stream: AnyStream, terminal: Terminal, output: Output)
   )
 }
 
-async function verifyStream (
-  stream: Stream,
+async function verifyStream<Result extends VerifyResult> (
+  stream: { verify(options: Pick<VerifyOptions, 'signal' | 'onProgress'>): Promise<Result> },
+  name: string,
   terminal: Terminal,
   output: Output
-): Promise<{ result: object, text: string }> {
+): Promise<{ result: Omit<Result, 'recoveries'>, text: string }> {
   const signal = terminal.interrupt
   const progress = new Progress(terminal, output, 'verified {bar} {percentage}% {value}/{total}', 1)
   const startedAt = performance.now()
@@ -678,7 +694,7 @@ async function verifyStream (
   const { blocks, certificates, recoveries } = result
   const total = blocks.data + blocks.seal + blocks.snapshot + blocks.producers
   const lines = [
-    `verified ${nameOf(stream)}: ${formatCount(total, 'block')} in ${formatCount(result.segments, 'segment')}, ${
+    `verified ${name}: ${formatCount(total, 'block')} in ${formatCount(result.segments, 'segment')}, ${
       formatSize(result.bytes)
     } in ${seconds.toFixed(2)} s`,
     `blocks by kind: data ${blocks.data}, seals ${blocks.seal}, producers ${blocks.producers}, snapshots ${blocks.snapshot}`,

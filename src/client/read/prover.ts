@@ -1,12 +1,7 @@
 import {
   anchorEndOf,
-  BlockKind,
-  bytesEqual,
-  concat,
-  encodeProofBlock,
   firstKeptBy,
   majority,
-  parseToken,
   recoveryIdOf,
   verifyAnchor,
   verifyCertificate,
@@ -18,9 +13,9 @@ import {
   InvalidProofError,
   NotAllowedError,
   StreamLockedError,
-  TooLargeError,
   TrimmedError
 } from '../../base/errors.js'
+import { proofBlocksOf } from './proof-blocks-of.js'
 import { Reader } from './reader.js'
 import { isInvalidData } from './invalid-data.js'
 import { reportBadCopy } from './report-bad-copy.js'
@@ -30,9 +25,6 @@ import type { CertifiedHeight, PeerAddresses } from '../../protocols/directory/s
 import type { BoundedSegment, ProvenRecovery } from './proven-segments.js'
 import type { PROVE_OPTIONS } from './read-options.js'
 import type { ReaderContext } from './read-plan.js'
-
-/** maximum size of a proof's blocks: proofs are created and verified in memory */
-const BLOCKS_BYTES_MAX = 32 * 1024 * 1024
 
 type ProvedRange = Pick<
   ReturnType<typeof PROVE_OPTIONS.of>,
@@ -268,11 +260,7 @@ export class Prover {
     { producer, token }: Pick<ProvedRange, 'producer' | 'token'>,
     signal: AbortSignal
   ): Promise<Pick<Proof, 'prevHash' | 'blocksBytes'>> {
-    const blocks: Uint8Array[] = []
-    let prevHash: Uint8Array | undefined
-    let bytes = 0
-
-    for await (const { frames } of new Reader(this.#context, {
+    const reader = new Reader(this.#context, {
       from: { type: 'height', height: from },
       segment,
       shards,
@@ -281,31 +269,13 @@ export class Prover {
       waitMs: 0,
       fresh: 'decided',
       signal
-    }).batches()) {
-      for (const frame of frames) {
-        const hasData = frame.kind === BlockKind.data && (producer == null || bytesEqual(frame.producer, producer))
-        for (const cursor = frame.cursor(); cursor.next();) {
-          const { height, index } = cursor
-          if (height === from && token != null && !bytesEqual(frame.hashOf(index), parseToken(token).block)) {
-            throw new BlockNotFoundError(token) // a node has acknowledged a block that it didn't write
-          }
-          if (height >= from && height < until) {
-            prevHash ??= Uint8Array.from(frame.hashBefore(index))
-            const block = encodeProofBlock(cursor, hasData && height < to)
-            bytes += block.length
-            blocks.push(block)
-          }
-        }
-      }
-      if (bytes > BLOCKS_BYTES_MAX) {
-        throw new TooLargeError('A proof of these blocks', bytes, BLOCKS_BYTES_MAX)
-      }
-    }
-    if (prevHash == null) {
+    })
+    const blocks = await proofBlocksOf(reader.batches(), { from, to, until, producer, token })
+    if (blocks == null) {
       throw this.#context.metadata.unavailable(this.#context.stream)
     }
 
-    return { prevHash, blocksBytes: concat(blocks) }
+    return blocks
   }
 }
 

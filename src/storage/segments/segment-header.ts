@@ -1,5 +1,6 @@
 /** The header of a segment's data file, which identifies the file and detects damage. */
 import {
+  allocate,
   bytesEqual,
   decodeDescriptor,
   DESCRIPTOR_BYTES_MAX,
@@ -46,10 +47,10 @@ export function segmentHeaderBytes (descriptorLength: number): number {
   return wholePages(AT.descriptor + descriptorLength + HASH_BYTES)
 }
 
-export function encodeSegmentHeader (header: SegmentHeader): Buffer {
+export function encodeSegmentHeader (header: SegmentHeader): Uint8Array {
   const { descriptor, descriptorBytes } = header
   const length = segmentHeaderBytes(descriptorBytes.length)
-  const bytes = Buffer.alloc(length)
+  const bytes = allocate(length).fill(0)
   const view = new DataView(bytes.buffer, bytes.byteOffset, length)
 
   view.setUint32(0, MAGIC, true)

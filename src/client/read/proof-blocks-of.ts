@@ -1,0 +1,54 @@
+import { BlockNotFoundError, TooLargeError } from '../../base/errors.js'
+import { BlockKind, bytesEqual, concat, encodeProofBlock, parseToken } from '../../chain/index.js'
+import type { Frame, Height, Proof } from '../../chain/index.js'
+
+/** maximum size of a proof's blocks: proofs are created and verified in memory */
+const BLOCKS_BYTES_MAX = 32 * 1024 * 1024
+
+/** The blocks of a proof: those in `[from, to)` with their data, and those up to `until` without. */
+export interface ProofRange {
+  readonly from: Height
+  readonly to: Height
+  readonly until: Height
+  /** only the blocks of this producer have their data @default all */
+  readonly producer?: Uint8Array | undefined
+  /** the token that the first block must have @default any */
+  readonly token?: string | undefined
+}
+
+/**
+ * Encodes the blocks of verified frames for a proof. Returns undefined if the frames have none of them.
+ *
+ * @throws {BlockNotFoundError} {@link TooLargeError}
+ */
+export async function proofBlocksOf (
+  batches: AsyncIterable<{ readonly frames: readonly Frame[] }>,
+  { from, to, until, producer, token }: ProofRange
+): Promise<Pick<Proof, 'prevHash' | 'blocksBytes'> | undefined> {
+  const blocks: Uint8Array[] = []
+  let prevHash: Uint8Array | undefined
+  let bytes = 0
+
+  for await (const { frames } of batches) {
+    for (const frame of frames) {
+      const hasData = frame.kind === BlockKind.data && (producer == null || bytesEqual(frame.producer, producer))
+      for (const cursor = frame.cursor(); cursor.next();) {
+        const { height, index } = cursor
+        if (height === from && token != null && !bytesEqual(frame.hashOf(index), parseToken(token).block)) {
+          throw new BlockNotFoundError(token) // a node has acknowledged a block that it didn't write
+        }
+        if (height >= from && height < until) {
+          prevHash ??= Uint8Array.from(frame.hashBefore(index))
+          const block = encodeProofBlock(cursor, hasData && height < to)
+          bytes += block.length
+          blocks.push(block)
+        }
+      }
+    }
+    if (bytes > BLOCKS_BYTES_MAX) {
+      throw new TooLargeError('A proof of these blocks', bytes, BLOCKS_BYTES_MAX)
+    }
+  }
+
+  return prevHash && { prevHash, blocksBytes: concat(blocks) }
+}

@@ -3,6 +3,7 @@ import { withDeadline } from '../base/deadline.js'
 import { DeadlineError } from '../base/errors.js'
 import { inParallel } from '../base/in-parallel.js'
 import { idToHash } from '../chain/index.js'
+import { ARCHIVE_CONFIGS, checkArchiveConfigs, setArchiveConfigs, withArchiveConfigs } from './archive-configs.js'
 import { CONFIG_TYPE, itemsOf, RESOURCE, TOPIC_CONFIGS } from './config-definitions.js'
 import { distinct, repeatedKeys } from './distinct.js'
 import { adminFailure, KAFKA, KafkaError } from './errors.js'
@@ -151,7 +152,8 @@ export class ConfigAdmin {
         return whole
       }
       const { configs, settings } = await this.#currentOf(whole)
-      return describeTopic(configs, { replication: Math.min(settings.replication, members.all().length) })
+      const described = describeTopic(configs, { replication: Math.min(settings.replication, members.all().length) })
+      return withArchiveConfigs(described, catalog, whole, settings)
     }
     if (resourceType !== RESOURCE.node) {
       return KAFKA.invalidRequest
@@ -238,13 +240,17 @@ export class ConfigAdmin {
     const { catalog, catalogStream, changeQuota, client } = this.#runtime
     demandAdmin(this.#runtime, peer, whole, KAFKA.policyViolation)
     const configs = changed(replacesAll ? new Map() : (await this.#currentOf(whole)).configs, changes)
+    const named = changes.map(({ name }) => name)
+    if (replacesAll || [...ARCHIVE_CONFIGS, 'cleanup.policy'].some(name => named.includes(name))) {
+      checkArchiveConfigs(catalog, configs)
+    }
     if (validateOnly) {
       return
     }
     const stored = configsFrom(whole.kafkaConfigs)
     const entries = [...new Set([...stored.keys(), ...configs.keys()])]
       .filter(name => stored.get(name) !== configs.get(name)).map(name => ({ name, value: configs.get(name) }))
-    if (entries.length > 0) {
+    if (entries.length > 0 || ARCHIVE_CONFIGS.some(name => named.includes(name))) {
       changeQuota.count(peer, whole, whole.name, COMMAND_BYTES)
     }
     const isNamed = (names: readonly string[]): boolean =>
@@ -262,6 +268,7 @@ export class ConfigAdmin {
         await (await client.openStream(stream)).alter(settings)
       })
     }
+    await setArchiveConfigs(this.#runtime, whole.stream, configs, [...named, ...entries.map(({ name }) => name)])
     if (entries.length > 0) {
       await catalogStream.submit({ kafkaConfigsSet: { streamId: idToHash(whole.stream), entries } })
     }

@@ -106,7 +106,7 @@ const TABLE: Record<
   'remote.copy.lag.ms': [long(-1)],
   'remote.log.copy.disable': [BOOLEAN, false],
   'remote.log.delete.on.disable': [BOOLEAN, false],
-  'remote.storage.enable': [onlyFalse('there is no tiered storage'), false],
+  'remote.storage.enable': [BOOLEAN, false],
   'retention.bytes': [long(LONG_MIN), -1, 'log.retention.bytes'],
   'retention.ms': [long(-1), -1, 'log.retention.ms'],
   'segment.bytes': [int(SEGMENT_BYTES_MIN), SEGMENT_BYTES_DEFAULT, 'log.segment.bytes'],

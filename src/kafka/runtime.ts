@@ -43,7 +43,8 @@ export interface GatewayRuntime {
     | 'member'
     | 'rules'
     | 'kafkaDefaults'
-    | 'archivedBelow'
+    | 'archive' |
+    'archivedBelow'
   >
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */

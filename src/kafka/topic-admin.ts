@@ -5,12 +5,13 @@ import { BusyError, StreamUnavailableError } from '../base/errors.js'
 import { SHARDS_MAX, whyNotPartitions } from '../chain/index.js'
 import { resolveSettings } from '../client/options.js'
 import { ANONYMOUS } from './anonymous.js'
+import { checkArchiveConfigs, setArchiveConfigs } from './archive-configs.js'
 import { distinct, repeatedKeys } from './distinct.js'
 import { adminFailure, KAFKA, KafkaError } from './errors.js'
 import { awaitTopic, demandAdmin } from './topic-access.js'
 import { checkConfigs, describeTopic, REPLICATION_DEFAULT, settingsFor, storedConfigs } from './topic-configs.js'
 import { isReserved, isTopicId, isTopicName, partitionsOf, topicId, topicsById } from './topics.js'
-import type { Settings } from '../chain/index.js'
+import type { Settings, StreamId } from '../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { ItemOf } from './schema.js'
@@ -102,9 +103,12 @@ export class TopicAdmin {
     }
     const { count, replication } = this.#layoutOf(topic)
     const configs = checkConfigs(topic.configs)
+    checkArchiveConfigs(catalog, configs)
     const settings = settingsOf(name, configs, replication, peer)
     if (!validateOnly) {
-      await this.#create(settings, count, configs, peer)
+      await setArchiveConfigs(this.#runtime, await this.#create(settings, count, configs, peer), configs, [
+        ...configs.keys()
+      ])
     }
 
     return {
@@ -166,23 +170,24 @@ export class TopicAdmin {
     }
   }
 
-  async #create (settings: Settings, count: number, configs: Configs, peer: string): Promise<void> {
+  async #create (settings: Settings, count: number, configs: Configs, peer: string): Promise<StreamId> {
     const { creator, clock } = this.#runtime
     const nonce = clock.randomHex(NONCE_BYTES)
     const request = { settings: { ...settings, ...count > 1 ? { partitions: count } : {} }, nonce }
-    await this.#retrying(async () =>
+    const { stream } = await this.#retrying(async () =>
       await creator.create(request, peer, configs.size === 0 ? undefined : storedConfigs(configs))
     )
+
+    return stream
   }
 
   /** Repeats a change while other nodes are briefly unavailable, which most Kafka clients don't do themselves. */
-  async #retrying (change: () => Promise<unknown>): Promise<void> {
+  async #retrying<T> (change: () => Promise<T>): Promise<T> {
     const { clock } = this.#runtime
     const backoff = new Backoff()
     for (const endMs = clock.nowMs() + RETRY_MS;; await clock.delay(backoff.next())) {
       try {
-        await change()
-        return
+        return await change()
       } catch (err) {
         if (!(err instanceof StreamUnavailableError) || clock.nowMs() >= endMs) {
           throw err

@@ -54,7 +54,9 @@ export const archive: CatalogModule<Archive> = {
         return new StreamNotFoundError('to configure')
       }
 
-      return checkAdmin(named, 'configure', context) ?? checkWhole(part, named, 'configure') ??
+      // a node acts for a Kafka client, whose permission it has checked
+      return (context.isNode(context.author) ? undefined : checkAdmin(named, 'configure', context)) ??
+        checkWhole(part, named, 'configure') ??
         checkArchivable(named) ?? (() => {
           setArchiving(part, streamId, {
             ...isOff == null ? {} : { isOff },

@@ -3,6 +3,7 @@
  * throughput, when all servers have been at work for a while and their code is compiled.
  */
 import { append } from './append.js'
+import { archive, archived } from './archive.js'
 import { chain } from './chain.js'
 import { cold } from './cold.js'
 import { compaction } from './compaction.js'
@@ -46,6 +47,8 @@ export const CASES: readonly BenchCase[] = [
   compaction,
   transactions,
   staged,
+  archive,
+  archived,
   publisher,
   librdkafka,
   kafka,

@@ -115,6 +115,36 @@ tests:
         alertname: CatenaryTransactionStuck
         exp_alerts:
           - { exp_labels: { instance: "a:9464", target: orders, error: NoRoomError, severity: critical }, exp_annotations: { summary: "A committed transaction can't be written to orders (NoRoomError)", runbook: "docs/operations/runbooks.md#catenarytransactionstuck" } }
+  - name: CatenaryArchiveBehind fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_archive_oldest_waiting_seconds{instance="a:9464"}'
+        values: '3601x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryArchiveBehind
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 has segments that have waited an hour for the archive", runbook: "docs/operations/runbooks.md#catenaryarchivebehind" } }
+  - name: CatenaryArchiveDamaged fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_archive_damaged_segments{instance="a:9464"}'
+        values: '1x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryArchiveDamaged
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "a:9464 has found missing or damaged objects in the archive", runbook: "docs/operations/runbooks.md#catenaryarchivedamaged" } }
+  - name: CatenaryArchiveNotClaimed fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_archive_invalid_claim{instance="a:9464"}'
+        values: '1x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryArchiveNotClaimed
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "a:9464 may not write to the archive", runbook: "docs/operations/runbooks.md#catenaryarchivenotclaimed" } }
   - name: CatenaryErasureUnusual fires
     interval: 1m
     input_series:

@@ -54,6 +54,21 @@ groups:
         expr: catenary_transaction_decided_seconds > 60
         labels: { severity: critical }
         annotations: { summary: "A committed transaction can't be written to {{ $labels.target }} ({{ $labels.error }})", runbook: "docs/operations/runbooks.md#catenarytransactionstuck" }
+      - alert: CatenaryArchiveBehind
+        expr: catenary_archive_oldest_waiting_seconds > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} has segments that have waited an hour for the archive", runbook: "docs/operations/runbooks.md#catenaryarchivebehind" }
+      - alert: CatenaryArchiveDamaged
+        expr: catenary_archive_damaged_segments > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.instance }} has found missing or damaged objects in the archive", runbook: "docs/operations/runbooks.md#catenaryarchivedamaged" }
+      - alert: CatenaryArchiveNotClaimed
+        expr: catenary_archive_invalid_claim > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.instance }} may not write to the archive", runbook: "docs/operations/runbooks.md#catenaryarchivenotclaimed" }
       - alert: CatenaryErasureUnusual
         expr: catenary_erasures_immediate > 0
         labels: { severity: warning }

@@ -21,6 +21,7 @@ import { ShardReplacer } from '../actors/maintenance/shard-replacer.js'
 import { SurplusCopyCollector } from '../actors/maintenance/surplus-copy-collector.js'
 import { Trimmer } from '../actors/maintenance/trimmer.js'
 import { ArchiveCache } from '../archive/archive-cache.js'
+import { countedStore } from '../archive/counted-store.js'
 import { Events } from '../base/events.js'
 import { NO_METER } from '../base/meter.js'
 import { checkingSeals } from '../chain/index.js'
@@ -102,7 +103,7 @@ export abstract class ShardRuntime {
     const { storage, archiveStore, signer, verify, clock, log, meter = NO_METER, maintenance = {}, nodeOptions } = parts
     this.self = signer.peerId
     this.storage = storage
-    this.archiveStore = archiveStore
+    this.archiveStore = archiveStore && countedStore(archiveStore, meter)
     this.signer = signer
     this.verify = checkingSeals(verify, (certificate, number) => {
       this.catalog.checkSeal(certificate, number)
@@ -119,7 +120,7 @@ export abstract class ShardRuntime {
     this.sealedSegments = new SealedSegments(this)
     this.offers = new SegmentOffers(this)
     this.sealHistory = new SealHistory(this)
-    this.archiveCache = archiveStore && this.#cacheOf(archiveStore)
+    this.archiveCache = this.archiveStore && this.#cacheOf(this.archiveStore)
     this.scrubber = new Scrubber(this)
     this.placement = new Placement(this)
     this.shards = new ShardManager(this)

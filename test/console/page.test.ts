@@ -223,6 +223,9 @@ describe("the console's page", () => {
       compactionSeconds: 4_000,
       missedDeletes: 1,
       decidedSeconds: 61,
+      archiveSeconds: 4_000,
+      damagedObjects: 2,
+      hasInvalidClaim: true,
       unusualErasures: 1
     }
     expect(
@@ -271,12 +274,15 @@ describe("the console's page", () => {
       ['Node …a has committed blocks that the other nodes have lost.', 'CatenaryBlocksLost'],
       ['Node …a has received invalid data within the last hour.', 'CatenaryInvalidData'],
       ['Node …a lacks 2 segments.', 'CatenarySegmentsMissing'],
+      ['Node …a has found 2 damaged segments in the archive.', 'CatenaryArchiveDamaged'],
       ['Node …a has a slow disk.', 'CatenaryDiskSlow'],
       ['Node …a has rejected 3 appends within five minutes.', 'CatenaryAppendsRefused'],
       ["Node …a can't finish a committed transaction.", 'CatenaryTransactionStuck'],
       ['Node …a still has data that should be erased.', 'CatenaryErasureLate'],
       ["Node …a can't compact a stream.", 'CatenaryCompactionLate'],
       ['Node …a has a group that may have missed deletes.', 'CatenaryGroupMissedDeletes'],
+      ['Node …a may not write to the archive.', 'CatenaryArchiveNotClaimed'],
+      ['Node …a has segments that wait for the archive.', 'CatenaryArchiveBehind'],
       ['Node …b is running out of disk space.', 'CatenaryRoomLow'],
       ['Node …c is running out of disk space.', 'CatenaryRoomLow'],
       ['An unusual erasure was requested within the last 24 hours.', 'CatenaryErasureUnusual'],

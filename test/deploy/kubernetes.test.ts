@@ -201,6 +201,8 @@ describe('the chart (where Helm is installed)', () => {
       [{ console: { host: 'console.example' } }, /without console.enabled/],
       [{ restore: { enabled: true } }, /Set client.enabled/],
       [{ etcd: { secretName: 'etcd' } }, /without etcd.url/],
+      [{ archive: { secretName: 'bucket' } }, /without archive.url/],
+      [{ archive: { url: 'acme-logs' } }, /archive.url/],
       [{ external: { native: true }, announce: 'a.example:4001' }, /Use only one of them/],
       [{ external: { native: true, type: 'LoadBalancer' } }, /needs a name of its own/],
       [{ kafka: { enabled: true }, external: { kafka: true, native: true, firstNativePort: 30902 } }, /ports overlap/]
@@ -210,6 +212,14 @@ describe('the chart (where Helm is installed)', () => {
       expect(() => rendered(values, 'catenary')).to.throw(message)
     })
   }
+
+  it("gives the archive's URL and keys to the nodes, and to no other pod", () => {
+    const values = { archive: { url: 's3://logs/prod', secretName: 'bucket' }, client: { enabled: true } }
+    const lines = rendered(values, 'catenary').split('\n').map(line => line.trim())
+
+    expect(lines.filter(line => /archive|bucket/.test(line)))
+      .to.deep.equal(['- --archive=s3://logs/prod', '- secretRef: { name: bucket }'])
+  })
 
   it("rejects a release's name that Kubernetes doesn't accept for a Service or a StatefulSet", () => {
     for (const name of ['1st', 'orders.eu', 'a'.repeat(53)]) {

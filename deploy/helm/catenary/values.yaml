@@ -67,6 +67,14 @@ client:
   # commands in the pod has this key's permissions.
   secretName: catenary-client
 
+# Gives the nodes a bucket for old segments. Afterwards, run once: catenary archive enable
+archive:
+  # For instance s3://acme-logs/prod
+  url: ""
+  # An existing secret whose entries become variables, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and
+  # AWS_ENDPOINT_URL_S3. It isn't needed if `serviceAccountName` has a role for the bucket.
+  secretName: ""
+
 # Backs the cluster up regularly, to the directory `catenary` of a volume.
 backup:
   enabled: false

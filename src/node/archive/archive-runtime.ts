@@ -14,6 +14,7 @@ import type { ObjectStore } from '../../archive/object-store.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
+import type { Meter } from '../../base/meter.js'
 import type { StreamId, VerifySignature } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { Storage } from '../../storage/segment-store.js'
@@ -46,6 +47,7 @@ export interface ArchiveRuntime {
   readonly maintenance: Pick<MaintenanceOptions, 'archiveTakeoverMs' | 'archiveSweepEveryMs'>
   readonly clock: Clock
   readonly log: Logger
+  readonly meter: Meter
 }
 
 /** How a stream is archived. */

@@ -41,7 +41,17 @@ export class NodeArchive {
 
   constructor (runtime: ArchiveRuntime) {
     this.#runtime = runtime
-    const { archiveStore: store } = runtime
+    const { archiveStore: store, meter } = runtime
+    for (
+      const [name, help, read] of [
+        ['waiting_segments', 'Segments that wait to be archived', () => this.figures.waiting],
+        ['oldest_waiting_seconds', 'How long the oldest one has waited', () => this.figures.oldestWaitingMs / 1000],
+        ['damaged_segments', 'Archived segments without a valid object', () => this.figures.damaged],
+        ['invalid_claim', '1 if this node may not write to the archive', () => Number(this.figures.hasInvalidClaim)]
+      ] as const
+    ) {
+      meter.gauge(`catenary_archive_${name}`, help, read)
+    }
     if (store == null) {
       runtime.eraser.addCopies(async () => this.#unreachable())
       return

@@ -126,6 +126,9 @@ install -m 600 /secret/key /private/key
 {{- if and (or .Values.console.host .Values.console.dashboard) (not .Values.console.enabled) }}
 {{- fail "console.host and console.dashboard have no effect without console.enabled. Set it, too" }}
 {{- end }}
+{{- if and .Values.archive.secretName (not .Values.archive.url) }}
+{{- fail "archive.secretName has no effect without archive.url. Set it, too" }}
+{{- end }}
 {{- if and .Values.etcd.secretName (not .Values.etcd.url) }}
 {{- fail "etcd.secretName has no effect without etcd.url. Set it, too" }}
 {{- end }}

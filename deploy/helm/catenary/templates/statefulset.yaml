@@ -142,6 +142,9 @@ spec:
             # The restored node is called node-1 until it takes its pod's name.
             - --name=$(POD_NAME)
             {{- end }}
+            {{- with .Values.archive.url }}
+            - --archive={{ . }}
+            {{- end }}
             - --zone=$(ZONE)
             - --log={{ .Values.log.format }}
             - --log-level={{ .Values.log.level }}
@@ -176,6 +179,10 @@ spec:
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+          {{- with .Values.archive.secretName }}
+          envFrom:
+            - secretRef: { name: {{ . }} }
+          {{- end }}
           ports:
             - { name: catenary, containerPort: 4001 }
             - { name: http, containerPort: 9464 }

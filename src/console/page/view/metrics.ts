@@ -47,6 +47,12 @@ export const METRICS: Readonly<Record<string, ReadonlyArray<readonly [name: stri
       ['catenary_scrub_pending', 'Segments to scrub', count],
       ['catenary_erasures_pending', 'Segments to erase data in', count]
     ],
+    Archive: [
+      ['catenary_archive_waiting_segments', 'Waiting segments', count],
+      ['catenary_archive_bytes_total', 'Bytes transferred', byteRate],
+      ['catenary_archive_requests_total', 'Archive requests', rate],
+      ['catenary_archive_failures_total', 'Failed requests', rate]
+    ],
     Transactions: [
       ['catenary_transactions_committed_total', 'Committed', rate],
       ['catenary_transactions_aborted_total', 'Aborted', rate],

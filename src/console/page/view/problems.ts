@@ -26,6 +26,7 @@ const SYNC_SECONDS_MAX = 0.5
 const ERASURE_SECONDS_MAX = 3_600
 const COMPACTION_SECONDS_MAX = 3_600
 const DECIDED_SECONDS_MAX = 60
+const ARCHIVE_SECONDS_MAX = 3_600
 
 /** @param unusuallyErased - names of the streams with such an erasure, as far as the catalog was read */
 export function problemsIn (
@@ -159,7 +160,10 @@ export function problemsOfNode (
     erasureSeconds = 0,
     compactionSeconds = 0,
     missedDeletes = 0,
-    decidedSeconds = 0
+    decidedSeconds = 0,
+    archiveSeconds = 0,
+    damagedObjects = 0,
+    hasInvalidClaim = false
   } = health ?? {}
   const free = freeBytes ?? Infinity
   const isFullSoon = fullInMs < DAY_MS && free < capacityBytes / 2
@@ -247,7 +251,30 @@ export function problemsOfNode (
       'CatenaryGroupMissedDeletes',
       'has a group that may have missed deletes',
       'Its log names the stream.'
-    )
+    ),
+    ...[
+      ...found(
+        damagedObjects > 0,
+        true,
+        'CatenaryArchiveDamaged',
+        `has found ${counted(damagedObjects, 'damaged segment')} in the archive`,
+        'Reads of those blocks fail.'
+      ),
+      ...found(
+        hasInvalidClaim,
+        false,
+        'CatenaryArchiveNotClaimed',
+        'may not write to the archive',
+        'Its disk fills up.'
+      ),
+      ...found(
+        archiveSeconds > ARCHIVE_SECONDS_MAX,
+        false,
+        'CatenaryArchiveBehind',
+        'has segments that wait for the archive',
+        `The oldest one has waited for ${duration(archiveSeconds * 1000)}.`
+      )
+    ].map(problem => ({ ...problem, command: 'catenary archive status' }))
   ]
 }
 

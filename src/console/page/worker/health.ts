@@ -25,6 +25,11 @@ export interface Health {
   readonly erasureSeconds: number
   /** for how long committed transactions have been waiting for their streams */
   readonly decidedSeconds: number
+  /** how long the oldest segment has waited for the archive */
+  readonly archiveSeconds: number
+  /** archived segments without a valid object */
+  readonly damagedObjects: number
+  readonly hasInvalidClaim: boolean
   readonly unusualErasures: number
   /** how long a compaction has been overdue */
   readonly compactionSeconds: number
@@ -81,6 +86,9 @@ export function healthOf ({ values, everyMs }: Series): Health {
     lastCopies: last('last_copies'),
     erasureSeconds: last('erasures_oldest_seconds'),
     decidedSeconds: last('transaction_decided_seconds'),
+    archiveSeconds: last('archive_oldest_waiting_seconds'),
+    damagedObjects: last('archive_damaged_segments'),
+    hasInvalidClaim: last('archive_invalid_claim') > 0,
     unusualErasures: last('erasures_immediate'),
     compactionSeconds: last('compaction_overdue_seconds'),
     missedDeletes: Math.round(grown('group_missed_deletes_total', Infinity)),

@@ -10,73 +10,62 @@ import type { Frame, Height } from '../chain/index.js'
 export const TOKEN_ENTRY_BYTES = 6
 export const TOKEN_PAGE_ENTRIES = 4096
 export const PAGE_START_BYTES = 4
-const CHUNK_NUMBERS = 2 ** 16
-/** Entries are distributed to buckets of about this size, each of which is then sorted in the processor's cache. */
-const BUCKET_ENTRIES = 32
-const BUCKET_BITS_MAX = 16
+/** A radix sort takes three passes with digits of this size, whose counters fit the processor's first cache. */
+const DIGIT_BITS = 11
+const DIGIT_MASK = 2 ** DIGIT_BITS - 1
 /** Other work gets a turn after this many entries, which take a few milliseconds. */
-const ENTRIES_PER_TURN = 2 ** 16
+const ENTRIES_PER_TURN = 2 ** 18
+
+/** The first word of each block's hash, and the number of its chunk. */
+interface Entries {
+  readonly words: Uint32Array
+  readonly chunks: Uint16Array
+}
 
 export class TokenTableBuilder {
-  /** the first word of each block's hash, in the order of the blocks */
-  #words = new Uint32Array(1024)
+  #entries = newEntries(1024)
   #count = 0
-  /** for each chunk, the number of blocks up to its end */
-  readonly #chunkEnds: number[] = []
 
-  /** Adds the blocks of a frame, given their `prefixes`, to a chunk. */
+  /** Adds the blocks of a frame, given their `prefixes`, to a chunk. The chunks must ascend. */
   add (prefixes: Uint32Array, chunk: number): void {
     const count = prefixes.length / PREFIX_WORDS
-    if (this.#count + count > this.#words.length) {
-      const grown = new Uint32Array(2 * (this.#count + count))
-      grown.set(this.#words)
-      this.#words = grown
+    const at = this.#count
+    if (at + count > this.#entries.words.length) {
+      const grown = newEntries(2 * (at + count))
+      grown.words.set(this.#entries.words)
+      grown.chunks.set(this.#entries.chunks)
+      this.#entries = grown
     }
+    const { words, chunks } = this.#entries
     for (let index = 0; index < count; index++) {
-      this.#words[this.#count + index] = prefixes[index * PREFIX_WORDS]!
+      words[at + index] = prefixes[index * PREFIX_WORDS]!
+      chunks[at + index] = chunk
     }
     this.#count += count
-    this.#chunkEnds[chunk] = this.#count
   }
 
-  /** Returns the table, and the first 4 bytes of each of its pages. */
+  /** Returns the table, and the first 4 bytes of each of its pages. Call it once. */
   async finish (clock: Pick<Clock, 'defer'>): Promise<{ readonly table: Uint8Array, readonly pageStarts: Uint8Array }> {
     const count = this.#count
-    const words = this.#words
-    const bits = Math.min(BUCKET_BITS_MAX, Math.max(1, Math.round(Math.log2(count / BUCKET_ENTRIES))))
-    const shift = 32 - bits
-    const starts = new Uint32Array(2 ** bits + 1)
-    for (let index = 0; index < count; index++) {
-      starts[(words[index]! >>> shift) + 1]!++
-    }
-    for (let bucket = 1; bucket < starts.length; bucket++) {
-      starts[bucket]! += starts[bucket - 1]!
-    }
-
-    const entries = new Float64Array(count)
-    const next = starts.slice()
-    for (let index = 0, chunk = 0; index < count; index++) {
-      chunk += Number(index === this.#chunkEnds[chunk])
-      entries[next[words[index]! >>> shift]!++] = words[index]! * CHUNK_NUMBERS + chunk
-      if (index % ENTRIES_PER_TURN === ENTRIES_PER_TURN - 1) {
-        await nextTurn(clock)
+    const inSlices = async (work: (from: number, to: number) => void): Promise<void> => {
+      for (let from = 0; from < count; from += ENTRIES_PER_TURN) {
+        await (from === 0 ? undefined : nextTurn(clock))
+        work(from, Math.min(count, from + ENTRIES_PER_TURN))
       }
     }
-
+    // each pass is stable, so entries with the same word stay in the order of their chunks
+    let [sorted, spare] = [this.#entries, newEntries(count)]
+    for (let shift = 0; shift < 32; shift += DIGIT_BITS) {
+      const starts = new Uint32Array(DIGIT_MASK + 2)
+      await inSlices((from, to) => countDigits(sorted.words.subarray(from, to), shift, starts))
+      for (let digit = 1; digit < starts.length; digit++) {
+        starts[digit]! += starts[digit - 1]!
+      }
+      await inSlices((from, to) => distribute(sorted, spare, { from, to, shift }, starts))
+      ;[sorted, spare] = [spare, sorted]
+    }
     const table = allocate(count * TOKEN_ENTRY_BYTES)
-    const view = new DataView(table.buffer, table.byteOffset, table.length)
-    for (let bucket = 0; bucket < 2 ** bits; bucket++) {
-      const [from, to] = [starts[bucket]!, starts[bucket + 1]!]
-      entries.subarray(from, to).sort()
-      for (let index = from; index < to; index++) {
-        const word = Math.floor(entries[index]! / CHUNK_NUMBERS)
-        view.setUint32(index * TOKEN_ENTRY_BYTES, word)
-        view.setUint16(index * TOKEN_ENTRY_BYTES + 4, entries[index]! - word * CHUNK_NUMBERS)
-      }
-      if (Math.floor(from / ENTRIES_PER_TURN) < Math.floor(to / ENTRIES_PER_TURN)) {
-        await nextTurn(clock)
-      }
-    }
+    await inSlices((from, to) => write(sorted, table, from, to))
 
     const pageStarts = new Uint8Array(tokenPagesOf(count) * PAGE_START_BYTES)
     for (let page = 0; page < tokenPagesOf(count); page++) {
@@ -85,6 +74,39 @@ export class TokenTableBuilder {
     }
 
     return { table, pageStarts }
+  }
+}
+
+function newEntries (count: number): Entries {
+  return { words: new Uint32Array(count), chunks: new Uint16Array(count) }
+}
+
+/** Counts each digit at the index after its own. */
+function countDigits (words: Uint32Array, shift: number, counts: Uint32Array): void {
+  for (let index = 0; index < words.length; index++) {
+    counts[(words[index]! >>> shift & DIGIT_MASK) + 1]!++
+  }
+}
+
+/** Moves the entries `[from, to)` to the next free place of their digit. */
+function distribute (
+  { words, chunks }: Entries,
+  { words: targetWords, chunks: targetChunks }: Entries,
+  { from, to, shift }: { readonly from: number, readonly to: number, readonly shift: number },
+  places: Uint32Array
+): void {
+  for (let index = from; index < to; index++) {
+    const place = places[words[index]! >>> shift & DIGIT_MASK]!++
+    targetWords[place] = words[index]!
+    targetChunks[place] = chunks[index]!
+  }
+}
+
+function write ({ words, chunks }: Entries, table: Uint8Array, from: number, to: number): void {
+  const view = new DataView(table.buffer, table.byteOffset, table.length)
+  for (let index = from; index < to; index++) {
+    view.setUint32(index * TOKEN_ENTRY_BYTES, words[index]!)
+    view.setUint16(index * TOKEN_ENTRY_BYTES + 4, chunks[index]!)
   }
 }
 

@@ -10,13 +10,17 @@ import { fileURLToPath } from 'node:url'
 import { createContext, runInContext } from 'node:vm'
 import { expect } from 'chai'
 import { build } from 'esbuild'
+import { createMarker } from '../../src/archive/layout.js'
 import { encodeProof } from '../../src/chain/index.js'
 import * as native from '../../src/chain/native.js'
 import * as sha256 from '../../src/chain/sha256.js'
 import * as webNative from '../../src/chain/web-native.js'
 import * as webSha256 from '../../src/chain/web-sha256.js'
+import { MemoryStore } from '../archive/memory-store.js'
+import { upload } from '../archive/objects.js'
 import { SignedStream } from '../chain/signed-stream.js'
 import { compile } from '../compiler.js'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
@@ -47,7 +51,46 @@ async function inBareRealm (script: string): Promise<string> {
   })
 }
 
-async function inBrowser (browser: string, script: string): Promise<string> {
+function findBrowser (): string | undefined {
+  return (process.env.PATH ?? '').split(delimiter).flatMap(folder => BROWSERS.map(name => join(folder, name))).find(
+    existsSync
+  )
+}
+
+async function bundled (contents: string): Promise<string> {
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: ROOT },
+    bundle: true,
+    platform: 'browser',
+    format: 'iife',
+    write: false,
+    logLevel: 'silent'
+  })
+
+  return outputFiles[0]!.text
+}
+
+/** Answers like the public bucket `logs`. */
+function serveBucket ({ objects }: MemoryStore, request: IncomingMessage, response: ServerResponse): void {
+  const { pathname, searchParams } = new URL(request.url!, 'http://127.0.0.1')
+  const prefix = searchParams.get('prefix')
+  const data = objects.get(pathname.slice('/logs/'.length))?.data
+  const [, from, to] = /(\d+)-(\d+)/.exec(request.headers.range ?? '') ?? []
+  if (prefix != null) {
+    const listed = [...objects].filter(([key]) => key.startsWith(prefix)).map(([key, { data }]) =>
+      `<Contents><Key>${key}</Key><Size>${data.length}</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>`
+    )
+    response.end(`<ListBucketResult>${listed.join('')}</ListBucketResult>`)
+  } else if (from == null) {
+    response.end(data)
+  } else {
+    response.writeHead(206, { 'content-range': `bytes ${from}-${to!}/${data!.length}` }).end(
+      data!.subarray(Number(from), Number(to) + 1)
+    )
+  }
+}
+
+async function inBrowser (browser: string, script: string, bucket?: MemoryStore): Promise<string> {
   const profile = await mkdtemp(join(tmpdir(), 'catenary-browser-'))
   const page =
     `<!doctype html><meta charset="utf-8"><script>const tell = text => { fetch('/told', { method: 'POST', body: text }) }</script><script src="/script.js"></script>`
@@ -61,6 +104,8 @@ async function inBrowser (browser: string, script: string): Promise<string> {
         response.end()
         told.resolve(Buffer.concat(chunks).toString())
       })
+    } else if (bucket != null && request.url!.startsWith('/logs')) {
+      serveBucket(bucket, request, response)
     } else {
       const isScript = request.url === '/script.js'
       response.setHeader('content-type', isScript ? 'text/javascript; charset=utf-8' : 'text/html').end(
@@ -118,21 +163,10 @@ describe('the library without Node.js', () => {
       receipt: { ...proof.receipt, signatures: [first!, { ...second!, signature: first!.signature }] }
     }
 
-    const { outputFiles } = await build({
-      stdin: {
-        contents: program(Buffer.from(encodeProof(proof)).toString(), Buffer.from(encodeProof(forged)).toString()),
-        resolveDir: ROOT
-      },
-      bundle: true,
-      platform: 'browser',
-      format: 'iife',
-      write: false,
-      logLevel: 'silent'
-    })
-    const script = outputFiles[0]!.text
-    const browser = (process.env.PATH ?? '').split(delimiter).flatMap(folder =>
-      BROWSERS.map(name => join(folder, name))
-    ).find(existsSync)
+    const script = await bundled(
+      program(Buffer.from(encodeProof(proof)).toString(), Buffer.from(encodeProof(forged)).toString())
+    )
+    const browser = findBrowser()
     const results = [await inBareRealm(script), ...(browser == null ? [] : [await inBrowser(browser, script)])]
 
     for (const result of results) {
@@ -144,6 +178,35 @@ describe('the library without Node.js', () => {
         node: 'undefinedundefined'
       })
     }
+  })
+
+  it('reads, proves and verifies a public archive in Chromium (where that is installed)', async function () {
+    const browser = findBrowser() ?? this.skip()
+    const stream = new SignedStream()
+    const bucket = new MemoryStore()
+    await createMarker(bucket, { format: 'archive', cluster: stream.stream })
+    for (const number of [0, 1]) {
+      stream.append(Array.from({ length: 40 }, (_, index) => `${number}.${index}`))
+      await stream.seal([0, 1, 2])
+      await upload(bucket, stream, number)
+    }
+    const script = await bundled(`
+      import { openArchive } from 'catenary/archive'
+
+      const outcome = async () => {
+        const stream = await (await openArchive(location.origin + '/logs')).openStream('${stream.stream}')
+        const blocks = []
+        for await (const block of stream.stream({ from: 39, limit: 2 })) blocks.push(block)
+        return { texts: blocks.map(block => block.text()), proven: (await stream.prove(blocks[1].token)).from, to: (await stream.verify()).to }
+      }
+      outcome().catch(err => ({ failed: String(err) })).then(result => { tell(JSON.stringify(result)) })
+    `)
+
+    expect(JSON.parse(await inBrowser(browser, script, bucket))).to.deep.equal({
+      texts: ['0.39', '1.0'],
+      proven: 41,
+      to: 82
+    })
   })
 
   it('has the same bytes and hashes as with it', () => {
@@ -192,6 +255,7 @@ describe('the library without Node.js', () => {
       `
       import { verifyProofFile, verifyWithWebCrypto, FrameBuilder } from 'catenary/chain'
       import { Client, overLibp2p } from 'catenary/client'
+      export { openArchive } from 'catenary/archive'
 
       export const text = async (file: Uint8Array): Promise<string[]> =>
         (await verifyProofFile(file, verifyWithWebCrypto)).blocks.map(({ data }) => new TextDecoder().decode(data))

@@ -212,12 +212,12 @@ export class ArchivedSegment {
     return this.#footer.erased
   }
 
-  /** Returns the blocks that lack their data although that isn't due. The heights of a companion don't apply here. */
+  /** Returns the blocks that lack their data although its erasure isn't due. It doesn't apply to companions. */
   notDue (due: readonly HeightRange[]): HeightRange[] {
     return without(this.erased, due)
   }
 
-  /** Returns the blocks that still have their data although that is due. The heights of a companion don't apply here. */
+  /** Returns the blocks that still have their data although its erasure is due. It doesn't apply to companions. */
   notErased (due: readonly HeightRange[]): HeightRange[] {
     return without(clipped(due, this.segment.descriptor.baseHeight, this.#footer.dataEnd), this.erased)
   }
@@ -232,7 +232,7 @@ export class ArchivedSegment {
     return Math.max(0, this.chunks.findLastIndex(chunk => chunk.timestamp < time))
   }
 
-  /** Returns the indexes of the chunks that may have a block, according to the token table. Only `verify` checks that. */
+  /** Returns the indexes of the chunks that the token table names for a block. Only `verify` checks the table. */
   async chunksWith (hash: Uint8Array, { signal }: StoreOptions = {}): Promise<number[]> {
     const { pageStarts, tableOffset, offset } = this.#footer
     const pages = pagesWith(pageStarts, hash)

@@ -197,7 +197,7 @@ function parseSealPage (listed: ListedObject): SealPage | undefined {
     : { ...listed, stream, first: Number(first), count: Number(count), id: id! }
 }
 
-/** Returns true if both objects have the same segment, and the first one makes the other unnecessary once it is valid. */
+/** Returns true if both objects have the same segment, and the first one, if it is valid, replaces the other. */
 export function supersedes (object: SegmentObject, other: SegmentObject): boolean {
   return object.stream === other.stream && object.number === other.number && object.seal === other.seal &&
     greatestFirst(object, other) < 0

@@ -34,7 +34,7 @@ export interface WriteSegmentOptions extends StoreOptions {
  * Uploads a sealed segment under a new key. The first pass over its frames verifies them and computes the footer, the
  * length and the MD5, and the second one sends them.
  *
- * @throws {InvalidFrameError} {@link BrokenChainError} if the frames don't match the certificate. Nothing is written then
+ * @throws {InvalidFrameError} {@link BrokenChainError} if the frames don't match the certificate, before any request
  * @throws {ArchiveUnavailableError}
  */
 export async function writeSegmentObject (store: ObjectStore, options: WriteSegmentOptions): Promise<SegmentObject> {

@@ -273,8 +273,8 @@ export class Fetch {
   }
 
   /**
-   * Resolves with true when one of the streams may have more, a load has ended, a permission has changed, a node is lost or the request
-   * is interrupted, and with false when the time is over.
+   * Resolves with true when one of the streams may have more, a load has ended, a permission has changed, a node is
+   * lost or the request is interrupted, and with false when the time is over.
    */
   async #change (
     looks: readonly Look[],

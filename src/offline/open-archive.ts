@@ -142,7 +142,7 @@ export class Archive implements AsyncDisposable {
   /** Opens the stream that has a token's segment. It may have to open all streams. @throws {BlockNotFoundError} */
   async openStreamOf (blockToken: string, { signal }: CallOptions = {}): Promise<ArchivedStream> {
     const [segment] = token.needed.check(blockToken, 'openStreamOf: token').split('.') as [string]
-    let failure: unknown
+    let failure: Error | undefined
     for (const { stream } of await this.listStreams({ signal })) {
       try {
         const opened = await this.openStream(stream, { signal })
@@ -151,7 +151,7 @@ export class Archive implements AsyncDisposable {
         }
       } catch (err) {
         signal?.throwIfAborted()
-        failure ??= err // the block may be in another stream
+        failure ??= err as Error // the block may be in another stream
       }
     }
 

@@ -61,7 +61,7 @@ export function sealedSegment (cache: ArchiveCache, sealed: SealedSegment, clock
 /**
  * Loads the frames of an open segment into memory, because only their end proves them.
  *
- * @param frames - a chain from the segment's start, each verified by itself
+ * @param frames - a chain from the segment's start, whose hashes are verified
  * @throws {BrokenChainError} if they don't lead to the receipt
  */
 export async function openSegment (

@@ -139,7 +139,7 @@ describe('an archive without a cluster', () => {
     await upload(store, signed, 2)
     await writeFile(join(folder, keys[5]!), (await readFile(join(folder, keys[5]!))).fill(0, 5_000).fill(1, 9_000))
     expect(await until(await open(), ArchiveDamagedError, keys[5]!)).to.deep.equal(dataHeights(0, 105))
-    await expectFailure((await open()).verify(), ArchiveDamagedError, keys[5]!)
+    await expectFailure((await open()).verify(), ArchiveDamagedError, keys[5])
   })
 
   it('fails at blocks without data, unless these are accepted', async () => {

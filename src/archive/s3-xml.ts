@@ -1,4 +1,6 @@
-/** Reads the XML documents of S3. Their elements have no attributes that matter, and never nest within their own kind. */
+/**
+ * Reads the XML documents of S3. Their elements have no attributes that matter, and never nest within their own kind.
+ */
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 /** storage classes from which objects can only be read after a restore */

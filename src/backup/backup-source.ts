@@ -48,7 +48,7 @@ export async function backedUpCatalog (
 }
 
 /** What a segment hands over to its successor. */
-interface SegmentEnd {
+export interface SegmentEnd {
   /** undefined if the segment is open */
   readonly sealFrame: Uint8Array | undefined
   readonly producersFrames: Uint8Array[]
@@ -111,7 +111,14 @@ class BackupSource implements RecoverySource {
     const certificate = this.#seals[segment.descriptor.number]?.certificate
 
     return {
-      openProof: await this.#openProofAt(index),
+      openProof: await this.#openProofAt(index).catch((err: unknown) => {
+        const before = this.#seals[segment.descriptor.number - 1]
+        if (!(err instanceof InvalidBackupError) || before == null || index === this.#segments.length - 1) {
+          throw err
+        }
+        // no node had one, because the segment was archived. Only a stream's last segment needs its producers
+        return { sealFrame: before.frameBytes, certificate: before.certificate, producersFrames: [] }
+      }),
       ...certificate == null ? { receipt: this.#receipt } : { certificate },
       end: segment.end,
       frames: (from, signal) => this.#framesFrom(segment, from, signal)
@@ -172,7 +179,8 @@ class BackupSource implements RecoverySource {
   }
 }
 
-async function endOf (frames: AsyncIterable<Frame>): Promise<SegmentEnd> {
+/** Reads all frames of a segment. */
+export async function endOf (frames: AsyncIterable<Frame>): Promise<SegmentEnd> {
   let sealFrame: Uint8Array | undefined
   let producersFrames: Uint8Array[] = []
   let lastData: Uint8Array | undefined

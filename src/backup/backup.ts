@@ -1,7 +1,13 @@
 import { areSameKeys } from '../chain/index.js'
 import { AnySignal } from '../base/abort.js'
 import { systemClock } from '../base/clock.js'
-import { DeadlineError, NotKnownYetError, StreamUnavailableError } from '../base/errors.js'
+import {
+  ArchiveDamagedError,
+  ArchiveUnavailableError,
+  DeadlineError,
+  NotKnownYetError,
+  StreamUnavailableError
+} from '../base/errors.js'
 import { abortSignal, callback, Options, whole } from '../base/options.js'
 import { clusterWithRights } from './check-rights.js'
 import { access } from '../cluster/state/access.js'
@@ -11,7 +17,7 @@ import { members } from '../cluster/state/members.js'
 import { recoveryKeys } from '../cluster/state/recovery-keys.js'
 import { without } from '../chain/heights.js'
 import { BackupFolder } from './backup-folder.js'
-import { applyNew, copyOf, isGone, streamsToBackUp, wasRemoved } from './catalog-replay.js'
+import { applyNew, archivedBelowIn, copyOf, isGone, streamsToBackUp, wasRemoved } from './catalog-replay.js'
 import { checkHistory } from './check-history.js'
 import { copyStream, cutStream } from './copy-stream.js'
 import { inCutOrder } from './cut-order.js'
@@ -72,7 +78,7 @@ export interface BackupReport {
   readonly bytes: number
   /** names of streams that were removed during the backup, and are missing in it */
   readonly removed: readonly string[]
-  /** the blocks of old segments that neither a node nor the backup has. Each run looks for them again */
+  /** the blocks of old segments that neither a node, the archive nor the backup has. Each run looks for them again */
   readonly holes: readonly BackupHole[]
   /**
    * streams with new erasures of which earlier runs have blocks that were trimmed since: an erasure by key finds those
@@ -86,8 +92,9 @@ export interface BackupReport {
 }
 
 /**
- * Backs up the catalog and all streams of a running cluster to a directory, or to `s3://bucket/prefix` with the `AWS_…` variables of this process. The first run copies everything,
- * later runs only what has changed. An interrupted backup continues where it stopped.
+ * Backs up the catalog and all streams of a running cluster to a directory, or to `s3://bucket/prefix` with the `AWS_…`
+ * variables of this process. The first run copies everything, later runs only what has changed. An interrupted backup
+ * continues where it stopped.
  *
  * @throws {NotAllowedError} unless the client's key has the rights `observe` and `read` on all streams
  * @throws {InvalidArgumentError} if the directory contains anything else, or another process writes to it
@@ -121,7 +128,7 @@ export async function backup (client: Client, directory: string, options: Backup
         return [await work()]
       } catch (err) {
         signal.throwIfAborted()
-        if (isOutage(err)) {
+        if (isOutage(err, folder)) {
           unavailable.set(name, err)
           return []
         }
@@ -141,6 +148,13 @@ export async function backup (client: Client, directory: string, options: Backup
       pace: new Pace(bytesPerSecond),
       signal,
       openProofOf: async wanted => await client.recoverer.openProofOf(wanted, partOf(state, members), signal),
+      archivedBelow: async (id, when) => {
+        const current = when === 'now' ? copyOf(state) : state
+        if (when === 'now') {
+          await applyNew(catalog, current, signal)
+        }
+        return archivedBelowIn(current, id)
+      },
       onRead: (read: number) => {
         bytes += read
         report()
@@ -254,6 +268,10 @@ function erasedIn (stream: BackedUpStream | undefined): HeightRange[] {
   return (stream?.erased ?? []).map(([from, to]) => ({ from, to }))
 }
 
-function isOutage (err: unknown): err is Error {
-  return err instanceof StreamUnavailableError || err instanceof NotKnownYetError || err instanceof DeadlineError
+function isOutage (err: unknown, folder: BackupFolder): err is Error {
+  const isOfArchive = err instanceof ArchiveDamagedError ||
+    (err instanceof ArchiveUnavailableError && err.location !== folder.path)
+
+  return isOfArchive || err instanceof StreamUnavailableError || err instanceof NotKnownYetError ||
+    err instanceof DeadlineError
 }

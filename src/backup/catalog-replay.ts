@@ -129,6 +129,11 @@ export function namedStreams (state: CatalogState): NamedStream[] {
   return [...partOf(state, streams).byName.values()].filter(({ stream }) => stream !== state.cluster)
 }
 
+/** Returns the number before which a stream's segments are archived. */
+export function archivedBelowIn (state: CatalogState, stream: StreamId): number {
+  return partOf(state, streams).byId.get(stream)?.archiving?.archivedBelow ?? 0
+}
+
 /** Returns the streams that a backup copies. Those of transactions would keep records that were aborted or erased. */
 export function streamsToBackUp (state: CatalogState): NamedStream[] {
   return namedStreams(state).filter(({ name }) => !isTransactionStreamName(name))

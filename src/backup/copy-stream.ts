@@ -15,7 +15,7 @@ import {
   restOfFrame,
   toBase64
 } from '../chain/index.js'
-import { BrokenChainError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
+import { ArchiveDamagedError, BrokenChainError, StreamUnavailableError, TrimmedError } from '../base/errors.js'
 import { inParallel } from '../base/in-parallel.js'
 import { hashAt } from '../client/read/hash-at.js'
 import { WITHOUT_GAP_BLOCKS } from '../client/stream.js'
@@ -25,7 +25,16 @@ import { holesField, isInHole, lastBlockOf, timelineOf } from './manifest.js'
 import { hashBelow } from './open-parts.js'
 import { SegmentWriter } from './segment-writer.js'
 import type { StreamLists } from '../access/rules.js'
-import type { CertifiedSeal, Descriptor, Height, HeightRange, Receipt, Recovery, Settings } from '../chain/index.js'
+import type {
+  CertifiedSeal,
+  Descriptor,
+  Height,
+  HeightRange,
+  Receipt,
+  Recovery,
+  Settings,
+  StreamId
+} from '../chain/index.js'
 import type { WantedSegment } from '../client/admin/recover.js'
 import type { Stream } from '../client/index.js'
 import type { OpenProof } from '../protocols/open/service.js'
@@ -219,6 +228,8 @@ export interface CopyContext {
   readonly pace: Pace
   /** returns undefined if no node has the segment's blocks */
   readonly openProofOf: (wanted: WantedSegment) => Promise<OpenProof | undefined>
+  /** returns the number before which a stream's segments are archived: as of the run's start, or `now` */
+  readonly archivedBelow: (stream: StreamId, when?: 'now') => Promise<number>
   readonly onRead: (bytes: number) => void
   readonly signal: AbortSignal
 }
@@ -279,16 +290,20 @@ async function copyCut (
   }
 }
 
-/** Returns the encoded open proof of a trimmed stream's first segment, in base64. */
-async function firstOpenProof (cut: StreamCut, { folder, openProofOf }: CopyContext): Promise<string> {
+/** Returns the encoded open proof of a trimmed stream's first segment, in base64; undefined if that is archived. */
+async function firstOpenProof (
+  cut: StreamCut,
+  { folder, openProofOf, archivedBelow }: CopyContext
+): Promise<string | undefined> {
   const { stream, firstSegment: number } = cut
+  const isArchived = number < await archivedBelow(stream.id)
   const openProof = await folder.openProof(stream.id, { number, timeline: timelineOf(cut, number) }) ??
-    await openProofOf({ ...segmentAt(cut, number), end: 0, wasLost: false })
-  if (openProof == null) {
+    await openProofOf({ ...segmentAt(cut, number), end: 0, wasLost: isArchived, isOld: number < cut.seals!.length })
+  if (openProof == null && !isArchived && number >= await archivedBelow(stream.id, 'now')) {
     throw new StreamUnavailableError(stream.name)
   }
 
-  return toBase64(encodeOpenProof(openProof))
+  return openProof && toBase64(encodeOpenProof(openProof))
 }
 
 function segmentAt ({ stream, genesis, seals }: StreamCut, number: number): Pick<WantedSegment, 'segment' | 'after'> {
@@ -323,11 +338,16 @@ interface MissingRange extends HeightRange {
   readonly parts: readonly OpenPart[]
 }
 
-/** Copies all missing ranges. Returns the heights that no node has. */
+/**
+ * Copies all missing ranges. Returns the heights that neither a node nor the archive has.
+ *
+ * @param damaged - the first heights of the segments whose objects in the archive are missing or damaged
+ */
 async function copyMissing (
   cut: StreamCut,
   before: BackedUpStream | undefined,
-  context: CopyContext
+  context: CopyContext,
+  damaged: ReadonlySet<Height> = new Set()
 ): Promise<readonly HeightRange[]> {
   const { stream, firstSegment, end } = cut
   const { folder } = context
@@ -339,13 +359,22 @@ async function copyMissing (
     throw lostBlocks(stream.name, `it ends at height ${end}, and ${folder.pathOf(last.key)} at ${last.end}`)
   }
 
-  const { ranges, lost } = await findMissing(cut, files, before, context)
+  const { ranges, lost } = await findMissing(cut, files, before, damaged, context)
   for (const { from, to, parts } of ranges) {
     const known = before?.end === from ? lastBlockOf(before) : undefined
     const after = parts.length === 0
       ? undefined
       : { path: folder.pathOf(parts.at(-1)!.key), hash: known?.hash ?? await hashBelow(folder, parts, from) }
-    await copyRange(cut, files, { from, until: to, after }, context)
+    try {
+      await copyRange(cut, files, { from, until: to, after }, context)
+    } catch (err) {
+      const isOfSegment = err instanceof ArchiveDamagedError && err.from != null && !damaged.has(err.from) &&
+        cut.seals!.some((_, number) => segmentAt(cut, number).segment.descriptor.baseHeight === err.from)
+      if (!isOfSegment) {
+        throw err
+      }
+      return await copyMissing(cut, before, context, new Set([...damaged, err.from]))
+    }
   }
 
   return lost
@@ -361,18 +390,20 @@ async function findMissing (
   cut: StreamCut,
   files: StreamFiles,
   before: BackedUpStream | undefined,
+  damaged: ReadonlySet<Height>,
   context: CopyContext
 ): Promise<{ readonly ranges: readonly MissingRange[], readonly lost: readonly HeightRange[] }> {
   const { stream, firstSegment, seals, receipt } = cut
   const { folder, openProofOf, signal } = context
   const last = 1 + seals!.findIndex(({ certificate }) => hashToId(certificate.hash) === receipt!.segment)
   const proofs = files.openProofs.filter(({ number, timeline }) => timeline === timelineOf(cut, number))
+  const archivedBelow = await context.archivedBelow(stream.id)
   const proven = new Set([0, ...proofs.map(({ number }) => number)])
   const incomplete = Array.from({ length: last + 1 - firstSegment }, (_, index) => firstSegment + index).flatMap(
     number => {
       const { end: to, hash } = number === last ? receipt! : seals![number]!.certificate
       const isSealed = files.sealed(number, hash) != null
-      if (isSealed && proven.has(number)) {
+      if (isSealed && (proven.has(number) || number < archivedBelow)) {
         return []
       }
       const { segment, after } = segmentAt(cut, number)
@@ -396,8 +427,8 @@ async function findMissing (
       if (number === last && parts.length > 0 && proven.has(number)) {
         return { number, parts, from, to, isComplete, isLost: false }
       }
-      const wasLost = isComplete || (before != null && isInHole(before, from))
-      const openProof = await openProofOf({ segment, after, end: to, wasLost })
+      const wasLost = isComplete || number < archivedBelow || (before != null && isInHole(before, from))
+      const openProof = await openProofOf({ segment, after, end: to, wasLost, isOld: number < last })
       if (openProof != null && !proven.has(number)) {
         await folder.writeOpenProof(stream.id, { number, timeline: timelineOf(cut, number) }, openProof)
       }
@@ -405,9 +436,15 @@ async function findMissing (
     }
   )
 
+  const wanted = found.filter(({ isComplete }) => !isComplete)
+  // the nodes may have archived and deleted a segment since the run began
+  const readableBelow = wanted.some(({ number, isLost }) => isLost && number >= archivedBelow)
+    ? await context.archivedBelow(stream.id, 'now')
+    : archivedBelow
   const ranges: MissingRange[] = []
   const lost: HeightRange[] = []
-  for (const { number, parts, from, to, isLost } of found.filter(({ isComplete }) => !isComplete)) {
+  for (const { number, parts, from, to, isLost: isOnNoNode } of wanted) {
+    const isLost = damaged.has(from) || (isOnNoNode && number >= readableBelow)
     if (isLost && (stream.id === folder.cluster || (number === last && !await keepSuccessor(cut, last + 1, context)))) {
       throw new StreamUnavailableError(stream.name, [], [`no node has its segment ${number}`])
     } else if (isLost) {

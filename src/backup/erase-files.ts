@@ -70,7 +70,7 @@ async function copyObject (
   isCompanion: boolean
 ): Promise<boolean> {
   const { store, verify } = folder
-  // no run may have its segment any more, and the object has to verify against its own seal only
+  // the segment may no longer be in any run, so its own header describes it
   const header = await store.get(object.key, {
     range: { from: 0, to: Math.min(object.bytes, SEGMENT_HEADER_BYTES_MAX) }
   })

@@ -27,7 +27,9 @@ export interface FolderLock {
   release(): Promise<void>
 }
 
-/** Locks a backup. @throws {InvalidArgumentError} if another process is writing to it; {@link ArchiveUnavailableError} */
+/**
+ * Locks a backup. @throws {InvalidArgumentError} if another process is writing to it; {@link ArchiveUnavailableError}
+ */
 export async function lockFolder (store: ObjectStore): Promise<FolderLock> {
   const key = `${PREFIX}${systemClock.randomHex(8)}.json`
   const own = { host: hostname(), ...await thisProcess() }

@@ -17,7 +17,7 @@ import { CLUSTER_VALUE, isInitialised, openFileStorage } from '../storage/index.
 import { verifySignature } from '../transport/signatures.js'
 import { segmentsOf, verifySegment } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
-import { streamsToBackUp } from './catalog-replay.js'
+import { archivedBelowIn, streamsToBackUp } from './catalog-replay.js'
 import { dataSource } from './data-source.js'
 import { dueErasures, eraseDue } from './due-erasures.js'
 import { lockFolder } from './folder-lock.js'
@@ -49,6 +49,8 @@ export interface FromDataReport {
   readonly missing: ReadonlyArray<{ readonly name: string, readonly reason: string }>
   /** the blocks of older segments that neither these nodes nor the backup have */
   readonly holes: readonly BackupHole[]
+  /** names of the streams with such blocks that have archived segments, which a restore can take from the archive */
+  readonly archived: readonly string[]
   /** true if a node had followed the catalog further than any of the directories, or the backup, has it */
   readonly isCatalogBehind: boolean
 }
@@ -197,6 +199,9 @@ async function addRun (
     bytes,
     missing,
     holes: holesOf(streams),
+    archived: streams.filter(({ id, holes }) => holes != null && archivedBelowIn(erasures.state, id) > 0).map((
+      { name }
+    ) => name),
     isCatalogBehind: Math.max(...followed) > erasures.state.end
   }
 }

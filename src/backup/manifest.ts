@@ -35,7 +35,9 @@ export interface BackedUpStream {
   readonly receipt?: string
   /** the last block's segment and hash if no receipt covers it, because it is from the files of a stopped node */
   readonly unsigned?: { readonly segment: SegmentId, readonly hash: HashId }
-  /** the encoded open proof of the first segment, in base64; absent if the genesis opens it, or it is lost */
+  /**
+   * the encoded open proof of the first segment, in base64; absent if the genesis opens it, or it is lost or archived
+   */
   readonly openProof?: string
   /** the recoveries in its chain, the oldest first; absent if there are none */
   readonly recoveries?: ReadonlyArray<Pick<Recovery, 'id' | 'number'>>
@@ -62,8 +64,9 @@ export interface Manifest {
 }
 
 /**
- * Returns the id of the recovery whose folder has a segment's parts and open proof, by default the newest one's; undefined for the
- * stream's own folder. A recovery gives its segment another end, and the numbers after it are used again.
+ * Returns the id of the recovery whose folder has a segment's parts and open proof, by default the newest one's;
+ * undefined for the stream's own folder. A recovery gives its segment another end, and the numbers after it are used
+ * again.
  */
 export function timelineOf ({ recoveries }: Pick<BackedUpStream, 'recoveries'>, number = Infinity): string | undefined {
   return recoveries?.findLast(recovery => recovery.number <= number)?.id

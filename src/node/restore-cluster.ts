@@ -13,6 +13,7 @@ import { firstSegment, namedBySeal } from '../chain/index.js'
 import { chooseCut, logOf } from '../client/admin/choose-cut.js'
 import { recoveredSource } from '../client/admin/recover.js'
 import { CatalogStore } from '../cluster/catalog-store.js'
+import { archive } from '../cluster/state/archive.js'
 import { applySeal, encodeState, partOf } from '../cluster/state/catalog-state.js'
 import { members } from '../cluster/state/members.js'
 import { recoveryKeys } from '../cluster/state/recovery-keys.js'
@@ -33,7 +34,7 @@ import type { ClusterFile, NodeLayout } from './cluster-file.js'
 const ANSWER_TIMEOUT_MS = 5_000
 
 export interface RestoreClusterOptions extends NodeLayout {
-  /** directory of the backup */
+  /** directory or URL of the backup */
   readonly backup: string
   /**
    * One of the catalog's recovery keys, which becomes an operator. `new` creates a key in `operator.key` that only
@@ -56,6 +57,8 @@ export interface RestoredCluster {
   readonly moment: Date
   /** the nodes that count as removed from now on */
   readonly former: ReadonlyArray<Pick<MemberRecord, 'peerId' | 'name'>>
+  /** true if the cluster has used an archive, which a restore can continue */
+  readonly hadArchive: boolean
 }
 
 /**
@@ -75,6 +78,8 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
   const source = await backupSource(folder, manifest.catalog)
   const cut = await chooseCut({ genesisBytes, sources: [source], verify: folder.verify, clock: systemClock }, signal)
   const former = [...partOf(state, members).members.values()]
+  // the recovery's seal detaches the archive
+  const hadArchive = partOf(state, archive).claims.length > 0
   const isNewKey = recoveryKey === 'new'
   if (!isNewKey) {
     checkSigner({ segment: cut.segment, signer: recoveryKey })
@@ -138,7 +143,8 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
     recovery: recovery!,
     run: manifest.run,
     moment: new Date(manifest.moment),
-    former: former.map(({ peerId, name }) => ({ peerId, name }))
+    former: former.map(({ peerId, name }) => ({ peerId, name })),
+    hadArchive
   }
 }
 

@@ -144,7 +144,7 @@ describe('a bucket whose server misbehaves', () => {
     answers = [answer(200, 'cde', range), ...wrong]
 
     expect(toText((await store.get('a', RANGE))!)).to.equal('cde')
-    for (const _ of wrong) {
+    for (let left = wrong.length; left > 0; left--) {
       expect(await reasonOf(store.get('a', RANGE))).to.equal(
         'could not read a: the server sent other bytes than 2 to 4'
       )

@@ -4,7 +4,7 @@ import { PAGE_BYTES } from '../../src/storage/segments/segment-header.js'
 
 /** Returns the paths of a stream's sealed segments and open parts in a backup's directory, by their numbers. */
 export async function segmentFilesOf (folder: string, stream: string): Promise<string[]> {
-  const names = await readdir(join(folder, 'streams', stream))
+  const names = await readdir(join(folder, 'streams', stream)).catch((): string[] => [])
 
   return names.filter(name => /\.(segment|frames)$/.test(name)).sort().map(name =>
     join(folder, 'streams', stream, name)

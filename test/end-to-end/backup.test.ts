@@ -216,6 +216,7 @@ describe('a backup of a cluster', () => {
         folder: await BackupFolder.claim(path, stream.id),
         pace: new Pace(undefined),
         onRead: () => {},
+        archivedBelow: async () => 0,
         openProofOf: async wanted =>
           await client.recoverer.openProofOf(wanted, { members: new Map(), removed: new Map() }, SIGNAL),
         signal: SIGNAL
@@ -275,6 +276,7 @@ describe('a backup of a cluster', () => {
         folder: other,
         pace: new Pace(undefined),
         onRead: () => {},
+        archivedBelow: async () => 0,
         openProofOf: async () => ({ producersFrames: [] }),
         signal: SIGNAL
       }

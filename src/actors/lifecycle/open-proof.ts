@@ -24,6 +24,8 @@ import type { CertificateVerifier } from '../ports.js'
 
 export interface OpenProofContext {
   readonly certificateVerifier: CertificateVerifier
+  /** the segment is sealed and has a successor, so its producers aren't needed @default false */
+  readonly isOld?: boolean
   /** returns the descriptor of a segment that this node knows */
   readonly descriptorOf: (segment: SegmentId) => Promise<Descriptor | undefined>
   /**
@@ -58,7 +60,7 @@ function verifyGenesis (segment: SegmentId, genesisBytes: Uint8Array): SegmentHe
 
 async function verifySealed (
   request: OpenRequest,
-  { certificateVerifier, descriptorOf, provenAt }: OpenProofContext
+  { certificateVerifier, descriptorOf, provenAt, isOld }: OpenProofContext
 ): Promise<SegmentHeader> {
   const { segment, openProof: { sealFrame, certificate } } = request
   if (sealFrame == null || certificate == null) {
@@ -82,7 +84,7 @@ async function verifySealed (
   if (next.segment !== segment) {
     throw new BrokenChainError(`the seal opens ${next.segment}, not ${segment}`, certificate.end)
   }
-  verifyProducers(request.openProof)
+  verifyProducers(request.openProof, isOld)
 
   return next
 }

@@ -543,6 +543,7 @@ export class MissingSegmentFinder extends Job {
         try {
           const { header } = await copiedHead(peer, { stream, segment }, await this.#headAt(peer, segment), {
             certificateVerifier,
+            isOld: true, // only its descriptor is used
             descriptorOf
           })
           if (header.descriptor.number === number) {

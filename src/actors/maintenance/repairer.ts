@@ -368,6 +368,7 @@ export class Repairer extends Job {
     try {
       const head = await copiedHead(peer, listed, await events.next(), {
         certificateVerifier,
+        isOld: listed.number < (segments.newest(listed.stream)?.number ?? 0),
         descriptorOf: async id => await segments.descriptorOf(id) ?? await this.#before(listed, id)
       })
       const record: ShardRecord = {

@@ -4,18 +4,23 @@ import { CatenaryError, InvalidArgumentError, InvalidBackupError, NotAllowedErro
 import {
   fromBase64,
   governingName,
+  hashToId,
   isInternalStreamName,
   partitionName,
   targetOfPipelineStream,
   totalsAfter
 } from '../../chain/index.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
+import { erasures } from '../../cluster/state/erasures.js'
+import { partitionCount } from '../../cluster/state/partitions.js'
 import { streams } from '../../cluster/state/streams.js'
 import { segmentsOf, verifySegment } from '../backed-up-frames.js'
 import { backupSource } from '../backup-source.js'
 import { currentCatalog, namedStreams } from '../catalog-replay.js'
 import { inParallel } from '../../base/in-parallel.js'
-import type { Settings, Signer, StreamId } from '../../chain/index.js'
+import { ArchiveSource } from './archive-source.js'
+import { archivedPartOf, erasedSince } from './attach-archive.js'
+import type { Descriptor, HeightRange, Settings, Signer, StreamId } from '../../chain/index.js'
 import type { RecoveryPlan, Survey } from '../../client/admin/recover.js'
 import type { RecoverySource } from '../../client/admin/recovery-source.js'
 import type { CatalogState } from '../../cluster/state/catalog-state.js'
@@ -24,6 +29,7 @@ import type { PlannedStream, RestoredStream, Restoring, SkippedStream } from './
 
 /** A node answers 16 calls of a client at a time. */
 export const STREAMS_AT_ONCE = 8
+const RANGES_NAMED = 20
 /** puts a stream before those that belong to it, and its partitions in their order */
 const NAMES = new Intl.Collator('en', { numeric: true })
 
@@ -31,12 +37,20 @@ export interface Step {
   readonly planned: PlannedStream
   readonly plan: RecoveryPlan
   readonly found: Found | undefined
-  /** the stream's source in the backup, if it has one */
+  /** the stream's sources in the backup and the archive, as far as it has them */
   readonly backups: readonly RecoverySource[]
+  /** undefined unless the restore continues an archive */
+  readonly archive: ArchiveStep | undefined
   /** those that the stream continues with */
   readonly settings: Settings
   /** undefined for the client's key */
   readonly signer: Signer | undefined
+}
+
+export interface ArchiveStep {
+  readonly source: ArchiveSource
+  /** returns true if the backup has the segment with this number */
+  readonly backupHas: (number: number) => boolean
 }
 
 interface Candidate {
@@ -80,7 +94,7 @@ export async function planRestore (restoring: Restoring): Promise<Steps> {
         purged.add(name)
       }
       try {
-        const { isNeeded, ...step } = await stepOf(restoring, candidate)
+        const { isNeeded, ...step } = await stepOf(restoring, candidate, state)
         const recovery = step.plan.needs === 'nothing' ? step.plan.recovery : undefined
         if (isNeeded) {
           steps.push(step)
@@ -104,8 +118,25 @@ export async function planRestore (restoring: Restoring): Promise<Steps> {
   for (const { plan, signer } of unique.filter(({ plan }) => plan.needs === 'signing')) {
     recoverer.checkKey(plan, { signer })
   }
+  const erased = unique.map(({ planned }) => planned).filter(({ erased }) => erased.length > 0)
+  if (erased.length > 0 && restoring.options.acceptErased !== true) {
+    throw new InvalidArgumentError(
+      `The archive lacks data that the catalog has no erasure of, and nothing was restored: ${
+        erased.map(({ name, erased }) => `${name} at the heights ${describeHeights(erased)}`).join('; ')
+      }. If it was erased after the backup, pass acceptErased (--accept-erased on the command line), which requests its erasure again. Otherwise the archive was tampered with: restore without it`
+    )
+  }
 
   return { steps: unique.sort((a, b) => NAMES.compare(a.planned.name, b.planned.name)), repeated, skipped, purged }
+}
+
+/** Names the first ranges. */
+function describeHeights (ranges: readonly HeightRange[]): string {
+  const named = ranges.slice(0, RANGES_NAMED).map(({ from, to }) => to === from + 1 ? from : `${from} to ${to - 1}`)
+
+  return `${named.join(', ')}${
+    ranges.length > named.length ? ` and in ${ranges.length - named.length} more ranges` : ''
+  }`
 }
 
 /** Turns the failure of one stream into its reason. @throws those errors that concern all streams */
@@ -163,7 +194,11 @@ function ownerOf (name: string): string {
   return governingName(name) === name ? targetOfPipelineStream(name) ?? name : governingName(name)
 }
 
-async function stepOf (restoring: Restoring, candidate: Candidate): Promise<Step & { readonly isNeeded: boolean }> {
+async function stepOf (
+  restoring: Restoring,
+  candidate: Candidate,
+  state: CatalogState
+): Promise<Step & { readonly isNeeded: boolean }> {
   const { client, options: { keepAll = false, recoveryKeys = [] }, signal } = restoring
   const { name, stream, found, isPurged } = candidate
   const survey = await client.recoverer.survey(
@@ -171,34 +206,77 @@ async function stepOf (restoring: Restoring, candidate: Candidate): Promise<Step
     signal,
     isPurged ? fromBase64(found!.backedUp.genesis) : undefined
   )
-  const { plan, backups } = await planWith(restoring, survey, found).catch(async (err: unknown) => {
-    throw err instanceof InvalidBackupError ? await withIntactRun(err, restoring, survey, found!) : err
-  })
+  // the objects of a purged stream are being deleted
+  const withArchive = isPurged ? undefined : state
+  const { plan, backups, archive } = await planWith(restoring, survey, found, withArchive).catch(
+    async (err: unknown) => {
+      throw err instanceof InvalidBackupError ? await withIntactRun(err, restoring, survey, found!) : err
+    }
+  )
   const { recoveryKeys: named = [], settings: { retention, ...others } } = plan.cut.segment.descriptor
   const isKept = retention == null || (keepAll && plan.needs === 'signing' && !isInternalStreamName(name))
   const action = isPurged ? 'return' : plan.needs === 'nothing' ? 'complete' : 'recover'
-  const isNeeded = action !== 'complete' || await lacksSegments(restoring, plan)
-  const trimmedBytes = isKept || !isNeeded || found == null ? 0 : await trimmedOf(restoring, found, retention)
+  const archived = archive && await archivedPartOf(plan, archive.source, archive.backupHas)
+  const erased = archive == null ? [] : await erasedSince(plan, archive.source)
+  const isNeeded = action !== 'complete' || erased.length > 0 || await lacksSegments(restoring, plan)
+  const trimmedBytes = isKept || !isNeeded || found == null
+    ? 0
+    : await trimmedOf(restoring, found, archive?.source, retention)
 
   return {
-    planned: { name, stream, action, run: found?.manifest.run, cut: plan.cut.height, trimmedBytes },
+    planned: {
+      name,
+      stream,
+      action,
+      run: found?.manifest.run,
+      cut: plan.cut.height,
+      trimmedBytes,
+      archived: archived?.segments ?? 0,
+      erased
+    },
     plan,
     found,
     backups,
+    archive,
     settings: isKept ? others : { ...others, retention },
     signer: recoveryKeys.find(({ peerId }) => named.includes(peerId)) ?? recoveryKeys[0],
     isNeeded
   }
 }
 
+/** @param state - the catalog's state, if the archive is to be used */
 async function planWith (
-  { client, runs, signal }: Restoring,
+  { client, runs: { folder }, archive: store, signal }: Restoring,
   survey: Survey,
-  found: Found | undefined
-): Promise<Pick<Step, 'plan' | 'backups'>> {
-  const backups = found == null ? [] : [await backupSource(runs.folder, found.backedUp)]
+  found: Found | undefined,
+  state?: CatalogState
+): Promise<Pick<Step, 'plan' | 'backups' | 'archive'>> {
+  const { stream, name, genesisBytes } = survey
+  const backups = found == null ? [] : [await backupSource(folder, found.backedUp)]
+  let archive: ArchiveStep | undefined
+  if (store != null && state != null && !isInternalStreamName(name)) {
+    const named = partOf(state, streams)
+    const source = await ArchiveSource.open({
+      store,
+      genesisBytes,
+      backup: backups[0],
+      partitions: partitionCount(named, named.byId.get(stream)!),
+      due: partOf(state, erasures).due.get(stream) ?? [],
+      verify: folder.verify,
+      signal
+    })
+    // it has only the beginning of a segment that was open
+    const backedUp = found == null ? [] : await segmentsOf(folder, found.backedUp)
+    const complete = new Set(
+      backedUp.filter(({ isLost, endHash, descriptor: { number } }) =>
+        !isLost && hashToId(endHash) === source.numbered(number + 1)?.segment
+      ).map(({ descriptor }) => descriptor.number)
+    )
+    archive = { source, backupHas: number => complete.has(number) }
+    backups.push(source)
+  }
 
-  return { plan: await client.recoverer.plan(survey, backups, signal), backups }
+  return { plan: await client.recoverer.plan(survey, backups, signal), backups, archive }
 }
 
 /** Adds the newest run from which the stream can be recovered to the error of a damaged file. */
@@ -231,6 +309,7 @@ async function lacksSegments ({ client, signal }: Restoring, { stream, members, 
 async function trimmedOf (
   { client, runs }: Restoring,
   { backedUp }: Found,
+  archive: ArchiveSource | undefined,
   retention: NonNullable<Settings['retention']>
 ): Promise<number> {
   const now = client.recoverer.nowMicros
@@ -239,6 +318,14 @@ async function trimmedOf (
   let lastBytes = 0
   for (const last of segments.slice(-1).filter(({ isLost }) => !isLost)) {
     await verifySegment(runs.folder, await runs.folder.files(backedUp.id), last, backedUp, bytes => lastBytes += bytes)
+  }
+  const after = (): Descriptor | undefined => archive?.numbered(backedUp.firstSegment + descriptors.length)?.descriptor
+  for (let next = after(); next != null; next = after()) {
+    descriptors.push(next)
+    lastBytes = 0
+  }
+  if (descriptors.length === 0) {
+    return 0
   }
   const starts = descriptors.map(({ baseBytes = 0, baseFull = 0, baseTimestamp }) => ({
     baseBytes,

@@ -1,10 +1,12 @@
 /** Carries out the plan of a restore: first makes every stream writable, and then serves the older segments. */
-import { InvalidBackupError, StreamExistsError } from '../../base/errors.js'
+import { ArchiveDamagedError, InvalidBackupError, StreamExistsError } from '../../base/errors.js'
 import { isInternalStreamName } from '../../chain/index.js'
 import { inParallel } from '../../base/in-parallel.js'
+import { archivedPartOf, eraseAgain } from './attach-archive.js'
 import { skippedBy, STREAMS_AT_ONCE } from './plan.js'
-import type { SegmentId } from '../../chain/index.js'
+import type { HeightRange, SegmentId } from '../../chain/index.js'
 import type { RecoverySource } from '../../client/admin/recovery-source.js'
+import type { ArchiveSource } from './archive-source.js'
 import type { Step } from './plan.js'
 import type { RestoredStream, RestoreReport, Restoring, SkippedStream } from './types.js'
 
@@ -45,15 +47,18 @@ export async function recoverStreams (
     STREAMS_AT_ONCE,
     async step => {
       const { plan, backups, settings, signer } = step
-      return { ...step, ...await recoverer.carryOut(plan, backups, { signer, skip, settings }, signal) }
+      const lost = await leaveInArchive(restoring, step)
+      return { ...step, lost, ...await recoverer.carryOut(plan, backups, { signer, skip, settings }, signal) }
     }
   )
 
   let done = 0
   const streams = await forEach(writable, STREAMS_AT_ONCE, async step => {
-    const { planned: { name, stream, action }, plan, found, backups, recovery } = step
+    const { planned: { name, stream, action, erased }, plan, found, backups, archive, lost, recovery } = step
     const { number, firstKept } = plan.cut.segment.descriptor
-    const sources = backups.map(source => servedFrom(source, onRead, damage))
+    const sources = backups.map(source =>
+      servedFrom(source === archive?.source ? withoutErased(archive.source, damage) : source, onRead, damage)
+    )
     const offered = { from: firstKept?.number ?? 0, to: number + Number(plan.cut.isLocked), sources }
     if (sources.length > 0 && offered.from < offered.to) {
       await recoverer.serve(plan, offered, signal)
@@ -61,7 +66,9 @@ export async function recoverStreams (
     const opened = await client.openStream(stream, { signal })
     // it waits for the new segment's master
     await opened.heightOf('end', { signal })
-    const restored: RestoredStream = { name, stream, recovery, missing: await recoverer.missing(opened, signal) }
+    await eraseAgain(opened, erased, signal)
+    const missing = [...lost, ...await recoverer.missing(opened, signal)]
+    const restored: RestoredStream = { name, stream, recovery, missing }
     onDone(++done, steps.length)
     if (action !== 'return') {
       return restored
@@ -74,15 +81,55 @@ export async function recoverStreams (
   return { streams, skipped, damage: [...damage] }
 }
 
+/**
+ * Records the segments that stay in the archive, before any node begins to copy them. Returns the heights of those
+ * that are lost.
+ */
+async function leaveInArchive (
+  { client, signal }: Restoring,
+  { plan, archive }: Step
+): Promise<readonly HeightRange[]> {
+  if (archive == null) {
+    return []
+  }
+  // until it was taken over, the former nodes could delete objects
+  await archive.source.list()
+  const { below, segments, missing } = await archivedPartOf(plan, archive.source, archive.backupHas)
+  if (segments > 0 && below > plan.archivedBelow) {
+    await client.recoverer.recordArchived(plan, below, signal)
+  }
+
+  return missing
+}
+
+/**
+ * Returns the archive without the segments that nodes would reject, because the erasure of their data isn't due yet.
+ */
+function withoutErased (source: ArchiveSource, damage: Set<string>): Pick<RecoverySource, 'seals' | 'segment'> {
+  return {
+    seals: async (from, limit) => await source.seals(from, limit),
+    segment: async segment => {
+      const number = source.numberOf(segment)
+      if (number == null || (await source.notDue(number)).length === 0) {
+        return await source.segment(segment)
+      }
+      damage.add(
+        `segment ${segment} lacks erased data in the archive. Run the restore again, which can then provide it`
+      )
+      return undefined
+    }
+  }
+}
+
 /** Returns a source that reports its bytes, and that lacks a segment once its file has turned out to be damaged. */
 function servedFrom (
-  source: RecoverySource,
+  source: Pick<RecoverySource, 'seals' | 'segment'>,
   onRead: Restoring['onRead'],
   damage: Set<string>
 ): Pick<RecoverySource, 'seals' | 'segment'> {
   const damaged = new Set<SegmentId>()
   const giveUp = (segment: SegmentId, err: unknown): undefined => {
-    if (!(err instanceof InvalidBackupError)) {
+    if (!(err instanceof InvalidBackupError || err instanceof ArchiveDamagedError)) {
       throw err
     }
     damaged.add(segment)

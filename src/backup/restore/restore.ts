@@ -1,3 +1,5 @@
+import { checkMarker } from '../../archive/layout.js'
+import { openStore } from '../../archive/open-store.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { abortSignal, callback, flag, listOf, objectWith, Options, text, whole } from '../../base/options.js'
 import { STREAM_NAME_BYTES_MAX } from '../../chain/index.js'
@@ -5,6 +7,7 @@ import { BackupFolder } from '../backup-folder.js'
 import { backup } from '../backup.js'
 import { clusterWithRights } from '../check-rights.js'
 import { Pace } from '../pace.js'
+import { takeOver } from './attach-archive.js'
 import { copyStreams } from './copy.js'
 import { planRestore } from './plan.js'
 import { recoverStreams } from './recover.js'
@@ -14,12 +17,16 @@ import type { Signer } from '../../chain/index.js'
 import type { Client } from '../../client/index.js'
 import type { RestoreOptions, RestorePlan, RestoreProgress, RestoreReport, Restoring } from './types.js'
 
+const LOCATION_LENGTH_MAX = 4096
+
 const RESTORE_OPTIONS = new Options(
   'restore',
   {
     run: whole(1),
     streams: listOf(text(STREAM_NAME_BYTES_MAX)),
     prefix: text(STREAM_NAME_BYTES_MAX, 0),
+    archive: text(LOCATION_LENGTH_MAX),
+    acceptErased: flag,
     recoveryKeys: listOf(objectWith<Signer>('a signer', 'sign')),
     keepAll: flag,
     skip: whole(0),
@@ -33,19 +40,26 @@ const RESTORE_OPTIONS = new Options(
 /**
  * Restores the streams of a cluster from its backup. They keep their ids, tokens and times: a recovery key seals each
  * one after its last remaining block, and it continues after a gap in its heights. A stream accepts writes once its
- * last segment is back, and older segments follow. Finally the cluster is backed up to the same directory. Repeat the
+ * last segment is back, and older segments follow. Finally the cluster is backed up to the same location. Repeat the
  * call to finish an interrupted restore.
  *
  * A stream that can't be restored doesn't stop the others: see `skipped` and `missing` in the report.
  *
  * @throws {InvalidArgumentError} before anything changes, if the backup is of another cluster and there is no `prefix`,
- *   it lacks a named stream, a stream names none of the keys, or a copy's name is taken
+ *   it lacks a named stream, a stream names none of the keys, a copy's name is taken, or the archive lacks erased data
+ * without `acceptErased`
  * @throws {InvalidBackupError} if the manifest is damaged, or a file that is to be copied
  * @throws {NotAllowedError} unless the client's key has the right `operate`
  */
 export async function restore (client: Client, directory: string, given: RestoreOptions = {}): Promise<RestoreReport> {
   const options = RESTORE_OPTIONS.of(given)
   const { run: chosen, prefix, bytesPerSecond, onPlan, onProgress, signal = new AbortController().signal } = options
+  if (options.archive != null && prefix != null) {
+    throw new InvalidArgumentError(
+      "restore: archive can't be combined with prefix, because copies come from the backup"
+    )
+  }
+  const archive = options.archive == null ? undefined : openStore(options.archive)
   const runs = await Runs.open(await BackupFolder.open(directory, client.trustKeys), chosen)
   const cluster = await clusterWithRights(client, ['operate'], 'restore a backup to', signal)
   const known = { run: runs.chosen.run, moment: new Date(runs.chosen.moment) }
@@ -55,6 +69,7 @@ export async function restore (client: Client, directory: string, given: Restore
   const restoring: Restoring = {
     client,
     runs,
+    archive,
     options,
     signal,
     onRead: async bytes => {
@@ -74,9 +89,15 @@ export async function restore (client: Client, directory: string, given: Restore
     )
   }
 
+  if (archive != null) {
+    await checkMarker(archive, { format: 'archive', cluster, signal })
+  }
   const { steps, repeated, skipped, purged } = await planRestore(restoring)
   if (steps.length > 0) {
     await onPlan?.({ ...known, streams: steps.map(({ planned }) => planned), skipped })
+  }
+  if (archive != null) {
+    await takeOver(client, archive, signal)
   }
   const done = await recoverStreams(restoring, steps)
   const report = {

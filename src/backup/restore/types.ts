@@ -1,3 +1,4 @@
+import type { ObjectStore } from '../../archive/object-store.js'
 import type { Height, HeightRange, Recovery, Settings, Signer, StreamId } from '../../chain/index.js'
 import type { Client } from '../../client/index.js'
 import type { Runs } from './runs.js'
@@ -19,6 +20,17 @@ export interface RestoreOptions {
    * @default none
    */
   readonly prefix?: string | undefined
+  /**
+   * The URL or the directory of the cluster's archive, which all nodes must have as their `archive`. The cluster takes
+   * it over. Its segments stay there, and streams keep those that are more recent than the backup.
+   *
+   * @default none
+   */
+  readonly archive?: string | undefined
+  /**
+   * requests the erasure of the blocks whose data the archive lacks, and that the catalog doesn't know @default false
+   */
+  readonly acceptErased?: boolean | undefined
   /** sign the recoveries, each stream's with the first key that it names @default the client's key */
   readonly recoveryKeys?: readonly Signer[] | undefined
   /** removes the retention of the recovered streams, which would trim what is too old by now @default false */
@@ -48,6 +60,10 @@ export interface PlannedStream {
   readonly cut: Height
   /** size of the backed-up segments that its retention will trim immediately, in bytes */
   readonly trimmedBytes: number
+  /** number of its segments that stay in the archive */
+  readonly archived: number
+  /** the blocks whose erasure is requested again, because the archive lacks their data */
+  readonly erased: readonly HeightRange[]
 }
 
 export interface SkippedStream {
@@ -77,7 +93,7 @@ export interface RestoredStream {
   readonly stream: StreamId
   /** its last recovery; undefined for a copy, and for a stream that needed none */
   readonly recovery: Recovery | undefined
-  /** the heights of segments that neither a node nor the backup has intact. Reads of them fail */
+  /** the heights of segments that neither a node, the archive nor the backup has intact. Reads of them fail */
   readonly missing: readonly HeightRange[]
   /** the lists that a purged stream had. They are empty now, because later revocations didn't reach them */
   readonly formerLists?: Pick<Settings, 'writers' | 'readers' | 'admins'>
@@ -96,6 +112,7 @@ export interface RestoreReport extends Omit<RestorePlan, 'streams'> {
 export interface Restoring {
   readonly client: Client
   readonly runs: Runs
+  readonly archive: ObjectStore | undefined
   readonly options: RestoreOptions
   readonly signal: AbortSignal
   /** Reports bytes that were read from the backup, and waits until they fit into the rate. */

@@ -173,10 +173,13 @@ async function backUpData (
     trustKeys,
     signal
   })
-  const { run, moment, streams, groups, bytes, missing, holes, isCatalogBehind } = report
+  const { run, moment, streams, groups, bytes, missing, holes, archived, isCatalogBehind } = report
   await output.summary(report, [
     ...missing.map(({ name, reason }) => `${name} isn't in this run: ${reason}`),
     ...holes.map(describeHole),
+    ...archived.map(name =>
+      `${name} has segments in the archive, which this command doesn't read. Restore it with --archive URL`
+    ),
     ...isCatalogBehind
       ? [
         'the catalog had later entries than these nodes store. If another node is left, add its directory and repeat this'

@@ -220,7 +220,7 @@ async function restored (
     import('../../bootstrap/join-secret.js'),
     import('../files.js')
   ])
-  const { cluster, recovery, run, moment, former } = await restoreCluster(folder, {
+  const { cluster, recovery, run, moment, former, hadArchive } = await restoreCluster(folder, {
     ...layout,
     backup: resolveLocation(cwd, backup),
     recoveryKey: key == null ? 'new' : signerOf(await keyOf(key.file, cwd, key.flag)),
@@ -244,8 +244,13 @@ async function restored (
           'Passwords and commands that are sent to these nodes are also valid in the original cluster.'
         ]
         : [],
-      `When the nodes run, restore the streams: catenary restore ${backup} --key ${key?.file ?? keyFile}${trust}`
+      `When the nodes run, restore the streams: catenary restore ${backup} --key ${key?.file ?? keyFile}${trust}`,
+      ...hadArchive
+        ? [
+          'The cluster had an archive. Unless this is a drill, pass its URL as --archive to the nodes and to that command, which keeps the segments that were archived after the backup.'
+        ]
+        : []
     ],
-    json: { run, moment, recovery: recoveryJson(recovery), former, trustKeys: cluster.trustKeys ?? [] }
+    json: { run, moment, recovery: recoveryJson(recovery), former, hadArchive, trustKeys: cluster.trustKeys ?? [] }
   }
 }

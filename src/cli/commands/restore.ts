@@ -1,6 +1,7 @@
 import { resolveLocation } from '../../archive/open-store.js'
 import { restore } from '../../backup/index.js'
 import { textOption } from '../arguments.js'
+import { countOf } from '../../chain/heights.js'
 import { isTransactionStreamName } from '../../chain/index.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
@@ -28,6 +29,17 @@ export const command = defineCommand(
           'prefix',
           textOption('create copies with new ids instead, with this text before their names; also in another cluster')
         )
+        .option(
+          'archive',
+          textOption(
+            "the cluster's archive, which it takes over: its segments stay there, and those after the backup are kept"
+          )
+        )
+        .option('accept-erased', {
+          type: 'boolean',
+          default: false,
+          describe: 'request the erasure of the blocks whose data was erased in the archive after the backup'
+        })
         .option('recovery-key', {
           type: 'string',
           array: true,
@@ -46,9 +58,29 @@ export const command = defineCommand(
           describe: 'restore without confirmation, which is only requested on a terminal'
         })
         .option('rate', rateOption('bytes to read from the backup per second at most [default: unlimited]')),
-    run: ({ directory, run, stream: streams, prefix, recoveryKey, keepAll, skip, yes, rate: bytesPerSecond }) => {
+    run: (
+      {
+        directory,
+        run,
+        stream: streams,
+        prefix,
+        archive,
+        acceptErased,
+        recoveryKey,
+        keepAll,
+        skip,
+        yes,
+        rate: bytesPerSecond
+      }
+    ) => {
       if (prefix != null && (recoveryKey != null || keepAll || skip != null)) {
         throw new UsageError('--recovery-key, --keep-all and --skip apply to recoveries, and --prefix creates copies')
+      }
+      if (prefix != null && archive != null) {
+        throw new UsageError("--archive can't be combined with --prefix, because copies come from the backup")
+      }
+      if (acceptErased && archive == null) {
+        throw new UsageError('--accept-erased needs --archive')
       }
       return async ({ client, terminal, output }) => {
         const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
@@ -56,6 +88,8 @@ export const command = defineCommand(
           run,
           streams,
           prefix,
+          archive: archive == null ? undefined : resolveLocation(terminal.cwd, archive),
+          acceptErased,
           recoveryKeys: await Promise.all(
             (recoveryKey ?? []).map(async file => await recoveryKeyOf(file, terminal.cwd))
           ),
@@ -64,7 +98,7 @@ export const command = defineCommand(
           bytesPerSecond,
           signal: terminal.interrupt,
           onPlan: async plan => {
-            output.say({ plan }, describePlan(plan))
+            output.say({ plan }, describePlan(plan, archive))
             if (!yes && !await isConfirmed('Restore them?', terminal)) {
               throw new Error('nothing was restored: it was not confirmed')
             }
@@ -88,8 +122,8 @@ export const command = defineCommand(
   }
 )
 
-function describePlan ({ run, moment, streams, skipped }: RestorePlan): string[] {
-  const line = ({ name, action, run: from, cut, trimmedBytes }: PlannedStream): string =>
+function describePlan ({ run, moment, streams, skipped }: RestorePlan, archive: string | undefined): string[] {
+  const line = ({ name, action, run: from, cut, trimmedBytes, archived, erased }: PlannedStream): string =>
     [
       `  ${name}: ${
         action === 'complete'
@@ -99,6 +133,8 @@ function describePlan ({ run, moment, streams, skipped }: RestorePlan): string[]
       ...from === run
         ? []
         : [from == null ? isTransactionStreamName(name) ? 'it starts empty' : 'no run has it' : `from run ${from}`],
+      ...archived === 0 ? [] : [`leave ${formatCount(archived, 'segment')} in the archive`],
+      ...erased.length === 0 ? [] : [`erase ${formatCount(countOf(erased), 'block')} again`],
       ...trimmedBytes === 0 ? [] : [`its retention will trim ${formatSize(trimmedBytes)} unless you pass --keep-all`]
     ].join('; ')
 
@@ -106,8 +142,13 @@ function describePlan ({ run, moment, streams, skipped }: RestorePlan): string[]
     `The plan for run ${run}, which has everything from before ${moment.toISOString()}:`,
     ...streams.map(line),
     ...skipped.map(({ name }) => `  ${name}: skip`),
+    ...archive == null
+      ? []
+      : [`This cluster takes over the archive ${archive}. Any other one that uses it can only read it then.`],
     ...streams.every(({ action }) => action === 'complete') ? [] : [
-      'Writes and locks after the backup are lost, and groups repeat their later work. If the whole cluster was restored, so are later revocations and erasure requests.'
+      `Writes and locks after the backup are lost${
+        archive == null ? '' : ' unless the archive has them'
+      }, and groups repeat their later work. If the whole cluster was restored, so are later revocations and erasure requests.`
     ],
     ...streams.some(({ name }) => isTransactionStreamName(name))
       ? ['Unfinished transactions are lost, and the latest ones may be restored only in part.']

@@ -33,6 +33,7 @@ import type {
   ErasureEvidence,
   ErasureStatement,
   Height,
+  HeightRange,
   Settings,
   StreamId
 } from '../../chain/index.js'
@@ -183,6 +184,24 @@ export class StreamErasures {
     const [erasure] = await this.#page(height - 1, signal)
 
     return erasure!
+  }
+
+  /**
+   * Requests the erasure of blocks without reading them, and without a delay: an archive already lacks their data.
+   *
+   * @internal
+   */
+  async repeat (ranges: readonly HeightRange[], signal: AbortSignal): Promise<void> {
+    const streamId = idToHash(this.#context.stream)
+    await this.#context.submit({
+      erasureRequested: {
+        streamId,
+        runs: encodeRuns(ranges),
+        delayMs: 0,
+        reference: 'restore',
+        lastHash: new Uint8Array(0)
+      }
+    }, signal)
   }
 
   /**

@@ -70,6 +70,8 @@ export interface Survey {
   readonly members: readonly MemberSource[]
   /** the stream's last recovery in the catalog */
   readonly listed: CertifiedSeal | undefined
+  /** its segments before this number are archived */
+  readonly archivedBelow: number
 }
 
 /** A recovery's seal, and the frames between the cut and the end of that seal. */
@@ -108,6 +110,8 @@ export interface WantedSegment {
   readonly after: CertifiedSeal | undefined
   /** the height after the last block that is needed */
   readonly end: Height
+  /** true if a later segment has blocks, so that an open proof without its producers will do */
+  readonly isOld?: boolean
   /** true if no member had it the last time, so that one that doesn't answer isn't waited for */
   readonly wasLost: boolean
 }
@@ -244,7 +248,9 @@ export class Recoverer {
     const [listed] = answered.flatMap(({ inspected }) => inspected.recovery ?? [])
       .sort((a, b) => (recoveryOf(b)?.resumeAt ?? 0) - (recoveryOf(a)?.resumeAt ?? 0))
 
-    return { stream, name, genesisBytes, members: answered, listed }
+    const archivedBelow = Math.min(...answered.map(({ inspected }) => inspected.archivedBelow))
+
+    return { stream, name, genesisBytes, members: answered, listed, archivedBelow }
   }
 
   async #inspect (peerId: string, stream: StreamId, name: string, signal: AbortSignal): Promise<MemberSource> {
@@ -375,6 +381,16 @@ export class Recoverer {
     await this.#catalog.command({ streamsRecovered: { streams } }, signal)
   }
 
+  /** Records that the archive has a stream's segments before a number, unless the catalog has got further meanwhile. */
+  async recordArchived ({ stream, listed }: Survey, archivedBelow: number, signal: AbortSignal): Promise<void> {
+    const streams = [{ streamId: stream, archivedBelow, recovery: idOf(listed) }]
+    await this.#catalog.command({ segmentsArchived: { streams } }, signal).catch(async (err: unknown) => {
+      if ((await this.survey(stream, signal)).archivedBelow < archivedBelow) {
+        throw err
+      }
+    })
+  }
+
   /** Names a purged stream again, so that it can be recovered. Its survey has shown that no member has any of it. */
   async bringBack ({ genesisBytes: genesis }: Pick<Survey, 'genesisBytes'>, signal: AbortSignal): Promise<void> {
     await this.#catalog.command({ streamReturned: { genesis } }, signal)
@@ -405,7 +421,7 @@ export class Recoverer {
    * @throws {StreamUnavailableError} if the only members that may have them don't answer
    */
   async openProofOf (
-    { segment: { stream, segment, descriptor }, after, end, wasLost }: WantedSegment,
+    { segment: { stream, segment, descriptor }, after, end, wasLost, isOld }: WantedSegment,
     { members, removed }: Membership,
     signal: AbortSignal
   ): Promise<OpenProof | undefined> {
@@ -426,7 +442,7 @@ export class Recoverer {
           const { producersFrames, lastData, lastDataSegment } = proof
           const { frameBytes: sealFrame, certificate } = after
           const openProof = { sealFrame, certificate, producersFrames, lastData, lastDataSegment }
-          verifyProducers(openProof)
+          verifyProducers(openProof, isOld)
           return openProof
         } catch (err) {
           signal.throwIfAborted()
@@ -442,14 +458,17 @@ export class Recoverer {
     })
   }
 
-  /** Returns the heights of a stream's sealed segments that no member has. */
+  /** Returns the heights of a stream's sealed segments that no member has, and that aren't archived. */
   async missing (stream: Stream, signal: AbortSignal): Promise<HeightRange[]> {
     const { segments } = await stream.info({ signal })
-    const { members } = await this.survey(stream.id, signal)
+    const { members, archivedBelow } = await this.survey(stream.id, signal)
     const missing: HeightRange[] = []
-    for (const [index, { segment, baseHeight, shards }] of segments.slice(0, -1).entries()) {
+    for (const [index, { segment, number, baseHeight, shards }] of segments.slice(0, -1).entries()) {
       const isHolder = (member: MemberSource): number => Number(shards.some(({ peerId }) => peerId === member.name))
-      if (!await isComplete(members.toSorted((a, b) => isHolder(b) - isHolder(a)), segment, signal)) {
+      if (
+        number >= archivedBelow &&
+        !await isComplete(members.toSorted((a, b) => isHolder(b) - isHolder(a)), segment, signal)
+      ) {
         const before = missing.at(-1)?.to === baseHeight ? missing.pop() : undefined
         missing.push({ from: before?.from ?? baseHeight, to: segments[index + 1]!.baseHeight })
       }

@@ -33,7 +33,7 @@ const NO_BYTES = new Uint8Array(0)
 export interface NodeRecoverServiceOptions {
   readonly catalog: Pick<
     CatalogActor,
-    'byNameOrAlias' | 'byStream' | 'isPurged' | 'wasPurged' | 'lastRecoveryOf' | 'recoveryKeys'
+    'byNameOrAlias' | 'byStream' | 'isPurged' | 'wasPurged' | 'lastRecoveryOf' | 'recoveryKeys' | 'archivedBelow'
   >
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>
   readonly members: Pick<Members, 'all'>
@@ -67,6 +67,7 @@ export class NodeRecoverService implements RecoverService {
       recovery: catalog.lastRecoveryOf(stream)?.seal,
       newest: await this.#newest(stream),
       wasPurged: catalog.wasPurged(stream),
+      archivedBelow: catalog.archivedBelow(stream),
       nowMicros: clock.nowMicros()
     }
   }

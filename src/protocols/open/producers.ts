@@ -5,10 +5,16 @@ import type { ProducerEntry } from '../../chain/index.js'
 import type { OpenProof } from './service.js'
 
 /**
- * Verifies that the producers' frames chain up to the seal, which contains the last one's hash. @throws
- * {BrokenChainError}
+ * Verifies that the producers' frames chain up to the seal, which contains the last one's hash.
+ *
+ * @param isOld - the open proof is of a sealed segment with a successor. It may then lack these frames, which are lost
+ *   if the segment comes from an archive that has trimmed its predecessor
+ * @throws {BrokenChainError}
  */
-export function verifyProducers (openProof: OpenProof): void {
+export function verifyProducers (openProof: OpenProof, isOld = false): void {
+  if (isOld && openProof.producersFrames.length === 0) {
+    return
+  }
   const seal = soleFrame(openProof.sealFrame!, BlockKind.seal)
   const { producersHash } = decodeSealFrame(seal)
   const frames = openProof.producersFrames.map(bytes => soleFrame(bytes, BlockKind.producers))

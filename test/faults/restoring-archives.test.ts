@@ -1,0 +1,230 @@
+/**
+ * A cluster whose old segments exist only in its archive is backed up, lost and restored. The tests build on each
+ * other.
+ */
+import { copyFile, cp, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
+import { expect } from 'chai'
+import { createMarker } from '../../src/archive/layout.js'
+import { openStore } from '../../src/archive/open-store.js'
+import { backup, restore, verifyBackup } from '../../src/backup/index.js'
+import { InvalidArgumentError } from '../../src/base/errors.js'
+import { verifyProof } from '../../src/chain/index.js'
+import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { verifySignature } from '../../src/transport/signatures.js'
+import { flipBit, segmentFilesOf } from '../backup/damage.js'
+import { collect } from '../client/support.js'
+import { filesWith } from '../cluster/data-files.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { runCommand } from '../cluster/run-command.js'
+import type { RestorePlan } from '../../src/backup/index.js'
+import type { Client, Stream } from '../../src/client/index.js'
+
+const SEGMENT_BYTES = 64 * 1024
+const BLOCK_BYTES = 4_000
+const NAMES = ['locked', 'orders', 'trimmed'] as const
+type Name = typeof NAMES[number]
+type Blocks = Array<{ readonly text: string, readonly height: number, readonly token: string }>
+
+describe('a cluster with an archive', () => {
+  let home: string
+  let folder: string
+  let archive: string
+  let keyFile: string
+  let cluster: LocalCluster
+  let client: Client
+  /** the blocks of each stream at its backup, and those in sealed segments when the cluster was lost */
+  let backedUp: Blocks[]
+  let sealed: Blocks[]
+  let locked: Stream
+  let erased: Blocks[number]
+  const written = new Map<string, number>()
+
+  const open = async (name: Name): Promise<Stream> => await client.openStream(name)
+  const blocksOf = async (name: Name): Promise<Blocks> =>
+    (await collect((await open(name)).stream({ fresh: true })))
+      .map(block => ({ text: block.text().trimEnd(), height: block.height, token: block.token }))
+  const objectsOf = async (name: Name): Promise<string[]> => await segmentFilesOf(archive, (await open(name)).id)
+  /** Seals a segment after every second block of a stream, by a change of its settings. */
+  const write = async (name: string, count: number): Promise<void> => {
+    const stream = await client.openStream(name)
+    for (let left = count; left > 0; left--) {
+      const number = (written.get(name) ?? 0) + 1
+      written.set(name, number)
+      await stream.append(`record ${number} of ${name}.`.padEnd(BLOCK_BYTES))
+      if (number % 2 === 0) {
+        await stream.alter({ segmentBytes: SEGMENT_BYTES + number * 2048 })
+      }
+    }
+  }
+  const archived = async (): Promise<void> => {
+    await eventually('all but the newest sealed segments are only in the archive', async () => {
+      const { streams } = await client.cluster.archive.status({ inspect: false })
+      const objects = await Promise.all(NAMES.map(objectsOf))
+      return streams.every(({ sealedBelow, archivedBelow, localCopies }, index) =>
+        archivedBelow === sealedBelow - 1 && localCopies === 0 &&
+        Number.parseInt(basename(objects[index]!.at(-1) ?? ''), 10) === archivedBelow
+      )
+    })
+  }
+
+  before(async () => {
+    home = await mkdtemp(join(tmpdir(), 'catenary-restoring-'))
+    ;[folder, archive, keyFile] = [join(home, 'backup'), join(home, 'archive'), join(home, OPERATOR_KEY_FILE)]
+    cluster = await LocalCluster.start(1, { closed: true, trimDelayMs: 0, archive })
+    await copyFile(join(cluster.dir, OPERATOR_KEY_FILE), keyFile)
+    client = await cluster.operator()
+    for (const name of NAMES) {
+      await client.createStream(name, { segmentBytes: SEGMENT_BYTES, erasable: true })
+      await write(name, 9)
+    }
+    const trimmed = await open('trimmed')
+    await trimmed.trim({ before: (await trimmed.info()).segments[2]!.baseHeight })
+    await client.cluster.archive.enable({ keepLocalMs: 0 })
+    await archived()
+  })
+  after(async () => {
+    await cluster.stop()
+    await rm(home, { recursive: true })
+  })
+
+  it('is backed up completely, and only once', async () => {
+    backedUp = await Promise.all(NAMES.map(blocksOf))
+    expect(backedUp.map(({ length }) => length)).to.deep.equal([9, 9, 5])
+
+    expect((await backup(client, folder)).holes).to.deep.equal([])
+    expect((await backup(client, folder)).bytes).to.be.lessThan(BLOCK_BYTES)
+    expect(await verifyBackup(folder)).to.deep.include({ holes: [], errors: [] })
+  })
+
+  it('has holes in a backup of its stopped node, which names the archive', async () => {
+    await write('orders', 6)
+    await write('locked', 4)
+    locked = await open('locked')
+    await locked.lock()
+    const orders = await open('orders')
+    erased = backedUp[1]![2]!
+    await orders.erase([erased.token], { delayMs: 0 })
+    await archived()
+    await eventually('it is erased', async () => (await filesWith(archive, erased.text)).length === 0)
+    const { baseHeight } = (await orders.info()).segments.at(-1)!
+    sealed = [
+      await blocksOf('locked'),
+      (await blocksOf('orders')).filter(({ height }) => height < baseHeight),
+      backedUp[2]!
+    ]
+    await cluster.stopNode(0)
+
+    const { code, stderr } = await runCommand(cluster, [
+      'backup',
+      join(home, 'salvaged'),
+      '--from-data',
+      cluster.data(0)
+    ])
+    expect(code, stderr).to.equal(0)
+    expect(stderr).to.contain('orders lacks the heights 0 to').and.contain('orders has segments in the archive')
+    expect((await verifyBackup(join(home, 'salvaged'))).errors).to.deep.equal([])
+  })
+
+  it('has a hole in a new backup while an object is missing, which an object of the old backup fills', async () => {
+    const { id } = locked
+    await rm((await segmentFilesOf(archive, id))[1]!)
+    await cluster.startNode(0)
+    const { segments } = await locked.info()
+
+    expect((await backup(client, join(home, 'new'))).holes)
+      .to.deep.equal([{ name: 'locked', from: segments[1]!.baseHeight, to: segments[2]!.baseHeight }])
+    const copy = (await segmentFilesOf(folder, id))[1]!
+    await copyFile(copy, join(archive, 'streams', id, basename(copy)))
+    await eventually('the hole is filled', async () => (await backup(client, join(home, 'new'))).holes.length === 0)
+  })
+
+  it('is restored from its backup alone, also a segment whose predecessor no one had', async () => {
+    await cluster.stop()
+    cluster = await LocalCluster.restore(folder, 1)
+    client = await cluster.operator()
+
+    expect(await restore(client, folder)).to.deep.include({ skipped: [], damage: [] })
+    expect(await Promise.all(NAMES.map(blocksOf))).to.deep.equal(backedUp)
+    expect((await backup(client, join(home, 'drill'))).holes).to.deep.equal([])
+  })
+
+  it('is not restored with erased data, or with another archive than that of its nodes', async () => {
+    await cluster.stop()
+    await cp(folder, join(home, 'old'), { recursive: true })
+    await cp(archive, join(home, 'archive-copy'), { recursive: true })
+    cluster = await LocalCluster.restore(folder, 3, { keyFile, archive })
+    client = await cluster.operator()
+    await createMarker(openStore(join(home, 'empty')), { format: 'archive', cluster: cluster.file.cluster })
+    const claims = await readdir(join(archive, 'claims'))
+    const refusalOf = async (location: string): Promise<string> => {
+      const err = await failureOf(restore(client, folder, { archive: location }))
+      expect(err).to.be.instanceOf(InvalidArgumentError)
+      return err.message
+    }
+
+    expect(await refusalOf(archive)).to.contain(`orders at the heights ${erased.height}. `).and.contain(
+      '--accept-erased'
+    )
+    expect(await refusalOf(folder)).to.contain('contains a backup, not an archive')
+    expect(await readdir(join(archive, 'claims'))).to.deep.equal(claims)
+    expect(await refusalOf(join(home, 'empty'))).to.contain(`The nodes use the archive ${archive}`)
+    expect((await client.cluster.archive.status({ inspect: false })).enabled).to.equal(false)
+  })
+
+  it('is restored with the segments after its backup, which stay in the archive', async () => {
+    const objects = (await filesWith(archive, 'record')).sort()
+    let plan: RestorePlan | undefined
+    const options = { archive, acceptErased: true }
+    const stop = new AbortController()
+    await failureOf(restore(client, folder, {
+      ...options,
+      signal: stop.signal,
+      onPlan: planned => {
+        plan = planned
+      },
+      onProgress: ({ streams }) => streams > 0 ? stop.abort(new Error('killed')) : undefined
+    }))
+    const report = await restore(client, folder, options)
+
+    expect(plan!.streams.map(({ name, archived, erased }) => [name, archived, erased.length]))
+      .to.deep.equal([['locked', 6, 0], ['orders', 7, 1], ['trimmed', 3, 0]])
+    expect(report).to.deep.include({ skipped: [], damage: [], backup: { run: 3 } })
+    expect(report.streams.flatMap(({ missing }) => missing)).to.deep.equal([])
+    expect(await Promise.all(NAMES.map(blocksOf))).to.deep.equal(sealed)
+    const orders = await open('orders')
+    await verifyProof(await orders.prove(sealed[1]!.at(-1)!.token), verifySignature, { stream: orders.id })
+    expect((await (await open('locked')).info()).locked).to.equal(true)
+    expect(await filesWith(cluster.dir, sealed[1]![0]!.text), 'no node has copied it').to.deep.equal([])
+    expect(await filesWith(folder, erased.text), 'the backup has followed the erasure').to.deep.equal([])
+
+    await write('orders', 1)
+    await eventually('the new segments are archived', async () => (await objectsOf('orders')).length === 9)
+    expect(await filesWith(archive, 'record')).to.include.members(objects)
+    expect((await client.cluster.archive.status()).problems).to.deep.equal([])
+    const { code, stderr } = await runCommand(cluster, ['restore', folder, '--archive', archive, '--yes'])
+    expect(code, stderr).to.equal(0)
+  })
+
+  it('takes the segments from the backup that the archive lacks, and ends before a damaged last object', async () => {
+    const [{ id: orders }, { id: trimmed }] = [await open('orders'), await open('trimmed')]
+    await cluster.stop()
+    await rm(archive, { recursive: true })
+    await rename(join(home, 'archive-copy'), archive)
+    await rm((await segmentFilesOf(archive, trimmed))[0]!)
+    await rm((await segmentFilesOf(archive, orders))[5]!)
+    await flipBit((await segmentFilesOf(archive, orders)).at(-1)!)
+    cluster = await LocalCluster.restore(join(home, 'old'), 1, { keyFile, archive })
+    client = await cluster.operator()
+
+    const report = await restore(client, join(home, 'old'), {
+      archive,
+      acceptErased: true
+    })
+    expect(report).to.deep.include({ skipped: [], damage: [] })
+    expect(await blocksOf('trimmed')).to.deep.equal(sealed[2])
+    expect(await blocksOf('orders')).to.deep.equal(sealed[1]!.slice(0, -4))
+  })
+})

@@ -102,6 +102,24 @@ describe("a testnet's folder", () => {
     }
   })
 
+  it('has an archive with --archive, which its nodes also get at later starts', async () => {
+    for (const flags of [['--nodes', '1', '--archive'], []]) {
+      const args = [MAIN, 'testnet', '--data', data, ...flags]
+      const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
+      const exited = once(child, 'exit')
+      try {
+        const [address] = await once(createInterface(child.stdout), 'line') as [string]
+        await using client = await connect({ peers: [address], keyFile: join(data, 'operator.key') })
+        const { enabled, nodes, problems } = await client.cluster.archive.status()
+
+        expect([enabled, nodes[0]!.location, problems]).to.deep.equal([true, join(data, 'archive'), []])
+      } finally {
+        child.kill('SIGINT')
+        await exited
+      }
+    }
+  })
+
   it('prints the link of the console', async () => {
     const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]
     const terminal = { stdin, stdout, stderr, env: {}, cwd: data, startedAtMs: 0, interrupt: AbortSignal.abort() }

@@ -14,8 +14,8 @@ describe('nodes with an archive', () => {
   let texts: string[]
   let heights: number[]
 
-  const start = async (prepare = (): void => {}): Promise<void> => {
-    cluster = new ArchivingCluster(1)
+  const start = async (prepare = (): void => {}, nodes = 3): Promise<void> => {
+    cluster = new ArchivingCluster(1, { nodes })
     prepare()
     await cluster.pass(1_500)
     orders = await cluster.until(cluster.operator.createStream('orders', { segmentBytes: SEGMENT_BYTES }))
@@ -265,6 +265,27 @@ describe('nodes with an archive', () => {
     await cluster.pass(15_000)
     expect([files()[0]![0], files()[2]![0]]).to.deep.equal([needed, archivedBelow])
     expect(await wiped.life!.core!.whyUnready()).to.deep.equal([])
+    await expectAllBlocks()
+  })
+
+  it("drain a node without copying its archived segments, and name the stream's new node for reading them", async () => {
+    await start(undefined, 4)
+    await enable(HOUR_MS)
+    await fill(5)
+    await cluster.pass(3_000)
+    const [leaving, spare] = [true, false].map(holds =>
+      cluster.machines.find(machine => cluster.filesOf(machine, orders.id).length > 0 === holds)!
+    )
+    await cluster.until(cluster.operator.cluster.drain(leaving!.peerId))
+    await cluster.pass(10_000)
+    await cluster.until(cluster.operator.cluster.remove(leaving!.peerId))
+    await cluster.pass(1_000)
+
+    expect(cluster.filesOf(spare!, orders.id).filter(number => number < 4)).to.deep.equal([])
+    const { segments } = await cluster.until(
+      cluster.client(peerIdOf(100)).openStream('orders').then(async s => await s.info())
+    )
+    expect(segments[0]!.shards.map(({ peerId }) => peerId)).to.include(spare!.peerId).and.not.include(leaving!.peerId)
     await expectAllBlocks()
   })
 

@@ -4,11 +4,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { flag, Options, whole } from '../base/options.js'
 import { PEERS_MAX } from '../chain/index.js'
-import { connect } from '../connect.js'
-import { operatorKeyOf } from '../find-cluster.js'
+import { Client } from '../client/index.js'
+import { wireConnector } from '../client/wire-connector.js'
+import { Libp2pNetwork } from '../protocols/wire/network.js'
+import { createClientHost } from '../transport/client-host.js'
+import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../transport/keys.js'
+import { verifySignature } from '../transport/signatures.js'
 import { initCluster, nodeFolder } from './cluster-file.js'
 import { createNode } from './node.js'
 import type { OptionTable } from '../base/options.js'
+import type { ClusterFile } from './cluster-file.js'
 import type { Node } from './node.js'
 
 export interface TestClusterOptions {
@@ -55,19 +60,29 @@ export async function startTestCluster (options: TestClusterOptions = {}): Promi
     await Promise.all(cluster.nodes.map(async (_, index) => {
       nodes.push(await createNode({ cluster, data: nodeFolder(folder, index), archive }))
     }))
-    const peers = cluster.nodes.flatMap(({ addresses }) => addresses)
     if (hasArchive) {
-      const client = await connect({ peers, keyFile: await operatorKeyOf(folder, folder) })
-      try {
-        await client.cluster.archive.enable({ keepLocalMs: 0 })
-      } finally {
-        await client.close()
-      }
+      await enableArchive(cluster, join(folder, OPERATOR_KEY_FILE))
     }
+    const peers = cluster.nodes.flatMap(({ addresses }) => addresses)
 
     return { peers, archive, stop, [Symbol.asyncDispose]: stop }
   } catch (err) {
     await stop()
     throw err
+  }
+}
+
+async function enableArchive ({ nodes: peers }: ClusterFile, operatorKeyFile: string): Promise<void> {
+  const privateKey = await loadKey(operatorKeyFile)
+  const host = await createClientHost({ privateKey })
+  await host.start()
+  const connector = wireConnector(signerOf(privateKey), new Libp2pNetwork(host.libp2p), verifySignature, async () => {
+    await host.stop()
+  })
+  const client = new Client(connector, { peers: peers.map(({ peerId, addresses }) => ({ peerId, addresses })) })
+  try {
+    await client.cluster.archive.enable({ keepLocalMs: 0 })
+  } finally {
+    await client.close()
   }
 }

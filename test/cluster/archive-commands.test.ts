@@ -104,11 +104,11 @@ describe('a test cluster with an archive', () => {
       const folder = join(cluster.archive!, '..', 'node-1', 'streams', stream.id)
       await eventually('the node has deleted two segments', async () => (await dataFilesIn(folder)).join() === '2,3')
 
-      let blocks = 0
-      for await (const _ of stream.stream()) {
-        blocks++
+      const sizes: number[] = []
+      for await (const { data } of stream.stream()) {
+        sizes.push(data.length)
       }
-      expect(blocks).to.equal(24)
+      expect(sizes).to.deep.equal(Array<number>(24).fill(7_000))
     } finally {
       await client.close()
     }

@@ -48,8 +48,8 @@ export class ShardOpener {
 
   /**
    * Creates the empty shard on disk; returns undefined if there already is a record of it, whatever happened to its
-   * file, or if the record was deleted because the segment is archived, or with a stream that has returned since: a shard's promises must never be
-   * forgotten by creating it again.
+   * file, or if the record was deleted because the segment is archived, or with a stream that has returned since: a
+   * shard's promises must never be forgotten by creating it again.
    *
    * @throws {InvalidCertificateError} and other errors of `verifyOpenProof`; {@link NotAdmittedError} if no shard
    * belongs to this node; `TrimmedError`; `StreamRemovedError`; `NoRoomError`

@@ -1,6 +1,6 @@
 /**
- * Applies erasures to the archive. One node rewrites the objects, but each node checks them itself before it states that
- * the data is gone, because any node may have uploaded it.
+ * Applies erasures to the archive. One node rewrites the objects, but each node checks them itself before it states
+ * that the data is gone, because any node may have uploaded it.
  */
 import { listSegment, listStream, sealNameOf } from '../../archive/layout.js'
 import { Job } from '../../actors/runtime/job.js'
@@ -167,8 +167,8 @@ export class ArchiveEraser extends Job {
   }
 
   /**
-   * Checks the affected segments, and rewrites their objects if it is this node's turn. Returns the keys that still have
-   * data.
+   * Checks the affected segments, and rewrites their objects if it is this node's turn. Returns the keys that still
+   * have data.
    *
    * @param onStuck - is called if data is left although this node has done what it can
    */

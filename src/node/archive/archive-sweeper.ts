@@ -80,7 +80,7 @@ export class ArchiveSweeper extends Job {
     })
   }
 
-  /** Returns how many objects with another seal, and with unknown names, this node last found under a stream's prefix. */
+  /** Returns how many objects with another seal, and with unknown names, this node last found in a stream. */
   strangersOf (stream: StreamId): { readonly foreign: number, readonly unknown: number } {
     return this.#streams.get(stream) ?? { foreign: 0, unknown: 0 }
   }
@@ -276,7 +276,7 @@ export class ArchiveSweeper extends Job {
     }
   }
 
-  /** Returns those objects of sealed segments whose seals are in the stream's chain. @param listed - ordered by number */
+  /** Returns the objects whose seals are in the stream's chain. @param listed - ordered by number */
   async #own (stream: StreamId, listed: readonly SegmentObject[]): Promise<SegmentObject[]> {
     const names = new Map<number, string>()
     const last = listed.at(-1)?.number

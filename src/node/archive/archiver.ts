@@ -151,25 +151,34 @@ export class Archiver extends Job {
     const verifiable = numbers.filter(number => number + 1 < sealedBelow(this.#runtime, stream))
     // if the stream has moved on, the nodes that verify the object later have no copy to replace it with
     const hasMoved = shards.tail(stream) == null && !shards.isLocked(stream)
+    const done = new Set<number>()
     try {
       await inParallel(numbers, SEGMENTS_MAX, async number => {
         const segment = await this.#objects.certified(stream, number)
         await (verifiable.includes(number) || hasMoved
           ? this.#objects.settle(segment)
           : this.#objects.ensureUploaded(segment))
+        done.add(number)
       })
-      progress.uploaded = numbers.at(-1)!
-      progress.verifiedBelow = Math.max(progress.verifiedBelow, ...verifiable.map(number => number + 1))
       this.#retries.reset(stream)
     } catch (err) {
       this.#fail(this.#retries, stream)
       if (!this.signal.aborted) {
-        log('could not archive segment %d of %s, will retry: %e', numbers[0], stream, err)
+        log(
+          'could not archive segment %d of %s, will retry: %e',
+          numbers.find(number => !done.has(number)),
+          stream,
+          err
+        )
       }
-    } finally {
-      this.#active.delete(stream)
-      this.wake()
     }
+    // a segment that keeps failing must not hold back the one before it
+    for (let number = numbers[0]!; done.has(number); number++) {
+      progress.uploaded = number
+      progress.verifiedBelow = verifiable.includes(number) ? number + 1 : progress.verifiedBelow
+    }
+    this.#active.delete(stream)
+    this.wake()
   }
 
   /** Writes the seals of the verified segments, and then records them. */

@@ -213,13 +213,14 @@ describe('nodes with an archive', () => {
 
   it('stop at three invalid objects of a segment, and keep their copies', async () => {
     await start()
+    cluster.bucket.faultOf = (operation, key) =>
+      operation === 'get' && key.includes('/0000000001-') ? 'damaged' : undefined
+    await fill(4)
     await enable()
-    cluster.bucket.faultOf = operation => operation === 'get' ? 'damaged' : undefined
-    await fill(2)
     await cluster.pass(20_000)
 
-    expect([objects().filter(number => number === 0).length, files()]).to.deep.equal([3, onAll(0, 1, 2)])
-    expect(await report()).to.include({ archivedBelow: 0, damagedCount: 1 })
+    expect([objects().filter(number => number === 1).length, files()]).to.deep.equal([3, onAll(1, 2, 3, 4)])
+    expect(await report()).to.include({ archivedBelow: 1, damagedCount: 1 })
   })
 
   it("take a writer's data with little room, although the first uploader fails and the store stops", async () => {

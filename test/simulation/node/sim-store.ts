@@ -89,7 +89,7 @@ export class SimBucket {
       return await new Promise<T>((resolve, reject) => {
         const fail = (err: unknown = new ArchiveUnavailableError('bucket', `the request is ${fault}`)): void => {
           process.plan(LATENCY_MS * random(generator), () => {
-            reject(err as Error)
+            reject(err)
           })
         }
         if (fault === 'failed' || fault === 'late') {

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { createMarker } from '../../../src/archive/layout.js'
+import { CATALOG_SEGMENT_BYTES } from '../../../src/node/cluster-file.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { ArchivingCluster, SEGMENT_BYTES } from './archiving-cluster.js'
 import { peerIdOf } from './keys.js'
@@ -225,8 +226,7 @@ describe('nodes with an archive', () => {
 
   it("take a writer's data with little room, although the first uploader fails and the store stops", async () => {
     await start(() => {
-      // the catalog's first segment takes 8 MiB
-      cluster.roomBytes = 8 * 1024 * 1024 + 10 * SEGMENT_BYTES
+      cluster.roomBytes = CATALOG_SEGMENT_BYTES + 10 * SEGMENT_BYTES
     })
     await enable(HOUR_MS)
     let broken: string | undefined
@@ -239,6 +239,7 @@ describe('nodes with an archive', () => {
     })
     await fill(40)
 
+    expect(files().filter(numbers => numbers.length > 10)).to.deep.equal([])
     // five minutes for a rank, or one for a record, would take far longer
     expect(cluster.timeline.nowMs).to.be.below(90_000)
     await expectAllBlocks()
@@ -270,23 +271,24 @@ describe('nodes with an archive', () => {
   })
 
   it("drain a node without copying its archived segments, and name the stream's new node for reading them", async () => {
-    await start(undefined, 4)
+    await start(undefined, 6)
     await enable(HOUR_MS)
     await fill(5)
     await cluster.pass(3_000)
-    const [leaving, spare] = [true, false].map(holds =>
-      cluster.machines.find(machine => cluster.filesOf(machine, orders.id).length > 0 === holds)!
-    )
-    await cluster.until(cluster.operator.cluster.drain(leaving!.peerId))
-    await cluster.pass(10_000)
-    await cluster.until(cluster.operator.cluster.remove(leaving!.peerId))
+    const holders = cluster.machines.filter(machine => cluster.filesOf(machine, orders.id).length > 0)
+    const leaving = holders[0]!.peerId
+    await cluster.until(cluster.operator.cluster.drain(leaving))
+    await cluster.pass(5_000)
+    await cluster.until(cluster.operator.cluster.remove(leaving))
     await cluster.pass(1_000)
 
-    expect(cluster.filesOf(spare!, orders.id).filter(number => number < 4)).to.deep.equal([])
+    expect(cluster.machines.filter(machine => cluster.filesOf(machine, orders.id).some(number => number < 4)).length)
+      .to.equal(holders.length)
     const { segments } = await cluster.until(
-      cluster.client(peerIdOf(100)).openStream('orders').then(async s => await s.info())
+      cluster.client(peerIdOf(100)).openStream('orders').then(async stream => await stream.info())
     )
-    expect(segments[0]!.shards.map(({ peerId }) => peerId)).to.include(spare!.peerId).and.not.include(leaving!.peerId)
+    const named = segments.map(({ shards }) => shards.map(({ peerId }) => peerId).sort())
+    expect(named.slice(0, 4)).to.deep.equal(Array<unknown>(4).fill(named.at(-1)))
     await expectAllBlocks()
   })
 

@@ -111,6 +111,7 @@ describe('a node that has copied only the first segment of a stream from removed
         segments: {
           has: () => true,
           of: () => [first],
+          isArchived: () => false,
           firstKept: () => undefined,
           descriptorBytesOf: async () => undefined
         },

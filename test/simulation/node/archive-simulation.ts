@@ -136,6 +136,7 @@ export class ArchiveSimulation extends ArchivingCluster {
       if (hasRule || random(this.random) < 0.3) {
         this.coverage.count('objects lost')
         this.#memory.objects.delete(key)
+        this.bucket.onRemoved(key)
       }
     }
     const { faultOf } = this.bucket

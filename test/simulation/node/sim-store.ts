@@ -87,7 +87,7 @@ export class SimBucket {
       }
 
       return await new Promise<T>((resolve, reject) => {
-        const fail = (err: unknown = new ArchiveUnavailableError('bucket', `the request is ${fault}`)): void => {
+        const fail = (err: Error = new ArchiveUnavailableError('bucket', `the request is ${fault}`)): void => {
           process.plan(LATENCY_MS * random(generator), () => {
             reject(err)
           })
@@ -108,7 +108,9 @@ export class SimBucket {
                   resolve(result)
                 })
               }
-            }, fail)
+            }, (err: unknown) => {
+              fail(err as Error)
+            })
           }
         })
       })

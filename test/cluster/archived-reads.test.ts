@@ -182,8 +182,11 @@ describe('segments that only the archive has', function () {
     const { promise, resolve } = Promise.withResolvers<void>()
     intercept(streams.stalled, async () => await promise)
     await withKafka(streams.stalled, async kafka => {
-      expect(await fetch(kafka, 'stalled', 0, 0)).to.deep.equal([])
       const waiting = fetch(kafka, 'stalled', 0, 600_000)
+      await withKafka(streams.stalled, async other => {
+        expect(await fetch(other, 'stalled', 0, 0)).to.deep.equal([])
+        expect(await fetch(other, 'stalled', 0, 50)).to.deep.equal([])
+      })
       resolve()
       expect(await waiting).to.deep.equal([0, 1, 2])
     })

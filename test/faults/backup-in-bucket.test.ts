@@ -105,6 +105,12 @@ describe('a bucket', () => {
     expect(JSON.parse(await succeeds('backup', 'list', BACKUP, '--json'))).to.have.length(2)
   })
 
+  it('serves that backup to a reader without a cluster', async () => {
+    const read = await succeeds('read', 'orders', '--archive', BACKUP, '--accept-erased')
+
+    expect(read.match(/order \d+\./g)).to.have.length(298)
+  })
+
   it('restores a cluster from that backup', async () => {
     const tokens = await tokensOf(orders)
     const init = ['cluster', 'init', join(home, 'drill'), '--restore', BACKUP, '--new-key']

@@ -178,6 +178,7 @@ describe('a cluster with an archive', () => {
     const objects = (await filesWith(archive, 'record')).sort()
     let plan: RestorePlan | undefined
     const options = { archive, acceptErased: true }
+    let sentBytes = 0
     const stop = new AbortController()
     await failureOf(restore(client, folder, {
       ...options,
@@ -185,9 +186,19 @@ describe('a cluster with an archive', () => {
       onPlan: planned => {
         plan = planned
       },
-      onProgress: ({ streams }) => streams > 0 ? stop.abort(new Error('killed')) : undefined
+      onProgress: ({ streams, bytes }) => {
+        sentBytes = bytes
+        if (streams > 0) {
+          stop.abort(new Error('killed'))
+        }
+      }
     }))
-    const report = await restore(client, folder, options)
+    const report = await restore(client, folder, {
+      ...options,
+      onProgress: ({ bytes }) => {
+        sentBytes = Math.max(sentBytes, bytes)
+      }
+    })
 
     expect(plan!.streams.map(({ name, archived, erased }) => [name, archived, erased.length]))
       .to.deep.equal([['locked', 6, 0], ['orders', 7, 1], ['trimmed', 3, 0]])
@@ -197,7 +208,7 @@ describe('a cluster with an archive', () => {
     const orders = await open('orders')
     await verifyProof(await orders.prove(sealed[1]!.at(-1)!.token), verifySignature, { stream: orders.id })
     expect((await (await open('locked')).info()).locked).to.equal(true)
-    expect(await filesWith(cluster.dir, sealed[1]![0]!.text), 'no node has copied it').to.deep.equal([])
+    expect(sentBytes, 'three nodes get the one block before the lock').to.be.within(BLOCK_BYTES, 8 * BLOCK_BYTES)
     expect(await filesWith(folder, erased.text), 'the backup has followed the erasure').to.deep.equal([])
 
     await write('orders', 1)

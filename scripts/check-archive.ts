@@ -20,7 +20,6 @@ import { verifySignature } from '../src/transport/signatures.js'
 import { S3Server } from '../test/archive/s3-server.js'
 import { collect } from '../test/client/support.js'
 import { scriptArguments } from './script-arguments.js'
-import type { S3ServerKind } from '../test/archive/s3-server.js'
 import type { Testnet } from '../src/cli/testnet.js'
 import type { Stream } from '../src/client/index.js'
 
@@ -126,7 +125,7 @@ async function fill (server: S3Server): Promise<{ id: string, token: string }> {
   }
 }
 
-const server = await S3Server.start(kind as S3ServerKind)
+const server = await S3Server.start(kind)
 try {
   Object.assign(process.env, server.env)
   const { id, token } = await fill(server)

@@ -101,7 +101,7 @@ export class Router {
                 }
                 // an attempt that was cut off reports less than the one before it
                 this.#metadata.nodeHealth.failed(peer.peerId, before)
-                throw before
+                throw before as Error
               })
             }
           )

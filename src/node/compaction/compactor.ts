@@ -172,8 +172,11 @@ export class Compactor extends Job {
           )
           progress.retryAtMs = clock.nowMs() + progress.pauseMs
           this.#failed.add()
-          const report = err instanceof OvertakenError ? log : log.error
-          report('could not compact %s, will retry in %d s: %e', name, progress.pauseMs / 1000, err)
+          if (err instanceof OvertakenError) {
+            log('will compact %s again in %d s: %e', name, progress.pauseMs / 1000, err)
+          } else {
+            log.error('could not compact %s, will retry in %d s: %e', name, progress.pauseMs / 1000, err)
+          }
         }
       }
     }

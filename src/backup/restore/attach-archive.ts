@@ -106,7 +106,7 @@ export async function erasedSince (
   const hasIntactCopy = [...cut.copies].some(([other, copy]) => other !== source && copy?.certificate != null)
   if (cut.isLocked && !isCutOff && erased.at(-1)!.length > 0 && !hasIntactCopy) {
     throw new InvalidArgumentError(
-      `it was locked after the backup, and data of its last segment was erased, so nodes wouldn't accept that segment. Restore it without --archive, which keeps the blocks of the backup: catenary restore --stream ${name}. catenary read --archive still shows the later ones`
+      `it was locked after the backup, and data of its last segment was erased, so nodes wouldn't accept that segment. Restore it without --archive, which keeps the blocks of the backup: catenary restore DIRECTORY --stream ${name}. To see the later ones: catenary read ${name} --archive URL`
     )
   }
 

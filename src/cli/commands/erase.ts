@@ -146,7 +146,7 @@ async function eraseBlocks (
     const isCompacted = found.some(({ stream }) => stream.settings.compact != null)
     const superseded = isCompacted && given.recordKey != null
       ? [
-        `If a compaction has dropped the key, trimmed files may still have its values. To destroy those too, run "catenary table delete ${name} KEY" and erase again`
+        `If a compaction has dropped the key, trimmed files may still have its values. To destroy those too, write a tombstone and erase again: catenary table delete ${name} KEY`
       ]
       : []
     throw new Error([`nothing to erase: ${name} has no such records`, ...superseded, ...left].join('. '))

@@ -54,6 +54,8 @@ export interface ArchiveCacheOptions {
   readonly bytesPerSecond?: number
   /** Returns those of an object's blocks without data that may not lack it. Such an object counts as damaged. */
   readonly notDue: (archived: ArchivedSegment) => Promise<readonly HeightRange[]> | readonly HeightRange[]
+  /** called when a read finds no valid object of a segment */
+  readonly onDamaged?: (segment: SealedSegment, err: ArchiveDamagedError) => void
 }
 
 /**
@@ -152,6 +154,9 @@ export class ArchiveCache {
     } catch (err) {
       if (err instanceof ArchiveDamagedError || err instanceof ArchiveUnavailableError) {
         this.#failures.set(name, { err, untilMs: clock.nowMs() + FAILURE_MS })
+      }
+      if (err instanceof ArchiveDamagedError) {
+        this.#options.onDamaged?.(sealed, err)
       }
       throw err
     }

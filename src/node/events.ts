@@ -8,6 +8,8 @@ import type { ShardRecord } from '../storage/segment-store.js'
 export interface NodeEvents extends Omit<ShardManagerEvents, keyof CatalogEvents>, CatalogEvents {
   /** a segment failed verification and isn't served any longer */
   'shard:quarantined': ShardRecord
+  /** a read has found no valid object of an archived segment */
+  'archive:damaged': { readonly stream: StreamId, readonly number: number, readonly reason: string }
   /** a client has begun to offer segments of the stream */
   'segments:offered': StreamId
   /** a node has connected */

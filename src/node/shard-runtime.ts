@@ -160,6 +160,9 @@ export abstract class ShardRuntime {
           await this.catchUp()
         }
         return notDue()
+      },
+      onDamaged: ({ stream, descriptor: { number } }, { reason }) => {
+        this.events.emit('archive:damaged', { stream, number, reason })
       }
     })
     for (const event of ['erasure:due', 'stream:purged', 'node:idle'] as const) {

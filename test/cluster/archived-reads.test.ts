@@ -226,6 +226,12 @@ describe('segments that only the archive has', function () {
     await withKafka(streams.missing, async kafka => {
       expect(await fetch(kafka, 'missing', appended.missing[8]!.height, 60_000)).to.equal(KAFKA.kafkaStorageError)
     })
+    const { streams: reports } = await client.cluster.archive.status({ inspect: false })
+    expect(reports.flatMap(({ name, damaged }) => damaged.map(({ number }) => [name, number])))
+      .to.deep.equal([['missing', 1]])
+    // a restore repeats erasures in segments that nodes reject until then
+    const { height } = appended.missing[9]!
+    await streams.missing.erasures.repeat([{ from: height, to: height + 1 }], AbortSignal.timeout(50_000))
   })
 
   it('lack erased data, whether that was erased before or after their upload', async () => {

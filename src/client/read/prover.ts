@@ -127,7 +127,10 @@ export class Prover {
   async certify (height: Height, signal: AbortSignal): Promise<DescribedSegment> {
     return await this.#context.router.repeat(signal, async signal => {
       const found = await this.#segmentAt(height, signal)
-      return await this.#certified(found, height, signal, async () => found.segment)
+      // a proven seal covers all blocks of its segment, even if the archive can't provide them
+      return found.end === Infinity
+        ? await this.#certified(found, height, signal, async () => found.segment)
+        : found.segment
     })
   }
 

@@ -55,6 +55,9 @@ export class SegmentObjects {
     const { storage, clock, nodeOptions: { archiveBytesPerSecond: bytesPerSecond } } = runtime
     this.#paceUpload = paceBetweenAppends({ bytesPerSecond, storage, clock, signal })
     this.#paceRead = paceBetweenAppends({ bytesPerSecond, storage, clock, signal })
+    runtime.events.on('archive:damaged', damaged => {
+      this.#damaged.set(segmentPrefix(damaged.stream, damaged.number), damaged)
+    })
   }
 
   /** the segments that this node has found damaged or missing, and that are still kept */

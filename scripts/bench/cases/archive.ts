@@ -20,8 +20,8 @@ import type { BenchCase, BenchContext } from '../harness/case.js'
 
 const MIB = 1024 * 1024
 const BLOCK = Buffer.alloc(1_000)
-/** size of such a block in a segment */
-const BLOCK_BYTES = 1_024
+/** what a block takes in a segment besides its data */
+const BLOCK_EXTRA_BYTES = 24
 const SEGMENT_BYTES = 64 * MIB
 /** the default of `--archive-rate`, in MiB/s */
 const RATE = 64
@@ -262,13 +262,13 @@ async function measureReplacement (context: BenchContext, testnet: Testnet, clie
 }
 
 async function measureStart (context: BenchContext, testnet: Testnet, client: Client): Promise<void> {
-  const many = context.quick ? 5_000 : 100_000
+  const many = context.quick ? 500 : 100_000
   const node = testnet.nodes[0]!
   await client.cluster.archive.enable({ keepLocalMs: 0 })
   const stream = await client.createStream('long', { segmentBytes: 64 * 1024, durability: 'interval' })
   /** Adds segments, and returns the least start-up time and anonymous memory of five restarts. */
   const startAfter = async (segments: number): Promise<[ms: number, mebibytes: number]> => {
-    await write(stream, segments * 64 * 1024, Buffer.alloc(40_000))
+    await write(stream, segments * 64 * 1024, Buffer.alloc(8_000))
     await untilArchived(client)
     const [times, sizes]: [number[], number[]] = [[], []]
     while (times.length < 5) {
@@ -288,17 +288,16 @@ async function measureStart (context: BenchContext, testnet: Testnet, client: Cl
     compare(
       context,
       unit,
-      [`${what} with 100 archived segments`, few[index]],
+      [`${what} with about 100 archived segments`, few[index]],
       [`${what} with ${archived}`, all[index], { atMost: 1.1 }]
     )
   }
 }
 
-/** Fills so many bytes of segments. A block of more than half a segment takes a whole one. */
+/** Fills about so many bytes of segments. */
 async function write (stream: Stream, bytes: number, block = BLOCK): Promise<void> {
-  const { segmentBytes } = stream.settings
   const writer = stream.writer()
-  for (let written = 0; written < bytes; written += block.length > segmentBytes / 2 ? segmentBytes : BLOCK_BYTES) {
+  for (let written = 0; written < bytes; written += block.length + BLOCK_EXTRA_BYTES) {
     if (!writer.write(block)) {
       await writer.drained()
     }

@@ -108,7 +108,8 @@ describe('a bucket', () => {
   it('serves that backup to a reader without a cluster', async () => {
     const read = await succeeds('read', 'orders', '--archive', BACKUP, '--accept-erased')
 
-    expect(read.match(/order \d+\./g)).to.have.length(298)
+    const kept = (await collect(orders.stream({ fresh: true }))).map(block => /order \d+\./.exec(block.text())![0])
+    expect(read.match(/order \d+\./g)).to.have.length(298).and.deep.equal(kept)
   })
 
   it('restores a cluster from that backup', async () => {

@@ -77,7 +77,9 @@ function batchOf (frame: Frame, commitEnd = frame.end): VerifiedBatch {
 function memberOf (
   clock: ManualClock,
   connector: object,
-  options: Pick<MemberOptions, 'group' | 'concurrency' | 'idleMs' | 'isKeyTogether' | 'read'>
+  options: Pick<MemberOptions, 'group' | 'concurrency' | 'idleMs' | 'isKeyTogether' | 'read'> & {
+    readonly maxHandleMs?: number
+  }
 ): Member {
   const context = contextOf(clock, { groupCredit: async () => {}, settleLeases: async () => [], ...connector })
 
@@ -424,6 +426,40 @@ describe('a member that returns blocks, or waits with them', () => {
     } finally {
       await leave(member, clock)
     }
+  })
+
+  it('revokes a block whose time runs out while the member checks its handlers', async () => {
+    const builder = new FrameBuilder()
+    builder.add(Buffer.from('a job'))
+    const frame = builder.finish()
+    fillFrame(frame, { height: 0, timestamp: 1, prevHash: new Uint8Array(32) })
+    const clock = new ManualClock()
+    const settled: string[] = []
+    const member = memberOf(clock, {
+      async *subscribe (_peer: unknown, _request: unknown, signal: AbortSignal) {
+        yield { type: 'leased', lease: 1, fence: 1, deliveries: 1, runs: [{ from: 0, to: 1 }] }
+        await silence(signal)
+      },
+      settleLeases: async (_peer: unknown, { leases }: SettleRequest) => {
+        settled.push(...leases.map(({ how }) => how))
+        return []
+      }
+    }, {
+      group: { order: 'any', sessionTimeoutMs: 600_000 } as GroupReport,
+      concurrency: 1,
+      maxHandleMs: 100,
+      async *read () {
+        yield batchOf(frame)
+      }
+    })
+    await member.take(1)
+    // a timer may fire slightly early, and the clock moves between two readings
+    const nowMs = clock.nowMs.bind(clock)
+    let readings = 0
+    clock.nowMs = () => nowMs() - (readings++ === 0 ? 0.1 : 0)
+    await clock.advance(200)
+    expect(settled).to.deep.equal(['failed'])
+    await leave(member, clock)
   })
 
   it('leaves in time, however much remains to report to a silent coordinator', async () => {

@@ -517,7 +517,9 @@ export class Member implements Holder {
     }
     const look = (): void => {
       const handedOut = this.#leased.unsettled().filter(({ sinceMs }) => sinceMs !== -1)
-      const isLate = ({ sinceMs }: Delivery): boolean => clock.nowMs() - sinceMs >= maxHandleMs
+      // one reading of the clock, so that each block is either revoked or watched further
+      const nowMs = clock.nowMs()
+      const isLate = ({ sinceMs }: Delivery): boolean => nowMs - sinceMs >= maxHandleMs
       const late = handedOut.filter(isLate)
       if (late.length > 0) {
         const reason = `it wasn't settled within maxHandleMs, ${maxHandleMs} ms, and working() wasn't called`
@@ -533,7 +535,7 @@ export class Member implements Holder {
         (next, { sinceMs }) => Math.min(next, sinceMs),
         Infinity
       )
-      this.#unwatch = next === Infinity ? undefined : clock.after(Math.max(1, next + maxHandleMs - clock.nowMs()), look)
+      this.#unwatch = next === Infinity ? undefined : clock.after(Math.max(1, next + maxHandleMs - nowMs), look)
     }
     this.#unwatch = clock.after(maxHandleMs, look)
   }

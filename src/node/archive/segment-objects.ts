@@ -84,7 +84,7 @@ export class SegmentObjects {
    */
   async certified (stream: StreamId, number: number): Promise<CertifiedSegment> {
     const { catalog, sealHistory, sealedSegments, segments } = this.#runtime
-    const isLast = number >= (segments.newest(stream)?.number ?? 0)
+    const isLast = number >= Math.max(segments.newest(stream)?.number ?? 0, catalog.archivedBelow(stream))
     await sealHistory.fill(stream, isLast ? number : number + 1, this.#signal)
     const segment = await sealHistory.segment(stream, number, this.#signal)
     const certificate = isLast

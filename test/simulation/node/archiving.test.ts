@@ -270,6 +270,22 @@ describe('nodes with an archive', () => {
     await expectAllBlocks()
   })
 
+  it('retire a shard that has missed its seal on a node that the stream has left', async () => {
+    await start(undefined, 4)
+    await enable()
+    await fill(1)
+    const away = cluster.machines.find(machine => cluster.filesOf(machine, orders.id).includes(1))!
+    away.die(true)
+    await cluster.pass(5_000)
+    await fill(6)
+    await cluster.pass(4_000)
+    away.start(cluster.cluster)
+    await cluster.pass(25_000)
+
+    expect(cluster.filesOf(away, orders.id)).to.deep.equal([])
+    await expectAllBlocks()
+  })
+
   it("drain a node without copying its archived segments, and name the stream's new node for reading them", async () => {
     await start(undefined, 6)
     await enable(HOUR_MS)

@@ -146,7 +146,7 @@ export class ArchiveSweeper extends Job {
 
   /** Returns the number before which a certified seal trimmed the stream at least `trimDelayMs` ago. */
   trimmedBelow (stream: StreamId): number {
-    const { segments, clock, nodeOptions } = this.#runtime
+    const { segments, clock } = this.#runtime
     const { trims } = this.#sweptOf(stream)
     const number = segments.firstKept(stream)?.number ?? 0
     if (number < (trims.at(-1)?.number ?? 0)) {
@@ -155,10 +155,17 @@ export class ArchiveSweeper extends Job {
     if (number > (trims.at(-1)?.number ?? 0)) {
       trims.push({ number, atMs: clock.nowMs() })
     }
-    const due = trims.findLastIndex(({ atMs }) => clock.nowMs() - atMs >= nodeOptions.trimDelayMs)
+    const due = trims.findLastIndex(({ atMs }) => this.isTrimDue(atMs))
     trims.splice(0, Math.max(0, due))
 
     return due === -1 ? 0 : trims[0]!.number
+  }
+
+  /** Returns true if the objects of a trim that this node noticed at this time may be deleted. */
+  isTrimDue (noticedMs: number): boolean {
+    const { clock, nodeOptions } = this.#runtime
+
+    return clock.nowMs() - noticedMs >= nodeOptions.trimDelayMs
   }
 
   async #tend (stream: StreamId): Promise<void> {

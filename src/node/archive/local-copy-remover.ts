@@ -100,6 +100,11 @@ export class LocalCopyRemover extends Job {
       policyOf(this.#runtime, stream).mode === 'on'
   }
 
+  /** Returns how long after its last block a copy stays, if there is room. */
+  keepLocalMsOf (stream: StreamId): number {
+    return policyOf(this.#runtime, stream).keepLocalMs
+  }
+
   /** Returns this node's copies of archived segments, the oldest first. */
   async #copies (signal: AbortSignal): Promise<Copy[]> {
     const { sealedSegments, sealHistory, shards, clock, log } = this.#runtime
@@ -116,7 +121,7 @@ export class LocalCopyRemover extends Job {
     }
     const records = [...sealedSegments.records].filter(record => this.isArchived(record))
     for (const [stream, ofStream] of groupBy(records, ({ stream }) => stream)) {
-      const keptFrom = clock.nowMicros() - policyOf(this.#runtime, stream).keepLocalMs * 1000
+      const keptFrom = clock.nowMicros() - this.keepLocalMsOf(stream) * 1000
       try {
         for (const record of ofStream) {
           const endedAt = this.#endedAt.get(record) ??

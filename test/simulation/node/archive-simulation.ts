@@ -19,6 +19,8 @@ import type { BrokenNode, NodeOutcome, SimMachine } from './world.js'
 const APPEND_EVERY_MS = 250
 const ROUNDS = 5
 const SWEEP_EVERY_MS = 8_000
+/** longer than the interval in which nodes look for trims */
+const TRIM_DELAY_MS = 12_000
 const HOUR_MS = 3_600_000
 /** how long it may take after the last fault until erasures are stated, and until the store is tidy */
 const HEAL_MS = 300_000
@@ -36,6 +38,10 @@ export class ArchiveSimulation extends ArchivingCluster {
   readonly #keptFrom = new Map<StreamId, number>()
   readonly #removed = new Set<StreamId>()
   #trimmedBelow = 0
+  /** the segments of a trim stay until this time */
+  readonly #trimDueMs = new Map<StreamId, number>()
+  /** no copy is old enough to be deleted yet */
+  #isKeptLocally = false
   /** the segments below this number had their seals in the store at some time */
   readonly #sealsBelow = new Map<StreamId, number>()
   #isWriting = true
@@ -43,6 +49,7 @@ export class ArchiveSimulation extends ArchivingCluster {
   constructor (seed: number, trace?: (line: string) => void, mistakes: readonly BrokenNode[] = []) {
     super(seed, { trace, nodes: mistakes.length === 0 && seed % 3 === 0 ? 4 : 3 })
     this.#mistakes = mistakes
+    this.trimDelayMs = TRIM_DELAY_MS
     this.maintenance = {
       archiveSweepEveryMs: SWEEP_EVERY_MS,
       // without a delay, all holders upload and rewrite concurrently
@@ -71,7 +78,7 @@ export class ArchiveSimulation extends ArchivingCluster {
   override removed (machine: SimMachine, path: string): void {
     const [, stream, digits] = /^streams\/(\w+)\/(\d+)-.*\.data$/.exec(path) ?? []
     const number = Number(digits)
-    if (stream == null || number < (this.#keptFrom.get(stream) ?? Infinity)) {
+    if (stream == null || number < this.#neededFrom(stream)) {
       return
     }
     this.#checkKept(stream, number, `${machine.name} has deleted its copy`)
@@ -82,7 +89,15 @@ export class ArchiveSimulation extends ArchivingCluster {
       if (number >= (this.#sealsBelow.get(stream) ?? 0)) {
         this.fail(new Violation(`${machine.name} has deleted segment ${number} of ${stream}, which isn't archived`))
       }
+      if (this.#isKeptLocally) {
+        this.fail(new Violation(`${machine.name} has deleted segment ${number} of ${stream}, which is still young`))
+      }
     }
+  }
+
+  /** Returns the number of a stream's first segment whose last copy may not be deleted now. */
+  #neededFrom (stream: StreamId): number {
+    return this.timeline.nowMs < (this.#trimDueMs.get(stream) ?? 0) ? 0 : this.#keptFrom.get(stream) ?? Infinity
   }
 
   #noteSeals (stream: StreamId): void {
@@ -93,7 +108,7 @@ export class ArchiveSimulation extends ArchivingCluster {
   }
 
   #checkKept (stream: StreamId, number: number, cause: string): void {
-    const isKept = number < (this.#keptFrom.get(stream) ?? Infinity) ||
+    const isKept = number < this.#neededFrom(stream) ||
       this.machines.some(machine => this.filesOf(machine, stream).includes(number)) ||
       this.bucket.objectsOf(stream, this.#memory).some(object =>
         object.number === number && !this.bucket.damaged.has(object.key)
@@ -105,11 +120,12 @@ export class ArchiveSimulation extends ArchivingCluster {
 
   async #run (): Promise<void> {
     // a run with a mistake has only what that needs
-    const has = (chance: number, mistake?: BrokenNode): boolean =>
-      this.#mistakes.length === 0 ? random(this.random) < chance : this.#mistakes.some(made => made === mistake)
+    const has = (chance: number, ...mistakes: BrokenNode[]): boolean =>
+      this.#mistakes.length === 0 ? random(this.random) < chance : this.#mistakes.some(made => mistakes.includes(made))
     await this.pass(1_500)
     const hasRule = has(0.5, 'ignored-lifecycle')
     this.#memory.rules = hasRule ? ['expire everything'] : []
+    this.#isKeptLocally = !hasRule
     await this.until(this.archive.enable({ keepLocalMs: hasRule ? 0 : HOUR_MS }))
     const [orders, paused, scratch] = [
       await this.#create('orders'),
@@ -142,12 +158,17 @@ export class ArchiveSimulation extends ArchivingCluster {
     const { faultOf } = this.bucket
     this.bucket.faultOf = () => undefined
     this.#memory.rules = []
+    this.#isKeptLocally = false
     await this.until(this.archive.enable({ keepLocalMs: 0 }))
     this.bucket.faultOf = faultOf
     this.#keptFrom.delete(scratch.id)
     await this.until(scratch.remove({ graceMs: 0 }))
 
-    const [trimRound, mountRound, wipeRound] = [has(0.6, 'swept-too-far'), has(0.3, 'unclaimed-deletion'), has(0.3)]
+    const [trimRound, mountRound, wipeRound] = [
+      has(0.6, 'swept-too-far', 'swept-without-delay'),
+      has(0.3, 'unclaimed-deletion'),
+      has(0.3)
+    ]
       .map(happens => happens ? randomInteger(this.random, 1, ROUNDS) : -1)
     for (let round = 0; round < ROUNDS; round++) {
       await this.pass(1_000 + 2_000 * random(this.random))
@@ -225,6 +246,7 @@ export class ArchiveSimulation extends ArchivingCluster {
     const { segments } = await this.#insist(async () => await orders.info())
     const { number, baseHeight } = segments[Math.min(2, segments.length - 1)]!
     this.#keptFrom.set(orders.id, number)
+    this.#trimDueMs.set(orders.id, this.timeline.nowMs + TRIM_DELAY_MS)
     this.#trimmedBelow = baseHeight
     await this.#insist(async () => await orders.trim({ before: baseHeight }))
     this.coverage.count('trims')

@@ -22,6 +22,7 @@ export class ArchivingCluster extends CalmCluster {
   readonly bucket = new SimBucket(this)
   /** These apply to the nodes that start later, and to the first ones if they are set before time passes. */
   roomBytes: number | undefined
+  trimDelayMs: number | undefined
   maintenance: MaintenanceOptions = {}
   readonly withoutArchive = new Set<SimMachine>()
   #readers = 0
@@ -38,6 +39,7 @@ export class ArchivingCluster extends CalmCluster {
     return {
       store: this.withoutArchive.has(machine) ? undefined : this.bucket.storeOf(process, machine.name),
       roomBytes: this.roomBytes,
+      trimDelayMs: this.trimDelayMs,
       maintenance: this.maintenance
     }
   }

@@ -49,13 +49,15 @@ export const SOONEST: Readonly<Record<Mistake, number>> = {
   'early-tombstone': 0,
   'unerased-copy': 0,
   'unrecorded-deletion': 0,
+  'early-deletion': 0,
   'unchecked-deletion': 1,
   'unclaimed-deletion': 0,
   'ignored-lifecycle': 0,
-  'unread-object': 0,
+  'unread-object': 1,
   'removed-rival': 1,
   'swept-too-far': 0,
   'swept-in-grace': 0,
+  'swept-without-delay': 0,
   'unerased-object': 0,
   ...Object.fromEntries(TRANSACTION_MISTAKES.map(mistake => [mistake, 0])) as Record<TransactionMistake, number>
 }

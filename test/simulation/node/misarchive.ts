@@ -10,6 +10,7 @@ import type { BrokenNode } from './world.js'
 
 export const ARCHIVE_MISTAKES: readonly BrokenNode[] = [
   'unrecorded-deletion',
+  'early-deletion',
   'unchecked-deletion',
   'unclaimed-deletion',
   'ignored-lifecycle',
@@ -17,6 +18,7 @@ export const ARCHIVE_MISTAKES: readonly BrokenNode[] = [
   'removed-rival',
   'swept-too-far',
   'swept-in-grace',
+  'swept-without-delay',
   'unerased-object'
 ]
 
@@ -47,6 +49,7 @@ export function misarchive (
         function (this: LocalCopyRemover, record) {
           return right.call(this, { ...record, number: record.number - 1 }) && record.state === 'sealed'
         }),
+    'early-deletion': () => patch(LocalCopyRemover.prototype, 'keepLocalMsOf', () => () => 0),
     'unchecked-deletion': () => patch(SegmentObjects.prototype, 'confirmArchived', () => async () => {}),
     'unclaimed-deletion': () => patch(ArchiveClaim.prototype, 'confirm', () => async () => {}),
     'ignored-lifecycle': () => patch(ArchiveClaim.prototype, 'harmfulRules', () => async () => []),
@@ -77,6 +80,7 @@ export function misarchive (
         function (this: ArchiveSweeper, stream) {
           return right.call(this, stream) || removed.has(stream)
         }),
+    'swept-without-delay': () => patch(ArchiveSweeper.prototype, 'isTrimDue', () => () => true),
     'unerased-object': () => patch(ArchiveEraser.prototype, 'leftOf', () => async () => [])
   }
   const undo = mistakes.flatMap(mistake => patches[mistake]?.() ?? [])

@@ -111,6 +111,7 @@ export type BrokenNode =
   'early-tombstone' |
   'unerased-copy' |
   'unrecorded-deletion' |
+  'early-deletion' |
   'unchecked-deletion' |
   'unclaimed-deletion' |
   'ignored-lifecycle' |
@@ -118,6 +119,7 @@ export type BrokenNode =
   'removed-rival' |
   'swept-too-far' |
   'swept-in-grace' |
+  'swept-without-delay' |
   'unerased-object'
 
 /** Blocks that no node still has, although they were decided. */
@@ -131,6 +133,7 @@ export interface Lost {
 export interface NodeArchiveParts {
   readonly store: ObjectStore | undefined
   readonly roomBytes: number | undefined
+  readonly trimDelayMs: number | undefined
   readonly maintenance: MaintenanceOptions
 }
 

@@ -117,7 +117,7 @@ function checkArchivable ({ name }: NamedStream): CatenaryError | undefined {
 function checkOperator (words: string, { author, cluster, part, timestamp }: ApplyContext): CatenaryError | undefined {
   return isOperator(part(access), author, timestamp)
     ? undefined
-    : new NotAllowedError(author, `${words} the archive of`, `cluster ${cluster}`, 'operate')
+    : new NotAllowedError(author, words, `the archive of cluster ${cluster}`, 'operate')
 }
 
 function checkNodeOrOperator (words: string, context: ApplyContext): CatenaryError | undefined {

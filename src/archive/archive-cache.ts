@@ -31,7 +31,7 @@ const ATTEMPTS_MAX = 8
 const FAILURE_MS = 1_000
 /** A reader in order counts for this long when the memory for reading ahead is shared. */
 const SEQUENTIAL_MS = 1_000
-/** the number of failures, results for tokens, and verified objects that are remembered */
+/** the number of failures, and of results for tokens, that are remembered */
 const REMEMBERED_MAX = 4096
 
 /** A sealed segment, with a seal that the caller has verified. */
@@ -76,8 +76,6 @@ export class ArchiveCache {
   })
   /** the heights of tokens by the hashes of the seal and the block; -1 if the segment has no such block */
   readonly #heights = lruCache<string, Height>(REMEMBERED_MAX)
-  /** the keys of objects whose token tables are known to be complete */
-  readonly #verified = lruCache<string, true>(REMEMBERED_MAX)
   readonly #failures = lruCache<string, { readonly err: Error, readonly untilMs: number }>(REMEMBERED_MAX)
   /** the loads of footers, chunks and whole objects, by the keys of their results */
   readonly #loading = new Map<string, Promise<unknown>>()
@@ -292,30 +290,32 @@ export class ArchiveCache {
 
   /**
    * Looks up a block for `knownHeightOf`. The certificate doesn't cover the token table, so a block only counts as
-   * missing after the whole object was verified once.
+   * missing if a table lacks it that was verified with the whole object, which happens once for each loaded footer.
    */
   async findBlock (sealed: SealedSegment, hash: Uint8Array, reader: ColdReader): Promise<void> {
     const { clock } = this.#options
     const { signal } = this.#stop
     const name = `${nameOf(sealed)} ${toHex(hash)}`
     const search = async (archived: ArchivedSegment): Promise<Height> => {
+      const { isVerified, object: { key, bytes } } = archived
       for (const index of await this.#inTurn(reader, async () => await archived.chunksWith(hash, { signal }))) {
         const height = heightAmong(await verifiedFramesOf((await this.chunk(archived, index, reader)).bytes), hash)
         if (height != null) {
           return height
         }
       }
-      const { key, bytes } = archived.object
-      if (!this.#verified.has(key)) {
+      if (isVerified) {
+        return -1
+      }
+      if (!archived.isVerified) {
         reader.charge?.(this.#loading.has(key) ? 0 : bytes)
         await this.#once(key, async () => {
           await this.#inTurn(reader, async () => {
             await archived.verify({ clock, signal, pace: async bytes => await this.#pace(bytes) })
           })
-          this.#verified.set(key, true)
         })
       }
-      return -1
+      return await search(archived)
     }
 
     await this.#once(name, async () => {

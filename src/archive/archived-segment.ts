@@ -19,6 +19,7 @@ import {
   PartialTree,
   rangesWithin,
   rootOfPath,
+  sha256,
   streamIdOf,
   verifyAnchor,
   verifySeal
@@ -34,7 +35,7 @@ import {
   TRAILER_BYTES,
   verifiedFramesOf
 } from './object-format.js'
-import { chunksIn, pagesWith, TOKEN_ENTRY_BYTES, TOKEN_PAGE_ENTRIES } from './token-table.js'
+import { chunksIn, digestsOfPages, pagesWith, TOKEN_PAGE_BYTES } from './token-table.js'
 import type { Clock } from '../base/clock.js'
 import type {
   Certificate,
@@ -96,18 +97,23 @@ export class ArchivedSegment {
   readonly next: DescribedSegment | undefined
   readonly #store: ObjectStore
   readonly #footer: Footer
+  readonly #footerDigest: Uint8Array
+  /** those of the token table's pages, once `verify` has computed the table from the blocks */
+  #pageDigests: Uint8Array | undefined
 
   private constructor (
     store: ObjectStore,
     object: SegmentObject,
     segment: DescribedSegment,
     footer: Footer,
+    footerDigest: Uint8Array,
     next: DescribedSegment | undefined
   ) {
     this.#store = store
     this.object = object
     this.segment = segment
     this.#footer = footer
+    this.#footerDigest = footerDigest
     this.next = next
   }
 
@@ -144,7 +150,7 @@ export class ArchivedSegment {
         throw new InvalidProofError("data was erased, which the stream's settings don't allow")
       }
 
-      return new ArchivedSegment(store, object, segment, decoded, next)
+      return new ArchivedSegment(store, object, segment, decoded, sha256(footer), next)
     })
   }
 
@@ -232,14 +238,24 @@ export class ArchivedSegment {
     return Math.max(0, this.chunks.findLastIndex(chunk => chunk.timestamp < time))
   }
 
-  /** Returns the indexes of the chunks that the token table names for a block. Only `verify` checks the table. */
+  /** true once `verify` has succeeded. From then on, `chunksWith` omits no chunk, whatever the store returns */
+  get isVerified (): boolean {
+    return this.#pageDigests != null
+  }
+
+  /** Returns the indexes of the chunks that the token table names for a block. It may lie unless `isVerified`. */
   async chunksWith (hash: Uint8Array, { signal }: StoreOptions = {}): Promise<number[]> {
     const { pageStarts, tableOffset, offset } = this.#footer
     const pages = pagesWith(pageStarts, hash)
-    const at = (page: number): number => Math.min(offset, tableOffset + page * TOKEN_PAGE_ENTRIES * TOKEN_ENTRY_BYTES)
+    const at = (page: number): number => Math.min(offset, tableOffset + page * TOKEN_PAGE_BYTES)
 
     return await this.#blaming(signal, async () => {
-      const indexes = chunksIn(await this.#get({ from: at(pages.from), to: at(pages.to) }, signal), hash)
+      const bytes = await this.#get({ from: at(pages.from), to: at(pages.to) }, signal)
+      const digests = this.#pageDigests?.subarray(pages.from * HASH_BYTES, pages.to * HASH_BYTES)
+      if (digests != null && !bytesEqual(digestsOfPages(bytes), digests)) {
+        throw new InvalidProofError('its token table has changed since it was verified')
+      }
+      const indexes = chunksIn(bytes, hash)
       if (indexes.length > CANDIDATE_CHUNKS_MAX || indexes.some(index => index >= this.chunks.length)) {
         throw new InvalidProofError("its token table doesn't match its chunks")
       }
@@ -414,10 +430,16 @@ export class ArchivedSegment {
       }
       const rest = concat(await ending.finish(this.genesisBytes, clock))
       const offset = this.chunks[0]!.offset + this.usedBytes
-      if (offset + rest.length !== this.object.bytes) {
+      const { tableOffset, offset: footerOffset } = this.#footer
+      if (
+        offset + rest.length !== this.object.bytes ||
+        // the store may have returned another footer when the object was opened
+        !bytesEqual(sha256(rest.subarray(footerOffset - offset, -TRAILER_BYTES)), this.#footerDigest)
+      ) {
         throw new InvalidProofError("its footer doesn't match its blocks")
       }
       await compare(rest, offset, 'token table or footer')
+      this.#pageDigests = digestsOfPages(rest.subarray(tableOffset - offset, footerOffset - offset))
     })
   }
 

@@ -3,12 +3,13 @@
  * bytes, both big-endian, sorted. A reader loads one page to find the chunk of a token.
  */
 import { nextTurn } from '../base/clock.js'
-import { allocate, bytesEqual, PREFIX_WORDS } from '../chain/index.js'
+import { allocate, bytesEqual, concat, PREFIX_WORDS, sha256 } from '../chain/index.js'
 import type { Clock } from '../base/clock.js'
 import type { Frame, Height } from '../chain/index.js'
 
 export const TOKEN_ENTRY_BYTES = 6
-export const TOKEN_PAGE_ENTRIES = 4096
+const TOKEN_PAGE_ENTRIES = 4096
+export const TOKEN_PAGE_BYTES = TOKEN_PAGE_ENTRIES * TOKEN_ENTRY_BYTES
 export const PAGE_START_BYTES = 4
 /** A radix sort takes three passes with digits of this size, whose counters fit the processor's first cache. */
 const DIGIT_BITS = 11
@@ -69,7 +70,7 @@ export class TokenTableBuilder {
 
     const pageStarts = new Uint8Array(tokenPagesOf(count) * PAGE_START_BYTES)
     for (let page = 0; page < tokenPagesOf(count); page++) {
-      const at = page * TOKEN_PAGE_ENTRIES * TOKEN_ENTRY_BYTES
+      const at = page * TOKEN_PAGE_BYTES
       pageStarts.set(table.subarray(at, at + PAGE_START_BYTES), page * PAGE_START_BYTES)
     }
 
@@ -113,6 +114,14 @@ function write ({ words, chunks }: Entries, table: Uint8Array, from: number, to:
 /** Returns the number of pages in the table of this many blocks. */
 export function tokenPagesOf (blocks: number): number {
   return Math.ceil(blocks / TOKEN_PAGE_ENTRIES)
+}
+
+/** Returns the hashes of consecutive pages, side by side. */
+export function digestsOfPages (pages: Uint8Array): Uint8Array {
+  return concat(Array.from(
+    { length: Math.ceil(pages.length / TOKEN_PAGE_BYTES) },
+    (_, page) => sha256(pages.subarray(page * TOKEN_PAGE_BYTES, (page + 1) * TOKEN_PAGE_BYTES))
+  ))
 }
 
 /** Returns the first word of a hash, by which the table is sorted. */

@@ -184,16 +184,43 @@ describe('cold reads', () => {
     expect(charged).to.deep.equal([object.length])
   })
 
-  it('report damage if the token table hides a block', async () => {
-    const hash = stream.frames[3]!.hashOf(0)
-    const lying = Buffer.from(object)
-    lying.writeUInt16BE(
-      9,
-      lying.indexOf(hash.subarray(0, 4), object.length - footerOf(object).length - 8 - 289 * 6) + 4
-    )
-    replace(lying)
+  describe('with a token table that hides a block', () => {
+    const hashOf = (frame: number): Uint8Array => stream.frames[frame]!.hashOf(0)
+    const hiding = (hash: Uint8Array): Uint8Array => {
+      const lying = Buffer.from(object)
+      const entry = lying.indexOf(hash.subarray(0, 4), object.length - footerOf(object).length - 8 - 289 * 6)
+      lying.writeUInt16BE(9, entry + 4)
+      return lying
+    }
 
-    await expectFailure(storeOf().loadBlock(hash)!, ArchiveDamagedError, 'token table')
+    it('report damage', async () => {
+      replace(hiding(hashOf(3)))
+
+      await expectFailure(storeOf().loadBlock(hashOf(3))!, ArchiveDamagedError, 'token table')
+    })
+
+    it('report damage if it was honest while they verified the object', async () => {
+      await storeOf().loadBlock(new Uint8Array(32))
+      replace(hiding(hashOf(3)))
+
+      await expectFailure(storeOf().loadBlock(hashOf(3))!, ArchiveDamagedError, 'token table')
+    })
+
+    it('find the block if it is honest from the moment that they verify the object', async () => {
+      replace(hiding(hashOf(3)))
+      const segment = storeOf({ charge: () => replace(object) })
+      await segment.loadBlock(hashOf(3))
+
+      expect(segment.heightOf(hashOf(3))).to.equal(stream.frames[3]!.height)
+    })
+  })
+
+  it('report damage if the footer that they have kept is not the one that they verify', async () => {
+    replace(withFooter(object, ({ pageStarts }) => ({ pageStarts: pageStarts.map(byte => byte ^ 1) })))
+    await read(0)
+    replace(object)
+
+    await expectFailure(storeOf().loadBlock(new Uint8Array(32))!, ArchiveDamagedError, 'footer')
   })
 
   it('find a time between verified blocks, and report a footer that would skip some', async () => {

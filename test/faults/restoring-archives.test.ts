@@ -141,11 +141,20 @@ describe('a cluster with an archive', () => {
     await eventually('the hole is filled', async () => (await backup(client, join(home, 'new'))).holes.length === 0)
   })
 
-  it('is restored from its backup alone, also a segment whose predecessor no one had', async () => {
+  it('keeps its archive from a drill, which is told what to do', async () => {
     await cluster.stop()
-    cluster = await LocalCluster.restore(folder, 1)
+    cluster = await LocalCluster.restore(folder, 1, { archive })
     client = await cluster.operator()
+    const claims = await readdir(join(archive, 'claims'))
+    const args = ['restore', folder, '--archive', archive, '--accept-erased', '--yes']
 
+    const { code, stderr } = await runCommand(cluster, args)
+    expect(code, stderr).to.equal(1)
+    expect(stderr).to.contain('suggests a drill').and.contain('--take-over')
+    expect(await readdir(join(archive, 'claims'))).to.deep.equal(claims)
+  })
+
+  it('is restored from its backup alone, also a segment whose predecessor no one had', async () => {
     expect(await restore(client, folder)).to.deep.include({ skipped: [], damage: [] })
     expect(await Promise.all(NAMES.map(blocksOf))).to.deep.equal(backedUp)
     expect((await backup(client, join(home, 'drill'))).holes).to.deep.equal([])
@@ -227,13 +236,11 @@ describe('a cluster with an archive', () => {
     await rm((await segmentFilesOf(archive, trimmed))[0]!)
     await rm((await segmentFilesOf(archive, orders))[5]!)
     await flipBit((await segmentFilesOf(archive, orders)).at(-1)!)
-    cluster = await LocalCluster.restore(join(home, 'old'), 1, { keyFile, archive })
+    // a drill with its own copy of the archive
+    cluster = await LocalCluster.restore(join(home, 'old'), 1, { archive })
     client = await cluster.operator()
 
-    const report = await restore(client, join(home, 'old'), {
-      archive,
-      acceptErased: true
-    })
+    const report = await restore(client, join(home, 'old'), { archive, takeOver: true, acceptErased: true })
     expect(report).to.deep.include({ skipped: [], damage: [] })
     expect(await blocksOf('trimmed')).to.deep.equal(sealed[2])
     expect(await blocksOf('orders')).to.deep.equal(sealed[1]!.slice(0, -4))

@@ -20,6 +20,22 @@ export interface ArchivedPart {
 }
 
 /**
+ * Keeps a drill from taking the archive of the cluster that still runs. A restore with a recovery key has checked that
+ * the former nodes are silent. One with a new key hasn't, and only a client that trusts this key can verify its
+ * catalog. The age of the claim would tell nothing, because it is also recent right after a disaster.
+ *
+ * @throws {InvalidArgumentError} if the cluster was restored with a new key, and doesn't use an archive yet
+ */
+export async function checkNotDrill (client: Client, { location }: ObjectStore, signal: AbortSignal): Promise<void> {
+  const isTrusting = (client.trustKeys ?? []).length > 0
+  if (isTrusting && !(await client.cluster.archive.status({ inspect: false, signal })).enabled) {
+    throw new InvalidArgumentError(
+      `Nothing was restored, because a trusted key suggests a drill, which would take the archive ${location} from the original cluster and could delete its objects. In a drill, restore without the archive. If the original cluster is gone, or this is a copy of its archive, pass takeOver (--take-over on the command line)`
+    )
+  }
+}
+
+/**
  * Claims the archive for this cluster, and enables it.
  *
  * @throws {InvalidArgumentError} unless all nodes use this archive

@@ -7,7 +7,7 @@ import { BackupFolder } from '../backup-folder.js'
 import { backup } from '../backup.js'
 import { clusterWithRights } from '../check-rights.js'
 import { Pace } from '../pace.js'
-import { takeOver } from './attach-archive.js'
+import { checkNotDrill, takeOver } from './attach-archive.js'
 import { copyStreams } from './copy.js'
 import { planRestore } from './plan.js'
 import { recoverStreams } from './recover.js'
@@ -26,6 +26,7 @@ const RESTORE_OPTIONS = new Options(
     streams: listOf(text(STREAM_NAME_BYTES_MAX)),
     prefix: text(STREAM_NAME_BYTES_MAX, 0),
     archive: text(LOCATION_LENGTH_MAX),
+    takeOver: flag,
     acceptErased: flag,
     recoveryKeys: listOf(objectWith<Signer>('a signer', 'sign')),
     keepAll: flag,
@@ -46,8 +47,8 @@ const RESTORE_OPTIONS = new Options(
  * A stream that can't be restored doesn't stop the others: see `skipped` and `missing` in the report.
  *
  * @throws {InvalidArgumentError} before anything changes, if the backup is of another cluster and there is no `prefix`,
- *   it lacks a named stream, a stream names none of the keys, a copy's name is taken, or the archive lacks erased data
- * without `acceptErased`
+ *   it lacks a named stream, a stream names none of the keys, a copy's name is taken, the archive lacks erased data
+ *   without `acceptErased`, or a drill would take the archive without `takeOver`
  * @throws {InvalidBackupError} if the manifest is damaged, or a file that is to be copied
  * @throws {NotAllowedError} unless the client's key has the right `operate`
  */
@@ -91,6 +92,9 @@ export async function restore (client: Client, directory: string, given: Restore
 
   if (archive != null) {
     await checkMarker(archive, { format: 'archive', cluster, signal })
+    if (options.takeOver !== true) {
+      await checkNotDrill(client, archive, signal)
+    }
   }
   const { steps, repeated, skipped, purged } = await planRestore(restoring)
   if (steps.length > 0) {

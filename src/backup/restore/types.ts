@@ -28,6 +28,13 @@ export interface RestoreOptions {
    */
   readonly archive?: string | undefined
   /**
+   * Takes the archive although the client has `trustKeys`, as in a drill. The original cluster must be gone, or the
+   * archive must be a copy.
+   *
+   * @default false
+   */
+  readonly takeOver?: boolean | undefined
+  /**
    * requests the erasure of the blocks whose data the archive lacks, and that the catalog doesn't know @default false
    */
   readonly acceptErased?: boolean | undefined

@@ -247,7 +247,11 @@ async function restored (
       `When the nodes run, restore the streams: catenary restore ${backup} --key ${key?.file ?? keyFile}${trust}`,
       ...hadArchive
         ? [
-          'The cluster had an archive. Unless this is a drill, pass its URL as --archive to the nodes and to that command, which keeps the segments that were archived after the backup.'
+          `The cluster had an archive. ${
+            key == null ? 'Unless this is a drill, pass' : 'Pass'
+          } its URL as --archive to the nodes and to that command${
+            trust === '' ? '' : ' with --take-over'
+          }, which keeps the segments that were archived after the backup.`
         ]
         : []
     ],

@@ -35,6 +35,11 @@ export const command = defineCommand(
             "the cluster's archive, which it takes over: its segments stay there, and those after the backup are kept"
           )
         )
+        .option('take-over', {
+          type: 'boolean',
+          default: false,
+          describe: 'take the archive although the cluster was restored with --new-key, as in a drill'
+        })
         .option('accept-erased', {
           type: 'boolean',
           default: false,
@@ -65,6 +70,7 @@ export const command = defineCommand(
         stream: streams,
         prefix,
         archive,
+        takeOver,
         acceptErased,
         recoveryKey,
         keepAll,
@@ -79,8 +85,8 @@ export const command = defineCommand(
       if (prefix != null && archive != null) {
         throw new UsageError("--archive can't be combined with --prefix, because copies come from the backup")
       }
-      if (acceptErased && archive == null) {
-        throw new UsageError('--accept-erased needs --archive')
+      if ((takeOver || acceptErased) && archive == null) {
+        throw new UsageError(`${takeOver ? '--take-over' : '--accept-erased'} needs --archive`)
       }
       return async ({ client, terminal, output }) => {
         const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
@@ -89,6 +95,7 @@ export const command = defineCommand(
           streams,
           prefix,
           archive: archive == null ? undefined : resolveLocation(terminal.cwd, archive),
+          takeOver,
           acceptErased,
           recoveryKeys: await Promise.all(
             (recoveryKey ?? []).map(async file => await recoveryKeyOf(file, terminal.cwd))

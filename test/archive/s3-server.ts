@@ -65,6 +65,11 @@ export class S3Server {
     return server
   }
 
+  /** undefined while it is stopped */
+  get pid (): number | undefined {
+    return this.#process?.pid
+  }
+
   /** Returns the store at `s3://<path>`. */
   open (path: string): ObjectStore {
     return openStore(`s3://${path}`, { env: this.env })

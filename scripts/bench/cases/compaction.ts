@@ -1,13 +1,14 @@
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { startTestnet } from '../../../src/cli/testnet.js'
 import { connect } from '../../../src/connect.js'
-import { SELF } from '../harness/figure.js'
-import { cpuSecondsIn } from '../harness/processes.js'
+import { relativeTo } from '../harness/figure.js'
+import { cpuSecondsOfProcess } from '../harness/processes.js'
 import type { Testnet } from '../../../src/cli/testnet.js'
 import type { Client, Stream } from '../../../src/client/index.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
+import type { Compared } from '../harness/figure.js'
 
 const KEY_BYTES = 8
 /** bytes of a record besides its key and value */
@@ -36,22 +37,8 @@ export const compaction: BenchCase = {
 
 async function measure ({ quick, report }: BenchContext, testnet: Testnet, client: Client): Promise<void> {
   const keys = quick ? 20_000 : 1_000_000
-  type Row = readonly [setting: string, runs: number[]]
-  const compare = (
-    unit: string,
-    [base, runs]: Row,
-    ...others: Array<[...Row, { atMost: number } | { atLeast: number }]>
-  ): void => {
-    const common = { case: 'compaction', subject: SELF, unit }
-    report.add(
-      { ...common, setting: base, runs },
-      ...others.map(([setting, runs, goal]) => ({
-        ...common,
-        setting,
-        runs,
-        goals: [{ ...goal, of: { setting: base } }]
-      }))
-    )
+  const compare = (unit: string, ...settings: Compared): void => {
+    report.add(...relativeTo({ case: 'compaction', unit }, ...settings))
   }
   const create = async (name: string, compact: boolean): Promise<Stream> =>
     await client.createStream(name, {
@@ -162,5 +149,5 @@ async function secondsOf (work: () => Promise<unknown>): Promise<number> {
 }
 
 async function cpuSecondsOf ({ nodes }: Testnet): Promise<number[]> {
-  return await Promise.all(nodes.map(async ({ pid }) => cpuSecondsIn(await readFile(`/proc/${pid}/stat`, 'utf8'))))
+  return await Promise.all(nodes.map(async ({ pid }) => await cpuSecondsOfProcess(pid!)))
 }

@@ -3,7 +3,8 @@
  * throughput, when all servers have been at work for a while and their code is compiled.
  */
 import { append } from './append.js'
-import { archive, archived } from './archive.js'
+import { archive } from './archive.js'
+import { archived } from './archived.js'
 import { chain } from './chain.js'
 import { cold } from './cold.js'
 import { compaction } from './compaction.js'

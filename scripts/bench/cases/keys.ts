@@ -1,6 +1,6 @@
 import { hasKey } from '../../../src/chain/index.js'
 import { connect } from '../../../src/connect.js'
-import { SELF } from '../harness/figure.js'
+import { relativeTo } from '../harness/figure.js'
 import type { ConnectOptions } from '../../../src/connect.js'
 import type { Stream, StreamOptions } from '../../../src/client/index.js'
 import type { BenchCase } from '../harness/case.js'
@@ -36,11 +36,11 @@ export const keys: BenchCase = {
         measured[0].push(await measureBase())
         measured[1].push(await measure())
       }
-      const common = { case: 'keys', subject: SELF, unit: 'ms' }
-      report.add(
-        { ...common, setting: base, runs: measured[0].slice(1) },
-        { ...common, setting, runs: measured[1].slice(1), goals: [{ atMost, of: { setting: base } }] }
-      )
+      report.add(...relativeTo(
+        { case: 'keys', unit: 'ms' },
+        [base, measured[0].slice(1)],
+        [setting, measured[1].slice(1), { atMost }]
+      ))
     }
 
     const count = quick ? 100_000 : 1_000_000

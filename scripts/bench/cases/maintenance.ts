@@ -11,9 +11,10 @@ import { CLUSTER_FILE } from '../../../src/node/cluster-file.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../../src/transport/keys.js'
 import { MAIN } from '../harness/command.js'
 import { SELF } from '../harness/figure.js'
-import { percentile } from '../harness/statistics.js'
+import { addLatencies, ALONE_MS, latenciesAlone, latenciesDuring } from '../load/append-latencies.js'
 import type { Stream } from '../../../src/client/index.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
+import type { Latencies } from '../load/append-latencies.js'
 
 const MIB = 2 ** 20
 const STREAM_BYTES = 1024 * MIB
@@ -22,10 +23,6 @@ const RECORD_BYTES = 1024
 const CHANGED_BYTES = 100 * MIB
 /** number of erased records, spread over all segments */
 const ERASED = 100
-/** pause between two appends whose latency is measured */
-const PAUSE_MS = 5
-/** how long latencies are measured without other work, before and after it: the machine's speed drifts */
-const ALONE_MS = 15_000
 const HIDDEN_EVERY_MS = 20
 
 interface Filled {
@@ -36,13 +33,6 @@ interface Filled {
   readonly folder: string
   /** such as `1024 MiB, 3 nodes` */
   readonly setting: string
-}
-
-/** Latencies of appends in ms. */
-interface Latencies {
-  /** before and after the work */
-  readonly alone: number[]
-  readonly during: number[]
 }
 
 interface Erasure extends Latencies {
@@ -173,32 +163,6 @@ async function fill (stream: Stream, bytes: number): Promise<void> {
   }
 }
 
-/** Measures after a warm-up: the first appends are slower, which would make all later ones look good. */
-async function latenciesAlone (stream: Stream): Promise<number[]> {
-  await latenciesDuring(stream, delay(ALONE_MS))
-
-  return await latenciesDuring(stream, delay(ALONE_MS))
-}
-
-/** Appends one record after the other until the work has ended. Returns the latencies in ms. */
-async function latenciesDuring (stream: Stream, work: Promise<unknown>): Promise<number[]> {
-  const latencies: number[] = []
-  let isDone = false
-  const ended = work.finally(() => {
-    isDone = true
-  })
-  ended.catch(() => {/* thrown below */})
-  while (!isDone) {
-    const startedMs = performance.now()
-    await stream.append('busy')
-    latencies.push(performance.now() - startedMs)
-    await delay(PAUSE_MS)
-  }
-  await ended
-
-  return latencies
-}
-
 /** Resolves once a node no longer returns the data at a height. */
 async function hiddenAt (stream: Stream, height: number, node: string): Promise<void> {
   for (;;) {
@@ -211,19 +175,4 @@ async function hiddenAt (stream: Stream, height: number, node: string): Promise<
     }
     await delay(HIDDEN_EVERY_MS)
   }
-}
-
-function addLatencies ({ report }: BenchContext, name: string, setting: string, runs: readonly Latencies[]): void {
-  const common = { case: name, setting, subject: SELF }
-  const p99s = runs.map(({ alone, during }) => ({ alone: percentile(alone, 0.99), during: percentile(during, 0.99) }))
-  report.add(
-    { ...common, unit: 'ms, p99 of appends', runs: p99s.map(({ during }) => during) },
-    { ...common, unit: 'ms, p99 before and after', runs: p99s.map(({ alone }) => alone) },
-    {
-      ...common,
-      unit: 'times the p99 before and after',
-      runs: p99s.map(({ alone, during }) => during / alone),
-      goals: [{ atMost: 1.5 }]
-    }
-  )
 }

@@ -80,3 +80,22 @@ function medianByName (runs: ReadonlyArray<ReadonlyMap<string, number>>): Record
 
   return Object.fromEntries([...names].map(name => [name, median(runs.map(run => run.get(name) ?? 0))]))
 }
+
+type Setting = readonly [setting: string, runs: readonly number[]]
+
+/** A base setting, and others whose goals are multiples of it. */
+export type Compared = [base: Setting, ...others: Array<[...Setting, { atMost: number } | { atLeast: number }]>]
+
+/** Returns Catenary's figures of these settings. */
+export function relativeTo (common: Pick<Figure, 'case' | 'unit'>, ...[[base, runs], ...others]: Compared): Figure[] {
+  return [
+    { ...common, subject: SELF, setting: base, runs },
+    ...others.map(([setting, runs, goal]) => ({
+      ...common,
+      subject: SELF,
+      setting,
+      runs,
+      goals: [{ ...goal, of: { setting: base } }]
+    }))
+  ]
+}

@@ -1,5 +1,6 @@
 /** Reads the kernel's statistics of processes: CPU time, memory, bytes read from disk. Linux only. */
-import { readFile } from 'node:fs/promises'
+import { readdir, readFile } from 'node:fs/promises'
+import { constants, setPriority } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 
 /** A process that does part of the work, by the name it has in the results. */
@@ -28,6 +29,18 @@ export function cpuSecondsIn (stat: string): number {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
 
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND
+}
+
+/** Returns the CPU time of a process since its start, in seconds. */
+export async function cpuSecondsOfProcess (pid: number): Promise<number> {
+  return cpuSecondsIn(await readFile(`/proc/${pid}/stat`, 'utf8'))
+}
+
+/** Lets all threads of a process yield to other processes, as if it ran on another machine. */
+export async function lowerPriority (pid: number): Promise<void> {
+  for (const thread of await readdir(`/proc/${pid}/task`)) {
+    setPriority(Number(thread), constants.priority.PRIORITY_LOW)
+  }
 }
 
 /** From the text of /proc/<pid>/status. */
@@ -92,7 +105,7 @@ export async function untilIdle (processes: readonly NamedProcess[]): Promise<vo
 }
 
 async function secondsOf (processes: readonly NamedProcess[]): Promise<number[]> {
-  return Promise.all(processes.map(async ({ pid }) => cpuSecondsIn(await readFile(`/proc/${pid}/stat`, 'utf8'))))
+  return Promise.all(processes.map(async ({ pid }) => await cpuSecondsOfProcess(pid)))
 }
 
 function kibibytesIn (status: string, field: string): number {

@@ -6,10 +6,11 @@ import { fileURLToPath } from 'node:url'
 export interface Helper<Ready> {
   /** what it reported once it could be reached */
   readonly ready: Ready
+  readonly pid: number
   stop(): Promise<void>
 }
 
-/** `module` is a file of this folder that sends one message when it is ready. */
+/** `module` is the path, from this folder, of a file that sends one message when it is ready. */
 export async function startHelper<Ready> (module: string, ...args: readonly string[]): Promise<Helper<Ready>> {
   const child = fork(fileURLToPath(new URL(module, import.meta.url)), args, {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc']
@@ -24,6 +25,7 @@ export async function startHelper<Ready> (module: string, ...args: readonly stri
 
   return {
     ready,
+    pid: child.pid!,
     async stop () {
       child.kill('SIGKILL')
       await exited

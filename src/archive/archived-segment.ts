@@ -3,6 +3,7 @@ import { nextTurn, systemClock } from '../base/clock.js'
 import { countOf, joined, without } from '../chain/heights.js'
 import { chainOf, PROVEN } from '../chain/proof-blocks.js'
 import {
+  allocate,
   anchorEndOf,
   BlockKind,
   bytesEqual,
@@ -10,6 +11,7 @@ import {
   decodeCertificate,
   erasedRanges,
   follows,
+  FRAME_BYTES_MAX,
   HASH_BYTES,
   headersOf,
   isCompanionName,
@@ -50,7 +52,7 @@ import type {
 } from '../chain/index.js'
 import type { SegmentObject } from './layout.js'
 import type { ChunkPlace, Footer } from './object-format.js'
-import type { ByteRange, ObjectStore, StoreOptions } from './object-store.js'
+import type { ByteRange, GetOptions, ObjectStore, StoreOptions } from './object-store.js'
 
 /** Sequential reads request this many chunks at a time. */
 export const REQUEST_CHUNKS_MAX = 8
@@ -83,6 +85,8 @@ export interface VerifyObjectOptions extends StoreOptions {
   readonly pace?: ((bytes: number) => Promise<void>) | undefined
   /** @default the system's clock */
   readonly clock?: Clock | undefined
+  /** memory that each request may overwrite, for a caller that keeps no chunks @default new memory */
+  readonly scratch?: Uint8Array | undefined
 }
 
 /**
@@ -267,10 +271,11 @@ export class ArchivedSegment {
   async readChunks (from: number, to: number, options: VerifyObjectOptions = {}): Promise<VerifiedChunk[]> {
     const places = this.chunks.slice(from, to)
     const { offset } = places[0]!
-    const last = places.at(-1)!
+    const range = { from: offset, to: places.at(-1)!.offset + places.at(-1)!.length }
 
     return await this.#blaming(options.signal, async () => {
-      const all = await this.#get({ from: offset, to: last.offset + last.length }, options.signal)
+      const into = options.scratch?.subarray(0, range.to - range.from)
+      const all = await readRange(this.#store, this.object, { range, into, signal: options.signal })
       const chunks: VerifiedChunk[] = []
       for (const place of places) {
         const bytes = all.subarray(place.offset - offset, place.offset - offset + place.length)
@@ -407,7 +412,10 @@ export class ArchivedSegment {
     await this.readChunks(index, index + 1, { ...options, clock })
   }
 
-  /** Reads the whole object, and verifies that each byte is what an upload of this segment would write. */
+  /**
+   * Reads the whole object, and verifies that each byte is what an upload of this segment would write. `onFrames` must
+   * not keep the frames' memory.
+   */
   async verify (
     options: VerifyObjectOptions & { readonly onFrames?: (frames: readonly Frame[]) => void } = {}
   ): Promise<void> {
@@ -424,7 +432,8 @@ export class ArchivedSegment {
 
     await this.#blaming(signal, async () => {
       await compare(encodeSegmentHeader(this.segment), 0, 'header')
-      for await (const { frames } of this.verifiedChunks(options)) {
+      const scratch = allocate(Math.min(this.usedBytes, REQUEST_CHUNKS_MAX * FRAME_BYTES_MAX))
+      for await (const { frames } of this.verifiedChunks({ ...options, scratch })) {
         ending.add(frames)
         options.onFrames?.(frames)
       }
@@ -449,7 +458,7 @@ export class ArchivedSegment {
   }
 
   async #get (range: ByteRange, signal: AbortSignal | undefined): Promise<Uint8Array> {
-    return await readRange(this.#store, this.object, range, signal)
+    return await readRange(this.#store, this.object, { range, signal })
   }
 
   async #blaming<T> (signal: AbortSignal | undefined, read: () => Promise<T>): Promise<T> {
@@ -472,7 +481,7 @@ async function readFooter (
   const last = async (bytes: number): Promise<Uint8Array> =>
     bytes === 0
       ? new Uint8Array(0)
-      : await readRange(store, object, { from: object.bytes - bytes, to: object.bytes }, signal)
+      : await readRange(store, object, { range: { from: object.bytes - bytes, to: object.bytes }, signal })
   const guess = FOOTER_GUESS_BYTES + Math.floor(object.bytes / OBJECT_BYTES_PER_FOOTER_BYTE)
   const ending = await last(Math.min(object.bytes, guess, FOOTER_BYTES_MAX))
   const bytes = footerLengthOf(ending, object.bytes) + TRAILER_BYTES
@@ -486,10 +495,10 @@ async function readFooter (
 async function readRange (
   store: ObjectStore,
   { key }: SegmentObject,
-  range: ByteRange,
-  signal: AbortSignal | undefined
+  options: GetOptions & { readonly range: ByteRange }
 ): Promise<Uint8Array> {
-  const bytes = await store.get(key, { range, signal })
+  const { range } = options
+  const bytes = await store.get(key, options)
   if (bytes == null) {
     throw new ObjectGoneError(key, 'it no longer exists')
   }

@@ -5,7 +5,7 @@ import { ArchiveUnavailableError } from '../base/errors.js'
 import { concat, toText } from '../chain/index.js'
 import { textOf } from './s3-xml.js'
 import type { Clock } from '../base/clock.js'
-import type { ByteRange } from './object-store.js'
+import type { ByteRange, GetOptions } from './object-store.js'
 
 const SILENCE_MS = 30_000
 const ATTEMPTS = 4
@@ -47,13 +47,11 @@ export interface HttpSender {
   close(): void
 }
 
-export interface BucketRequest extends HttpRequest {
+export interface BucketRequest extends HttpRequest, GetOptions {
   /** what the request does, for errors: `read runs/000001.json` */
   readonly purpose: string
-  readonly range?: ByteRange | undefined
   /** the largest body of a successful answer @default that of a listing */
   readonly bytesMax?: number | undefined
-  readonly signal?: AbortSignal | undefined
 }
 
 export interface BucketAnswer {
@@ -127,7 +125,7 @@ export class BucketClient {
     this.#sender.close()
   }
 
-  async #attempt ({ method, url, headers, body, range, bytesMax, signal }: BucketRequest): Promise<BucketAnswer> {
+  async #attempt ({ method, url, headers, body, range, into, bytesMax, signal }: BucketRequest): Promise<BucketAnswer> {
     signal?.throwIfAborted()
     const stop = new AnySignal(signal)
     let disarm = (): void => {}
@@ -156,7 +154,7 @@ export class BucketClient {
       const { status } = response
       const isOk = status >= 200 && status < 300
       const bytes = isOk && range != null
-        ? await readRange({ ...response, chunks: watched(response.chunks) }, range)
+        ? await readRange({ ...response, chunks: watched(response.chunks) }, range, into)
         : await readUpTo(watched(response.chunks), (isOk ? bytesMax : undefined) ?? DOCUMENT_BYTES_MAX)
       const code = isOk ? undefined : /^\w{1,64}$/.exec(textOf(toText(bytes), 'Code') ?? '')?.[0]
       const isVersioned =
@@ -181,7 +179,11 @@ function reasonOf (err: Error & { readonly code?: string }): string {
   return err instanceof TypeError && err.cause instanceof Error ? reasonOf(err.cause) : err.message || String(err.code)
 }
 
-async function readRange ({ status, header, chunks }: HttpResponse, { from, to }: ByteRange): Promise<Uint8Array> {
+async function readRange (
+  { status, header, chunks }: HttpResponse,
+  { from, to }: ByteRange,
+  into?: Uint8Array
+): Promise<Uint8Array> {
   // rclone answers with status 200, and a browser may hide the header
   const sent = header('content-range')
   const wrong = (): Error => new WrongAnswer(`the server sent other bytes than ${from} to ${to - 1}`)
@@ -189,7 +191,7 @@ async function readRange ({ status, header, chunks }: HttpResponse, { from, to }
     throw wrong()
   }
 
-  const bytes = new Uint8Array(to - from)
+  const bytes = into ?? new Uint8Array(to - from)
   let at = 0
   for await (const chunk of chunks) {
     if (at + chunk.length > bytes.length) {

@@ -42,12 +42,20 @@ export class BucketReader {
     return `${this.#url}${path}${search === '' ? '' : `?${search}`}`
   }
 
-  async get (key: string, { range, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
+  async get (key: string, { range, into, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
     const [purpose, url] = [`read ${key}`, this.urlOf(key)]
     if (range != null && range.from === range.to) {
       return new Uint8Array(0)
     }
-    const answer = await this.#client.send({ purpose, method: 'GET', url, range, bytesMax: OBJECT_BYTES_MAX, signal })
+    const answer = await this.#client.send({
+      purpose,
+      method: 'GET',
+      url,
+      range,
+      into,
+      bytesMax: OBJECT_BYTES_MAX,
+      signal
+    })
     if (!answer.isOk && answer.code !== 'NoSuchKey') {
       throw this.#client.refused(purpose, answer)
     }

@@ -7,7 +7,7 @@ import { ArchiveUnavailableError } from '../base/errors.js'
 import { renameFile, syncPath } from '../storage/disk/portable-files.js'
 import { checkKey } from './object-store.js'
 import type { FileHandle } from 'node:fs/promises'
-import type { GetOptions, ListedObject, ObjectBody, ObjectStore, StoreOptions } from './object-store.js'
+import type { ByteRange, GetOptions, ListedObject, ObjectBody, ObjectStore, StoreOptions } from './object-store.js'
 
 const FILE_MODE = 0o600
 const FOLDER_MODE = 0o700
@@ -67,7 +67,7 @@ export class DirectoryStore implements ObjectStore {
     await io(syncPath(dirname(path)))
   }
 
-  async get (key: string, { range, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
+  async get (key: string, { range, into, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
     const path = this.#pathOf(key)
     signal?.throwIfAborted()
     const file = await this.#checked('read', key, unlessMissing(open(path, 'r')))
@@ -76,7 +76,7 @@ export class DirectoryStore implements ObjectStore {
     }
 
     try {
-      return await this.#checked('read', key, range == null ? file.readFile() : readRange(file, range.from, range.to))
+      return await this.#checked('read', key, range == null ? file.readFile() : readRange(file, range, into))
     } finally {
       await file.close()
     }
@@ -174,8 +174,8 @@ async function makeFolder (path: string): Promise<void> {
   await syncPath(dirname(path))
 }
 
-async function readRange (file: FileHandle, from: number, to: number): Promise<Uint8Array> {
-  const bytes = new Uint8Array(to - from)
+async function readRange (file: FileHandle, { from, to }: ByteRange, into?: Uint8Array): Promise<Uint8Array> {
+  const bytes = into ?? new Uint8Array(to - from)
   for (let at = 0; at < bytes.length;) {
     const { bytesRead } = await file.read(bytes, at, bytes.length - at, from + at)
     if (bytesRead === 0) {

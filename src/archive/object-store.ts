@@ -32,6 +32,8 @@ export interface StoreOptions {
 
 export interface GetOptions extends StoreOptions {
   readonly range?: ByteRange | undefined
+  /** memory of the range's length, which the store may fill and return instead of new memory */
+  readonly into?: Uint8Array | undefined
 }
 
 export interface PutOptions extends StoreOptions {

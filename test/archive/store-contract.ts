@@ -60,6 +60,9 @@ export function storeContract (open: (name: string) => ObjectStore, listedCount 
     for (const [from, to] of [[0, 1], [5, 5], [1_000, 2_000_000], [3_000_000, 3_000_001], [0, 3_000_001]] as const) {
       const part = await store.get('streams/a/1.segment', { range: { from, to } })
       expect(data.subarray(from, to).equals(part!), `${from} to ${to}`).to.equal(true)
+      const into = new Uint8Array(to - from + 1).subarray(1)
+      const again = await store.get('streams/a/1.segment', { range: { from, to }, into })
+      expect(data.subarray(from, to).equals(again!), `${from} to ${to}, into given memory`).to.equal(true)
     }
   })
 

@@ -29,7 +29,7 @@ import type { Logger } from '../../base/log.js'
 import type { CertificateVerifier, ShardCatalog, ShardPeers } from '../ports.js'
 import type { SealedSegments } from '../sealed/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../sealed/segment-list.js'
-import type { SegmentOffers } from '../sealed/segment-offers.js'
+import type { Offer, SegmentOffers } from '../sealed/segment-offers.js'
 import type { SealHistory } from '../sealed/seal-history.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
 import type { Events } from '../../base/events.js'
@@ -70,7 +70,7 @@ export interface RepairerOptions {
   readonly sealedSegments: SealedSegments
   readonly segments: SegmentList
   readonly peers: ShardPeers
-  readonly offers: Pick<SegmentOffers, 'namesOf' | 'copy'>
+  readonly offers: Pick<SegmentOffers, 'of' | 'namesOf' | 'copy'>
   readonly certificateVerifier: CertificateVerifier
   readonly catalog: Pick<ShardCatalog, 'dueErasures'>
   readonly clock: Clock
@@ -174,7 +174,7 @@ export class Repairer extends Job {
     if (this.#waitsForMoves(this.#wanted, nowMs)) {
       return
     }
-    for (const listed of this.#wanted) {
+    for (const listed of this.#offeredFirst(this.#wanted)) {
       if (this.#copies.size >= COPIES_MAX) {
         return
       }
@@ -183,6 +183,25 @@ export class Repairer extends Job {
         this.beside(this.#repair(listed))
       }
     }
+  }
+
+  /**
+   * Yields the segments that a client offers, and then all. The client gives up unless they are copied soon, and during
+   * a restore many others have no source yet.
+   */
+  *#offeredFirst (wanted: readonly ListedSegment[]): Iterable<ListedSegment> {
+    const byStream = new Map<StreamId, readonly Offer[]>()
+    for (const listed of wanted) {
+      const { stream, segment, number } = listed
+      const offers = byStream.get(stream) ?? this.#options.offers.of(stream)
+      byStream.set(stream, offers)
+      if (
+        offers.some(({ offered: { from, to }, declined }) => from <= number && number < to && !declined.has(segment))
+      ) {
+        yield listed
+      }
+    }
+    yield* wanted
   }
 
   #waitsForMoves (wanted: readonly ListedSegment[], nowMs: number): boolean {

@@ -29,25 +29,28 @@ export interface OfferedSegments {
 /**
  * Resolves once the node has those of the segments that belong on it, as far as the sources have them.
  *
+ * @param progressMs - when each node last made progress with any offer of this client, by peer id. A node copies only a
+ *   few segments at a time, so one offer may wait long for the others
  * @throws {StreamUnavailableError} if the node makes no progress within the client's deadline; the errors of sources
  */
 export async function offerSegments (
   { connector, router, options: { clock, deadlineMs } }: Pick<ClientContext, 'connector' | 'router' | 'options'>,
   peer: PeerAddresses,
   offered: OfferedSegments,
+  progressMs: Map<string, number>,
   signal: AbortSignal
 ): Promise<void> {
   const { stream, from, to } = offered
   const nonce = clock.randomHex(NONCE_BYTES)
   const server = new PartServer(offered, signal)
   const backoff = new Backoff(RETRY)
-  let progressMs = clock.nowMs()
+  const startMs = clock.nowMs()
   let fewest = Infinity
   let part: OfferedPart | undefined
   let trouble = `${peer.peerId} doesn't have the seals`
 
   try {
-    while (clock.nowMs() - progressMs < deadlineMs) {
+    while (clock.nowMs() - Math.max(startMs, progressMs.get(peer.peerId) ?? startMs) < deadlineMs) {
       const request = { stream, nonce, from, to, part }
       const progress = await router.ask(
         peer,
@@ -71,7 +74,7 @@ export async function offerSegments (
       part = progress?.wanted == null ? undefined : await server.serve(progress.wanted)
       if ((progress?.missing ?? Infinity) < fewest || server.progress > served) {
         fewest = Math.min(fewest, progress?.missing ?? Infinity)
-        progressMs = clock.nowMs()
+        progressMs.set(peer.peerId, clock.nowMs())
       }
     }
   } finally {

@@ -125,6 +125,8 @@ export interface Membership {
 export class Recoverer {
   readonly #context: ClientContext
   readonly #catalog: CatalogClient
+  /** when each node last made progress with an offer, by peer id */
+  readonly #progressMs = new Map<string, number>()
 
   constructor (context: ClientContext, catalog: CatalogClient) {
     this.#context = context
@@ -407,7 +409,7 @@ export class Recoverer {
     signal: AbortSignal
   ): Promise<void> {
     const ends = await Promise.allSettled(members.map(async ({ peer }) => {
-      await offerSegments(this.#context, peer, { stream, from, to, sources }, signal)
+      await offerSegments(this.#context, peer, { stream, from, to, sources }, this.#progressMs, signal)
     }))
     const failed = ends.find(end => end.status === 'rejected')
     if (failed != null) {

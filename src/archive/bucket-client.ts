@@ -26,6 +26,9 @@ const REMEDIES: Readonly<Record<string, string>> = {
   NoSuchBucket: 'Check the name of the bucket, or create it'
 }
 
+/** the codes with which Node.js rejects a certificate of an unknown authority */
+const UNTRUSTED = /^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|SELF_SIGNED_CERT/
+
 export interface HttpRequest {
   readonly method: 'GET' | 'PUT' | 'DELETE'
   readonly url: string
@@ -176,6 +179,10 @@ function isTransient ({ status, code }: BucketAnswer): boolean {
 
 /** `fetch` has the reason in its error's cause, and a connection to several addresses has none but its code. */
 function reasonOf (err: Error & { readonly code?: string }): string {
+  if (UNTRUSTED.test(err.code ?? '')) {
+    return `the server's certificate isn't trusted (${err.message}). If a private authority has issued it, set NODE_EXTRA_CA_CERTS to the file with that authority's certificate`
+  }
+
   return err instanceof TypeError && err.cause instanceof Error ? reasonOf(err.cause) : err.message || String(err.code)
 }
 

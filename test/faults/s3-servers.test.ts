@@ -1,12 +1,53 @@
 /** The S3 store against real servers. */
+import { execFile } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { connect } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream'
+import { createServer } from 'node:tls'
+import { promisify } from 'node:util'
 import { expect } from 'chai'
+import { createMarker } from '../../src/archive/layout.js'
 import { openStore } from '../../src/archive/open-store.js'
-import { ArchiveUnavailableError, InvalidArgumentError } from '../../src/base/errors.js'
-import { fromText, toText } from '../../src/chain/index.js'
+import { writeSealPages } from '../../src/archive/seal-pages.js'
+import { systemClock } from '../../src/base/clock.js'
+import { ArchiveUnavailableError, BlockNotFoundError, InvalidArgumentError } from '../../src/base/errors.js'
+import { fromText, toText, verifyProof } from '../../src/chain/index.js'
+import { openArchive } from '../../src/offline/index.js'
+import { expectFailure } from '../archive/expect-failure.js'
+import { upload } from '../archive/objects.js'
 import { S3Server, startOrSkip } from '../archive/s3-server.js'
 import { bodyOf, keysIn, listed, rejectionOf, storeContract } from '../archive/store-contract.js'
+import { verifySignature } from '../chain/examples.js'
+import { SignedStream } from '../chain/signed-stream.js'
+import { collect } from '../client/support.js'
+import type { AddressInfo, Server } from 'node:net'
 import type { S3ServerKind } from '../archive/s3-server.js'
+
+const CATENARY = join(import.meta.dirname, '../../src/bin/catenary.js')
+/** the blocks of each segment */
+const TEXTS = [['a', 'b'], ['c', 'd'], ['e', 'f']]
+
+const run = promisify(execFile)
+
+/** Writes an archive of one stream, whose last seal is only in its object. */
+async function archiveIn (server: S3Server, prefix: string): Promise<SignedStream> {
+  const store = server.open(`${S3Server.BUCKET}/${prefix}`)
+  const signed = new SignedStream()
+  await createMarker(store, { format: 'archive', cluster: signed.stream })
+  for (const [number, texts] of TEXTS.entries()) {
+    signed.append(texts)
+    await signed.seal([0, 1, 2])
+    await upload(store, signed, number)
+  }
+  const seals = signed.seals.slice(0, -1)
+  await writeSealPages(store, { stream: signed.stream, before: seals.length, seals: () => seals, clock: systemClock })
+
+  return signed
+}
 
 function describeServer (kind: S3ServerKind, more: (server: () => S3Server) => void): void {
   describe(`a bucket of ${kind}`, () => {
@@ -47,6 +88,26 @@ function describeServer (kind: S3ServerKind, more: (server: () => S3Server) => v
       expect(err).to.be.instanceOf(ArchiveUnavailableError).with.property('message').that.contains('NoSuchBucket')
     })
 
+    it('has an archive that is read, proven and verified without a cluster', async () => {
+      const signed = await archiveIn(server, 'archive')
+      const archive = await openArchive(`s3://${S3Server.BUCKET}/archive`, { env: server.env })
+      try {
+        expect((await archive.listStreams()).map(({ stream }) => stream)).to.deep.equal([signed.stream])
+        const stream = await archive.openStream(signed.stream)
+        const blocks = await collect(stream.stream())
+        const { token } = blocks[3]!
+
+        expect(blocks.map(block => block.text())).to.deep.equal(TEXTS.flat())
+        expect((await stream.fetch(token)).text()).to.equal('d')
+        expect((await verifyProof(await stream.prove(token), verifySignature, { stream: signed.stream })).blocks[0])
+          .to.include({ token })
+        expect(await stream.verify()).to.include({ segments: 3, token: blocks.at(-1)!.token })
+        await expectFailure(stream.fetch(`${token.split('.')[0]!}.${signed.stream}`), BlockNotFoundError)
+      } finally {
+        archive.close()
+      }
+    })
+
     more(() => server)
   })
 }
@@ -65,6 +126,57 @@ describeServer('rclone', server => {
 
     expect(err).to.be.instanceOf(ArchiveUnavailableError).and.include({ retryable: true })
     expect(toText((await store.get('a'))!)).to.equal('kept')
+  })
+
+  describe('behind TLS with a private authority (where openssl is installed)', () => {
+    let folder: string
+    let proxy: Server | undefined
+    let signed: SignedStream
+    let env: Record<string, string>
+
+    /** Runs a process, because Node.js reads its authorities only at the start. */
+    const read = async (more: Record<string, string> = {}): Promise<{ stdout: string, stderr: string }> =>
+      await run(process.execPath, [CATENARY, 'read', signed.stream, '--archive', `s3://${S3Server.BUCKET}/tls`], {
+        env: { ...env, HOME: folder, ...more }
+      })
+
+    before(async function () {
+      folder = await mkdtemp(join(tmpdir(), 'catenary-tls-'))
+      const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes'
+      for (const rest of [
+        '-subj /CN=authority -keyout ca.key -out ca.pem',
+        '-subj /CN=bucket -addext subjectAltName=IP:127.0.0.1 -CA ca.pem -CAkey ca.key -keyout key.pem -out cert.pem'
+      ]) {
+        await run('openssl', `${request} ${rest}`.split(' '), { cwd: folder }).catch(() => this.skip())
+      }
+      const [key, cert] = await Promise.all(
+        ['key.pem', 'cert.pem'].map(async name => await readFile(join(folder, name)))
+      )
+      proxy = createServer({ key, cert }, socket => {
+        const bucket = connect(Number(new URL(server().endpoint).port), '127.0.0.1')
+        pipeline(socket, bucket, socket, () => {/* the client reports errors */})
+      })
+      await once(proxy.listen(0, '127.0.0.1'), 'listening')
+      env = { ...server().env, AWS_ENDPOINT_URL_S3: `https://127.0.0.1:${(proxy.address() as AddressInfo).port}` }
+      signed = await archiveIn(server(), 'tls')
+    })
+    after(async () => {
+      await (proxy == null ? undefined : once(proxy.close(), 'close'))
+      await rm(folder, { recursive: true })
+    })
+
+    it('is read with NODE_EXTRA_CA_CERTS', async () => {
+      const { stdout } = await read({ NODE_EXTRA_CA_CERTS: join(folder, 'ca.pem') })
+
+      expect(stdout).to.equal(`${TEXTS.flat().join('\n')}\n`)
+    })
+
+    it('is not read without it, and the error names the remedy', async () => {
+      const { code, stderr } = await rejectionOf(read()) as Error & { code: number, stderr: string }
+
+      expect(code).to.equal(1)
+      expect(stderr).to.contain("the server's certificate isn't trusted").and.contain('NODE_EXTRA_CA_CERTS')
+    })
   })
 })
 

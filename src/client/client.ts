@@ -247,7 +247,7 @@ export class Client {
    * call to finish an interrupted recovery.
    *
    * @throws {InvalidArgumentError} if the stream has a majority, a member doesn't answer, `acceptLoss` isn't set, the
-   * key isn't a recovery key of the segment, or this machine's clock is wrong
+   * key isn't a recovery key of the segment, archived segments would be cut off, or this machine's clock is wrong
    * @throws {StreamNotFoundError} {@link NotAllowedError} {@link NoRoomError}
    */
   async recoverStream (nameOrId: string, options: RecoverOptions = {}): Promise<RecoveredStream> {

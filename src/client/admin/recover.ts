@@ -155,6 +155,11 @@ export class Recoverer {
       return { recovery: plan.recovery, isNew: false }
     }
 
+    if (plan.needs === 'signing' && cut.segment.descriptor.number < plan.archivedBelow) {
+      throw new InvalidArgumentError(
+        `${name} has archived segments after the last one that a node knows, and this recovery would cut them off. To keep them, restore it with any backup of this cluster: catenary restore DIRECTORY --archive URL`
+      )
+    }
     if (plan.needs === 'signing' && !options.acceptLoss) {
       this.checkKey(plan, options)
       throw new InvalidArgumentError(

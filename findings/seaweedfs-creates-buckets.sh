@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# Expected: a PUT of an object into a bucket that doesn't exist fails with NoSuchBucket, as a listing of it does.
+# What comes: with keys that may create buckets, it creates the bucket. A mistyped name goes unnoticed.
+# With: SeaweedFS 4.18
+# What to do: list the bucket, or read a known object, before the first write.
+set -euo pipefail
+command -v micromamba > /dev/null || { echo 'It needs micromamba'; exit 2; }
+folder=$(mktemp -d)
+server=
+trap '[ -z "$server" ] || { kill -9 "$server"; wait "$server" || true; } 2> /dev/null; rm -rf "$folder"' EXIT
+cd "$folder"
+micromamba create --yes --quiet --prefix "$folder/env" --channel conda-forge seaweedfs=4.18 > /dev/null
+env/bin/weed version 2> /dev/null | grep ^version
+
+read -ra ports < <(node -e "const free = Array.from({ length: 8 }, () => net.createServer().listen(0, '127.0.0.1'))
+Promise.all(free.map(server => events.once(server, 'listening'))).then(() => {
+  console.log(free.map(server => server.address().port).join(' '))
+  free.forEach(server => server.close())
+})")
+mkdir data
+cat > s3.json <<'EOS'
+{ "identities": [{ "name": "owner", "credentials": [{ "accessKey": "owner", "secretKey": "example" }],
+  "actions": ["Admin", "Read", "Write", "List"] }] }
+EOS
+HOME=$folder env/bin/weed server -dir=data -ip=127.0.0.1 -ip.bind=127.0.0.1 -s3 -s3.config=s3.json -s3.port.iceberg=0 \
+  -master.peers=none -master.telemetry=false -master.volumeSizeLimitMB=64 -volume.max=50 -volume.minFreeSpace=0 \
+  -filer.localSocket=filer.sock -s3.localSocket=s3.sock -s3.port="${ports[0]}" -s3.port.grpc="${ports[1]}" \
+  -master.port="${ports[2]}" -master.port.grpc="${ports[3]}" -volume.port="${ports[4]}" \
+  -volume.port.grpc="${ports[5]}" -filer.port="${ports[6]}" -filer.port.grpc="${ports[7]}" 2> /dev/null &
+server=$!
+s3 () {
+  curl --silent --aws-sigv4 aws:amz:us-east-1:s3 --user owner:example -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
+    -H 'content-type: text/plain' "${@:2}" "http://127.0.0.1:${ports[0]}/$1"
+}
+s3 logs -X PUT --fail --retry 90 --retry-delay 1 --retry-all-errors --output /dev/null
+status () { s3 "$@" --output /dev/null --write-out '%{http_code}'; }
+
+before=$(status 'lgos?list-type=2')
+written=$(status lgos/first -X PUT --data-binary text)
+after=$(status 'lgos?list-type=2')
+echo "a listing of the mistyped bucket: $before, a write to it: $written, another listing: $after"
+
+[ "$before $written $after" = '404 200 200' ]

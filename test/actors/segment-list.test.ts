@@ -46,4 +46,15 @@ describe('the list of segments', () => {
     expect((await storage.segmentEntries(ids[0], 0, 10)).map(({ number }) => number)).to.deep.equal([1, 2, 3])
     await storage.close()
   })
+
+  it('lists a segment once that two concurrent calls learn', async () => {
+    const storage = await MemoryStorage.make()
+    const stream = hashToId(Buffer.alloc(32, 1))
+    const entries = [{ stream, segment: stream, number: 0, descriptorBytes: encodeDescriptor(firstDescriptor) }]
+    const list = new SegmentList(storage)
+    await Promise.all([list.learn(entries), list.learn(entries)])
+    await storage.close()
+
+    expect([list.of(stream).length, list.isWhole(stream)]).to.deep.equal([1, true])
+  })
 })

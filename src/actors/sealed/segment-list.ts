@@ -114,10 +114,12 @@ export class SegmentList {
 
   /** Saves new entries; durable when it resolves. */
   async learn (entries: readonly SegmentEntry[]): Promise<void> {
-    const fresh = entries.filter(entry => !this.#segments.has(entry.segment))
+    const isFresh = ({ segment }: SegmentEntry): boolean => !this.#segments.has(segment)
+    const fresh = entries.filter(isFresh)
     if (fresh.length > 0) {
       await this.#storage.putSegmentEntries(fresh)
-      fresh.forEach(entry => {
+      // another call may have added some of them meanwhile
+      fresh.filter(isFresh).forEach(entry => {
         this.#add(entry)
       })
     }

@@ -1,6 +1,6 @@
 /** Objects as files in a directory, which several machines may share. */
 import { randomBytes } from 'node:crypto'
-import { mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises'
+import { mkdir, open, opendir, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { systemClock } from '../base/clock.js'
 import { ArchiveUnavailableError } from '../base/errors.js'
@@ -13,6 +13,7 @@ const FILE_MODE = 0o600
 const FOLDER_MODE = 0o700
 const SYNC_BYTES = 256 * 1024
 const QUICK_SYNC_MS = 50
+const NAMES_PER_READ = 1024
 /** how often a write creates its folder again, which a concurrent `remove` has found empty */
 const FOLDER_RETRIES = 5
 const REMEDIES: ReadonlyArray<readonly [codes: readonly string[], remedy: string]> = [
@@ -86,9 +87,9 @@ export class DirectoryStore implements ObjectStore {
     options.signal?.throwIfAborted()
     const folder = prefix.slice(0, prefix.lastIndexOf('/') + 1)
     const path = folder === '' ? this.location : this.#pathOf(folder.slice(0, -1))
-    const entries = await this.#checked('list', prefix, unlessMissing(readdir(path))) ?? []
+    const names = await this.#checked('list', prefix, unlessMissing(namesIn(path, prefix.slice(folder.length)))) ?? []
 
-    for (const key of entries.map(name => folder + name).filter(key => key.startsWith(prefix))) {
+    for (const key of names.map(name => folder + name)) {
       const found = await this.#checked('list', prefix, unlessMissing(stat(join(this.location, key))))
       if (found?.isDirectory() === true) {
         // the root of a file system has this folder, which only root can read
@@ -172,6 +173,18 @@ async function makeFolder (path: string): Promise<void> {
     }
   })
   await syncPath(dirname(path))
+}
+
+/** Reads a folder in parts, because one with 100,000 objects would take 50 MiB and delay other work. */
+async function namesIn (path: string, prefix: string): Promise<string[]> {
+  const names: string[] = []
+  for await (const { name } of await opendir(path, { bufferSize: NAMES_PER_READ })) {
+    if (name.startsWith(prefix)) {
+      names.push(name)
+    }
+  }
+
+  return names.sort()
 }
 
 async function readRange (file: FileHandle, { from, to }: ByteRange, into?: Uint8Array): Promise<Uint8Array> {

@@ -15,10 +15,11 @@ const STATE = 'catalog/state'
 const SNAPSHOT = 'catalog/snapshot'
 const blocksAt = (index: number): string => `catalog/blocks/${index}`
 /**
- * a new snapshot is written after this many writes of blocks, or once their size exceeds the last snapshot's by this
- * many bytes
+ * A start verifies the signature of each block after the snapshot. So a new one is written after a number of writes
+ * that grows with its size, within these limits.
  */
-const WRITES_MAX = 1024
+const WRITES = { min: 64, max: 1024, snapshotBytesForEach: 4096 }
+/** It is also written once the blocks have more bytes than the last one, and at least this many. */
 const BYTES_MIN = 256 * 1024
 
 /** A data block of the catalog. */
@@ -104,7 +105,8 @@ export class CatalogStore {
 
   /** Saves blocks. They are durable when it resolves: only then may the node act on them. @throws {StorageError} */
   async keep (blocks: readonly FollowedBlock[]): Promise<void> {
-    if (this.#writes >= WRITES_MAX || this.#bytes > Math.max(BYTES_MIN, this.#snapshotBytes)) {
+    const writesMax = Math.min(WRITES.max, Math.max(WRITES.min, this.#snapshotBytes / WRITES.snapshotBytesForEach))
+    if (this.#writes >= writesMax || this.#bytes > Math.max(BYTES_MIN, this.#snapshotBytes)) {
       const snapshot = encodeState(this.state)
       await this.#storage.putValue(STATE, snapshot)
       this.#snapshotBytes = snapshot.length

@@ -61,7 +61,7 @@ describe("a node's stored catalog state", () => {
       }
     }
     expect(partOf(followed.state, streams).byName.size).to.equal(600)
-    expect(writes).to.be.greaterThan(600).and.lessThan(605)
+    expect(writes - 600, 'a snapshot after 64 writes, and after more once it is large').to.equal(8)
   })
 
   it('causes a disk error if it can not be read', async () => {

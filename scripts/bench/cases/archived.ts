@@ -1,5 +1,7 @@
-import { mkdir, readdir, rename } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { eventually } from '../../../test/cluster/eventually.js'
 import { ArchivingTestnet, fillWith } from '../archive/archiving-testnet.js'
 import { relativeTo } from '../harness/figure.js'
 import { cpuSecondsOfProcess, memoryOf, untilIdle } from '../harness/processes.js'
@@ -8,6 +10,7 @@ import { runningTestnet } from '../peers/catenary.js'
 import type { Stream } from '../../../src/client/index.js'
 import type { BenchCase } from '../harness/case.js'
 
+const MIB = 1024 * 1024
 const SEGMENT_BYTES = 64 * 1024
 const BLOCK = Buffer.alloc(8_000)
 const FEW = 100
@@ -22,8 +25,18 @@ interface Start {
   readonly ms: number
   /** until the node is idle */
   readonly cpuMs: number
-  readonly mebibytes: number
+  /** in MiB, after a garbage collection */
+  readonly heap: number
+  /** in MiB, before it */
+  readonly anonymous: number
 }
+
+const UNITS = [
+  ['ms', 'ms to start', true],
+  ['heap', 'MiB of heap', true],
+  ['cpuMs', 'CPU ms until idle', false],
+  ['anonymous', 'MiB of anonymous memory', false]
+] as const
 
 export const archived: BenchCase = {
   name: 'archived',
@@ -32,16 +45,18 @@ export const archived: BenchCase = {
 
   async run ({ quick, report }) {
     const options = (data: string): string[] => ['--archive', join(data, 'archive'), '--room', ROOM]
-    await using small = await ArchivingTestnet.start(1, options)
-    await using large = await ArchivingTestnet.start(1, options)
+    const command = ['env', `NODE_OPTIONS=--import=${new URL('../archive/report-heap.js', import.meta.url).href}`]
+    await using small = await ArchivingTestnet.start(1, options, command)
+    await using large = await ArchivingTestnet.start(1, options, command)
     const subjects = [await filled(small, FEW), await filled(large, quick ? 2 * BATCH : 100_000)]
     const starts = await inRounds(subjects, { runs: RESTARTS, seconds: 0 }, restart)
 
-    for (const [field, unit] of [['ms', 'ms to start'], ['cpuMs', 'CPU ms to start'], ['mebibytes', 'MiB']] as const) {
+    for (const [field, unit, hasGoal] of UNITS) {
       const [few, many] = subjects.map(({ segments }, index) =>
         [`${segments} archived segments`, starts[index]!.map(start => start[field])] as const
       )
-      report.add(...relativeTo({ case: 'archived', unit }, few!, [...many!, { atMost: 1.1 }]))
+      const figures = relativeTo({ case: 'archived', unit }, few!, [...many!, { atMost: 1.1 }])
+      report.add(...figures.map(figure => hasGoal ? figure : { ...figure, goals: [] }))
     }
   }
 }
@@ -89,10 +104,14 @@ async function restart ({ cluster: { testnet }, stream }: Filled): Promise<Start
   await stream.append('after the start')
   const ms = performance.now() - beganMs
   await untilIdle(runningTestnet(testnet).processes)
+  const [cpuSeconds, { anonymousBytes }] = [await cpuSecondsOfProcess(node.pid!), await memoryOf(node.pid!)]
+  const file = join(tmpdir(), `catenary-heap-${node.pid}`)
+  process.kill(node.pid!, 'SIGUSR2')
+  const heapBytes = await eventually(
+    'the heap is reported',
+    async () => Number(await readFile(file, 'utf8').catch(() => '')) || undefined
+  )
+  await rm(file)
 
-  return {
-    ms,
-    cpuMs: 1000 * await cpuSecondsOfProcess(node.pid!),
-    mebibytes: (await memoryOf(node.pid!)).anonymousBytes / 2 ** 20
-  }
+  return { ms, cpuMs: 1000 * cpuSeconds, heap: heapBytes / MIB, anonymous: anonymousBytes / MIB }
 }

@@ -137,7 +137,7 @@ async function appendAndKill (
   const startedAt = performance.now()
   const half = Math.floor(lines.length / 2)
   await writer.sink(lines.slice(0, half))
-  const { master } = await stream.info({ signal })
+  const { master } = await stream.info({ last: 1, signal })
   const killed = testnet.nodes.find(node => node.peerId === master?.peerId)
   if (killed == null) {
     throw new InternalError(`the master ${master?.peerId ?? 'of the stream'} is not a node of the testnet`)

@@ -174,7 +174,7 @@ function sizesOf (
 async function listedAlone (client: Client, summary: StreamSummary, signal: AbortSignal): Promise<Listed> {
   try {
     const stream = await client.openStream(summary.stream, { signal })
-    const { locked, segments } = await stream.info({ signal })
+    const { locked, segments } = await stream.info({ last: 1, signal })
     const { number: newest = 0, bytes, shards = [] } = segments.at(-1) ?? {}
     const { end, timestamp } = await stream.tail({ fresh: false, signal })
 

@@ -95,6 +95,7 @@ export type {
   ChangeableSettings,
   ClientOptions,
   CreateStreamOptions,
+  InfoOptions,
   OpenStreamOptions,
   PartitionedStreamSettings,
   RecoverOptions,

@@ -453,13 +453,18 @@ export const CALL_OPTIONS = {
   drained: new Options('drained', CALL_TABLE),
   heightAt: new Options('heightAt', CALL_TABLE),
   heightOf: new Options('heightOf', CALL_TABLE),
-  info: new Options('info', CALL_TABLE),
+  info: new Options('info', { ...CALL_TABLE, last: whole(1) } satisfies OptionTable<InfoOptions>),
   recoveries: new Options('recoveries', CALL_TABLE),
   alter: new Options('alter', CALL_TABLE),
   compact: new Options('compact', CALL_TABLE),
   delete: new Options('delete', CALL_TABLE),
   group: new Options('group', CALL_TABLE),
   lock: new Options('lock', CALL_TABLE)
+}
+
+export interface InfoOptions extends CallOptions {
+  /** lists only this many of the newest segments, which is much faster for a long history @default all */
+  readonly last?: number | undefined
 }
 
 export interface TrimOptions extends CallOptions {

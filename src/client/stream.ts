@@ -92,7 +92,7 @@ import type { GroupStream } from './groups/group-membership.js'
 import type { BlockToErase, From, Trust } from './validators.js'
 import type { PipeOptions } from './pipelines/pipeline.js'
 import type { StreamsOfCluster } from './pipelines/streams.js'
-import type { CallOptions, ChangeableSettings, RemoveStreamOptions, TrimOptions } from './options.js'
+import type { CallOptions, ChangeableSettings, InfoOptions, RemoveStreamOptions, TrimOptions } from './options.js'
 import type {
   FetchBatchOptions,
   FetchBlockOptions,
@@ -427,14 +427,14 @@ export class Stream {
   }
 
   /** Returns the stream's settings, segments and master, as the nodes currently report them. */
-  async info (options: CallOptions = {}): Promise<StreamInfo> {
-    const { signal } = CALL_OPTIONS.info.of(options)
+  async info (options: InfoOptions = {}): Promise<StreamInfo> {
+    const { last, signal } = CALL_OPTIONS.info.of(options)
     const { metadata } = this.#context
 
     return this.#ask(signal, async signal => {
       const answer = await metadata.newest(this.id, signal)
       const { master, epoch, locked } = answer
-      const segments = await listSegments(metadata, { stream: this.id }, answer, signal)
+      const segments = await listSegments(metadata, { stream: this.id }, answer, { last, signal })
       if (segments.length === 0) {
         throw metadata.unavailable(this.id) // the node that answered first has become unreachable
       }

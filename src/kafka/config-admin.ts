@@ -177,7 +177,7 @@ export class ConfigAdmin {
       const signal = clock.timeout(LOOKUP_TIMEOUT_MS)
       const info = await client.openStream(stream, { signal }).then(async opened => {
         await opened.tail({ fresh: true, signal }) // waits for the segment that a change has begun
-        return await opened.info({ signal })
+        return await opened.info({ last: 1, signal })
       }).catch(() => undefined)
       settings = info?.settings ?? settings
     }

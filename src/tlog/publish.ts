@@ -188,7 +188,7 @@ export async function publish (stream: Stream, options: PublishOptions): Promise
     let isBehind = false
     try {
       // asked first: no block follows the end of a locked stream
-      const isLast = once || (await stream.info({ signal })).locked
+      const isLast = once || (await stream.info({ last: 1, signal })).locked
       const { end } = await stream.tail({ signal })
       const round = end === 0
         ? undefined

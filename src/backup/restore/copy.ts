@@ -160,7 +160,7 @@ async function copyBlocks (
   target: Stream,
   erased: readonly HeightRange[]
 ): Promise<void> {
-  const { locked: isComplete } = await target.info({ signal })
+  const { locked: isComplete } = await target.info({ last: 1, signal })
   if (isComplete) {
     return
   }

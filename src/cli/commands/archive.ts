@@ -46,8 +46,14 @@ export const command = defineCommand('archive', 'move sealed segments to an obje
       }
     }),
     defineCommand('status', 'show what is archived, waiting or missing; exits with 1 if there is a problem', {
-      run: () => async ({ client, terminal, output }) => {
-        const status = await client.cluster.archive.status({ signal: terminal.interrupt })
+      options: cli =>
+        cli.option('inspect', {
+          type: 'boolean',
+          default: true,
+          describe: 'list the objects of all streams now, instead of reporting what the daily sweeps have found'
+        }),
+      run: ({ inspect }) => async ({ client, terminal, output }) => {
+        const status = await client.cluster.archive.status({ inspect, signal: terminal.interrupt })
         await output.result(status, describe(status))
         noteAll([...status.warnings, ...status.problems.slice(1)], output)
         if (status.problems.length > 0) {

@@ -280,7 +280,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           }
           const archiving = await configureArchive(client, stream, { archive, keepLocal }, signal)
           const settings = Object.keys(change).length === 0
-            ? (await stream.info({ signal })).settings
+            ? (await stream.info({ last: 1, signal })).settings
             : await stream.alter(change, { signal })
           const facts = makeTable()
           facts.push({ name: nameOf(stream) }, ...settingsRows(settings), ...archiving)
@@ -531,6 +531,9 @@ async function showPartitions (
   await output.write(`${facts.toString()}\n\n${table.toString()}\n`)
 }
 
+/** the number of a stream's newest segments in its table */
+const SEGMENTS_SHOWN = 100
+
 async function showStream (client: Client, name: string, terminal: Terminal, output: Output): Promise<void> {
   const signal = terminal.interrupt
   const stream = await openAny(client, name, signal)
@@ -538,7 +541,7 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
     await showPartitions(client, stream, signal, output)
     return
   }
-  const info = await stream.info({ signal })
+  const info = await stream.info({ last: output.isJson ? undefined : SEGMENTS_SHOWN, signal })
   // the newest end would require a majority, and a recent one is enough here
   const tail = await stream.tail({ fresh: false, signal })
   const recoveries = await stream.recoveries({ signal })
@@ -573,6 +576,9 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
     ])
   }
   await output.write(`${facts.toString()}\n\n${segments.toString()}\n`)
+  if (info.segments.length === SEGMENTS_SHOWN) {
+    output.note(`These are the newest ${SEGMENTS_SHOWN} segments. --json lists all`)
+  }
 }
 
 function settingsRows (

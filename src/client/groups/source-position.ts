@@ -38,7 +38,7 @@ export async function placeAt (stream: Stream, height: Height): Promise<SourcePo
     return { height: recovery.resumeAt, hash: toHex(idToHash(recovery.next)) }
   }
   // the first block that is kept or still to be written follows the previous segment
-  const first = (await stream.info()).segments[0]
+  const first = height === 0 ? { baseHeight: 0, segment: stream.id } : (await stream.info()).segments[0]
   if (first != null && height <= first.baseHeight) {
     return { height: first.baseHeight, hash: toHex(idToHash(first.segment)) }
   }

@@ -23,7 +23,7 @@ import type { CompactionResult, Erasure } from '../../protocols/admin/service.js
 import type { EraseOptions } from '../admin/erasures.js'
 import type { ClientContext } from '../client-context.js'
 import type { CloseOptions } from '../closing.js'
-import type { CallOptions, ChangeableSettings, RemoveStreamOptions } from '../options.js'
+import type { CallOptions, ChangeableSettings, InfoOptions, RemoveStreamOptions } from '../options.js'
 import type { StreamBlock, VerifiedBatch } from '../read/block.js'
 import type { FetchBlockOptions, StreamOptions, TailOptions } from '../read/read-options.js'
 import type { Tail } from '../read/stream-reads.js'
@@ -245,9 +245,9 @@ export class PartitionedStream {
   }
 
   /** Returns the settings, segments and master of every partition. */
-  async info (options: CallOptions = {}): Promise<PartitionedInfo> {
-    const { signal } = CALL_OPTIONS.info.of(options)
-    const partitions = await this.#each(signal, async (stream, signal) => stream.info({ signal }))
+  async info (options: InfoOptions = {}): Promise<PartitionedInfo> {
+    const { last, signal } = CALL_OPTIONS.info.of(options)
+    const partitions = await this.#each(signal, async (stream, signal) => stream.info({ last, signal }))
     const { name, id: stream, settings } = this
 
     return { name, stream, settings, locked: partitions.every(({ locked }) => locked), partitions }

@@ -1,23 +1,24 @@
 import { firstKeptOf } from './metadata-cache.js'
 import type { LookupAnswer, LookupKey, PeerAddresses, SegmentInfo } from '../../protocols/directory/service.js'
+import type { InfoOptions } from '../options.js'
 import type { MetadataCache } from './metadata-cache.js'
 
 /** maximum number of segments in a request */
 const SEGMENTS_PER_LOOKUP = 512
 
 /**
- * Lists a stream's segments in order, from the first one that is kept to the newest one in `answer`. Combines the
- * answers of several nodes, since those without a shard of the newest segment may know less. If the key is a segment,
- * only asks nodes that know it.
+ * Lists a stream's segments in order, from the first one that is kept, or of the `last` ones, to the newest one in
+ * `answer`. Combines the answers of several nodes, since those without a shard of the newest segment may know less. If
+ * the key is a segment, only asks nodes that know it.
  */
 export async function listSegments (
   metadata: MetadataCache,
   key: LookupKey,
   answer: LookupAnswer,
-  signal?: AbortSignal
+  { last = Infinity, signal }: InfoOptions
 ): Promise<SegmentInfo[]> {
   const list: SegmentInfo[] = []
-  const { number: first } = firstKeptOf(answer)
+  const first = Math.max(firstKeptOf(answer).number, answer.tail.number + 1 - last)
   const count = answer.tail.number - first + 1
 
   for (const peer of metadata.peers) {

@@ -1,9 +1,9 @@
 /** A node's part in the archive: its jobs, and its answers to operators. */
 import { setMaxListeners } from 'node:events'
-import { CatenaryError, InvalidArgumentError } from '../../base/errors.js'
+import { ArchiveUnavailableError, CatenaryError, InvalidArgumentError } from '../../base/errors.js'
 import { ARCHIVE_DAMAGED_MAX, ARCHIVE_PAGE } from '../../chain/pb/options.pb.js'
 import { groupBy } from '../../base/group-by.js'
-import { withTimeout } from '../../base/deadline.js'
+import { withDeadline, withTimeout } from '../../base/deadline.js'
 import { ArchiveClaim } from './archive-claim.js'
 import { ArchiveEraser } from './archive-eraser.js'
 import { isNeverArchived, policyOf, sealedBelow } from './archive-runtime.js'
@@ -127,7 +127,19 @@ export class NodeArchive {
       }
       const sweeper = this.#parts?.sweeper
       if (inspect && sweeper != null && store.problem == null && catalog.archive.claims.length > 0) {
-        await this.#limited(async signal => await sweeper.inspect(stream, signal))
+        const late = (): Error =>
+          new ArchiveUnavailableError(
+            archiveStore!.location,
+            `listing the objects of ${name} took more than ${
+              STORE_TIMEOUT_MS / 1000
+            } s. If it has very many, run: catenary archive status --no-inspect`
+          )
+        await withDeadline(
+          clock,
+          STORE_TIMEOUT_MS,
+          { signal: this.#stop.signal, late },
+          async signal => await sweeper.inspect(stream, signal)
+        )
         sweeper.retry(stream)
       }
       const all = damaged(stream)

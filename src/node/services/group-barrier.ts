@@ -111,7 +111,7 @@ export class GroupBarrier {
     const { client, clock } = this.#options
     const signal = clock.timeout(CHECK_TIMEOUT_MS)
     const source = await client.openStream(partition.stream, { signal })
-    const { settings, locked } = await source.info({ signal })
+    const { settings, locked } = await source.info({ last: 1, signal })
     if (!locked && partitionCountOf(settings) < partitions) {
       return false
     }

@@ -176,7 +176,7 @@ export class NodeGroupService implements GroupService {
       throw new BusyError(`${source.name} is still being created`)
     }
     const missing = partitions.filter(partition => catalog.byName(groupStreamName(partition.name, name)) == null)
-    const { settings } = await source.info()
+    const { settings } = await source.info({ last: 1 })
     if (missing[0] === partitions[0]) {
       await this.#checkNew(source, settings, request, peer)
     } else {

@@ -276,7 +276,7 @@ export class StreamCreator {
     try {
       const partition = await client.openStream(stream, { signal })
       await partition.tail({ fresh: true, signal })
-      const { settings, locked } = await partition.info({ signal })
+      const { settings, locked } = await partition.info({ last: 1, signal })
       if (locked) {
         throw new StreamLockedError(name)
       }

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { SealHistory } from '../../../src/actors/sealed/seal-history.js'
 import { createMarker } from '../../../src/archive/layout.js'
 import { CATALOG_SEGMENT_BYTES } from '../../../src/node/cluster-file.js'
 import { failureOf } from '../../cluster/eventually.js'
@@ -82,6 +83,15 @@ describe('nodes with an archive', () => {
       expect(entries.map(({ number }) => number)).to.deep.equal([6, 7, 8])
     }
     await expectAllBlocks()
+    const listed = async (last?: number): Promise<number[]> =>
+      (await cluster.until(orders.info({ last }))).segments.map(({ number }) => number)
+    const all = [0, 1, 2, 3, 4, 5, 6, 7, 8]
+    expect([await listed(), await listed(10), await listed(4), await listed(1)]).to.deep.equal([
+      all,
+      all,
+      [5, 6, 7, 8],
+      [8]
+    ])
     expect(await refusal(orders.alter({ keyIndex: true }))).to.contain('it has archived segments')
   })
 
@@ -210,6 +220,40 @@ describe('nodes with an archive', () => {
     const { streams, problems: found, warnings } = await cluster.until(cluster.archive.status())
     expect(streams[0]).to.deep.include({ damaged: [{ number: 1, reason: 'it has no object' }], unknownNames: 1 })
     expect([found.length, warnings.length]).to.deep.equal([1, 2])
+  })
+
+  it('create a group without listing the archived segments, of which there may be very many', async () => {
+    await start()
+    await enable()
+    await fill(4)
+    await cluster.pass(3_000)
+    const between = Reflect.get(SealHistory.prototype, 'between')
+    let listed = 0
+    SealHistory.prototype.between = async function (this: SealHistory, ...range) {
+      const found = await between.apply(this, range)
+      listed += found.length
+      return found
+    }
+    try {
+      await cluster.until(orders.group('billing', { from: 'start' }).create())
+      expect(listed).to.equal(0)
+      await cluster.until(orders.info())
+      expect(listed).to.equal(3)
+    } finally {
+      SealHistory.prototype.between = between
+    }
+  })
+
+  it('name the remedy if a stream takes too long to list, and report it without a listing', async () => {
+    await start()
+    await enable()
+    await fill(3)
+    await cluster.pass(3_000)
+    cluster.bucket.faultOf = (operation, key) => operation === 'list' && key.includes(orders.id) ? 30_000 : undefined
+
+    expect(await refusal(cluster.archive.status())).to.contain('orders took more than 20 s').and.contain('--no-inspect')
+    const { problems, streams } = await cluster.until(cluster.archive.status({ inspect: false }))
+    expect([problems, streams[0]!.archived]).to.deep.equal([[], 2])
   })
 
   it('stop at three invalid objects of a segment, and keep their copies', async () => {

@@ -22,6 +22,8 @@ const KEPT_BYTES_MAX = 32 * 1024 * 1024
 const UPDATE_MS = 250
 const SAMPLE_MS = 1_000
 const INFO_MS = 3_000
+/** A long history is listed less often, because a node takes about a tenth of this time for each segment. */
+const INFO_MS_PER_SEGMENT = 1.5
 /** a live tail that is further behind, in blocks and in ms, continues at the end */
 const BEHIND_BLOCKS = 20_000
 const BEHIND_MS = 2_000
@@ -114,7 +116,7 @@ export class StreamWatch {
 
   async #keepLearning (): Promise<void> {
     while (!this.#signal.aborted) {
-      await systemClock.delay(INFO_MS, this.#signal)
+      await systemClock.delay(Math.max(INFO_MS, INFO_MS_PER_SEGMENT * this.#info!.segments.length), this.#signal)
       await this.#learn().catch(() => {/* the next attempt may succeed */})
       await this.#confirmName()
     }

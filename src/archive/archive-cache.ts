@@ -54,6 +54,8 @@ export interface ArchiveCacheOptions {
   readonly bytesPerSecond?: number
   /** Returns those of an object's blocks without data that may not lack it. Such an object counts as damaged. */
   readonly notDue: (archived: ArchivedSegment) => Promise<readonly HeightRange[]> | readonly HeightRange[]
+  /** Returns why a segment has no object, if more is known than that; throws if it can't count as missing. */
+  readonly explainMissing?: (segment: SealedSegment, signal: AbortSignal) => Promise<string | undefined>
   /** called when a read finds no valid object of a segment */
   readonly onDamaged?: (segment: SealedSegment, err: ArchiveDamagedError) => void
 }
@@ -166,7 +168,7 @@ export class ArchiveCache {
     reader: ColdReader,
     damaged: Map<string, ArchiveDamagedError>
   ): Promise<ArchivedSegment> {
-    const { store, verify, notDue } = this.#options
+    const { store, verify, notDue, explainMissing } = this.#options
     const { signal } = this.#stop
     const { stream, descriptor: { number, baseHeight }, seal: { certificate } } = sealed
     const list = async (): Promise<SegmentObject[]> =>
@@ -201,7 +203,8 @@ export class ArchiveCache {
     const [first] = damaged.values()
     throw new ArchiveDamagedError(
       first?.key ?? `${segmentPrefix(stream, number)}${sealNameOf(certificate.hash)}-*`,
-      first?.reason ?? `${store.location} has no such object`,
+      first?.reason ?? await this.#inTurn(reader, async () => await explainMissing?.(sealed, signal)) ??
+        `${store.location} has no such object`,
       baseHeight,
       certificate.end
     )

@@ -173,20 +173,16 @@ export class ArchivedSegment {
     })
   }
 
-  /** Returns the id of the segment that an object's footer names, which isn't verified. */
-  static async segmentIn (
+  /** Returns the segment and the first height that an object's footer names, which aren't verified. */
+  static async placeIn (
     store: ObjectStore,
     object: SegmentObject,
     { signal }: StoreOptions = {}
-  ): Promise<SegmentId> {
-    return await blaming(
-      object,
-      undefined,
-      signal,
-      async () =>
-        decodeCertificate(SegmentFooter.decode((await readFooter(store, object, signal)).footer).certificateBytes)
-          .segment
-    )
+  ): Promise<{ readonly segment: SegmentId, readonly height: Height }> {
+    return await blaming(object, undefined, signal, async () => {
+      const { certificateBytes, chunks } = SegmentFooter.decode((await readFooter(store, object, signal)).footer)
+      return { segment: decodeCertificate(certificateBytes).segment, height: chunks[0]?.height ?? 0 }
+    })
   }
 
   get genesisBytes (): Uint8Array {
@@ -195,6 +191,11 @@ export class ArchivedSegment {
 
   get seal (): CertifiedSeal {
     return this.#footer.seal
+  }
+
+  /** the id in its key */
+  get id (): string {
+    return this.object.id
   }
 
   /** the height after the seal */

@@ -207,7 +207,8 @@ function greatestFirst (a: SegmentObject, b: SegmentObject): number {
   return b.form - a.form || newestFirst(a, b)
 }
 
-function newestFirst (a: { readonly id: string }, b: { readonly id: string }): number {
+/** Compares objects or pages by the times in their ids. */
+export function newestFirst (a: { readonly id: string }, b: { readonly id: string }): number {
   return a.id === b.id ? 0 : a.id > b.id ? -1 : 1
 }
 

@@ -5,7 +5,7 @@
 import { ArchiveDamagedError, CatenaryError, InvariantError } from '../base/errors.js'
 import { groupBy } from '../base/group-by.js'
 import { bytesEqual, decodeSeals, encodeSeals, hashToId, namedBySeal } from '../chain/index.js'
-import { listSealPages, newObjectId, sealPageKeyOf } from './layout.js'
+import { listSealPages, newestFirst, newObjectId, sealPageKeyOf } from './layout.js'
 import type { Clock } from '../base/clock.js'
 import type { CertifiedSeal, SegmentId, StreamId } from '../chain/index.js'
 import type { SealPage } from './layout.js'
@@ -14,6 +14,17 @@ import type { ObjectStore, StoreOptions } from './object-store.js'
 export const PAGE_SEALS = 256
 /** A seal with the largest descriptor and certificate takes less than 96 KiB as text. */
 const PAGE_BYTES_MAX = PAGE_SEALS * 96 * 1024
+
+/** A seal, and the id of the page or the object that has it. */
+export interface StoredSeal {
+  readonly seal: CertifiedSeal
+  readonly id: string
+}
+
+export interface ForkOptions extends StoreOptions {
+  /** is called with the number of a segment that has different seals in two histories, possibly more than once */
+  readonly onFork?: ((number: number) => void) | undefined
+}
 
 export interface WriteSealPagesOptions extends StoreOptions {
   readonly stream: StreamId
@@ -42,7 +53,12 @@ export async function readSealPage (
       certificate.stream === page.stream && (index === 0 || certificate.segment === successorOf(seals[index - 1]!))
     )
 
-    return seals.length === page.count && isLinked && endOf(seals) > 0 ? seals : undefined
+    if (seals.length !== page.count || !isLinked) {
+      return undefined
+    }
+    namedBySeal(page.stream, seals.at(-1)!.frameBytes) // it throws if readers couldn't continue after the page
+
+    return seals
   } catch (err) {
     if (err instanceof CatenaryError) {
       return undefined
@@ -53,12 +69,12 @@ export async function readSealPage (
 
 /**
  * Yields the seals of a segment and of those after it, page by page, as far as the pages reach. The caller verifies
- * them. Of two diverging pages, the one that reaches the greater height counts.
+ * them. Where pages diverge, `prevails` chooses among them.
  */
 export async function* readSealPages (
   store: ObjectStore,
   from: { readonly stream: StreamId, readonly segment: SegmentId, readonly number: number },
-  options?: StoreOptions
+  options: ForkOptions = {}
 ): AsyncGenerator<CertifiedSeal[], void, undefined> {
   const listed = async (): Promise<Map<number, SealPage[]>> =>
     groupBy(await listSealPages(store, from.stream, options), ({ first }) => first)
@@ -66,12 +82,24 @@ export async function* readSealPages (
   let { segment, number } = from
   const longest = async (): Promise<{ seals: CertifiedSeal[], isComplete: boolean }> => {
     const index = number % PAGE_SEALS
-    const found = { seals: [] as CertifiedSeal[], isComplete: true }
-    for (const page of pages.get(number - index) ?? []) {
+    const found = { seals: [] as CertifiedSeal[], id: '', isComplete: true }
+    // the newest first, so that a history counts as written when its newest page was
+    for (const page of pages.get(number - index)?.toSorted(newestFirst) ?? []) {
       const seals = page.count > index ? (await readSealPage(store, page, options))?.slice(index) : []
       found.isComplete &&= seals != null
-      if (seals?.[0]?.certificate.segment === segment && endOf(seals) > endOf(found.seals)) {
-        found.seals = seals
+      if (seals?.[0]?.certificate.segment !== segment) {
+        continue
+      }
+      const fork = found.seals.findIndex((seal, at) => at < seals.length && !isSameSeal(seal, seals[at]!))
+      if (fork !== -1) {
+        options.onFork?.(number + fork)
+      }
+      if (
+        fork === -1
+          ? seals.length > found.seals.length
+          : prevails({ seal: seals[fork]!, id: page.id }, { seal: found.seals[fork]!, id: found.id })
+      ) {
+        Object.assign(found, { seals, id: found.id || page.id })
       }
     }
     return found
@@ -138,20 +166,25 @@ export async function writeSealPages (store: ObjectStore, options: WriteSealPage
   }
 }
 
-/** Compares hashes only, because nodes may have different certificates of a seal. */
+/**
+ * Returns true if the first of two seals of a segment counts: that of a recovery, and otherwise the one that was
+ * written later. A cluster that was set back to a snapshot has a shorter history than the one that it has left.
+ */
+export function prevails (a: StoredSeal, b: StoredSeal): boolean {
+  const [isRecovery, isOtherRecovery] = [a, b].map(({ seal }) => seal.certificate.recovered === true)
+
+  return isRecovery === isOtherRecovery ? newestFirst(a, b) < 0 : isRecovery!
+}
+
 function beginsWith (seals: readonly CertifiedSeal[], start: readonly CertifiedSeal[]): boolean {
-  return seals.length >= start.length &&
-    start.every(({ certificate }, index) => bytesEqual(certificate.hash, seals[index]!.certificate.hash))
+  return seals.length >= start.length && start.every((seal, index) => isSameSeal(seal, seals[index]!))
+}
+
+/** Compares hashes only, because nodes may have different certificates of a seal. */
+function isSameSeal (a: CertifiedSeal, b: CertifiedSeal): boolean {
+  return bytesEqual(a.certificate.hash, b.certificate.hash)
 }
 
 function successorOf ({ certificate }: CertifiedSeal): SegmentId {
   return hashToId(certificate.hash)
-}
-
-/** A recovery's seal can be below the seals that it has cut off, so the height of its successor counts. */
-function endOf (seals: readonly CertifiedSeal[]): number {
-  const last = seals.at(-1)
-
-  return last == null ? 0 : namedBySeal(last.certificate.stream, last.frameBytes)?.descriptor.baseHeight ??
-    last.certificate.end
 }

@@ -31,6 +31,11 @@ export function withArchive (
             : `the blocks from height ${from} to ${to - 1} have no data`
         ])
       },
+      onFork: ({ stream, number }) => {
+        output.say({ event: 'fork', stream, number }, [
+          `the archive also has another history from segment ${number} on, which a recovery or a take-over has cut off. This is the later one`
+        ])
+      },
       trustKeys: options.trustKey,
       env,
       signal

@@ -22,6 +22,8 @@ import { SurplusCopyCollector } from '../actors/maintenance/surplus-copy-collect
 import { Trimmer } from '../actors/maintenance/trimmer.js'
 import { ArchiveCache } from '../archive/archive-cache.js'
 import { countedStore } from '../archive/counted-store.js'
+import { checkMarker } from '../archive/layout.js'
+import { ArchiveUnavailableError, InvalidArgumentError } from '../base/errors.js'
 import { Events } from '../base/events.js'
 import { NO_METER } from '../base/meter.js'
 import { checkingSeals } from '../chain/index.js'
@@ -160,6 +162,13 @@ export abstract class ShardRuntime {
           await this.catchUp()
         }
         return notDue()
+      },
+      // nobody may conclude from a wrong location that the segment is lost
+      explainMissing: async (_, signal) => {
+        await checkMarker(store, { format: 'archive', cluster: this.cluster, signal }).catch((err: unknown) => {
+          throw err instanceof InvalidArgumentError ? new ArchiveUnavailableError(store.location, err.message) : err
+        })
+        return undefined
       },
       onDamaged: ({ stream, descriptor: { number } }, { reason }) => {
         this.events.emit('archive:damaged', { stream, number, reason })

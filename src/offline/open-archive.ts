@@ -1,5 +1,6 @@
 import { ArchiveCache } from '../archive/archive-cache.js'
-import { checkMarker } from '../archive/layout.js'
+import { ArchivedSegment } from '../archive/archived-segment.js'
+import { checkMarker, listStream } from '../archive/layout.js'
 import { openStore } from '../archive/open-store.js'
 import { systemClock } from '../base/clock.js'
 import { BlockNotFoundError, InvalidArgumentError } from '../base/errors.js'
@@ -13,9 +14,9 @@ import { archivedStreams } from './stored-history.js'
 import type { Marker } from '../archive/layout.js'
 import type { ObjectStore } from '../archive/object-store.js'
 import type { OptionTable } from '../base/options.js'
-import type { HeightRange, StreamId, VerifySignature } from '../chain/index.js'
+import type { DescribedSegment, HeightRange, StreamId, VerifySignature } from '../chain/index.js'
 import type { CallOptions } from '../client/options.js'
-import type { StoredStreams } from './stored-history.js'
+import type { ArchiveFork, StoredStreams } from './stored-history.js'
 
 export interface OpenArchiveOptions {
   /**
@@ -25,6 +26,11 @@ export interface OpenArchiveOptions {
   readonly acceptErased?: boolean | undefined
   /** with `acceptErased`: is called with the heights `[from, to)` of the blocks without data that a call meets */
   readonly onErased?: ((heights: HeightRange & { readonly stream: StreamId }) => void) | undefined
+  /**
+   * Is called when a stream is opened of which the archive also has another history, from this segment on. The stream
+   * has the history of a recovery, or else the one that was written later.
+   */
+  readonly onFork?: ((fork: ArchiveFork) => void) | undefined
   /** peer ids that may sign recoveries although the stream doesn't name them, as in a drill @default none */
   readonly trustKeys?: readonly string[] | undefined
   /** has the `AWS_…` variables for the endpoint, the region and the keys @default process.env */
@@ -43,6 +49,7 @@ const OPTIONS = new Options(
   {
     acceptErased: flag.or(false),
     onErased: callback(),
+    onFork: callback(),
     trustKeys: listOf(peer),
     env: objectWith<NonNullable<OpenArchiveOptions['env']>>('an object'),
     signal: abortSignal
@@ -69,7 +76,7 @@ export async function openArchive (location: string, options: OpenArchiveOptions
     const verify = trusting(verifySignature, checked.trustKeys)
     const streams = marker.format === 'backup'
       ? await backedUpStreams(store, checked.trustKeys)
-      : archivedStreams(store, verify)
+      : archivedStreams(store, verify, checked.onFork)
 
     return new Archive({ ...checked, store, marker, streams, verify })
   } catch (err) {
@@ -98,7 +105,13 @@ export class Archive implements AsyncDisposable {
     const { store, marker, verify } = this.#parts = parts
     this.format = marker.format
     this.cluster = marker.cluster
-    this.#cache = new ArchiveCache({ store, verify, clock: systemClock, notDue: () => [] })
+    this.#cache = new ArchiveCache({
+      store,
+      verify,
+      clock: systemClock,
+      notDue: () => [],
+      explainMissing: async (segment, signal) => await explainTrimmed(store, segment, signal)
+    })
   }
 
   /** Lists the stored streams by their names. In an archive, this lists all objects. */
@@ -190,4 +203,19 @@ export class Archive implements AsyncDisposable {
 
     return found[0]?.stream
   }
+}
+
+/** Nodes delete trimmed objects even if they can't upload the seal that proves the trim, or not yet. */
+async function explainTrimmed (
+  store: ObjectStore,
+  { stream, descriptor }: DescribedSegment,
+  signal: AbortSignal
+): Promise<string | undefined> {
+  const [first] = (await listStream(store, stream, { signal })).objects
+  if (first == null || first.number <= descriptor.number) {
+    return undefined
+  }
+  const { height } = await ArchivedSegment.placeIn(store, first, { signal })
+
+  return `${store.location} has no objects below height ${height}. If the stream was trimmed after its last upload, read from that height. Otherwise the objects are lost`
 }

@@ -1,12 +1,13 @@
 /** Finds out how far an archive has a stream. */
 import { ArchivedSegment } from '../archive/archived-segment.js'
 import { listSegment, parseSegmentObject, streamPrefix } from '../archive/layout.js'
-import { readSealPages } from '../archive/seal-pages.js'
+import { prevails, readSealPages } from '../archive/seal-pages.js'
 import { ArchiveDamagedError } from '../base/errors.js'
 import { inParallel } from '../base/in-parallel.js'
 import { firstSegment, namedBySeal } from '../chain/index.js'
 import type { SegmentObject } from '../archive/layout.js'
 import type { ObjectStore, StoreOptions } from '../archive/object-store.js'
+import type { ForkOptions } from '../archive/seal-pages.js'
 import type { Certificate, CertifiedSeal, DescribedSegment, Frame, StreamId, VerifySignature } from '../chain/index.js'
 
 /** the number of a stream's objects in which its genesis is looked for, if they are damaged */
@@ -24,6 +25,12 @@ export interface StoredHistory {
   readonly damage?: ArchiveDamagedError | undefined
 }
 
+/** A segment that has different seals in two histories of a stream. */
+export interface ArchiveFork {
+  readonly stream: StreamId
+  readonly number: number
+}
+
 /** The streams of an archive or a backup. */
 export interface StoredStreams {
   geneses(signal: AbortSignal | undefined): Promise<Uint8Array[]>
@@ -35,7 +42,11 @@ export interface StoredStreams {
 const GENESES_AT_ONCE = 8
 
 /** Returns the streams that have objects in an archive. */
-export function archivedStreams (store: ObjectStore, verify: VerifySignature): StoredStreams {
+export function archivedStreams (
+  store: ObjectStore,
+  verify: VerifySignature,
+  onFork: ((fork: ArchiveFork) => void) | undefined
+): StoredStreams {
   return {
     geneses: async signal => {
       const streams = new Set<StreamId>()
@@ -55,8 +66,12 @@ export function archivedStreams (store: ObjectStore, verify: VerifySignature): S
     },
     history: async (stream, signal) => {
       const genesisBytes = await genesisInArchive(store, stream, { signal })
+      const forks = new Set<number>()
+      const history = genesisBytes &&
+        await historyInArchive(store, genesisBytes, verify, { onFork: number => forks.add(number), signal })
+      forks.forEach(number => onFork?.({ stream, number }))
 
-      return genesisBytes && await historyInArchive(store, genesisBytes, verify, { signal })
+      return history
     }
   }
 }
@@ -90,7 +105,7 @@ async function historyInArchive (
   store: ObjectStore,
   genesisBytes: Uint8Array,
   verify: VerifySignature,
-  options: StoreOptions
+  options: ForkOptions
 ): Promise<StoredHistory> {
   const first = firstSegment(genesisBytes)
   const { stream } = first
@@ -106,7 +121,7 @@ async function historyInArchive (
       ArchivedSegment.open(store, object, segment, verify, options).catch(async (err: unknown) => {
         if (
           err instanceof ArchiveDamagedError &&
-          await ArchivedSegment.segmentIn(store, object, options) !== segment.segment
+          (await ArchivedSegment.placeIn(store, object, options)).segment !== segment.segment
         ) {
           return undefined
         }
@@ -118,7 +133,10 @@ async function historyInArchive (
     let best: ArchivedSegment | undefined
     for (const object of (await listSegment(store, stream, seals.length, options)).objects) {
       const opened = object.seal === best?.object.seal ? undefined : await open(object, segment)
-      best = reachOf(opened) > reachOf(best) ? opened : best
+      if (opened != null && best != null) {
+        options.onFork?.(seals.length)
+      }
+      best = opened != null && (best == null || prevails(opened, best)) ? opened : best
     }
     if (best == null) {
       break
@@ -129,11 +147,6 @@ async function historyInArchive (
   }
 
   return { genesisBytes, seals, damage: errors[0] }
-}
-
-/** Of two seals of a segment, the one that leads to the greater height counts, as among pages. */
-function reachOf (archived: ArchivedSegment | undefined): number {
-  return archived?.next?.descriptor.baseHeight ?? archived?.end ?? 0
 }
 
 async function unlessDamaged<T> (reading: Promise<T>, errors: ArchiveDamagedError[]): Promise<T | undefined> {

@@ -123,17 +123,17 @@ describe("an archive's layout", () => {
       expect(await read(257)).to.deep.equal(hashesOf(stream.seals.slice(257)))
     })
 
-    it('keeps the page of another history, and reads the one with the greater height', async () => {
+    it('keeps the page of another history, and reads the one that was written later', async () => {
       const fork = new SignedStream()
       await fork.seal([0, 1, 2])
-      fork.append(['a', 'b', 'c', 'd', 'e'])
+      fork.append(['a'])
       await fork.seal([0, 1, 2])
+      await write(40)
       await write(2, fork)
-      await write(4)
 
-      expect(await pages()).to.deep.equal([[0, 4], [0, 2]])
+      expect(await pages()).to.deep.equal([[0, 40], [0, 2]])
       expect(await read(0)).to.deep.equal(hashesOf(fork.seals))
-      expect(await read(2)).to.deep.equal(hashesOf(stream.seals.slice(2, 4)))
+      expect(await read(2)).to.deep.equal(hashesOf(stream.seals.slice(2, 40)))
     })
 
     it('ignores a damaged page, and writes it again', async () => {

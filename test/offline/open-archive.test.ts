@@ -142,6 +142,32 @@ describe('an archive without a cluster', () => {
     await expectFailure((await open()).verify(), ArchiveDamagedError, keys[5])
   })
 
+  it('names the height from which a stream can be read whose trim it may lack', async () => {
+    await Promise.all(keys.slice(0, 2).map(async key => await store.remove(key)))
+
+    expect(await until(await open(), ArchiveDamagedError, 'no objects below height 42')).to.deep.equal([])
+    expect(await heights(await open(), { from: 42 })).to.deep.equal(dataHeights(42, 126))
+  })
+
+  for (const [where, hasPages] of [['objects', false], ['pages', true]] as const) {
+    it(`follows the history in later ${where} although it is shorter, as after a snapshot, and reports the fork`, async () => {
+      const [frames, segments, seals] = [signed.frames.length, signed.segments.length, signed.seals.length]
+      for (const [prefix, numbers] of [['left ', [6, 7, 8]], ['', [6]]] as const) {
+        ;[signed.frames.length, signed.segments.length, signed.seals.length] = [frames, segments, seals]
+        for (const number of numbers) {
+          prefix === '' ? signed.append(['126']) : fill(signed, prefix)
+          await signed.seal([0, 1, 2])
+          await upload(store, signed, number)
+        }
+        await (hasPages ? writePages(signed.seals) : undefined)
+      }
+      const forks: unknown[] = []
+
+      expect(await heights(await open({ onFork: fork => forks.push(fork) }), { from: 124 })).to.deep.equal([124, 126])
+      expect(forks).to.deep.equal([{ stream: signed.stream, number: 6 }])
+    })
+  }
+
   it('fails at blocks without data, unless these are accepted', async () => {
     await upload(store, signed, 1, { due: [{ from: 25, to: 27 }] })
     const strict = await open()

@@ -1,7 +1,7 @@
 /** Offers what a cluster's archive has of a stream to a recovery: usually more recent segments than the backup has. */
 import { ArchivedSegment } from '../../archive/archived-segment.js'
 import { listStream, sealNameOf } from '../../archive/layout.js'
-import { readSealPages } from '../../archive/seal-pages.js'
+import { prevails, readSealPages } from '../../archive/seal-pages.js'
 import { ArchiveDamagedError, CatenaryError } from '../../base/errors.js'
 import { groupBy } from '../../base/group-by.js'
 import { firstSegment, namedBySeal, partitionCountOf, restOfFrame, verifySeal } from '../../chain/index.js'
@@ -145,13 +145,12 @@ export class ArchiveSource implements RecoverySource {
     }
   }
 
-  /** Of two objects with different seals, the one that reaches the greater height counts. */
   async #followObjects (): Promise<void> {
     for (let open = this.#open; open != null; open = this.#open) {
       let best: ArchivedSegment | undefined
       for (const object of this.#objects.get(open.descriptor.number) ?? []) {
         const opened = await this.#read(object, open, false)
-        best = reachOf(opened) > reachOf(best) ? opened : best
+        best = opened != null && (best == null || prevails(opened, best)) ? opened : best
       }
       if (best == null) {
         return
@@ -260,10 +259,6 @@ async function* framesOf (segment: ArchivedSegment, from: Height, signal: AbortS
   for await (const { frames } of segment.verifiedChunks({ from, signal })) {
     yield* frames.filter(({ end }) => end > from).map(frame => frame.height < from ? restOfFrame(frame, from) : frame)
   }
-}
-
-function reachOf (segment: ArchivedSegment | undefined): Height {
-  return segment?.next?.descriptor.baseHeight ?? segment?.end ?? 0
 }
 
 function unlessInvalid (err: unknown): false {

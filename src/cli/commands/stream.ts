@@ -566,12 +566,12 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
     ...settingsRows(info.settings)
   )
   const segments = makeTable(['segment', 'from height', 'since', 'state', 'shards'])
-  for (const { number, baseHeight, baseTimestamp, sealed, shards } of info.segments) {
+  for (const { number, baseHeight, baseTimestamp, sealed, archived, shards } of info.segments) {
     segments.push([
       number,
       baseHeight,
       formatTime(baseTimestamp),
-      sealed ? 'sealed' : 'open',
+      archived === true ? 'archived' : sealed ? 'sealed' : 'open',
       shards.map(shard => nodeInTable(shard.peerId, output)).join('\n')
     ])
   }

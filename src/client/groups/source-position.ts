@@ -13,6 +13,10 @@ export const UNKNOWN_HASH = toHex(ZERO_HASH)
  * {InvalidArgumentError} if the stream doesn't reach that height
  */
 export async function placeAt (stream: Stream, height: Height): Promise<SourcePosition> {
+  // this needs no block, which might have to come from the archive
+  if (height === 0 && (await stream.provenDescriptor(new AbortController().signal)).firstKept == null) {
+    return { height, hash: toHex(idToHash(stream.id)) }
+  }
   try {
     for await (const { frames } of stream.frames({ from: Math.max(0, height - 1), limit: 1 })) {
       const frame = frames.find(({ height: first, end }) => first < height && height <= end)
@@ -38,7 +42,7 @@ export async function placeAt (stream: Stream, height: Height): Promise<SourcePo
     return { height: recovery.resumeAt, hash: toHex(idToHash(recovery.next)) }
   }
   // the first block that is kept or still to be written follows the previous segment
-  const first = height === 0 ? { baseHeight: 0, segment: stream.id } : (await stream.info()).segments[0]
+  const first = (await stream.info()).segments[0]
   if (first != null && height <= first.baseHeight) {
     return { height: first.baseHeight, hash: toHex(idToHash(first.segment)) }
   }

@@ -324,8 +324,9 @@ export class ArchiveSweeper extends Job {
     }
     for (const stream of streams) {
       await this.#claim.confirm(signal)
-      const { objects, pages, others } = await listStream(this.#store, stream, { signal })
-      for (const { key } of [...objects, ...pages, ...others.filter(({ key }) => isTemporary(key))]) {
+      const { objects, pages, others } = await listStream(this.#store, stream, { versions: true, signal })
+      const listed = [...objects, ...pages, ...others.filter(({ key }) => isTemporary(key))]
+      for (const key of new Set(listed.map(({ key }) => key))) {
         await this.#claim.confirmWritable(signal)
         // it may have returned from a backup
         if (this.isPurged(stream)) {

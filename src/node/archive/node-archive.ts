@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events'
 import { ArchiveUnavailableError, CatenaryError, InvalidArgumentError } from '../../base/errors.js'
 import { ARCHIVE_DAMAGED_MAX, ARCHIVE_PAGE } from '../../chain/pb/options.pb.js'
 import { groupBy } from '../../base/group-by.js'
-import { withDeadline, withTimeout } from '../../base/deadline.js'
+import { withDeadline } from '../../base/deadline.js'
 import { ArchiveClaim } from './archive-claim.js'
 import { ArchiveEraser } from './archive-eraser.js'
 import { isNeverArchived, policyOf, sealedBelow } from './archive-runtime.js'
@@ -127,18 +127,11 @@ export class NodeArchive {
       }
       const sweeper = this.#parts?.sweeper
       if (inspect && sweeper != null && store.problem == null && catalog.archive.claims.length > 0) {
-        const late = (): Error =>
-          new ArchiveUnavailableError(
-            archiveStore!.location,
-            `listing the objects of ${name} took more than ${
-              STORE_TIMEOUT_MS / 1000
-            } s. If it has very many, run: catenary archive status --no-inspect`
-          )
-        await withDeadline(
-          clock,
-          STORE_TIMEOUT_MS,
-          { signal: this.#stop.signal, late },
-          async signal => await sweeper.inspect(stream, signal)
+        await this.#limited(
+          async signal => await sweeper.inspect(stream, signal),
+          `listing the objects of ${name} took more than ${
+            STORE_TIMEOUT_MS / 1000
+          } s. If it has very many, run: catenary archive status --no-inspect`
         )
         sweeper.retry(stream)
       }
@@ -211,7 +204,14 @@ export class NodeArchive {
       .map(stream => `${stream}/archive, for which this node needs --archive`)
   }
 
-  async #limited<T> (work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return await withTimeout(this.#runtime.clock, STORE_TIMEOUT_MS, this.#stop.signal, work)
+  /** @param reason - that of the `ArchiveUnavailableError` if the work takes too long */
+  async #limited<T> (
+    work: (signal: AbortSignal) => Promise<T>,
+    reason = `it hasn't answered within ${STORE_TIMEOUT_MS / 1000} s`
+  ): Promise<T> {
+    const { archiveStore, clock } = this.#runtime
+    const late = (): Error => new ArchiveUnavailableError(archiveStore!.location, reason)
+
+    return await withDeadline(clock, STORE_TIMEOUT_MS, { signal: this.#stop.signal, late }, work)
   }
 }

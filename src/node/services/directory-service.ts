@@ -345,6 +345,7 @@ export class NodeDirectoryService implements DirectoryService {
       genesisBytes: named?.genesisBytes ?? new Uint8Array(0),
       segments: await Promise.all(chosen.map(async segment => ({
         ...info(segment, segment !== last || isLastSealed, members),
+        ...segments.isArchived(stream, segment.number) ? { archived: true } : {},
         ...(segment === last && fromNumber != null ? { bytes: await this.#usedBytes(last.segment) } : {})
       }))),
       tail: info(last, locked, members),

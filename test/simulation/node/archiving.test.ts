@@ -222,7 +222,7 @@ describe('nodes with an archive', () => {
     expect([found.length, warnings.length]).to.deep.equal([1, 2])
   })
 
-  it('create a group without listing the archived segments, of which there may be very many', async () => {
+  it('create a group without the archive, and without listing its segments, of which there may be very many', async () => {
     await start()
     await enable()
     await fill(4)
@@ -234,10 +234,12 @@ describe('nodes with an archive', () => {
       listed += found.length
       return found
     }
+    cluster.bucket.memory.isDown = true
     try {
       await cluster.until(orders.group('billing', { from: 'start' }).create())
       expect(listed).to.equal(0)
-      await cluster.until(orders.info())
+      const { segments } = await cluster.until(orders.info())
+      expect(segments.flatMap(({ number, archived }) => archived === true ? [number] : [])).to.deep.equal([0, 1, 2])
       expect(listed).to.equal(3)
     } finally {
       SealHistory.prototype.between = between
@@ -252,8 +254,22 @@ describe('nodes with an archive', () => {
     cluster.bucket.faultOf = (operation, key) => operation === 'list' && key.includes(orders.id) ? 30_000 : undefined
 
     expect(await refusal(cluster.archive.status())).to.contain('orders took more than 20 s').and.contain('--no-inspect')
-    const { problems, streams } = await cluster.until(cluster.archive.status({ inspect: false }))
-    expect([problems, streams[0]!.archived]).to.deep.equal([[], 2])
+    const swept = await cluster.until(cluster.archive.status({ inspect: false }))
+    expect([swept.problems, swept.streams[0]!.archived]).to.deep.equal([[], 2])
+
+    cluster.bucket.faultOf = () => 30_000
+    expect(await problems()).to.contain("it hasn't answered within 20 s")
+  })
+
+  it("don't report segments as lost if they were started with another location", async () => {
+    await start()
+    await enable()
+    await fill(3)
+    await cluster.pass(3_000)
+    cluster.bucket.memory = cluster.bucket.newMemory()
+    await restart(...cluster.machines)
+
+    expect(await refusal(cluster.textsOf('orders'))).to.contain('Check the location').and.not.contain('trim')
   })
 
   it('stop at three invalid objects of a segment, and keep their copies', async () => {
@@ -390,8 +406,14 @@ describe('nodes with an archive', () => {
     expect(keys()).to.include.members([foreign, unknown, recent]).and.not.include(abandoned)
     expect(await report()).to.include({ foreignObjects: 1, unknownNames: 1, damagedCount: 0 })
 
+    // only a version is left of an object that someone has deleted
+    const [byHand, removed] = [keyOf(3), [] as string[]]
+    cluster.bucket.memory.objects.delete(byHand)
+    cluster.bucket.memory.versions.push({ key: byHand, bytes: 1, modifiedMs: 0, version: 'earlier' })
+    cluster.bucket.onRemoved = key => removed.push(key)
     await cluster.until(orders.remove({ graceMs: 0 }))
     await cluster.pass(12_000)
+    expect(removed).to.include(byHand)
     expect(keys('streams/')).to.deep.equal([unknown])
   })
 

@@ -1,9 +1,10 @@
 import { LRUCache } from 'lru-cache'
 import PQueue from 'p-queue'
+import { nextTurn } from '../base/clock.js'
 import { ArchiveDamagedError, ArchiveUnavailableError, BusyError, ClosedError } from '../base/errors.js'
 import { lruCache } from '../base/lru-cache.js'
 import { RateLimiter } from '../base/rate-limiter.js'
-import { bytesEqual, concat, toHex } from '../chain/index.js'
+import { allocate, bytesEqual, concat, FRAME_BYTES_MAX, toHex } from '../chain/index.js'
 import { ArchivedSegment, ObjectGoneError, REQUEST_CHUNKS_MAX } from './archived-segment.js'
 import { listSegment, sealNameOf, segmentPrefix } from './layout.js'
 import { verifiedFramesOf } from './object-format.js'
@@ -83,6 +84,8 @@ export class ArchiveCache {
   readonly #loading = new Map<string, Promise<unknown>>()
   /** when each object was last read in order */
   readonly #sequentialMs = new Map<string, number>()
+  /** the memory of finished requests, for the next ones: touching new memory delays appends */
+  readonly #scratch: Uint8Array[] = []
   readonly #requests = new PQueue({ concurrency: REQUESTS_MAX })
   readonly #peers = new Map<string, PQueue>()
   readonly #limiter: RateLimiter | undefined
@@ -98,6 +101,7 @@ export class ArchiveCache {
   clear (): void {
     this.#objects.clear()
     this.#chunks.clear()
+    this.#scratch.length = 0
   }
 
   /** Ends all loads. */
@@ -269,14 +273,21 @@ export class ArchiveCache {
     const { clock } = this.#options
     const loading = this.#inTurn(reader, async () => {
       await this.#pace(archived.chunks.slice(from, from + count).reduce((sum, { length }) => sum + length, 0))
-      const chunks = await archived.readChunks(from, from + count, { clock, signal: this.#stop.signal })
+      const scratch = count === 1 ? undefined : this.#scratch.pop() ?? allocate(REQUEST_CHUNKS_MAX * FRAME_BYTES_MAX)
+      const verified = await archived.readChunks(from, from + count, { scratch, clock, signal: this.#stop.signal })
 
       // each chunk gets its own memory, and drops its frames, so that evicting it frees what was counted
-      return chunks.map(({ index, bytes, leaves }) => {
-        const chunk = { index, bytes: count === 1 ? bytes : concat([bytes]), leaves }
-        this.#chunks.set(chunkNameOf(archived, index), chunk)
-        return chunk
-      })
+      const chunks: ProvenChunk[] = []
+      for (const { index, bytes, leaves } of verified) {
+        chunks.push({ index, bytes: count === 1 ? bytes : concat([bytes]), leaves })
+        await (count === 1 ? undefined : nextTurn(clock))
+      }
+      for (const chunk of chunks) {
+        this.#chunks.set(chunkNameOf(archived, chunk.index), chunk)
+      }
+      this.#scratch.push(...scratch == null ? [] : [scratch])
+
+      return chunks
     })
     const all = Array.from(
       { length: count },

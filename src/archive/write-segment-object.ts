@@ -28,6 +28,8 @@ export interface WriteSegmentOptions extends StoreOptions {
   readonly clock: Clock
   /** is called with the size in bytes of each piece that was sent; the next one waits for it */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined
+  /** the same for each piece that was verified, before anything is sent */
+  readonly paceCheck?: ((bytes: number) => Promise<void>) | undefined
 }
 
 /**
@@ -62,6 +64,7 @@ export async function writeSegmentObject (store: ObjectStore, options: WriteSegm
   for await (const piece of pieces()) {
     ending.add(await verifiedFramesOf(piece))
     await measure(piece)
+    await options.paceCheck?.(piece.length)
   }
   const rest = await ending.finish(genesisBytes, clock)
   for (const part of rest) {

@@ -38,6 +38,7 @@ export class SegmentObjects {
   readonly #store: ObjectStore
   readonly #claim: ArchiveClaim
   readonly #signal: AbortSignal
+  readonly #paceCheck: (bytes: number) => Promise<void>
   readonly #paceUpload: (bytes: number) => Promise<void>
   readonly #paceRead: (bytes: number) => Promise<void>
   /** by the prefix of their objects */
@@ -53,6 +54,7 @@ export class SegmentObjects {
     this.#claim = claim
     this.#signal = signal
     const { storage, clock, nodeOptions: { archiveBytesPerSecond: bytesPerSecond } } = runtime
+    this.#paceCheck = paceBetweenAppends({ bytesPerSecond: 2 * bytesPerSecond, storage, clock, signal })
     this.#paceUpload = paceBetweenAppends({ bytesPerSecond, storage, clock, signal })
     this.#paceRead = paceBetweenAppends({ bytesPerSecond, storage, clock, signal })
     runtime.events.on('archive:damaged', damaged => {
@@ -274,6 +276,7 @@ export class SegmentObjects {
           ? framesOfStore(async () => await sealedSegments.store(segment.segment))
           : valid.frames({ clock, signal }),
       due: this.#due(segment),
+      paceCheck: this.#paceCheck,
       pace: async bytes => {
         isSending = true
         await this.#paceUpload(bytes)

@@ -730,6 +730,18 @@ describe('a client', () => {
     expect((await all.stream.info()).locked).to.equal(true)
   })
 
+  it('reports the newest segment although the nodes that answer only know it from an announcement', async () => {
+    const all = await setup()
+    const { segments } = await all.stream.info()
+    for (const node of all.cluster.nodes) {
+      node.lookupAs = answer => ({ ...answer, segments: [] })
+    }
+
+    expect((await all.stream.info({ last: 1 })).segments.map(({ segment }) => segment))
+      .to.deep.equal([segments.at(-1)!.segment])
+    await all.client.close()
+  })
+
   it('returns settings, segments and master', async () => {
     await appendNumbers(all.stream, 0, 5)
     all.log.seal(all.cluster.shards)

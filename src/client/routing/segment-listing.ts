@@ -32,7 +32,8 @@ export async function listSegments (
     }
   }
 
-  return list
+  // the nodes that answer may know the newest segment only from an announcement
+  return list.length === 0 && last !== Infinity ? [answer.tail] : list
 }
 
 /** Returns the consecutive segments that one node knows from this number on; an empty list if it doesn't answer. */

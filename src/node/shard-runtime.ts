@@ -163,7 +163,7 @@ export abstract class ShardRuntime {
         }
         return notDue()
       },
-      // nobody may conclude from a wrong location that the segment is lost
+      // a wrong location must not look like a lost segment
       explainMissing: async (_, signal) => {
         await checkMarker(store, { format: 'archive', cluster: this.cluster, signal }).catch((err: unknown) => {
           throw err instanceof InvalidArgumentError ? new ArchiveUnavailableError(store.location, err.message) : err

@@ -4,8 +4,8 @@ import { nextTurn } from '../base/clock.js'
 import { ArchiveDamagedError, ArchiveUnavailableError, BusyError, ClosedError } from '../base/errors.js'
 import { lruCache } from '../base/lru-cache.js'
 import { RateLimiter } from '../base/rate-limiter.js'
-import { allocate, bytesEqual, concat, FRAME_BYTES_MAX, toHex } from '../chain/index.js'
-import { ArchivedSegment, ObjectGoneError, REQUEST_CHUNKS_MAX } from './archived-segment.js'
+import { allocate, bytesEqual, concat, toHex } from '../chain/index.js'
+import { ArchivedSegment, ObjectGoneError, REQUEST_BYTES_MAX, REQUEST_CHUNKS_MAX } from './archived-segment.js'
 import { listSegment, sealNameOf, segmentPrefix } from './layout.js'
 import { verifiedFramesOf } from './object-format.js'
 import { heightAmong } from './token-table.js'
@@ -270,22 +270,12 @@ export class ArchiveCache {
 
   /** Loads consecutive chunks with one request, and returns the first one. */
   async #request (archived: ArchivedSegment, from: number, count: number, reader: ColdReader): Promise<ProvenChunk> {
-    const { clock } = this.#options
     const loading = this.#inTurn(reader, async () => {
       await this.#pace(archived.chunks.slice(from, from + count).reduce((sum, { length }) => sum + length, 0))
-      const scratch = count === 1 ? undefined : this.#scratch.pop() ?? allocate(REQUEST_CHUNKS_MAX * FRAME_BYTES_MAX)
-      const verified = await archived.readChunks(from, from + count, { scratch, clock, signal: this.#stop.signal })
-
-      // each chunk gets its own memory, and drops its frames, so that evicting it frees what was counted
-      const chunks: ProvenChunk[] = []
-      for (const { index, bytes, leaves } of verified) {
-        chunks.push({ index, bytes: count === 1 ? bytes : concat([bytes]), leaves })
-        await (count === 1 ? undefined : nextTurn(clock))
-      }
+      const chunks = await this.#read(archived, from, count)
       for (const chunk of chunks) {
         this.#chunks.set(chunkNameOf(archived, chunk.index), chunk)
       }
-      this.#scratch.push(...scratch == null ? [] : [scratch])
 
       return chunks
     })
@@ -295,6 +285,26 @@ export class ArchiveCache {
     )
 
     return (await Promise.all(all))[0]!
+  }
+
+  /** Reads chunks. Each gets its own memory, and drops its frames, so that evicting it frees what was counted. */
+  async #read (archived: ArchivedSegment, from: number, count: number): Promise<ProvenChunk[]> {
+    const { clock } = this.#options
+    const { signal } = this.#stop
+    if (count === 1) {
+      const verified = await archived.readChunks(from, from + 1, { clock, signal })
+      return verified.map(({ index, bytes, leaves }) => ({ index, bytes, leaves }))
+    }
+
+    const scratch = this.#scratch.pop() ?? allocate(REQUEST_BYTES_MAX)
+    const chunks: ProvenChunk[] = []
+    for (const { index, bytes, leaves } of await archived.readChunks(from, from + count, { scratch, clock, signal })) {
+      chunks.push({ index, bytes: concat([bytes]), leaves })
+      await nextTurn(clock)
+    }
+    this.#scratch.push(scratch)
+
+    return chunks
   }
 
   /** Returns the height of a block if it was looked up recently; -1 if the segment doesn't have it. */

@@ -56,7 +56,7 @@ import type { ByteRange, GetOptions, ObjectStore, StoreOptions } from './object-
 
 /** Sequential reads request this many chunks at a time. */
 export const REQUEST_CHUNKS_MAX = 8
-const REQUEST_BYTES_MAX = 8 * 1024 * 1024
+export const REQUEST_BYTES_MAX = REQUEST_CHUNKS_MAX * FRAME_BYTES_MAX
 /** The first request for a footer has this size, plus a share of the object that covers its chunks' anchors. */
 const FOOTER_GUESS_BYTES = 16 * 1024
 const OBJECT_BYTES_PER_FOOTER_BYTE = 400
@@ -433,7 +433,7 @@ export class ArchivedSegment {
 
     await this.#blaming(signal, async () => {
       await compare(encodeSegmentHeader(this.segment), 0, 'header')
-      const scratch = allocate(Math.min(this.usedBytes, REQUEST_CHUNKS_MAX * FRAME_BYTES_MAX))
+      const scratch = allocate(Math.min(this.usedBytes, REQUEST_BYTES_MAX))
       for await (const { frames } of this.verifiedChunks({ ...options, scratch })) {
         ending.add(frames)
         options.onFrames?.(frames)

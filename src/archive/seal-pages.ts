@@ -80,7 +80,7 @@ export async function* readSealPages (
     groupBy(await listSealPages(store, from.stream, options), ({ first }) => first)
   let pages = await listed()
   let { segment, number } = from
-  const longest = async (): Promise<{ seals: CertifiedSeal[], isComplete: boolean }> => {
+  const choose = async (): Promise<{ seals: CertifiedSeal[], isComplete: boolean }> => {
     const index = number % PAGE_SEALS
     const found = { seals: [] as CertifiedSeal[], id: '', isComplete: true }
     // the newest first, so that a history counts as written when its newest page was
@@ -106,10 +106,10 @@ export async function* readSealPages (
   }
 
   while (true) {
-    let found = await longest()
+    let found = await choose()
     if (!found.isComplete) {
       pages = await listed() // a longer page may have replaced it
-      found = await longest()
+      found = await choose()
     }
     if (found.seals.length === 0) {
       return

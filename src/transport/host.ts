@@ -7,6 +7,7 @@ import { ping } from '@libp2p/ping'
 import { systemClock } from '../base/clock.js'
 import { withTimeout } from '../base/deadline.js'
 import { rememberAddresses } from '../protocols/wire/network.js'
+import { steadyAverages } from './patches/steady-averages.js'
 import { tcpWithSocketCleanup } from './patches/tcp-with-socket-cleanup.js'
 import { quietLogger } from './quiet-logger.js'
 import { yamuxWithBatchedWindowUpdates } from './patches/yamux-with-batched-window-updates.js'
@@ -89,6 +90,8 @@ export async function stopHost (libp2p: Libp2p, signal?: AbortSignal): Promise<v
 }
 
 export function baseOptions (logger: ComponentLogger | undefined, encrypters: Encrypters): Libp2pOptions {
+  steadyAverages()
+
   return { logger: logger ?? quietLogger(), ...streamOptions(encrypters), connectionManager: connectionLimits() }
 }
 

@@ -5,6 +5,7 @@ import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { systemClock } from '../../../base/clock.js'
 import { Client, overLibp2p } from '../../../client-over-libp2p.js'
+import { steadyAverages } from '../../../transport/patches/steady-averages.js'
 import { NodePool } from './node-pool.js'
 import { storedCheckpoints } from './stored-checkpoints.js'
 import { storedKey } from './stored-key.js'
@@ -62,6 +63,7 @@ export async function connect (base: URL, { onInvalidData, failsFast, pinned }: 
   }
   // without TLS, anyone on the network path could replace the page with one that uses a stored key
   const privateKey = credential == null && isSecureContext ? await storedKey() : newKey
+  steadyAverages()
   const libp2p = await createLibp2p({
     privateKey,
     transports: [throughPage(base)],

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -121,6 +122,16 @@ func (t *topic) produceTo(partition int, b batch) string {
 	return showProduced(t.submit(t.production(partition, b.encode())))
 }
 func (t *topic) produce(b batch) string { return t.produceTo(0, b) }
+
+// produceRepeating repeats a batch once after NOT_ENOUGH_REPLICAS, as clients do.
+func (t *topic) produceRepeating(b batch) string {
+	p := t.submit(t.production(0, b.encode()))
+	if p.ErrorCode == kerr.NotEnoughReplicas.Code {
+		return t.produce(b)
+	}
+	return showProduced(p)
+}
+
 func showProduced(p produced) string {
 	return fmt.Sprintf("%s offset=%d", code(p.ErrorCode), p.BaseOffset)
 }

@@ -352,17 +352,17 @@ func init() {
 	scenario("idempotence/first-sequence-not-zero", func(s *run) {
 		// The state of a producer that was quiet for a day is gone, and it continues with its next sequence.
 		t, p := s.five(), s.producer()
-		s.say("%s, %s", t.produce(values("f").from(p, 5)), t.produce(values("g").from(p, 6)))
+		s.say("%s, %s", t.produceRepeating(values("f").from(p, 5)), t.produce(values("g").from(p, 6)))
 	})
 	scenario("idempotence/sequence-wraps", func(s *run) {
 		t, p := s.five(), s.producer()
-		s.say("%s", t.produce(values("f", "g", "h").from(p, math.MaxInt32-1)))
+		s.say("%s", t.produceRepeating(values("f", "g", "h").from(p, math.MaxInt32-1)))
 		s.say("%s", t.produce(values("i").from(p, 1)))
 	})
 	scenario("idempotence/topic-created-again", func(s *run) {
 		t, p := s.topic(1), s.producer()
 		t = t.fill(values("a").from(p, 0)).recreate()
-		s.say("%s", t.produce(values("b").from(p, 1)))
+		s.say("%s", t.produceRepeating(values("b").from(p, 1)))
 	})
 	scenario("idempotence/sequences-are-per-partition", func(s *run) {
 		t, first, second := s.neighbors()

@@ -1,6 +1,6 @@
 /** Appends the record batches that clients produce. */
 import { checkRecordFrame, frameBytesMax, majority, splitFrame } from '../chain/index.js'
-import { BusyError, NotMasterError, StreamLockedError, TrimmedError } from '../base/errors.js'
+import { BusyError, NotMasterError, ProducerForgottenError, StreamLockedError } from '../base/errors.js'
 import { stagedFrameBytesMax } from '../transactions/limits.js'
 import { parseBatch, producerOf, toFrames } from './batch.js'
 import { BatchTurns } from './batch-turns.js'
@@ -298,14 +298,16 @@ export class Produce {
             ackTimeoutMs: timeoutMs
           },
           place.peer,
-          { isFirst: index === 0, isLast: index === frames.length - 1 }
+          { isFirst: index === 0, isLast: index === frames.length - 1, isResumed: numbers.isResumed }
         )
       )
     ).catch((err: unknown) => {
       if (batch.codec !== 0 && !(err instanceof NotMasterError)) {
         this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch
       }
-      throw err
+      throw err instanceof ProducerForgottenError && numbers.isNewEpoch !== true
+        ? new BusyError(`The partition doesn't know this producer yet. Send its unacknowledged batches again, in order`)
+        : err
     })
     const [first] = await request.deadline.within(Math.min(timeoutMs, TIMEOUT_MS_MAX), writing)
     this.#options.written.add(batch.count)
@@ -395,18 +397,14 @@ export class Produce {
   async #place (
     request: AppendRequest,
     peer: string,
-    { isFirst, isLast }: { readonly isFirst: boolean, readonly isLast: boolean }
+    part: { readonly isFirst: boolean, readonly isLast: boolean, readonly isResumed?: boolean }
   ): Promise<Height> {
     const { frame } = request
-    const stored = await this.#runtime.services.append.place(request, peer).catch((err: unknown) => {
-      if (!(err instanceof TrimmedError)) {
-        throw err
-      }
-    })
-    if (stored == null) {
-      return -1
+    const { isFirst, isLast, isResumed } = part
+    const { height, sequence, lastSequence } = await this.#runtime.services.append.place(request, peer)
+    if (height == null && isResumed === true) {
+      throw new KafkaError(KAFKA.requestTimedOut, 'The partition is trimmed, so it is unknown whether it had this batch')
     }
-    const { height, sequence, lastSequence } = stored
     if (
       lastSequence < frame.sequence || (isFirst && sequence !== frame.sequence) ||
       (isLast && (isFirst ? lastSequence !== frame.lastSequence : lastSequence > frame.lastSequence))
@@ -415,9 +413,9 @@ export class Produce {
     }
     if (lastSequence < frame.lastSequence) {
       const rest: Frame = splitFrame(frame, lastSequence - frame.sequence + 1)[1]
-      await this.#place({ ...request, frame: rest, follows: lastSequence }, peer, { isFirst: false, isLast })
+      await this.#place({ ...request, frame: rest, follows: lastSequence }, peer, { ...part, isFirst: false })
     }
 
-    return height
+    return height ?? -1
   }
 }

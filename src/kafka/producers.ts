@@ -2,6 +2,11 @@
  * Kafka's rules for the epochs and first sequences of idempotent producers, per partition. The stream's chain has the
  * sequences, with one producer of Catenary for each id and epoch. What is kept here only saves lookups, and describes
  * the producers that have written since this node became the leader.
+ *
+ * A producer that a partition doesn't know may begin with a sequence above 0, for example because its topic was created
+ * again. But the batch may also have overtaken others, which wait at a former leader. Clients repeat their batches in
+ * order, so such a batch is refused once, and its repeat *resumes* the producer. That gets another name in Catenary,
+ * which shows for as long as the producer is known that the sequences below its last one may never have been written.
  */
 import { lruCache } from '../base/lru-cache.js'
 import { producerIdOf } from '../chain/index.js'
@@ -37,6 +42,10 @@ export interface Numbers {
   readonly sequence: Sequence
   /** if the partition doesn't know the producer, it may continue with this sequence */
   readonly mayIntroduce?: boolean
+  /** the producer's first batch in this partition had a sequence above 0 */
+  readonly isResumed?: boolean
+  /** the partition has an earlier epoch of the producer, so this one must begin with 0 */
+  readonly isNewEpoch?: boolean
 }
 
 /** Identifies a batch's partition and login. */
@@ -51,8 +60,13 @@ interface Producer {
   readonly peer: string
   readonly kafkaId: number
   readonly epoch: number
+  readonly whole: Identity
+  readonly resumed: Identity
+}
+
+interface Identity {
   readonly name: string
-  readonly id: Uint8Array
+  readonly producer: Uint8Array
 }
 
 export class Producers {
@@ -77,26 +91,29 @@ export class Producers {
       // two such ids can be the same number here, and one producer's batch would count as a repeat of the other's
       throw new KafkaError(KAFKA.invalidRecord, `The producer id ${id} is too large. Get one with InitProducerId`)
     }
-    const idIn = (epoch: number): Uint8Array => this.#producerOf(place.peer, id, epoch).id
+    const isKnown = ({ producer }: Identity): boolean => owner.lastSequenceOf(producer) > 0
+    const hasEpoch = (epoch: number): boolean => {
+      const { whole, resumed } = this.#producerOf(place.peer, id, epoch)
+      return isKnown(whole) || isKnown(resumed)
+    }
     // after a change of the leader, the chain shows the neighboring epochs
     const known = this.#last.get(`${owner.stream} ${place.peer} ${id}`)?.epoch ??
-      [epoch + 1, epoch - 1].find(other => other >= 0 && owner.lastSequenceOf(idIn(other)) > 0) ?? epoch
+      [epoch + 1, epoch - 1].find(other => other >= 0 && hasEpoch(other)) ?? epoch
     if (epoch < known) {
       throw new KafkaError(
         KAFKA.invalidProducerEpoch,
         `Producer ${id} has continued with epoch ${known}, after ${epoch}`
       )
     }
-    const { name, id: producer } = this.#producerOf(place.peer, id, epoch)
+    const { whole, resumed } = this.#producerOf(place.peer, id, epoch)
+    const isNewEpoch = epoch > known
+    const mayIntroduce = this.#isRepeatOfOldest(batch, place) && sequence > 0 && !isNewEpoch && !hasEpoch(epoch)
+    const isResumed = mayIntroduce || isKnown(resumed)
+    const { name, producer } = isResumed ? resumed : whole
     // the sequences that have passed since Kafka's last started at 0 again
     const rounds = Math.max(0, Math.round((owner.lastSequenceOf(producer) - sequence) / SEQUENCES))
 
-    return {
-      name,
-      producer,
-      sequence: sequence + 1 + rounds * SEQUENCES,
-      mayIntroduce: epoch === known && !this.#overtakes(batch, place)
-    }
+    return { name, producer, sequence: sequence + 1 + rounds * SEQUENCES, mayIntroduce, isResumed, isNewEpoch }
   }
 
   /** Notes a batch that the partition has accepted. */
@@ -130,10 +147,21 @@ export class Producers {
   #producerOf (peer: string, kafkaId: number, epoch: number): Producer {
     if (this.#latest?.kafkaId !== kafkaId || this.#latest.epoch !== epoch || this.#latest.peer !== peer) {
       const name = `kafka\0${kafkaId}\0${epoch}`
-      this.#latest = { peer, kafkaId, epoch, name, id: producerIdOf(peer, name) }
+      const identity = (name: string): Identity => ({ name, producer: producerIdOf(peer, name) })
+      this.#latest = { peer, kafkaId, epoch, whole: identity(name), resumed: identity(`${name}\0resumed`) }
     }
 
     return this.#latest
+  }
+
+  /** Returns true if this is the oldest batch that was refused. From this batch on, that refusal no longer counts. */
+  #isRepeatOfOldest (batch: BatchProducer, place: Place): boolean {
+    const refused = this.#refused.size === 0 ? undefined : this.#refused.get(refusedKey(batch, place))
+    if (refused != null && refused.sequence >= batch.sequence) {
+      this.#refused.delete(refusedKey(batch, place))
+    }
+
+    return refused?.sequence === batch.sequence
   }
 
   #overtakes (batch: BatchProducer, place: Place): boolean {

@@ -28,6 +28,19 @@ describe('records of Kafka clients', () => {
     const { errorCode, baseOffset } = (await kafka.ask('Produce', 7, request)).responses![0]!.partitionResponses![0]!
     return errorCode === KAFKA.none ? baseOffset! : -errorCode!
   }
+  /** Sends the first batch of a producer that the partition doesn't know, and repeats it. */
+  const resume = async (name: string, values: string[], sequence: number): Promise<number> => {
+    expect(await produce(name, values, sequence)).to.equal(-KAFKA.notEnoughReplicas)
+    return await produce(name, values, sequence)
+  }
+  /** Trims all records that a stream has. */
+  const trim = async (stream: Stream): Promise<void> => {
+    const { height } = await stream.append({ value: '-'.repeat(7_000) })
+    for (let count = 0; count < 10; count++) {
+      await stream.append({ value: '-'.repeat(7_000) })
+    }
+    expect(await stream.trim({ before: 'end' })).to.be.above(height)
+  }
 
   before(async () => {
     ;[port] = await freePorts(1) as [number]
@@ -43,14 +56,14 @@ describe('records of Kafka clients', () => {
   it('are acknowledged as repeats only if they were written, also in an earlier segment and after a restart', async () => {
     const stream = await create('repeats')
     const large = (letter: string): string => letter.repeat(7_000)
-    expect(await produce('repeats', ['a', 'b'], 5)).to.equal(0)
+    expect(await resume('repeats', ['a', 'b'], 5)).to.equal(0)
     for (let sequence = 7; sequence < 19; sequence++) {
       await produce('repeats', [large('c')], sequence)
     }
     expect(await produce('repeats', ['d'], 0, 1)).to.be.greaterThan(14)
     expect(await produce('repeats', ['e'], 19)).to.equal(-KAFKA.invalidProducerEpoch)
     await operator.createStream('other', { content: 'records' })
-    expect(await produce('other', ['a'], 3), 'another partition has its own epoch').to.equal(0)
+    expect(await resume('other', ['a'], 3), 'another partition has its own epoch').to.equal(0)
     for (let sequence = 1; sequence < 13; sequence++) {
       await produce('repeats', [large('f'), 'g'], 2 * sequence - 1, 1)
     }
@@ -75,8 +88,35 @@ describe('records of Kafka clients', () => {
     const stream = await create('late')
 
     expect([await produce('late', ['b'], 1), await produce('late', ['a'], 0), await produce('late', ['b'], 1)])
-      .to.deep.equal([-KAFKA.outOfOrderSequence, 0, 1])
+      .to.deep.equal([-KAFKA.notEnoughReplicas, 0, 1])
     expect(await valuesOf(stream)).to.equal('ab')
+  })
+
+  it('do not overtake the first batches of their producer, which wait at a former leader', async () => {
+    const stream = await create('overtaken')
+    await trim(stream)
+    const { end } = await stream.tail()
+    const answers = []
+    for (const sequence of [2, 3, 3, 0, 1, 2, 3]) {
+      answers.push(await produce('overtaken', [`${sequence}`], sequence))
+    }
+
+    expect(answers).to.deep.equal([...Array(3).fill(-KAFKA.notEnoughReplicas), end, end + 1, end + 2, end + 3])
+    expect(await valuesOf(stream)).to.match(/^-*0123$/)
+  })
+
+  it('are acknowledged after a trim only if their producer has written all sequences up to their last', async () => {
+    const [whole, resumed] = [await create('whole'), await create('resumed')]
+    await produce('whole', ['a'], 0)
+    await produce('whole', ['b'], 1)
+    await resume('resumed', ['b'], 1)
+    await Promise.all([trim(whole), trim(resumed)])
+
+    expect([await produce('whole', ['a'], 0), await produce('whole', ['b'], 1)]).to.deep.equal([-1, -1])
+    expect(await produce('whole', ['b', 'c'], 1)).to.equal(-KAFKA.outOfOrderSequence)
+    expect(await produce('resumed', ['a'], 0)).to.equal(-KAFKA.requestTimedOut)
+    const { end } = await resumed.tail()
+    expect(await produce('resumed', ['c'], 2)).to.equal(end)
   })
 
   it('are fetched beyond the limit if only erased ones fit, and an erased last one becomes a control record', async () => {

@@ -6,6 +6,7 @@ import {
   CorruptSegmentError,
   SequenceTakenError,
   StreamUnavailableError,
+  TrimmedError,
   UnknownSegmentError
 } from '../../base/errors.js'
 import { lruCache } from '../../base/lru-cache.js'
@@ -102,16 +103,22 @@ export class RepeatedAppends {
   /**
    * Returns the frame that has the first of the blocks that were appended before, without comparing them.
    *
-   * @throws {SequenceTakenError} if the producer has no such block; {@link StreamUnavailableError} `TrimmedError`
+   * @throws {SequenceTakenError} if the producer has no such block; {@link StreamUnavailableError}
    */
   async frameOf ({ stream, frame }: AppendRequest, repeated: Repeated): Promise<StoredFrame> {
-    const height = repeated.exact ? repeated.height : await this.#heightOf(stream, frame.producer, repeated)
-    const [found] = (await this.#framesAt(stream, height, 1)).frames
-    if (found == null || !bytesEqual(found.producer, frame.producer)) {
-      throw new SequenceTakenError(repeated.first, height)
+    try {
+      const height = repeated.exact ? repeated.height : await this.#heightOf(stream, frame.producer, repeated)
+      const [found] = (await this.#framesAt(stream, height, 1)).frames
+      if (found == null || !bytesEqual(found.producer, frame.producer)) {
+        throw new SequenceTakenError(repeated.first, height)
+      }
+      return { height: found.height, sequence: found.sequence, lastSequence: found.lastSequence }
+    } catch (err) {
+      if (!(err instanceof TrimmedError)) {
+        throw err
+      }
+      return { height: undefined, sequence: repeated.first, lastSequence: repeated.until }
     }
-
-    return { height: found.height, sequence: found.sequence, lastSequence: found.lastSequence }
   }
 
   /** Returns the certificate of a sealed segment, which proves the blocks in it. */
@@ -227,7 +234,7 @@ export class RepeatedAppends {
     const { segments, sealHistory, self } = this.#options
     const listed = await sealHistory.find(stream, { height })
     if (height < (segments.firstKept(stream)?.height ?? 0)) {
-      throw segments.trimmed(stream) // it was written and has been trimmed
+      throw segments.trimmed(stream)
     }
     if (listed == null) {
       throw new StreamUnavailableError(stream)

@@ -47,7 +47,13 @@ export interface AppendRequest {
 }
 
 /** A frame in a stream: the given one, or the earlier one that has its first sequence. */
-export type StoredFrame = Pick<Frame, 'height' | 'sequence' | 'lastSequence'>
+export interface StoredFrame extends Pick<Frame, 'sequence' | 'lastSequence'> {
+  /**
+   * undefined if the search has reached the trimmed part of the stream. The sequences are then those of the given frame
+   * that the producer has passed: they were written, unless it has left some out
+   */
+  readonly height: Height | undefined
+}
 
 /** The position of consecutive blocks of a frame. The producer computes their hashes itself and compares `lastHash`. */
 export interface AppendPlace {

@@ -25,6 +25,8 @@ const SEQUENCES = 2 ** 31
 const KAFKA_ID_KEPT_MS = 7 * 24 * 3_600_000
 /** how long any idle id is kept, in ms: far longer than a native client repeats a call */
 const ID_KEPT_MS_MIN = 3_600_000
+/** how long an id is kept after a load in any case, in ms: its age is then only known from the wall clock */
+const LOADED_KEPT_MS = 600_000
 
 const IDLE = { phase: 'idle', firstSequence: 0, targets: [], groups: [], acks: undefined } as const
 const UNUSED = { ...IDLE, number: 0, beganMs: 0, timeoutMs: 0, sequences: [], call: 0 } as const
@@ -68,6 +70,12 @@ export interface NativeTransaction {
   readonly acks?: GroupAcks | undefined
 }
 
+/** A point in the order of a coordinator's transactions. Its numbers start again under another writer. */
+export interface Mark {
+  readonly writer: string
+  readonly number: number
+}
+
 export interface TransactionStateOptions {
   readonly entries: Iterable<readonly [key: string, value: Uint8Array]>
   readonly batches: Iterable<readonly [key: string, bytes: number]>
@@ -98,6 +106,8 @@ export class TransactionState {
   /** each in the order of their last use */
   readonly #kafkaIds = new Map<string, StoredId>()
   readonly #nativeIds = new Map<string, StoredId>()
+  /** when each id was last used, by the monotonic clock: a step of the wall clock must not delete it */
+  readonly #usedMs = new Map<string, number>()
   readonly #unfinished = new Map<string, Unfinished>()
   readonly #closed = new Set<StreamId>()
   readonly #idShares = new Shares(IDS_MAX)
@@ -108,7 +118,8 @@ export class TransactionState {
 
   constructor ({ entries, batches, producer, newProducerId, now }: TransactionStateOptions) {
     this.#newProducerId = newProducerId
-    this.#self = { producer, counter: 1, hasResidue: true, cleanAsOf: 0, cleanFrom: 0, cleanedMs: now.wallMs }
+    const clean = { hasResidue: true, cleanAsOf: 0, cleanFrom: 0, cleanedMs: now.wallMs }
+    this.#self = { producer, counter: 1, forgotten: 0, ...clean }
     const ids: Array<readonly [string, StoredId]> = []
     for (const [key, value] of entries) {
       if (key === SELF) {
@@ -121,7 +132,9 @@ export class TransactionState {
     }
     const byNumber = new Map<number, Unfinished>()
     for (const [key, stored] of ids.sort(([, a], [, b]) => a.usedMs - b.usedMs)) {
+      const ageMsMax = (key.startsWith(KAFKA) ? KAFKA_ID_KEPT_MS : ID_KEPT_MS_MIN) - LOADED_KEPT_MS
       this.#idsLike(key).set(key, stored)
+      this.#usedMs.set(key, now.ms - Math.min(Math.max(0, now.wallMs - stored.usedMs), ageMsMax))
       this.#idShares.add(stored.peer, 1)
       if (stored.phase !== 'idle') {
         byNumber.set(stored.number, this.#begin(key, stored, now))
@@ -310,6 +323,23 @@ export class TransactionState {
     return transaction
   }
 
+  /** Returns a mark that no later transaction is below. */
+  next (): Mark {
+    if (this.#self.counter === 1) {
+      this.#count(1) // stores the writer, so that the next coordinator has the same one
+    }
+
+    return { writer: this.#self.producer, number: this.#self.counter }
+  }
+
+  /** Returns true if a native id is unknown, but may have committed a transaction since a mark, or ever without one. */
+  mayHaveForgotten (key: string, since: Mark | undefined): boolean {
+    const { producer, forgotten } = this.#self
+
+    return this.get(key) == null &&
+      (since == null ? forgotten > 0 : since.writer !== producer || since.number <= forgotten)
+  }
+
   /** Stages a native transaction, and decides its commit. */
   commit ({ key, peer, call, frames, acks }: NativeTransaction, now: Now): Unfinished {
     const stored = this.get(key)
@@ -370,8 +400,8 @@ export class TransactionState {
     const late = [...this.#unfinished.values()].filter(({ key, sinceMs }) =>
       now.ms - sinceMs >= this.get(key)!.timeoutMs && this.abort(key, now)
     )
-    while (this.#dropOldest(this.#kafkaIds, now.wallMs - KAFKA_ID_KEPT_MS));
-    while (this.#dropOldest(this.#nativeIds, now.wallMs - ID_KEPT_MS_MIN));
+    while (this.#dropOldest(this.#kafkaIds, now.ms - KAFKA_ID_KEPT_MS));
+    while (this.#dropOldest(this.#nativeIds, now.ms - ID_KEPT_MS_MIN));
     for (const stream of [...this.#closed].filter(isPurged)) {
       this.#closed.delete(stream)
       this.#changes.push([CLOSED + stream, undefined])
@@ -397,7 +427,7 @@ export class TransactionState {
 
   #admitId (peer: string, now: Now): void {
     while (!this.#idShares.admits(peer, 1)) {
-      if (!this.#dropOldest(this.#kafkaIds, now.wallMs - ID_KEPT_MS_MIN)) {
+      if (!this.#dropOldest(this.#kafkaIds, now.ms - ID_KEPT_MS_MIN)) {
         throw new Refusal('busy', 'The coordinator has too many transactional ids that were used within an hour')
       }
     }
@@ -411,12 +441,16 @@ export class TransactionState {
 
   /** Deletes the id that is idle for the longest time, if it was last used before a time. */
   #dropOldest (ids: Map<string, StoredId>, beforeMs: number): boolean {
-    for (const [key, { peer, phase, usedMs }] of ids) {
-      if (usedMs >= beforeMs) {
+    for (const [key, { peer, phase, number }] of ids) {
+      if (this.#usedMs.get(key)! >= beforeMs) {
         break
       }
       if (phase === 'idle') {
+        if (ids === this.#nativeIds && number > this.#self.forgotten) {
+          this.#putSelf({ ...this.#self, forgotten: number })
+        }
         ids.delete(key)
+        this.#usedMs.delete(key)
         this.#idShares.add(peer, -1)
         this.#changes.push([key, undefined])
         return true
@@ -479,6 +513,7 @@ export class TransactionState {
       this.#idShares.add(before.peer, -1)
     }
     ids.set(key, stored)
+    this.#usedMs.set(key, now.ms)
     this.#idShares.add(stored.peer, 1)
     this.#changes.push([key, StoredId.encode(stored)])
   }

@@ -2,9 +2,11 @@
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
 import {
+  DeadlineError,
   InvalidArgumentError,
   LeaseLostError,
   MalformedRecordError,
+  MasterReplacedError,
   NotAllowedError,
   PartitionsChangedError,
   QuotaError,
@@ -176,6 +178,29 @@ describe('transactions', () => {
 
       expect(results.filter(result => result instanceof LeaseLostError)).to.have.length(3)
       expect(await valuesOf(invoices)).to.deep.equal(results.filter(result => typeof result === 'string'))
+    })
+
+    it('start again if their coordinator may have forgotten them, unless an attempt may have been committed', async () => {
+      const stream = await create('forgotten')
+      for (const isAnswerLost of [false, true]) {
+        const other = await cluster.operator()
+        const connector = await other.transactions.callMaster(stream.id, async connector => connector)
+        const commit = connector.commitTransaction.bind(connector)
+        let attempts = 0
+        connector.commitTransaction = async (peer, request, signal) => {
+          if (++attempts === 1 && isAnswerLost) {
+            throw new MasterReplacedError(request.coordinator)
+          }
+          // a recovery of its stream gives a coordinator another writer
+          const since = { number: 1, writer: 'ab'.repeat(16) }
+          return await commit(peer, attempts === 1 || isAnswerLost ? { ...request, since } : request, signal)
+        }
+        const committing = other.transaction(tx => tx.append(stream, { value: `${isAnswerLost}` }))
+        expect(await committing.then(() => 'committed', (err: Error) => err.name))
+          .to.equal(isAnswerLost ? DeadlineError.name : 'committed')
+      }
+
+      expect(await valuesOf(stream)).to.deep.equal(['false'])
     })
 
     it('write each record once while every node is restarted', async () => {

@@ -225,6 +225,35 @@ describe('the state of a coordinator of transactions', () => {
     expect(refusalOf(() => state.add(first, many, undefined, now))).to.equal('overLimit')
   })
 
+  it('deletes no id because the wall clock is set ahead, also not after a failover', () => {
+    const key = nativeKey('peer', 'name')
+    init()
+    state.commit({ key, peer: 'peer', call: 1, frames: [frame(A, 1)] }, now)
+    state.finish(key, now)
+    now = { ...now, wallMs: now.wallMs + 30 * 24 * HOUR_MS }
+    state.expire(now, () => false)
+    failOver()
+    pass(60_000)
+    state.expire(now, () => false)
+
+    expect([state.get(key)?.call, state.get(KEY)?.producer]).to.deep.equal([1, { id: 1, epoch: 0 }])
+  })
+
+  it('knows since when it has forgotten no native transaction', () => {
+    const [key, other] = [nativeKey('peer', 'name'), nativeKey('peer', 'other')]
+    const before = state.next()
+    state.commit({ key, peer: 'peer', call: 1, frames: [frame(A, 1)] }, now)
+    state.finish(key, now)
+    const after = state.next()
+    const marks = [undefined, before, after, { ...after, writer: 'cd'.repeat(16) }]
+    expect(marks.map(since => state.mayHaveForgotten(other, since))).to.deep.equal([false, false, false, true])
+
+    pass(HOUR_MS + 1)
+    state.expire(now, () => false)
+    failOver()
+    expect(marks.map(since => state.mayHaveForgotten(key, since))).to.deep.equal([true, true, false, true])
+  })
+
   it('deletes idle ids after seven days, or after an hour if there are too many', () => {
     init('old')
     pass(7 * 24 * HOUR_MS)

@@ -10,6 +10,7 @@ import {
   MasterReplacedError,
   NotMasterError,
   PartitionsChangedError,
+  ProducerForgottenError,
   ProtocolError,
   QuotaError,
   StreamLockedError,
@@ -24,13 +25,15 @@ import type { Height, StreamId } from '../../chain/index.js'
 import type { StreamSummary } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { TransactionDialer } from '../../protocols/transaction/calls.js'
-import type { TransactionReport } from '../../protocols/transaction/transaction.pb.js'
+import type { TransactionNumber, TransactionReport } from '../../protocols/transaction/transaction.pb.js'
 import type { ClientContext } from '../client-context.js'
 import type { CallOptions } from '../options.js'
 import type { CallLimits } from '../routing/router.js'
 
 /** transactions that a client sends concurrently, each under a name of its own; the others wait */
 const NAMES_MAX = 16
+/** how long a coordinator's mark is used, in ms: far less than the coordinator remembers a transaction */
+const MARK_MS = 60_000
 
 /** refusals that every attempt gets, also one that is still on its way */
 const FINAL = [InvalidArgumentError, LeaseLostError, MalformedRecordError, StreamLockedError, TooLargeError]
@@ -64,6 +67,8 @@ export class Transactions {
   readonly #sending = new PQueue({ concurrency: NAMES_MAX })
   readonly #idle: Name[] = []
   readonly #coordinators = new Map<number, StreamId>()
+  /** by coordinator: no transaction that is sent from now on gets a lower number */
+  readonly #marks = new Map<StreamId, { readonly since: TransactionNumber, readonly atMs: number }>()
   /** the coordinator of all transactions that acknowledge nothing */
   #own: number | undefined
 
@@ -165,12 +170,21 @@ export class Transactions {
     let inDoubt = 0
     /** the coordinator's report of what the transaction waits for, if that was its last answer */
     let waiting: DeadlineError | undefined
+    let since: TransactionNumber | undefined
     const attempt = async (peer: PeerAddresses, signal: AbortSignal): Promise<readonly Height[]> => {
+      const mark = since ?? await this.#markOf(coordinator, peer, signal)
+      since ??= mark
       inDoubt++
       try {
-        return await connector.commitTransaction(peer, { coordinator, name, call, targets, acks: tx.acks }, signal)
+        const request = { coordinator, name, call, targets, acks: tx.acks, since }
+        return await connector.commitTransaction(peer, request, signal)
       } catch (err) {
         inDoubt -= Number(isRefusal(err))
+        if (err instanceof ProducerForgottenError && inDoubt === 0) {
+          since = undefined
+          this.#marks.delete(coordinator)
+          throw new BusyError(err.message, 1)
+        }
         if (!signal.aborted) {
           waiting = err instanceof DeadlineError ? err : undefined
         }
@@ -200,6 +214,19 @@ export class Transactions {
         { cause: err }
       )
     }
+  }
+
+  async #markOf (coordinator: StreamId, peer: PeerAddresses, signal: AbortSignal): Promise<TransactionNumber> {
+    const { connector, options: { clock } } = this.#context
+    const atMs = clock.nowMs()
+    const known = this.#marks.get(coordinator)
+    if (known != null && atMs - known.atMs < MARK_MS) {
+      return known.since
+    }
+    const since = await connector.nextTransaction(peer, coordinator, signal)
+    this.#marks.set(coordinator, { since, atMs })
+
+    return since
   }
 
   async #find (number: number, signal: AbortSignal | undefined): Promise<StreamId> {

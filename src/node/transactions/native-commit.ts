@@ -5,6 +5,7 @@ import {
   DeadlineError,
   InvalidArgumentError,
   PartitionsChangedError,
+  ProducerForgottenError,
   StreamLockedError,
   StreamNotFoundError,
   StreamRemovedError,
@@ -50,6 +51,7 @@ export interface NativeCommitOptions {
  *
  * @throws {DeadlineError} if that takes long: the client repeats the call
  * @throws {BusyError} if the coordinator can't decide it now
+ * @throws {ProducerForgottenError} if it can't tell whether the call is a repeat
  */
 export async function commitNative (
   request: CommitRequest,
@@ -64,7 +66,12 @@ export async function commitNative (
       throw new InvalidArgumentError(`A transaction has the number ${request.call}, after ${lastCall()}`)
     }
     // another attempt of the same call may be decided at any await
-    const isRepeat = (): boolean => request.call <= lastCall()
+    const isRepeat = (): boolean => {
+      if (state.mayHaveForgotten(key, request.since)) {
+        throw new ProducerForgottenError(idOfKey(key))
+      }
+      return request.call <= lastCall()
+    }
     try {
       if (!isRepeat()) {
         await decide({ request, peer, key, coordinator, isRepeat }, options)

@@ -42,6 +42,7 @@ import type {
   StageRequest,
   StageResult,
   TargetFormat,
+  TransactionNumber,
   TransactionReport
 } from '../../protocols/transaction/transaction.pb.js'
 import type { GroupAcks } from '../../transactions/pb/transaction-state.pb.js'
@@ -172,6 +173,12 @@ export class NodeTransactionService implements TransactionService {
 
   async commitTransaction (request: CommitRequest, peer: string): Promise<Height[]> {
     return await commitNative(request, peer, await this.coordinator(request.coordinator, peer), this.#options)
+  }
+
+  async nextTransaction (stream: StreamId, peer: string): Promise<TransactionNumber> {
+    const coordinator = await this.coordinator(stream, peer)
+
+    return await coordinator.answer(state => state.next())
   }
 
   async listTransactions (stream: StreamId, peer: string): Promise<TransactionReport[]> {

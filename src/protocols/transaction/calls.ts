@@ -13,6 +13,7 @@ export const TRANSACTION = defineCalls('/catenary/transaction/1', {
   answer: TransactionResult
 }, {
   findCoordinator: { right: 'describe' },
+  nextTransaction: { right: 'describe' },
   // the service checks `append` on each target, and `consume` on the group
   commitTransaction: { right: 'append', need: () => ({ right: 'describe' }) },
   listTransactions: { right: 'observe' },

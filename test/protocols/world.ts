@@ -14,6 +14,7 @@ import { Gate } from '../../src/protocols/wire/gate.js'
 import { Libp2pNetwork } from '../../src/protocols/wire/network.js'
 import { stopHost } from '../../src/transport/host.js'
 import { patienceMs } from '../patience.js'
+import type { Libp2pOptions } from 'libp2p'
 import type { Libp2p, Stream } from '@libp2p/interface'
 import type { HashId } from '../../src/chain/index.js'
 import type { PeerAddresses } from '../../src/protocols/directory/service.js'
@@ -40,8 +41,11 @@ export interface TestNode {
 export class World {
   readonly #nodes: TestNode[] = []
 
-  async node (options: Partial<Pick<GateOptions, 'firstMessageTimeoutMs' | 'clock'>> = {}): Promise<TestNode> {
-    const libp2p = await startLibp2p()
+  async node (
+    options: Partial<Pick<GateOptions, 'firstMessageTimeoutMs' | 'clock'>> = {},
+    changes: Libp2pOptions = {}
+  ): Promise<TestNode> {
+    const libp2p = await startLibp2p(changes)
     const errors: Error[] = []
     const node: TestNode = {
       libp2p,
@@ -74,14 +78,15 @@ export class World {
 }
 
 /** A stock libp2p node, without anything of Catenary. */
-export async function startLibp2p (): Promise<Libp2p> {
+export async function startLibp2p (changes: Libp2pOptions = {}): Promise<Libp2p> {
   return await createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tcp()],
     connectionEncrypters: [noise()],
     streamMuxers: [yamux()],
     connectionManager: { inboundConnectionThreshold: 1000, maxIncomingPendingConnections: 100 },
-    services: { identify: identify() }
+    services: { identify: identify() },
+    ...changes
   })
 }
 

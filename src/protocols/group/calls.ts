@@ -42,6 +42,7 @@ export const SUBSCRIBE: BidiStream<CreditRequest, SubscriptionEvent, SubscriberM
   maxConcurrent: 256,
   encodeRequest: CreditRequest.encode,
   decodeRequest: CreditRequest.decode,
+  mayWait: () => true,
   encodeClientMessage: SubscriberMessage.encode,
   decodeClientMessage: SubscriberMessage.decode,
   encodeEvent: event => [CoordinatorMessage.encode({ [event.type]: event } as unknown as CoordinatorMessage)],

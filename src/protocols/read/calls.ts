@@ -153,6 +153,7 @@ export const READ: ServerStream<ReadRequest, ReadEvent> = {
   encodeCredit: ReadCredit.encode,
   decodeCredit: ReadCredit.decode,
   windowOf: ({ windowBytes }) => windowBytes,
+  mayWait: ({ waitMs }) => waitMs > 0,
   encodeEvent: encodeReadEvent,
   bytesOf: event => event.type === 'frames' || event.type === 'hashes' ? event.bytes.length : 0,
   decodeAnswer: decodeReadAnswer

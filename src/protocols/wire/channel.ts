@@ -399,7 +399,10 @@ export class Channel {
         new ClosedError(`The stream of ${this.stream.protocol} was ${this.stream.status} when it was handed over`)
       )
     } else if (this.stream.readableEnded) {
-      this.#onRemoteEnd()
+      // libp2p has put back what came with the protocol's name, and delivers it in a microtask that is already queued
+      queueMicrotask(() => {
+        this.#onRemoteEnd()
+      })
     }
   }
 

@@ -49,6 +49,8 @@ interface Answers<Request, Event> {
   readonly bytesOf: (event: Event) => number
   /** returns the credit that a request begins with, if it asks for less than the whole window */
   readonly windowOf?: (request: Request) => number | undefined
+  /** returns true if the run may wait for events, so that the caller's half-close cancels it @default false */
+  readonly mayWait?: (request: Request) => boolean
   /** encodes an additional last message, if events don't say themselves which one is the last */
   readonly encodeEnd?: () => Uint8Array
   readonly decodeAnswer: (bytes: Uint8Array) => StreamAnswer<Event>
@@ -74,7 +76,11 @@ export interface BidiStream<Request, Event, ClientMessage> extends Answers<Reque
 /** Adds a listener for the caller's messages. It immediately receives those that arrived before. */
 export type Listen<ClientMessage> = (listener: (message: ClientMessage) => void) => void
 
-/** Serves a run of answers for each request. An error of `answers` is sent as the last answer. */
+/**
+ * Serves a run of answers for each request. An error of `answers` is sent as the last answer. After the caller has
+ * closed its half, a run continues as far as its credit goes, unless it may wait. One that ends early fails with
+ * `ClosedError`, so that it can't be taken for a complete one.
+ */
 export async function serveStreaming<Request, Event, ClientMessage = never> (
   gate: Gate,
   definition: ServerStream<Request, Event> | BidiStream<Request, Event, ClientMessage>,
@@ -94,16 +100,18 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
     hasOwnBudget: definition.hasOwnBudget,
     handle: async (channel, peer) => {
       let end = (): void => {}
-      void channel.remoteEnd().then(() => {
-        end()
-      })
+      for (const ended of [channel.remoteEnd(), channel.closed]) {
+        void ended.then(() => {
+          end()
+        })
+      }
 
       let request = await channel.read({ timeoutMs: gate.firstMessageTimeoutMs })
       while (request != null) {
-        await answer(channel, peer, request, stop => {
-          end = stop
+        await answer(channel, peer, request, listener => {
+          end = listener
           if (channel.isEnding) {
-            stop()
+            listener()
           }
         })
         request = 'decodeCredit' in definition
@@ -118,7 +126,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
     channel: Channel,
     peer: string,
     message: Uint8Array,
-    onStop: (stop: () => void) => void
+    onEnd: (listener: () => void) => void
   ): Promise<void> {
     const request = definition.decodeRequest(message)
     const window = new SendWindow(windowFor(definition, request))
@@ -127,8 +135,11 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
     onAbort(stop.signal, () => {
       window.end()
     })
-    onStop(() => {
-      stop.abort()
+    onEnd(() => {
+      window.end()
+      if (channel.isClosed || definition.mayWait?.(request) === true) {
+        stop.abort()
+      }
     })
     let hear: ((message: ClientMessage) => void) | undefined
     const early: ClientMessage[] = []
@@ -161,10 +172,13 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
       for await (const event of answering) {
         const bytes = definition.bytesOf(event)
         while (bytes > 0 && window.bytes <= 0 && !stop.signal.aborted) {
+          if (channel.isEnding) {
+            stop.abort()
+          }
           await window.opened()
         }
         if (stop.signal.aborted) {
-          return
+          break
         }
         window.take(bytes)
         channel.send(...definition.encodeEvent(event))
@@ -174,7 +188,12 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
           await new Promise<void>(resolve => channel.clock.defer(resolve))
         }
       }
-      if (definition.encodeEnd != null && !stop.signal.aborted) {
+      if (stop.signal.aborted && !channel.isClosed) {
+        throw new ClosedError(
+          `The answer is incomplete, because the caller has closed its half of ${definition.protocol}. Keep it open to wait, or to grant credit`
+        )
+      }
+      if (definition.encodeEnd != null && !channel.isClosed) {
         channel.send(definition.encodeEnd())
       }
     } catch (err) {

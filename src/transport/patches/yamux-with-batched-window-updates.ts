@@ -5,11 +5,15 @@
  *
  * A stream whose update can't be sent, because its connection has just closed, is aborted. In `@libp2p/yamux` nothing
  * handles that error if the update is the one that opens the stream, which ends the process.
+ *
+ * A stream also takes back unread bytes after the peer has closed its half. Otherwise libp2p resets a stream whose
+ * protocol, request and half-close arrived before the connection was set up
+ * (findings/libp2p-resets-early-request.sh).
  */
 import { yamux } from '@libp2p/yamux'
 import { StreamState } from '@libp2p/yamux/stream'
 import { withPrivateMembers } from './private-members.js'
-import type { StreamMuxerFactory } from '@libp2p/interface'
+import type { Stream, StreamMuxerFactory } from '@libp2p/interface'
 
 /** part of a stream's present window that may arrive without an update: so small that no sender ever waits for it */
 const UNANSWERED = 1 / 8
@@ -40,13 +44,26 @@ export function yamuxWithBatchedWindowUpdates (init: Parameters<typeof yamux>[0]
       const muxer = createStreamMuxer(connection)
       const maker = withPrivateMembers<StreamMaker>("yamux's muxer", muxer, { _newStream: 'function' })
       const newStream = maker._newStream.bind(muxer)
-      maker._newStream = (...how) => sparing(newStream(...how))
+      maker._newStream = (...how) => sparing(takingBack(newStream(...how) as Stream))
 
       return muxer
     }
 
     return factory
   }
+}
+
+function takingBack (stream: Stream): Stream {
+  const unshift = stream.unshift.bind(stream)
+  stream.unshift = data => {
+    if (stream.status === 'open' && stream.remoteWriteStatus === 'closed') {
+      // it is closed again once these bytes are delivered
+      stream.readStatus = 'readable'
+    }
+    unshift(data)
+  }
+
+  return stream
 }
 
 function sparing (created: unknown): WindowedStream {

@@ -260,6 +260,7 @@ describe('a consumer group', () => {
     expect(await group.retry([0]).catch((err: unknown) => err)).to.be.instanceOf(InvalidArgumentError).with.property(
       'message'
     ).that.contains('block 0')
+    await group.skip([])
     await group.retry([3])
     expect(await group.info()).to.include({ deadLetters: 1, lagBlocks: 1, floor: 3 }).and.to.have.property('oldestMs')
     await group.skip()

@@ -16,6 +16,7 @@ import {
   encodeAppendAnswer,
   encodeAppendRequest
 } from '../../src/protocols/append/codec.js'
+import { AppendRequest as PbRequest } from '../../src/protocols/append/append.pb.js'
 import { dialAppend } from '../../src/protocols/append/dialer.js'
 import { serveAppend } from '../../src/protocols/append/handler.js'
 import { Gate } from '../../src/protocols/wire/gate.js'
@@ -95,6 +96,19 @@ describe('append/1', () => {
       'AppendRequest.ackTimeoutMs is 4294967295, not a number of milliseconds from 0 to 2147483647'
     )
     expect(held.calls.length).to.equal(0)
+  })
+
+  it('waits for a majority if a request omits its ack', () => {
+    const [head, ...frame] = encodeAppendRequest(1, request(frameOf('x'), { ack: 'none' }))
+    const withoutAck = PbRequest.encode({ ...PbRequest.decode(head), ack: undefined })
+
+    expect([head, withoutAck].map(head => decodeAppendRequest(Buffer.concat([head, ...frame])).request.ack))
+      .to.deep.equal(['none', 'quorum'])
+  })
+
+  it('rejects a request without an id, whose answer would belong to none', () => {
+    expect(() => decodeAppendRequest(Buffer.concat(encodeAppendRequest(0, request(frameOf('x'))))))
+      .to.throw(ProtocolError, 'AppendRequest.id is missing')
   })
 
   it('delivers a frame with all its options', async () => {

@@ -5,6 +5,7 @@ import { DeadLetterBlocks } from './dead-letter-blocks.js'
 import { GroupLogWriter, readHistory, stateOf } from './group-log.js'
 import { MemberSessions } from './member-sessions.js'
 import { SourceFeed } from './source-feed.js'
+import type { DeadLetterAction } from '../../protocols/group/group.pb.js'
 import type { Height, StreamId, Timestamp } from '../../chain/index.js'
 import type { GroupState } from '../../groups/group-state.js'
 import type { Run } from '../../chain/heights.js'
@@ -183,12 +184,12 @@ export class GroupCoordinator {
   }
 
   /**
-   * Retries or skips dead letters; without heights, all of them. Other blocks can be skipped as well. `copied`: another
+   * Retries or skips the given dead letters, or all of them. Other blocks can be skipped as well. `copied`: another
    * stream has these dead letters; several members may report the same ones.
    *
    * @throws {InvalidArgumentError} naming an invalid block
    */
-  async settleGiven (given: 'retry' | 'skip' | 'copied', heights: readonly Height[]): Promise<void> {
+  async settleGiven ({ given, heights, all }: DeadLetterAction): Promise<void> {
     this.#checkOpen()
     const { deadLetters, next } = this.state
     if (given === 'copied') {
@@ -198,7 +199,7 @@ export class GroupCoordinator {
       }
       return
     }
-    const meant = [...new Set(heights.length === 0 ? deadLetters.keys() : heights)].sort((a, b) => a - b)
+    const meant = [...new Set(all === true ? deadLetters.keys() : heights)].sort((a, b) => a - b)
     const wrong = meant.find(height =>
       !deadLetters.has(height) && (given === 'retry' || height >= next.height || !this.state.isLeft(height))
     )

@@ -333,7 +333,7 @@ function settleDeadLetters (
       byStream.set(one, [...byStream.get(one) ?? [], height])
     }
     if (named.length === 0) {
-      await handle[how]([], { signal })
+      await handle[how](undefined, { signal })
     }
     for (const [one, heights] of byStream) {
       await one.group(group)[how](heights, { signal })

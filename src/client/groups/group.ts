@@ -94,7 +94,7 @@ export class Group extends GroupConsumer {
   /** Redelivers dead letters: these, or all. @throws {InvalidArgumentError} naming a block that isn't a dead letter */
   async retry (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
     await this.#control(
-      { deadLetters: { given: 'retry', heights: heightList.check(heights, 'retry: heights') } },
+      { deadLetters: { given: 'retry', heights: heightList.check(heights, 'retry: heights'), all: heights == null } },
       options
     )
   }
@@ -106,7 +106,7 @@ export class Group extends GroupConsumer {
    */
   async skip (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
     await this.#control(
-      { deadLetters: { given: 'skip', heights: heightList.check(heights, 'skip: heights') } },
+      { deadLetters: { given: 'skip', heights: heightList.check(heights, 'skip: heights'), all: heights == null } },
       options
     )
   }

@@ -136,13 +136,13 @@ export class PartitionedGroup extends GroupConsumer {
   /** Redelivers all dead letters. For single ones, use the group of their partition. */
   async retry (heights?: readonly never[], options: CallOptions = {}): Promise<void> {
     checkNoHeights(heights, 'retry')
-    await this.#each(options, async (group, options) => group.retry([], options))
+    await this.#each(options, async (group, options) => group.retry(undefined, options))
   }
 
   /** Skips all dead letters. For single blocks, use the group of their partition. */
   async skip (heights?: readonly never[], options: CallOptions = {}): Promise<void> {
     checkNoHeights(heights, 'skip')
-    await this.#each(options, async (group, options) => group.skip([], options))
+    await this.#each(options, async (group, options) => group.skip(undefined, options))
   }
 
   /** Permanently deletes the group in all partitions. */

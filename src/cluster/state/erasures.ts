@@ -78,7 +78,7 @@ export const erasures: CatalogModule<Erasures> = {
      * A short delay, and many blocks in all requests of 24 hours, require an admin: a stolen key with `erase` alone
      * can't destroy a stream.
      */
-    erasureRequested: (part, { streamId, runs: encoded, delayMs, reference, lastHash }, standing) => {
+    erasureRequested: (part, { streamId, runs: encoded, delayMs = 0, reference, lastHash }, standing) => {
       const stream = streamId.length === HASH_BYTES ? hashToId(streamId) : undefined
       const runs = runsIn(encoded)
       if (runs instanceof InvalidArgumentError) {

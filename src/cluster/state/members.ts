@@ -250,7 +250,7 @@ export const members: CatalogModule<MembersState> = {
       }
     },
 
-    nodeRemoved: (part, { peerId, draining }, standing) => {
+    nodeRemoved: (part, { peerId, draining = 0 }, standing) => {
       const member = part.members.get(peerId)
       const isTakeover = member?.replacedBy === standing.author && standing.isNode(standing.author)
       const wrong = isTakeover ? undefined : checkOperator(standing)

@@ -134,7 +134,7 @@ export const streams: CatalogModule<Streams> = {
       }
     },
 
-    streamRemoved: (part, { streamId, graceMs }, standing) => {
+    streamRemoved: (part, { streamId, graceMs = 0 }, standing) => {
       const named = byHash(part, streamId)
       if (named == null || named.purgeAt != null) {
         return new StreamNotFoundError(named?.name ?? 'to remove')

@@ -26,6 +26,7 @@ import { JUDGED_AT_ONCE, judged, NodeStatusReader } from './node-status.js'
 import { nextTurn } from '../../base/clock.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Height, ShardSignature, Signer, StreamId, Timestamp, VerifySignature } from '../../chain/index.js'
+import type { Command } from '../../chain/pb/catalog.pb.js'
 import type { NamedStream } from '../../cluster/catalog.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Logger } from '../../base/log.js'
@@ -295,6 +296,7 @@ export class NodeAdminService implements AdminService {
     if (signed == null) {
       throw new InvalidArgumentError('A command must be signed by its sender')
     }
+    checkExplicit(command.change)
 
     // check the command before writing it; an unread catalog entry may have made it valid
     const wrong = (): CatenaryError | undefined => rejectionReason(catalog.state, command, clock.nowMicros())
@@ -507,6 +509,18 @@ export class NodeAdminService implements AdminService {
     }
 
     return owner
+  }
+}
+
+/** @throws {InvalidArgumentError} if a command omits a field whose zero gives up data */
+function checkExplicit ({ streamRemoved, erasureRequested, nodeRemoved }: Partial<Command>): void {
+  const omitted = [
+    streamRemoved != null && streamRemoved.graceMs == null && 'StreamRemoved.graceMs',
+    erasureRequested != null && erasureRequested.delayMs == null && 'ErasureRequested.delayMs',
+    nodeRemoved != null && nodeRemoved.draining == null && 'NodeRemoved.draining'
+  ].find(field => field !== false)
+  if (omitted != null) {
+    throw new InvalidArgumentError(`${omitted} is missing. Set it, also if it is 0: that value can't be undone`)
   }
 }
 

@@ -437,7 +437,7 @@ export class NodeGroupService implements GroupService {
       await coordinator.submit({ type: 'change', change: request.change })
       this.#known.delete(request.stream)
     } else if ('deadLetters' in request) {
-      await coordinator.settleGiven(request.deadLetters.given, request.deadLetters.heights)
+      await coordinator.settleGiven(request.deadLetters)
     } else {
       await coordinator.submit('pause' in request ? { type: 'pause', reason: request.pause } : { type: 'resume' })
     }

@@ -47,6 +47,9 @@ export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8
 /** `frame` aliases `bytes`. @throws {ProtocolError} {@link InvalidFrameError} */
 export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: AppendRequest } {
   const pb = PbRequest.decode(bytes)
+  if (pb.id === 0) {
+    throw new ProtocolError('AppendRequest.id is missing: number the requests from 1')
+  }
   const frame = parseFrame(pb.frame)
   if (frame.length !== pb.frame.length) {
     throw new ProtocolError(`${pb.frame.length - frame.length} unexpected bytes after the frame`)
@@ -59,7 +62,7 @@ export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: 
     request: {
       stream: pb.stream,
       frame,
-      ack: pb.ack,
+      ack: pb.ack ?? 'quorum',
       follows: pb.follows,
       producerName: pb.producerName,
       expectTail: pb.expectEmpty ? 'empty' : pb.expectTail,

@@ -39,6 +39,7 @@ export const KAFKA = {
   coordinatorNotAvailable: 15,
   notCoordinator: 16,
   invalidTopic: 17,
+  recordListTooLarge: 18,
   notEnoughReplicas: 19,
   invalidRequiredAcks: 21,
   illegalGeneration: 22,

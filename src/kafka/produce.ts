@@ -239,7 +239,10 @@ export class Produce {
     }
   }
 
-  /** Appends a batch. Its offset is -1 if it was written before, and is trimmed. */
+  /**
+   * Appends a batch. Its offset is -1 if it was written before and is trimmed, or if its records aren't consecutive,
+   * because a former leader has written only the first of them.
+   */
   async #append (
     owner: SegmentOwner,
     place: Place,
@@ -272,10 +275,20 @@ export class Produce {
       sequence: numbers.sequence
     })
     const nowMs = Math.floor(clock.nowMicros() / 1000)
-    // clients count offsets up from the first one, so no segment may end within a batch
     const batchBytes = frames.reduce((sum, { length }) => sum + length, 0)
     try {
+      // clients count offsets up from the first one, so no segment may end within a batch
+      if (!batch.isTransactional && batchBytes > owner.batchBytesMax) {
+        throw new KafkaError(
+          KAFKA.recordListTooLarge,
+          `The batch takes ${batchBytes} bytes, and a segment holds ${owner.batchBytesMax}. Send smaller batches`
+        )
+      }
       checkRecords(settings.content === 'records' ? frames : [], policy, nowMs)
+      // the append checks each frame too, but would write those before an invalid one
+      for (const frame of settings.compact != null && (batch.isTransactional || frames.length > 1) ? frames : []) {
+        checkRecordFrame(frame, true)
+      }
     } catch (err) {
       this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch
       throw err
@@ -291,6 +304,8 @@ export class Produce {
             stream,
             frame,
             batchBytes: index === 0 ? batchBytes : undefined,
+            // counted with the last frame, so that a quota refuses all of them or none
+            used: index === frames.length - 1 ? { bytes: batchBytes, blocks: batch.count } : { bytes: 0, blocks: 0 },
             ack,
             follows: Math.max(0, frame.sequence - 1),
             mayIntroduce: index === 0 && numbers.mayIntroduce,
@@ -309,19 +324,21 @@ export class Produce {
         ? new BusyError(`The partition doesn't know this producer yet. Send its unacknowledged batches again, in order`)
         : err
     })
-    const [first] = await request.deadline.within(Math.min(timeoutMs, TIMEOUT_MS_MAX), writing)
+    const heights = await request.deadline.within(Math.min(timeoutMs, TIMEOUT_MS_MAX), writing)
+    const isWhole = heights.every((height, at) => at === 0 || height === heights[at - 1]! + frames[at - 1]!.count)
+    const first = isWhole ? heights[0]! : -1
     this.#options.written.add(batch.count)
     if (batch.producer != null) {
       this.#producers.written(batch.producer, batch.count, stream, place)
     }
 
     if (!policy.hasAppendTime) {
-      return { baseOffset: first! }
+      return { baseOffset: first }
     }
     // the time is only approximate if the batch's segment has ended meanwhile
-    const time = this.#runtime.shards.tail(stream)?.store.frameAt(first!)?.timestamp
+    const time = this.#runtime.shards.tail(stream)?.store.frameAt(first)?.timestamp
 
-    return { baseOffset: first!, logAppendTimeMs: time == null ? nowMs : Math.floor(time / 1000) }
+    return { baseOffset: first, logAppendTimeMs: time == null ? nowMs : Math.floor(time / 1000) }
   }
 
   /** Passes a batch to its transaction's coordinator. Returns a lower bound for its offset. */
@@ -334,9 +351,6 @@ export class Produce {
           KAFKA.invalidRequest,
           'A transactional batch needs a transactional id, a producer and acks=all'
         )
-      }
-      for (const frame of owner.descriptor.settings.compact == null ? [] : frames) {
-        checkRecordFrame(frame, true)
       }
       const offset = await this.#options.staging.stage({
         id,
@@ -392,7 +406,8 @@ export class Produce {
 
   /**
    * Appends a frame of a batch. As in Kafka, a batch is a repeat only if it begins and ends like one that was written.
-   * A large batch may have been written in part, or cut into other frames.
+   * A large batch may have been written in part, or cut into other frames. Returns the height of its first record, or
+   * -1 as `#append` does.
    */
   async #place (
     request: AppendRequest,
@@ -411,11 +426,13 @@ export class Produce {
     ) {
       throw new KafkaError(KAFKA.outOfOrderSequence, 'An earlier batch has used some of these sequences')
     }
-    if (lastSequence < frame.lastSequence) {
-      const rest: Frame = splitFrame(frame, lastSequence - frame.sequence + 1)[1]
-      await this.#place({ ...request, frame: rest, follows: lastSequence }, peer, { ...part, isFirst: false })
+    const first = height == null ? -1 : height + frame.sequence - sequence
+    if (lastSequence >= frame.lastSequence) {
+      return first
     }
+    const count = lastSequence - frame.sequence + 1
+    const rest = { ...request, frame: splitFrame(frame, count)[1], follows: lastSequence }
 
-    return height ?? -1
+    return await this.#place(rest, peer, { ...part, isFirst: false }) === first + count ? first : -1
   }
 }

@@ -32,8 +32,9 @@ export function propose (state: ShardState, event: Propose): void {
     advance(state)
     return
   }
-  // an empty segment takes what fits of a batch: the next one wouldn't have more room
-  const needed = state.log.rows === 0 ? frame.length : event.batchBytes ?? frame.length
+  // an empty segment of the full size takes what fits of a batch: the next one wouldn't have more room
+  const { capacity, settings } = state.settings.descriptor
+  const needed = state.log.rows === 0 && capacity >= settings.segmentBytes ? frame.length : event.batchBytes ?? frame.length
   if (needed > room(state)) {
     state.out.settled.push({ id, refused: { reason: 'full' } })
     return

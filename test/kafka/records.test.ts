@@ -1,5 +1,7 @@
 /** What producers and consumers rely on, on a real node. `scripts/kafka-differential` compares much more with Kafka. */
 import { expect } from 'chai'
+import kafkajs from 'kafkajs'
+import { ANONYMOUS } from '../../src/kafka/anonymous.js'
 import { KAFKA } from '../../src/kafka/errors.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { collect } from '../client/support.js'
@@ -119,6 +121,39 @@ describe('records of Kafka clients', () => {
     expect(await produce('resumed', ['c'], 2)).to.equal(end)
   })
 
+  it('get consecutive offsets, or are refused if no segment can hold their batch', async () => {
+    const stream = await create('large')
+    const batch = (letter: string, count: number): string[] => Array<string>(count).fill(letter.repeat(4_000))
+    expect(await produce('large', batch('a', 17), 0)).to.equal(-KAFKA.recordListTooLarge)
+    const offsets = [await produce('large', batch('b', 10), 0), await produce('large', batch('c', 10), 10)]
+
+    expect(await valuesOf(stream)).to.equal('b'.repeat(10) + 'c'.repeat(10))
+    expect((await collect(stream.stream())).map(({ height }) => height))
+      .to.deep.equal(offsets.flatMap(offset => Array.from({ length: 10 }, (_, index) => offset + index)))
+    expect(await produce('large', batch('b', 10), 0)).to.equal(offsets[0])
+  })
+
+  it("get consecutive offsets if their batch is larger than a stream's first segment", async () => {
+    const stream = await operator.createStream('growing', { content: 'records' })
+    const producer = new kafkajs.Kafka({ brokers: [`127.0.0.1:${port}`], logLevel: kafkajs.logLevel.NOTHING }).producer()
+    await producer.connect()
+    const messages = Array.from({ length: 8 }, () => ({ value: 'a'.repeat(1_040_000) }))
+    const offset = Number((await producer.send({ topic: 'growing', messages }))[0]!.baseOffset)
+    await producer.disconnect()
+
+    expect((await collect(stream.stream())).map(({ height }) => height - offset)).to.deep.equal([...Array(8).keys()])
+  })
+
+  it('get no offset if a former leader has written only the first part of their batch', async () => {
+    const stream = await create('parts')
+    const [a, b] = ['a'.repeat(7_000), 'b'.repeat(7_000)]
+    await produce('parts', [a], 0)
+    await stream.append({ value: '-' })
+
+    expect(await produce('parts', [a, b], 0)).to.equal(-1)
+    expect(await valuesOf(stream)).to.equal('a-b')
+  })
+
   it('are fetched beyond the limit if only erased ones fit, and an erased last one becomes a control record', async () => {
     const stream = await create('erased')
     const tokens = []
@@ -216,6 +251,18 @@ describe('records of Kafka clients', () => {
       const closed = { sessionId, sessionEpoch }
       expect(await fetch({ sessionEpoch: -1, topics: [at('own', 0)] })).to.deep.equal(['own:0:'])
       expect([sessionId, await fetch(closed)]).to.deep.equal([0, KAFKA.fetchSessionIdNotFound])
+    })
+  })
+
+  // these run last, because they close the cluster
+  describe('with a quota', () => {
+    it('are all written if their batch begins within a quota', async () => {
+      const stream = await create('metered')
+      const large = ['a', 'b', 'c'].map(letter => letter.repeat(7_000))
+      const grant = { subject: ANONYMOUS, rights: ['append'], streams: 'metered' } as const
+      await operator.access.revoke({ subject: '*', streams: '*' })
+      await operator.access.grant({ ...grant, quota: { bytesPerSecond: 7_000 } })
+      expect([await produce('metered', large, 0), await valuesOf(stream)]).to.deep.equal([0, 'abc'])
     })
   })
 })

@@ -12,6 +12,8 @@ import type { ActorOptions } from '../runtime/actor.js'
 const FRAME_INDEX_BYTES = 77 + 17
 /** the prefix of its hash, and its share of the hash tree */
 const BLOCK_INDEX_BYTES = 8 + 4
+/** how much less room the next segment may have, because its descriptor is longer */
+const SUCCESSOR_SLACK_BYTES = 4096
 
 export interface ReadViewOptions extends ActorOptions {
   readonly store: SegmentStore
@@ -102,6 +104,13 @@ export abstract class ReadView<Message> extends Actor<Message> {
     const { log } = this.core
 
     return log.rows * FRAME_INDEX_BYTES + (log.end - log.base) * BLOCK_INDEX_BYTES
+  }
+
+  /** bytes of frames that fit into an empty segment of the stream's full size */
+  get batchBytesMax (): number {
+    const { roomBytes, reservedBytes, descriptor: { capacity, settings } } = this.core.settings
+
+    return roomBytes - reservedBytes + settings.segmentBytes - capacity - SUCCESSOR_SLACK_BYTES
   }
 
   /** Returns the last sequence that a producer has appended, 0 if it is unknown. */

@@ -129,7 +129,8 @@ export class NodeAppendService implements AppendService {
     if (over != null) {
       throw over
     }
-    const used = isCommitted ? NOTHING_USED : { bytes: request.frame.length, blocks: request.frame.count }
+    const { frame } = request
+    const used = isCommitted ? NOTHING_USED : request.used ?? { bytes: frame.length, blocks: frame.count }
     access.rates.count(peer, 'append', request.stream, used)
 
     try {

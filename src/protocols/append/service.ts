@@ -25,6 +25,8 @@ export interface AppendRequest {
    * all of them, they go to the next one
    */
   readonly batchBytes?: number
+  /** what counts against the peer's quota; only in this process @default the frame */
+  readonly used?: { readonly bytes: number, readonly blocks: number }
   /** if the master doesn't know the producer, it may begin with any sequence; only in this process */
   readonly mayIntroduce?: boolean
   readonly ack: Ack

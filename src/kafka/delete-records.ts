@@ -7,7 +7,7 @@ import { SingleFlight } from '../base/single-flight.js'
 import { idToHash, PARTITIONS_MAX } from '../chain/index.js'
 import { distinctPartitions } from './distinct.js'
 import { adminFailure, KAFKA } from './errors.js'
-import { allowedPartition, isAdminOf, startOf } from './topic-access.js'
+import { allowedPartition, isAdminOf, isConfirmedLeader, startOf } from './topic-access.js'
 import { policyOf } from './topic-policy.js'
 import type { Height, StreamId } from '../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
@@ -102,10 +102,10 @@ export class DeleteRecords {
     ) {
       return { errorCode: KAFKA.policyViolation }
     }
-    if (owner?.role !== 'master' || !owner.endKnown) {
+    if (owner?.role !== 'master' || !await isConfirmedLeader(owner)) {
       return { errorCode: KAFKA.notLeader }
     }
-    const dataEnd = owner.dataEnd ?? ((await (await client.openStream(stream)).tail({ fresh: false })).height ?? -1) + 1
+    const dataEnd = owner.dataEnd ?? ((await (await client.openStream(stream)).tail({ fresh: true })).height ?? -1) + 1
     const start = startOf(this.#runtime, stream)
     const end = Math.max(start, dataEnd)
     const height = offset === HIGH_WATERMARK ? end : offset

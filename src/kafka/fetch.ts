@@ -18,7 +18,7 @@ import { KAFKA, readCode } from './errors.js'
 import { FetchSessions } from './fetch-sessions.js'
 import { quotaWaitMs } from './quota-wait.js'
 import { firstSince, withGreatestTime } from './time-search.js'
-import { allowedPartition, awaitGrants, startOf } from './topic-access.js'
+import { allowedPartition, awaitGrants, isConfirmedLeader, startOf } from './topic-access.js'
 import { policyOf } from './topic-policy.js'
 import { partitionOf } from './topics.js'
 import { ANY_HORIZON } from '../client/read/stream-reads.js'
@@ -44,7 +44,6 @@ const CACHED_BYTES_MIN = 4 * 1024
 /** a consumer that is at most this many bytes behind gets its records without waiting for anything */
 const NEAR_BYTES_MAX = 64 * 1024
 const ENDS_MAX = 65_536
-const CONFIRM_TIMEOUT_MS = 5_000
 /** searching this many bytes costs a client's budget as much as one byte of a request */
 const SEARCHED_BYTES_PER_BYTE = 16
 /** what a partition that doesn't exist costs a client's budget, besides its error */
@@ -349,13 +348,17 @@ export class Fetch {
   async #partition (served: Served, offset: Height, limits: Limits): Promise<Found> {
     const { stream, owner } = served
     try {
+      // OFFSET_OUT_OF_RANGE makes a consumer skip to the end, or start again
+      if (owner != null && offset > owner.commitEnd && !await isConfirmedLeader(owner)) {
+        return nothing({ end: -1, error: KAFKA.notLeader })
+      }
       const end = await this.#endOf(stream, owner)
       const start = startOf(this.#runtime, stream)
       if (offset < start) {
         return nothing({ end, start, error: KAFKA.offsetOutOfRange })
       }
       if (owner != null && offset > owner.commitEnd) {
-        return nothing({ end, start, error: owner.endKnown ? KAFKA.offsetOutOfRange : KAFKA.offsetNotAvailable })
+        return nothing({ end, start, error: KAFKA.offsetOutOfRange })
       }
       if (offset >= end || (limits.bytesMax <= 0 && !limits.isFirst)) {
         return nothing({ end, start, isFull: offset < end })
@@ -486,7 +489,7 @@ export class Fetch {
     if (known != null) {
       return known
     }
-    const { height } = await (await this.#runtime.client.openStream(stream)).tail({ fresh: false })
+    const { height } = await (await this.#runtime.client.openStream(stream)).tail({ fresh: true })
     const found = height == null ? startOf(this.#runtime, stream) : height + 1
     // a record may have been written meanwhile
     if (owner?.dataEnd == null) {
@@ -584,13 +587,12 @@ export class Fetch {
     const unseen = distinctPartitions<ListPartition>(({ partitionIndex }) => partitionIndex)
     const isReady = await awaitGrants(this.#runtime, session.peer, 'read', topics.map(({ name }) => name))
     // a replaced master may lack the last records, and a client that restores its state up to the end would miss them
-    const isConfirmed = async ({ owner }: Served): Promise<boolean> =>
-      owner == null || await owner.confirm(CONFIRM_TIMEOUT_MS).then(() => true, () => false)
+    const isConfirmed = async ({ owner }: Served): Promise<boolean> => owner == null || await isConfirmedLeader(owner)
     const asked = topics.map(({ name: topic, partitions }) => ({
       topic,
       partitions: unseen(topic, partitions).map(async ({ partitionIndex, timestamp }) => {
         const served = isReady ? this.#served({ topic, partition: partitionIndex }, session) : KAFKA.notLeader
-        const isKnown = typeof served === 'number' || timestamp !== LATEST || await isConfirmed(served)
+        const isKnown = typeof served === 'number' || timestamp === EARLIEST || await isConfirmed(served)
         return { partitionIndex, timestamp, served: isKnown ? served : KAFKA.notLeader }
       })
     }))

@@ -5,9 +5,12 @@ import { ANONYMOUS } from './anonymous.js'
 import { KAFKA, KafkaError } from './errors.js'
 import { isTopicName, partitionOf } from './topics.js'
 import type { Right } from '../access/rights.js'
+import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Height, StreamId } from '../chain/index.js'
 import type { NamedStream } from '../cluster/catalog.js'
 import type { GatewayRuntime } from './runtime.js'
+
+const CONFIRM_TIMEOUT_MS = 5_000
 
 /** the bits of Kafka's authorized operations */
 const OPERATION = {
@@ -156,6 +159,15 @@ export function clusterOperations ({ access }: Pick<GatewayRuntime, 'access'>, p
 
   return (access.may(peer, 'describe') ? describe | describeConfigs | idempotentWrite : 0) |
     (access.may(peer, 'create', { name: ALL }) ? create : 0)
+}
+
+/**
+ * Resolves with true if a majority confirms that a shard is its partition's leader, so that it has all records that
+ * were committed before the call. One that was paused may have been replaced without knowing it.
+ */
+export async function isConfirmedLeader (owner: SegmentOwner): Promise<boolean> {
+  // after a seal, the next segment may have records, also on other nodes
+  return await owner.confirm(CONFIRM_TIMEOUT_MS).then(() => owner.certificate == null, () => false)
 }
 
 /** Returns the first offset of a partition: records before it are trimmed, or were deleted by a Kafka client. */

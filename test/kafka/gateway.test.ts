@@ -113,6 +113,30 @@ describe('the Kafka gateway', () => {
       .to.deep.equal({ partitionIndex: 0, errorCode: KAFKA.notLeader })
   })
 
+  it('reports an offset as out of range, or a time as not found, only as a confirmed leader', async () => {
+    isAllowed = true
+    const codesOf = async (owner: object): Promise<unknown[]> => {
+      const master = { role: 'master', dataEnd: 7, commitEnd: 7, endKnown: true, ...owner }
+      Object.assign(runtime, {
+        shards: { isLocked: () => false, tail: () => master },
+        segments: { firstKept: () => ({ height: 7 }), newest: () => undefined }
+      })
+      const fetch = { topic: 'single', partitions: [{ partition: 0, fetchOffset: 9 }] }
+      const topics = [{ name: 'single', partitions: [{ partitionIndex: 0, offset: 9, timestamp: 1_000 }] }]
+      return [
+        (await ask('Fetch', { sessionEpoch: -1, topics: [fetch] })).responses,
+        (await ask('DeleteRecords', { topics })).topics,
+        (await ask('ListOffsets', { topics })).topics
+      ].map(answers => answers![0]!.partitions![0]!.errorCode)
+    }
+
+    expect(await codesOf({ confirm: async () => {} }))
+      .to.deep.equal([KAFKA.offsetOutOfRange, KAFKA.offsetOutOfRange, undefined])
+    expect(await codesOf({ confirm: async () => await Promise.reject(new Error('replaced')) }))
+      .to.deep.equal(Array(3).fill(KAFKA.notLeader))
+    expect(await codesOf({ confirm: async () => {}, certificate: {} })).to.deep.equal(Array(3).fill(KAFKA.notLeader))
+  })
+
   it('finds the partitions of topics, and no other streams', () => {
     const found = (topic: string, index: number): string | undefined => partitionOf(runtime.catalog, topic, index)?.name
 

@@ -164,7 +164,7 @@ async function check (name: string): Promise<void> {
 }
 
 async function takeWithoutTls (): Promise<void> {
-  const log = Object.assign(() => {}, { error: () => {}, trace: () => {} })
+  const log = Object.assign(() => {}, { error: () => {}, warn: () => {}, trace: () => {} })
   const site = new NodeConsole(
     { client, log, members: { all: () => cluster.file.nodes } },
     { host: '127.0.0.1', port: 0, names: ['console.example'] }

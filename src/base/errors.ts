@@ -3,11 +3,19 @@
  * may use: errors, time, options, small tools. It doesn't depend on them.
  */
 import { CatenaryError } from './catenary-error.js'
+import { NoRoomError, StorageError } from './disk-errors.js'
 import type { Declaration } from './catenary-error.js'
 
 export * from './catenary-error.js'
 export * from './data-errors.js'
 export * from './disk-errors.js'
+
+/** Returns true for an error that restarts, pauses, partitions and elections cause, and that passes with them. */
+export function isTemporary (err: unknown): boolean {
+  return err instanceof CatenaryError
+    ? (err.retryable || err instanceof AckTimeoutError) && !(err instanceof StorageError || err instanceof NoRoomError)
+    : err instanceof Error && (err.name === 'TimeoutError' || err.name === 'AbortError')
+}
 
 /** The node isn't the master of the stream's open segment. `master` is the peer id to try, if known. */
 export class NotMasterError extends CatenaryError {

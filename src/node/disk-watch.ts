@@ -26,7 +26,7 @@ export class DiskWatch extends Job {
         this.trouble
       )
     } else if (this.trouble == null && before != null) {
-      this.#log.error('the data directory can be written to again')
+      this.#log.warn('the data directory can be written to again')
     }
   }
 }

@@ -36,9 +36,9 @@ export class InvalidDataLog {
     if (clock.nowMs() - (this.#loggedMs.get(peerId) ?? -Infinity) >= LOG_EVERY_MS) {
       this.#loggedMs.set(peerId, clock.nowMs())
       log.error(
-        'node %s sent invalid data, so other nodes are asked. Check its disk and its security: %e',
+        'node %s sent invalid data, so other nodes are asked. Check its disk and its security: %s',
         peerId,
-        err
+        err.message
       )
     }
   }

@@ -314,7 +314,7 @@ async function askFirst<T> (
         { cause: failures[0] }
       )
     }
-    log.error(
+    log.warn(
       'no node that the ticket names takes this one in yet: %s',
       failures.map(({ message }) => message).join('; ')
     )

@@ -10,10 +10,10 @@ import { callback, custom, objectWith, text } from '../base/options.js'
 import { isNodeName, isPeerId, NODE_NAME_WORDS, NODE_ZONE_BYTES_MAX, PEERS_MAX } from '../chain/index.js'
 import { ADDRESSES_MAX } from '../cluster/state/members.js'
 import { HTTP_ADDRESS_LENGTH_MAX } from '../observe/http-address.js'
-import { LOG_LEVELS } from '../observe/levels.js'
 import { choice, duration, repeated, section, single, size, toggle } from './option-kinds.js'
 import { address, announced, httpAddress, kafkaListener, nodeName, path, webAddress } from './validators.js'
 import { LISTENERS_MAX } from '../chain/pb/options.pb.js'
+import type { LogLevel } from '../observe/levels.js'
 import type { Checked } from '../base/options.js'
 import type { EtcdTlsOptions } from '../bootstrap/etcd.js'
 import type { CertificateFiles } from '../kafka/certificate-files.js'
@@ -378,9 +378,10 @@ export const COMMAND_OPTIONS = {
     flag: 'log',
     help: 'format of the log on standard error: text, or one JSON object per line'
   }),
-  logLevel: choice(LOG_LEVELS, {
+  logLevel: choice<LogLevel>(['warn', 'error', 'info', 'debug'], {
     flag: 'log-level',
-    help: 'error: problems that need attention; info: also what the node does; debug: all details'
+    help:
+      'error: what needs a person; warn: also problems that may pass; info: also what the node does; debug: all details'
   })
 }
 

@@ -1,4 +1,4 @@
-export const LOG_LEVELS = ['error', 'info', 'debug'] as const
+export const LOG_LEVELS = ['error', 'warn', 'info', 'debug'] as const
 
-/** `error`: a failure that needs attention; `info`: events for operators; `debug`: details */
+/** `error`: needs a person; `warn`: a problem that usually passes; `info`: events for operators; `debug`: details */
 export type LogLevel = typeof LOG_LEVELS[number]

@@ -1,9 +1,10 @@
 /**
- * Logs to `DEBUG`, like libp2p, and line by line to a sink. Errors are logged with their stacks, temporary problems
- * only with their reasons.
+ * Logs to `DEBUG`, like libp2p, and line by line to a sink. Errors are logged with their stacks. A failure whose
+ * cause is temporary, such as a timeout or an election, is a warning with only its reason.
  */
 import { format } from 'node:util'
 import { logger } from '@libp2p/logger'
+import { isTemporary } from '../base/errors.js'
 import type { LogLevel } from './levels.js'
 import type { LogSink } from './log-lines.js'
 import type { Logger } from '../base/log.js'
@@ -20,17 +21,23 @@ export function partLogger (part: string, sink: LogSink = () => {}): Logger {
       ...level === 'error' && error?.stack != null ? { stack: error.stack } : {}
     })
   }
-  const log = (text: string, ...args: unknown[]): void => {
+  const at = (level: LogLevel) => (text: string, ...args: unknown[]): void => {
     if (debug.enabled) {
       debug('%s', inWords(text, args))
     }
-    write('info', text, args)
+    write(level, text, args)
   }
+  const warn = at('warn')
 
-  return Object.assign(log, {
+  return Object.assign(at('info'), {
+    warn,
     error: (text: string, ...args: unknown[]) => {
-      debug.error(text, ...args)
-      write('error', text, args)
+      if (args.some(isTemporary)) {
+        warn(text, ...args)
+      } else {
+        debug.error(text, ...args)
+        write('error', text, args)
+      }
     },
     trace: (text: string, ...args: unknown[]) => {
       debug.trace(text, ...args)

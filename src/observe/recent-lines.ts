@@ -8,12 +8,12 @@ export interface RecentLine {
   /** grows by one with each line */
   readonly number: number
   readonly atMs: number
-  readonly level: 'error' | 'info'
+  readonly level: 'error' | 'warn' | 'info'
   readonly part: string
   readonly message: string
 }
 
-/** Keeps the newest lines of a log, of the levels `info` and `error`. */
+/** Keeps the newest lines of a log, except for those of the level `debug`. */
 export class RecentLines {
   readonly #lines: RecentLine[] = []
   #count = 0

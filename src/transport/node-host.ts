@@ -105,7 +105,8 @@ export async function createNodeHost<S extends ServiceMap> (
       } as unknown as ServiceFactoryMap<S & BasicServices>
     })
     guard.watch(libp2p)
-    const log = options.log ?? libp2p.logger.forComponent('catenary:members')
+    const debug = libp2p.logger.forComponent('catenary:members')
+    const log = options.log ?? Object.assign(debug, { warn: debug })
     const dialer = new MemberDialer(libp2p, log)
     await dialer.set(members?.all() ?? [])
     let following = Promise.resolve()

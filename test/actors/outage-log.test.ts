@@ -45,13 +45,24 @@ describe('the log of an outage', () => {
     await clock.advance(60_000)
     expect(log.lines).to.deep.equal([])
     up.clear()
-    await clock.advance(120_000)
+    await clock.advance(60_000)
     expect(log.lines).to.have.length(1)
     expect(log.lines[0]).to.contain('stream orders').and.contain('b at its address, c at its address')
     up.add('b')
     await clock.advance(120_000)
     expect(log.lines).to.have.length(2)
-    expect(log.lines[1]).to.match(/again.*stream orders 12\d/)
+    expect(log.lines[1]).to.match(/again.*stream orders 6\d/)
+  })
+
+  it('has an error only once an outage has lasted for two minutes, and never for its end', async () => {
+    up.clear()
+    await clock.advance(115_000)
+    expect(log.errors).to.deep.equal([])
+    await clock.advance(600_000)
+    up.add('b')
+    await clock.advance(60_000)
+    expect(log.lines).to.have.length(3)
+    expect(log.errors).to.deep.equal([log.lines[1]])
   })
 
   it('has no line for an election', async () => {

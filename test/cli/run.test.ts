@@ -706,7 +706,7 @@ describe('the command line', () => {
         dht: true,
         gossip: true,
         log: 'text',
-        logLevel: 'error'
+        logLevel: 'warn'
       },
       {
         ...defaults,
@@ -723,7 +723,7 @@ describe('the command line', () => {
         dht: true,
         gossip: true,
         log: 'text',
-        logLevel: 'error'
+        logLevel: 'warn'
       }
     ])
   })

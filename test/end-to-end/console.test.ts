@@ -777,7 +777,11 @@ async function withConnector (
 /** Serves the console as a node does. */
 async function serve (client: Client, { file }: LocalCluster, port: number): Promise<NodeConsole> {
   const site = new NodeConsole(
-    { client, log: Object.assign(() => {}, { error: () => {}, trace: () => {} }), members: { all: () => file.nodes } },
+    {
+      client,
+      log: Object.assign(() => {}, { error: () => {}, warn: () => {}, trace: () => {} }),
+      members: { all: () => file.nodes }
+    },
     { host: '127.0.0.1', port, names: ['console.example'] }
   )
   await site.start()

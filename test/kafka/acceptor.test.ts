@@ -20,7 +20,7 @@ import type { CertificateFiles } from '../../src/kafka/certificate-files.js'
 const HANDSHAKE_BEGUN = Buffer.of(22, 3, 1)
 
 const run = promisify(execFile)
-const log = Object.assign(() => {}, { error: () => {}, trace: () => {} })
+const log = Object.assign(() => {}, { error: () => {}, warn: () => {}, trace: () => {} })
 
 function echo (socket: Socket): void {
   socket.on('error', () => {}).on('data', bytes => socket.write(bytes))

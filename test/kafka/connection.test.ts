@@ -18,7 +18,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import type { ApiName, ResponseOf } from '../../src/kafka/apis.js'
 import type { Handler, Session } from '../../src/kafka/session.js'
 
-const log = Object.assign(() => {}, { error: () => {}, trace: () => {} })
+const log = Object.assign(() => {}, { error: () => {}, warn: () => {}, trace: () => {} })
 
 /** Returns a request with its length. */
 function request (key: number, version: number, body = Buffer.alloc(0), correlation = 1): Buffer {

@@ -9,7 +9,7 @@ import type { Session } from '../../src/kafka/session.js'
 const signer = signerOfSeed(new Uint8Array(32).fill(7))
 const cluster = someId(1)
 const HOUR_MS = 3_600_000
-const log = Object.assign(() => {}, { error: () => {}, trace: () => {} })
+const log = Object.assign(() => {}, { error: () => {}, warn: () => {}, trace: () => {} })
 
 describe('the password of a Kafka client', () => {
   it('is valid for one key, one cluster, and until it expires', async () => {

@@ -2,19 +2,13 @@ import { expect } from 'chai'
 import { DiskWatch } from '../../src/node/disk-watch.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
 import { ManualClock } from '../manual-clock.js'
-import type { Logger } from '../../src/base/log.js'
+import { memoryLog } from '../actors/fixtures.js'
 
 describe("the check of a node's disk", () => {
   it('notices a disk that rejects writes, reserves no space on it, and recovers with it', async () => {
     const clock = new ManualClock()
     const storage = await MemoryStorage.make({ clock })
-    const errors: string[] = []
-    const log = Object.assign(() => {}, {
-      error: (format: string, ...args: unknown[]) => {
-        errors.push([format, ...args].join(' '))
-      },
-      trace: () => {}
-    }) as unknown as Logger
+    const log = memoryLog()
     const watch = new DiskWatch(storage, { clock, log })
     const { roomBytes } = storage
     watch.start()
@@ -32,7 +26,8 @@ describe("the check of a node's disk", () => {
     expect(watch.trouble).to.equal(undefined)
     await clock.advance(1_000)
     expect(storage.roomBytes).to.equal(roomBytes)
-    expect(errors).to.have.length(2)
+    expect(log.lines).to.have.length(2)
+    expect(log.errors).to.deep.equal([log.lines[0]])
     await watch.stop()
     await storage.close()
   })

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { DeadlineError, NoRoomError, NotMasterError, StorageError } from '../../src/base/errors.js'
 import { logLines } from '../../src/observe/log-lines.js'
 import { partLogger } from '../../src/observe/log.js'
 import type { LogLevel } from '../../src/observe/levels.js'
@@ -28,6 +29,20 @@ describe('the log of a node', () => {
       '2030-01-31T12:00:00.000Z info node: p1 is away: refused\n',
       '2030-01-31T12:00:00.000Z error node: segment 3: refused\nError: refused\n    at somewhere\n'
     ])
+  })
+
+  it('has a warning without a stack for a failure that passes, and an error for one that needs a person', () => {
+    const lines: Array<readonly [LogLevel, boolean]> = []
+    const log = partLogger('node', ({ level, stack }) => {
+      lines.push([level, stack != null])
+    })
+    const temporary = [new DeadlineError('late'), new NotMasterError('s'), new DOMException('late', 'TimeoutError')]
+    const lasting = [new StorageError('EIO'), new NoRoomError(2, 1), new TypeError('a bug')]
+    for (const err of [...temporary, ...lasting]) {
+      log.error('failed: %e', err)
+    }
+
+    expect(lines).to.deep.equal([...temporary.map(() => ['warn', false]), ...lasting.map(() => ['error', true])])
   })
 
   it('contains only the requested levels', () => {

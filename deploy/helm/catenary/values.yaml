@@ -122,7 +122,7 @@ networkPolicy:
 log:
   # json or text
   format: json
-  # error, info or debug
+  # error, warn, info or debug
   level: info
 
 # There is no CPU limit, because a throttled node misses elections. Memory that a node doesn't use caches its files.

@@ -12,6 +12,8 @@ import type { ShardPeers } from '../ports.js'
 const LOOK_EVERY_MS = 5_000
 /** An election or a restart of a process takes less. */
 const OUTAGE_MS = 10_000
+/** An outage that is this long needs a person, as the alert `CatenaryQuorumLost` has it. */
+const LASTING_MS = 120_000
 /** maximum number of streams that a line names */
 const NAMED_MAX = 5
 
@@ -35,7 +37,8 @@ export interface OutageLogOptions {
 
 interface Outage {
   readonly sinceMs: number
-  isLogged: boolean
+  /** the level at which it was last logged */
+  logged?: 'warn' | 'error'
 }
 
 export class OutageLog extends Job {
@@ -58,27 +61,29 @@ export class OutageLog extends Job {
     restored.forEach(([stream]) => {
       this.#outages.delete(stream)
     })
-    const known = restored.filter(([, { isLogged }]) => isLogged)
+    const known = restored.filter(([, { logged }]) => logged != null)
     if (known.length > 0) {
       const seconds = Math.round((nowMs - Math.min(...known.map(([, { sinceMs }]) => sinceMs))) / 1000)
-      log.error('%s can be written to again, after %d s', listed(known.map(([stream]) => nameOf(stream))), seconds)
+      log.warn('%s can be written to again, after %d s', listed(known.map(([stream]) => nameOf(stream))), seconds)
     }
 
-    const begun: StreamId[] = []
+    const due = { warn: [] as StreamId[], error: [] as StreamId[] }
     for (const stream of down.keys()) {
-      const outage = this.#outages.get(stream) ?? { sinceMs: nowMs, isLogged: false }
+      const outage = this.#outages.get(stream) ?? { sinceMs: nowMs }
       this.#outages.set(stream, outage)
-      if (!outage.isLogged && nowMs - outage.sinceMs >= OUTAGE_MS) {
-        outage.isLogged = true
-        begun.push(stream)
+      const level = nowMs - outage.sinceMs >= LASTING_MS ? 'error' : 'warn'
+      if (outage.logged !== level && nowMs - outage.sinceMs >= OUTAGE_MS) {
+        outage.logged = level
+        due[level].push(stream)
       }
     }
-    if (begun.length > 0) {
-      const missing = [...new Set(begun.flatMap(stream => down.get(stream)!))]
+    for (const level of (['warn', 'error'] as const).filter(level => due[level].length > 0)) {
+      const missing = [...new Set(due[level].flatMap(stream => down.get(stream)!))]
       const why = missing.length > 0
         ? `no connection to ${missing.map(describeNode).join(', ')}`
         : 'no master was elected, although enough nodes are connected'
-      log.error('%s can not be written to: %s', listed(begun.map(nameOf)), why)
+      // the other side of a partition may have a majority
+      log[level]('%s can not be written to, as far as this node can tell: %s', listed(due[level].map(nameOf)), why)
     }
   }
 

@@ -385,7 +385,7 @@ export class NodeAdminService implements AdminService {
         }
         return true
       } catch (err) {
-        log.error(
+        log.warn(
           'could not connect to %s at %s, as an operator asked: %e',
           peer.peerId,
           peer.addresses.join(', '),

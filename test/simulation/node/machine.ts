@@ -250,7 +250,7 @@ export class Machine implements SimMachine {
       trace?.(`${name}: ${format.replace(/%[sdeo]/g, () => String(args.shift()))}`)
     }
 
-    return Object.assign(say, { error: say, trace: () => {} })
+    return Object.assign(say, { error: say, warn: say, trace: () => {} })
   }
 }
 

@@ -20,6 +20,7 @@ import {
   StreamLockedError,
   StreamNotFoundError,
   StreamRemovedError,
+  StreamUnavailableError,
   TooLargeError,
   TrimmedError
 } from '../base/errors.js'
@@ -131,6 +132,7 @@ const PRODUCE: typeof BOTH = [
   [NoRoomError, KAFKA.kafkaStorageError],
   [StorageError, KAFKA.kafkaStorageError],
   [BusyError, KAFKA.notEnoughReplicas],
+  [StreamUnavailableError, KAFKA.notEnoughReplicas],
   [QuotaError, KAFKA.notEnoughReplicas],
   [AckTimeoutError, KAFKA.requestTimedOut],
   [DeadlineError, KAFKA.requestTimedOut],

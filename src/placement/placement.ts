@@ -99,7 +99,8 @@ export class Placement {
    * keeps its place if no other node can take it: it opens its shard once its node is back or has space again. Without
    * it, the remaining shards would all be needed, and none of them could fail later.
    *
-   * @throws {NoRoomError} if less than a majority could reserve space; all reservations are released then
+   * @throws {NoRoomError} if less than a majority could reserve space, and a node lacks it;
+   * {@link StreamUnavailableError} if they are unreachable or have failed instead. All reservations are released then
    */
   async reserve (request: PlacementRequest): Promise<PlacedShards> {
     const { self, peers, clock, log } = this.#options
@@ -151,7 +152,11 @@ export class Placement {
 
     if (promised.size < majority(wanted)) {
       await this.release(key, [...promised.keys()])
-      throw [...refused.values()].find(err => err instanceof NoRoomError) ?? new NoRoomError(capacity, 0)
+      const failed = activeMembers(members).map(({ peerId }) => peerId)
+        .filter(peerId => !promised.has(peerId) && (asked.has(peerId) || (peerId !== self && !peers.isUp(peerId))))
+      const reasons = failed.map(peerId => `${peerId}: ${refused.get(peerId)?.message ?? 'no answer'}`)
+      throw [...refused.values()].find(err => err instanceof NoRoomError) ??
+        (failed.length > 0 ? new StreamUnavailableError(key.stream, failed, reasons) : new NoRoomError(capacity, 0))
     }
 
     const absent = present.filter(({ peerId }) => !promised.has(peerId) && !lost.has(peerId))

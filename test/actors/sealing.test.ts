@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { Sealing } from '../../src/actors/shard/sealing.js'
-import { NoRoomError, QuotaError } from '../../src/base/errors.js'
+import { NoRoomError, QuotaError, StreamUnavailableError } from '../../src/base/errors.js'
 import { SealReason } from '../../src/chain/index.js'
 import { ManualClock } from '../manual-clock.js'
 import { memoryLog } from './fixtures.js'
@@ -18,6 +18,7 @@ describe("a segment whose successor exceeds the stream's quota", () => {
   let fits: boolean
   let needed: number
   let roomBytes: number
+  let isReachable = true
   /** when it is known whether the stream may have another segment */
   let known: Promise<void> | undefined
   const replyAs = (name: string): Reply<never> => ({
@@ -56,6 +57,9 @@ describe("a segment whose successor exceeds the stream's quota", () => {
       },
       placement: {
         reserve: async () => {
+          if (!isReachable) {
+            throw new StreamUnavailableError('a stream')
+          }
           if (roomBytes === 0) {
             throw new NoRoomError(100, roomBytes)
           }
@@ -193,6 +197,15 @@ describe("a segment whose successor exceeds the stream's quota", () => {
     sealing.start(SealReason.locked, replyAs('lock') as Reply<undefined>)
     await clock.advance(500)
     expect(seals).to.deep.equal([SealReason.locked])
+  })
+
+  it('tells its callers that nodes are unreachable, and is sealed once they are back', async () => {
+    ;[isReachable, needed] = [false, 0]
+    await pass(4_000)
+    isReachable = true
+    expect(told).to.deep.equal(['append StreamUnavailableError'])
+    await pass(500)
+    expect(seals).to.deep.equal([SealReason.full])
   })
 
   it('returns an error to all callers when the disks have no space either', async () => {

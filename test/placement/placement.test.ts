@@ -52,6 +52,26 @@ describe('placement', () => {
     await storage.close()
   })
 
+  it('reports unreachable nodes as such, and not as full', async () => {
+    const peers = {
+      members: () => [self, second, third].map(({ peerId, zone }) => ({ peerId, zone })),
+      isUp: () => false,
+      reserve: async () => await Promise.reject(new Error('no connection'))
+    } as unknown as RoomPeers
+    const storage = await MemoryStorage.make({ incarnation: self.incarnation })
+
+    const failure = await placementOf(storage, peers).reserve({
+      key: { stream: someId(1), number: 1, nonce: 'ab'.repeat(16) },
+      capacity: 1024 * 1024,
+      settings: { name: 'a', replication: 3 },
+      present: [self, second, third].map(({ peerId, incarnation, zone }) => ({ peerId, incarnation, zone })),
+      lost: new Set()
+    }).catch((err: unknown) => err)
+
+    expect(failure).to.be.instanceOf(StreamUnavailableError).with.deep.property('tried', [second.peerId, third.peerId])
+    await storage.close()
+  })
+
   it('releases the reservation of a node that answers after another one has taken its place', async () => {
     const late = Promise.withResolvers<void>()
     const released = Promise.withResolvers<string>()

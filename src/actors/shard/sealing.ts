@@ -3,7 +3,14 @@
  * once the next shards have reserved their disk space.
  */
 import { SealReason } from '../../chain/index.js'
-import { BusyError, NoRoomError, NotMasterError, QuotaError, StreamLockedError } from '../../base/errors.js'
+import {
+  BusyError,
+  NoRoomError,
+  NotMasterError,
+  QuotaError,
+  StreamLockedError,
+  StreamUnavailableError
+} from '../../base/errors.js'
 import { SuccessorPlanner } from '../../placement/successor-planner.js'
 import type { Clock } from '../../base/clock.js'
 import type { Settings, Shard, StreamId } from '../../chain/index.js'
@@ -230,8 +237,9 @@ export class Sealing<A extends ParkedAppend> {
     this.#reserving = true
     this.#grow()
       .catch((err: unknown) => {
-        if (err instanceof QuotaError) {
-          log('could not create a successor of segment %s yet: %s', store.header.segment, err.message) // its writers get the error
+        // its writers get the error, and an outage has a line of its own
+        if (err instanceof QuotaError || err instanceof StreamUnavailableError) {
+          log('could not create a successor of segment %s yet: %s', store.header.segment, err.message)
         } else {
           log.error('could not reserve a successor of segment %s: %e', store.header.segment, err)
         }
@@ -353,7 +361,7 @@ export class Sealing<A extends ParkedAppend> {
         }
         return
       } catch (err) {
-        if (!(err instanceof NoRoomError || err instanceof QuotaError)) {
+        if (!(err instanceof NoRoomError || err instanceof QuotaError || err instanceof StreamUnavailableError)) {
           throw err
         }
         if (!isWanted()) {

@@ -22,7 +22,7 @@ describe("a segment's owner", () => {
     }
   })
 
-  it('logs an error before it cuts blocks that it wrote as master, even after a restart', async () => {
+  it('logs that it cuts blocks that it wrote as master, even after a restart, and not as an error', async () => {
     const world = await ShardWorld.start(3)
     try {
       const stream = await world.createStream('news', 3)
@@ -42,6 +42,7 @@ describe("a segment's owner", () => {
       const cutsOf = ({ log }: typeof master): string[] =>
         log.lines.filter(line => line.includes('cutting heights')).map(line => line.split(' ').slice(-2).join(' to '))
       expect([master, ...others].map(cutsOf)).to.deep.equal([['1 to 2'], [], []])
+      expect(master.log.errors.filter(line => line.includes('cutting'))).to.deep.equal([])
     } finally {
       await world.stop()
     }

@@ -514,7 +514,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
 
   /**
    * Like `seal`, but reserves the next segment first. So this one continues if no disk has space, whereas a pending
-   * seal would stop its writers. @throws {NoRoomError}
+   * seal would stop its writers. @throws {NoRoomError | StreamUnavailableError}
    */
   async sealEarly (reason: SealReason, change?: SealChange): Promise<void> {
     await this.sealing.prepare()
@@ -679,10 +679,10 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     this.#note(ready)
   }
 
-  /** A master that crashed may not know that these blocks were committed, and then this is the only trace of a loss. */
+  /** Most changes of master cut some blocks. Those that are known to be committed are never cut, but reported. */
   #logCut (height: Height): void {
-    this.log.error(
-      '%s: cutting heights %d to %d, which this node had as master, because the new master lacks them. They were not acknowledged by a majority, unless a node has lied about its vote or lost synced data',
+    this.log(
+      '%s: cutting heights %d to %d, which this node had as master and did not know to be committed, because the new master lacks them',
       this.name,
       height,
       this.#endAsMaster - 1

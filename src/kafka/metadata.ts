@@ -277,7 +277,8 @@ export class Metadata {
   ): Promise<ItemOf<TopicResponse['partitions']>> {
     const master = await this.leaderOf(named.stream, session)
     const leader = master == null ? undefined : nodes.get(master)?.nodeId
-    if (master != null && leader == null && this.#runtime.hub.isUp(master)) {
+    // `nodes` is older than the lookup, during which the master may have connected
+    if (master != null && this.#isUp(master) && this.#options.listenersOf(master).length <= session.listener) {
       this.#logOnce(
         `Kafka clients can't use the streams that ${master} masters. Start it with the same number of --kafka options`
       )

@@ -240,6 +240,24 @@ describe('expired data', () => {
     expect(nodes.slice(0, 2).map(node => node.state(first))).to.deep.equal([undefined, undefined])
   })
 
+  it('is no damage for a shard that was away, which is deleted without the usual delay', async () => {
+    await begin(3, undefined, { trimDelayMs: 3_600_000 })
+    const away = nodes[2]!
+    await away.stop()
+    const first: SegmentId = world.segment(stream, 0)
+    await world.fill(stream, 1, nodes.slice(0, 2))
+    await trim(2)
+    await eventually('the trim is known', () => nodes.slice(0, 2).every(node => newest(node) === 3))
+    await away.start()
+    await eventually('the shard has ended', () => away.state(first) !== 'opened' && newest(away) === 3)
+    await eventually('it is deleted', () => {
+      away.runtime.trimmer.wake()
+      return !files(away).includes(0)
+    })
+
+    expect(away.log.errors.filter(line => line.includes('quarantined'))).to.deep.equal([])
+  })
+
   it('does not include blocks that were appended at the moment of the decision', async () => {
     await begin(1, undefined)
     const [{ runtime }] = nodes as [WorldNode]

@@ -762,10 +762,17 @@ export class ShardManager {
     try {
       return await this.#completeRecovery(owner, options) || await bringToSeal(options)
     } catch (err) {
-      if (!(err instanceof TrimmedError || err instanceof CommittedBlocksLostError)) {
+      if (err instanceof CommittedBlocksLostError) {
+        await this.#quarantine(owner.record, err)
+      } else if (err instanceof TrimmedError) {
+        // nothing is damaged. That is one node's word, so it stays an incomplete copy until a seal proves the trim
+        this.#options.sealedSegments.hold({ ...owner.record, state: 'copying', certificate: options.certificate })
+        this.#shards.end(owner)
+        await owner.store.close()
+        this.#options.events.emit('segment:missed', owner.stream)
+      } else {
         throw err
       }
-      await this.#quarantine(owner.record, err)
       return false
     }
   }

@@ -14,6 +14,7 @@ import {
   CorruptSegmentError,
   NoRoomError,
   StorageError,
+  TrimmedError,
   UnknownSegmentError
 } from '../../base/errors.js'
 import { encodeOpenProof } from '../../protocols/open/codec.js'
@@ -81,6 +82,7 @@ export interface RepairerOptions {
     'archive:changed': unknown,
     'members:changed': unknown,
     'segment:copied': ShardRecord,
+    'segment:missed': StreamId,
     'shard:opened': StreamId,
     'shard:quarantined': ShardRecord
   }>
@@ -297,7 +299,7 @@ export class Repairer extends Job {
    * is complete here.
    */
   async #copy (listed: ListedSegment): Promise<unknown> {
-    const { self, peers, offers, log, sealedSegments } = this.#options
+    const { self, peers, offers, log, sealedSegments, events } = this.#options
     const record = sealedSegments.record(listed.segment)
     if (record?.isLastCopy === true && await this.#isFileThere(listed.segment)) {
       return new CorruptSegmentError(listed.segment, record.reason ?? '', 0)
@@ -318,6 +320,9 @@ export class Repairer extends Job {
         // it is normal that a segment isn't sealed yet
         if (!(err instanceof UnknownSegmentError)) {
           log('could not copy segment %s from %s: %e', listed.segment, peerId, err)
+        }
+        if (err instanceof TrimmedError) {
+          events.emit('segment:missed', listed.stream) // otherwise it would count as missing until the next check
         }
         failure = isOwn(failure) ? failure : err
       }

@@ -42,7 +42,7 @@ export interface TrimmerOptions {
   readonly sealHistory: SealHistory
   readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'retire'>
   readonly catalog: Pick<ShardCatalog, 'archivedBelow'>
-  readonly events: Pick<Events<{ 'master:elected': SegmentOwner }>, 'on'>
+  readonly events: Pick<Events<{ 'master:elected': SegmentOwner, 'shard:quarantined': ShardRecord }>, 'on'>
   readonly clockCheck: ClockCheck
   readonly clock: Clock
   readonly log: Logger
@@ -67,6 +67,9 @@ export class Trimmer extends Job {
     super('trimming', Math.min(LOOK_EVERY_MS, Math.max(1, trimDelayMs)), options)
     this.#options = options
     this.#trimDelayMs = trimDelayMs
+    options.events.on('shard:quarantined', () => {
+      this.wake()
+    })
     options.events.on('master:elected', owner => {
       const lookingUp = this.#lookUpOrLog(owner)
       if (lookingUp != null) {
@@ -296,21 +299,24 @@ export class Trimmer extends Job {
           await sealHistory.fill(stream, number, this.signal)
           seen.push({ number, atMs: nowMs })
         }
+        for (const { segment } of stillOpen.filter(record => record.stream === stream)) {
+          const owner = shards.owner(segment)
+          // it has missed its seal, and no other shard is left to send it
+          if (owner != null && owner.certificate == null) {
+            await shards.retire(owner)
+            removable.push(owner.record)
+          }
+        }
+        const own = removable.filter(record => record.stream === stream)
+        // the delay keeps nothing readable of these, and they would raise alerts meanwhile
+        for (const record of own.filter(({ state, isLastCopy }) => state !== 'sealed' && isLastCopy !== true)) {
+          await this.removeNow(record)
+        }
         const due = seen.findLastIndex(({ atMs }) => nowMs - atMs >= this.#trimDelayMs)
         if (due !== -1) {
           seen.splice(0, due)
           const before = seen[0]!.number
-          const isDue = (record: ShardRecord): boolean => record.stream === stream && record.number < before
-          const records = removable.filter(isDue)
-          for (const { segment } of stillOpen.filter(isDue)) {
-            const owner = shards.owner(segment)
-            // it has missed its seal, and no other shard is left to send it
-            if (owner != null && owner.certificate == null) {
-              await shards.retire(owner)
-              records.push(owner.record)
-            }
-          }
-          await this.#removeAll(stream, before, records)
+          await this.#removeAll(stream, before, own.filter(record => record.number < before))
         }
       } catch (err) {
         if (this.signal.aborted) {

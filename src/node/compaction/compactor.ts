@@ -1,6 +1,6 @@
 /** Compacts the streams that this node masters, one at a time, when that is due or a client asks for it. */
 import { Job } from '../../actors/runtime/job.js'
-import { BusyError, CompactionError, InvalidArgumentError, NotMasterError } from '../../base/errors.js'
+import { BusyError, CompactionError, InvalidArgumentError, isTemporary, NotMasterError } from '../../base/errors.js'
 import { companionName, firstKeptBy, SealReason, toHex } from '../../chain/index.js'
 import { decide, hasExpired, overdueMs } from '../../compaction/schedule.js'
 import { hasData } from '../services/stream-changes.js'
@@ -171,10 +171,10 @@ export class Compactor extends Job {
             Math.max(PAUSE_MS_MIN, 2 * progress.pauseMs)
           )
           progress.retryAtMs = clock.nowMs() + progress.pauseMs
-          this.#failed.add()
-          if (err instanceof OvertakenError) {
+          if (err instanceof OvertakenError || isTemporary(err)) {
             log('will compact %s again in %d s: %e', name, progress.pauseMs / 1000, err)
           } else {
+            this.#failed.add()
             log.error('could not compact %s, will retry in %d s: %e', name, progress.pauseMs / 1000, err)
           }
         }

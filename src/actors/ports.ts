@@ -36,6 +36,8 @@ export interface ShardCatalog {
   authorise(stream: StreamId, genesisBytes?: Uint8Array): Promise<void>
   /** returns the stream's genesis; undefined as long as the catalog doesn't name the stream */
   genesisOf(stream: StreamId): Uint8Array | undefined
+  /** returns the height at which a node was removed from the cluster; undefined if it wasn't */
+  removedAt(peer: string): Height | undefined
   /** returns true for a purged stream, whose shards must not be opened again */
   isPurged(stream: StreamId): boolean
   /** returns true if the stream has returned from a backup, and a segment that begins at this height is from before */

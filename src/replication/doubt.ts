@@ -1,16 +1,24 @@
 /**
- * Handling unsynced data (rule 10). A shard whose machine went down with unsynced writes may have lost blocks that it
- * had acknowledged. It counts for no commit and no majority until it has adopted a later epoch: its master was then
- * elected by shards that lost nothing, or by all shards.
+ * Handling shards that may have lost blocks which they had acknowledged (rule 10): the machine went down with unsynced
+ * writes, or the end of the file was invalid at a start. Such a shard counts for no commit and no majority until it has
+ * adopted a later epoch: its master was then elected by votes that no loss can have changed, or by all shards.
  */
 import { holdsSealed, isDoubtful } from './shard-state.js'
 import type { Epoch } from '../chain/index.js'
 import type { Ballots, ShardState } from './shard-state.js'
-import type { ShardIndex } from './types.js'
+import type { PreVote, ShardIndex, Vote } from './types.js'
 
 /** Returns the doubt that this shard's answers carry. */
 export function ownDoubt (state: ShardState): Epoch | undefined {
   return isDoubtful(state) ? state.hard.doubt : undefined
+}
+
+/**
+ * Returns the doubt that this shard's vote carries. A log of a later epoch would have got the vote whatever was lost,
+ * so that vote has none.
+ */
+export function doubtOfVote (state: ShardState, candidate: PreVote | Vote): Epoch | undefined {
+  return candidate.logEpoch > state.hard.logEpoch ? undefined : ownDoubt(state)
 }
 
 /**
@@ -31,14 +39,18 @@ export function takeBallot (votes: Ballots, from: ShardIndex, doubtful: boolean)
 }
 
 /**
- * Returns true if the candidate won: by a majority of shards without doubt, or by the votes of all shards. If every
- * shard confirms that its log is no better than the candidate's, electing the candidate loses nothing that is still on
- * any disk.
+ * Returns true if the candidate won. It needs a majority, in which shards in doubt count only in two cases:
+ *
+ * - It was the master of its log's epoch in this run, so it has all that they may have lost.
+ * - Every shard that still exists has voted for it, so electing it loses nothing that any of them has.
  */
-export function carries ({ settings }: ShardState, votes: Ballots): boolean {
+export function carries ({ settings, hard, masteredEpoch, retired }: ShardState, votes: Ballots): boolean {
   const certain = [...votes.values()].filter(({ doubtful }) => !doubtful).length
 
-  return certain >= settings.majority || votes.size === settings.descriptor.shards.length
+  return certain >= settings.majority || (votes.size >= settings.majority && (
+    masteredEpoch === hard.logEpoch ||
+    settings.descriptor.shards.every((_, shard) => votes.has(shard) || retired.includes(shard))
+  ))
 }
 
 /**

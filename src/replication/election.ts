@@ -1,6 +1,6 @@
 /** Elections: PreVote, which changes nothing at its receiver, then Vote. */
 import { leap } from '../base/peer-claims.js'
-import { carries, ownBallot, ownDoubt, shouldRaiseEpoch, takeBallot } from './doubt.js'
+import { carries, doubtOfVote, ownBallot, shouldRaiseEpoch, takeBallot } from './doubt.js'
 import { becomeMaster } from './replicate.js'
 import { isPromised, send, sendPromise, writeHardState } from './outbox.js'
 import {
@@ -110,7 +110,7 @@ export function receivePreVote (state: ShardState, from: ShardIndex, message: Pr
     type: 'preVoteAnswer',
     epoch: granted ? message.epoch : hard.epoch,
     granted,
-    doubt: ownDoubt(state)
+    doubt: doubtOfVote(state, message)
   })
 }
 
@@ -142,7 +142,7 @@ export function receiveVote (state: ShardState, from: ShardIndex, message: Vote)
     state.masterGone = false
     resetElection(state)
   }
-  sendPromise(state, from, { type: 'voteAnswer', epoch: hard.epoch, granted, doubt: ownDoubt(state) })
+  sendPromise(state, from, { type: 'voteAnswer', epoch: hard.epoch, granted, doubt: doubtOfVote(state, message) })
 }
 
 export function receiveVoteAnswer (state: ShardState, from: ShardIndex, message: VoteAnswer): void {

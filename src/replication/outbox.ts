@@ -61,6 +61,7 @@ export function cutLog (state: ShardState, height: Height): void {
 
   log.cut(height)
   state.producers.cut(log)
+  state.masteredEpoch = undefined
   state.matched = Math.min(state.matched, height)
   state.restoredEnd = Math.min(state.restoredEnd, height)
   state.logWriteId = currentId(state)

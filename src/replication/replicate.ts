@@ -19,6 +19,7 @@ export function becomeMaster (state: ShardState): void {
   state.role = 'master'
   state.master = settings.self
   state.preVotes = undefined
+  state.masteredEpoch = state.hard.epoch
   state.start = log.end
   state.matched = log.end
   state.heartbeatMs = state.nowMs

@@ -150,6 +150,10 @@ export interface ShardState {
   /** shards that answered yes to the current PreVote */
   preVotes?: Ballots
   votes: Ballots
+  /** the last epoch that this shard has won in this run, unless its log was cut since */
+  masteredEpoch?: Epoch
+  /** the shards that will never vote again, because their files or their nodes are gone */
+  retired: readonly ShardIndex[]
 
   /** as follower, in this epoch: up to where the log agrees with the master's, and the master's commit position */
   matched: Height

@@ -50,10 +50,14 @@ export function step (state: ShardState, event: ShardEvent): Ready {
       heard(state, event.from)
       break
     case 'connected':
+      state.retired = state.retired.filter(shard => shard !== event.from)
       connectionChanged(state, event.from)
       askWhoIsBack(state, event.from)
       break
     case 'disconnected':
+      if (event.isRetired === true && !state.retired.includes(event.from)) {
+        state.retired = [...state.retired, event.from]
+      }
       connectionChanged(state, event.from)
       if (state.role === 'follower' && state.master === event.from) {
         missMaster(state)

@@ -32,8 +32,8 @@ export interface HardState {
   readonly votedFor?: ShardIndex
   readonly logEpoch: Epoch
   /**
-   * The shard is in doubt (rule 10): its machine went down with unsynced writes while it was in this epoch, so it may
-   * have lost blocks that it had acknowledged. It doesn't count until it has adopted a later epoch.
+   * The shard is in doubt (rule 10): it restarted in this epoch, and may have lost blocks that it had acknowledged. It
+   * doesn't count until it has adopted a later epoch.
    */
   readonly doubt?: Epoch
 }
@@ -247,7 +247,8 @@ export type ShardEvent =
   | { readonly type: 'message', readonly from: ShardIndex, readonly message: InboundMessage }
   /** the node of shard `from` is alive, and the same process as when it last sent something about this segment */
   | { readonly type: 'heard', readonly from: ShardIndex, /** when that was @default now */ readonly atMs?: number }
-  | { readonly type: 'disconnected', readonly from: ShardIndex }
+  /** with `isRetired`, the shard no longer takes part, unless it is `connected` again */
+  | { readonly type: 'disconnected', readonly from: ShardIndex, readonly isRetired?: boolean }
   | { readonly type: 'connected', readonly from: ShardIndex }
   | Propose
   | SealRequest

@@ -29,6 +29,7 @@ import {
   writeIntoReserved,
   writeNewSegment
 } from './segments/segment-recovery.js'
+import { LOST_BOOT } from './segment-store.js'
 import type { Clock } from '../base/clock.js'
 import type {
   CertifiedSeal,
@@ -117,6 +118,8 @@ export class DiskStorage implements Storage, SegmentContext {
   readonly #changing = new Map<SegmentId, PQueue>()
   readonly #marks = new Map<SegmentId, Height>()
   readonly #decided = new Map<SegmentId, Height>()
+  /** exactly how far the segments were synced that this process has closed, such as after a write to a full disk */
+  readonly #closedAt = new Map<SegmentId, Height>()
   #stopMarkTimer: (() => void) | undefined
   #marking: Promise<void> = Promise.resolve()
   #closed = false
@@ -172,11 +175,11 @@ export class DiskStorage implements Storage, SegmentContext {
   }
 
   async putShard (record: ShardRecord): Promise<void> {
-    await this.#state.putShard(record)
+    await this.#withMark(record.segment, async mark => await this.#state.putShard(record, mark))
   }
 
   async putHardState (segment: SegmentId, hardState: HardState): Promise<void> {
-    await this.#state.putHardState(segment, hardState)
+    await this.#withMark(segment, async mark => await this.#state.putHardState(segment, hardState, mark))
   }
 
   markSynced (segment: SegmentId, end: Height): void {
@@ -391,6 +394,10 @@ export class DiskStorage implements Storage, SegmentContext {
   }
 
   left (segment: SegmentId): void {
+    const store = this.#stores.get(segment)
+    if (store?.sealed === false) {
+      this.#closedAt.set(segment, store.durableEnd)
+    }
     this.#stores.delete(segment)
   }
 
@@ -409,13 +416,23 @@ export class DiskStorage implements Storage, SegmentContext {
    * Writes the journal's content to the files, lists the files, and completes removals that an earlier process began.
    */
   async #load (): Promise<void> {
-    await this.disk.recover(async (path, err) => {
-      if (isRefused(err) && !isUnreadable(err)) {
-        throw err
+    await this.disk.recover({
+      onFailure: async (path, err) => {
+        if (isRefused(err) && !isUnreadable(err)) {
+          throw err
+        }
+        // the other nodes' shards replace it, like any failed file
+        this.#onWarning(refusal(path, err))
+        await this.#quarantine.move(path)
+      },
+      onInvalid: async journal => {
+        // the damage may be in a path, so either of its two ids counts
+        const ids = new Set(journal.toString('latin1').match(/(?<=\/)\w{32,64}(?=\/)|[0-9a-f]{16}(?=\.data)/g))
+        const named = (await this.#state.shards()).filter(shard =>
+          ids.has(shard.stream) || ids.has(keyOf(shard.segment))
+        )
+        await Promise.all(named.map(async record => await this.#doubt(record)))
       }
-      // the other nodes' shards replace it, like any failed file
-      this.#onWarning(refusal(path, err))
-      await this.#quarantine.move(path)
     })
     await this.disk.makeFolder(STREAMS_FOLDER)
     await this.disk.makeFolder(RESERVED_FOLDER)
@@ -536,7 +553,12 @@ export class DiskStorage implements Storage, SegmentContext {
     const seal = await this.#state.seal(segment)
     let content: SegmentContent
     if (seal == null) {
-      content = await recoverOpen(this.disk, files.path, segment, await this.#state.mark(segment) ?? 0)
+      content = await recoverOpen(this.disk, files.path, segment, await this.#state.mark(segment) ?? 0, async end => {
+        if (end < (this.#closedAt.get(segment) ?? Infinity)) {
+          await this.#doubt(await this.#state.shard(segment))
+        }
+      })
+      this.#closedAt.delete(segment)
       files.bytes = wholePages(content.header.descriptor.capacity)
       files.writtenBytes = content.log.offset
     } else {
@@ -567,6 +589,24 @@ export class DiskStorage implements Storage, SegmentContext {
     await this.#keys.remove(path).catch((err: unknown) => {
       throw refusal(`${path}.keys`, err)
     })
+  }
+
+  /**
+   * Writes a hard state together with the mark. A shard's `logEpoch` wins elections, so the blocks with which it has
+   * adopted that epoch must never be cut as a torn write.
+   */
+  async #withMark (segment: SegmentId, write: (mark: Height | undefined) => Promise<void>): Promise<void> {
+    const store = this.#stores.get(segment)
+    const writing = write(store?.sealed === false && store.usedBytes > 0 ? store.durableEnd : undefined)
+    this.#marking = Promise.allSettled([this.#marking, writing]).then(() => {})
+    await writing
+  }
+
+  /** Records durably that an open shard may have lost writes. */
+  async #doubt (record: ShardRecord | undefined): Promise<void> {
+    if (record?.state === 'opened') {
+      await this.#state.putShard({ ...record, unsyncedBoot: LOST_BOOT })
+    }
   }
 
   #mark (marks: Map<SegmentId, Height>, segment: SegmentId, end: Height): void {
@@ -617,6 +657,7 @@ export class DiskStorage implements Storage, SegmentContext {
     await this.#stores.get(segment)?.close()
     this.#marks.delete(segment)
     this.#decided.delete(segment)
+    this.#closedAt.delete(segment)
   }
 
   /** A disk that can't be written to has no free space. */

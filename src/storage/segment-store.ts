@@ -19,6 +19,9 @@ import type {
 } from '../chain/index.js'
 import type { HardState } from '../replication/types.js'
 
+/** A boot id that no machine has. As `unsyncedBoot`, it means that the log may have lost writes in any case. */
+export const LOST_BOOT = 'writes may be lost'
+
 /** The header of a segment's file. */
 export interface SegmentHeader {
   readonly stream: StreamId
@@ -235,11 +238,9 @@ export interface Storage {
   shards(): Promise<ShardRecord[]>
   /** Returns the record of a segment's shard; undefined if there is none. */
   shard(segment: SegmentId): Promise<ShardRecord | undefined>
-  /** Durable when it resolves. */
+  /** Durable when it resolves, together with how far the segment is synced. */
   putShard(record: ShardRecord): Promise<void>
-  /**
-   * Changes only the hard state of a record. Durable when it resolves. @throws {UnknownSegmentError} without a record
-   */
+  /** Like `putShard`, but changes only the hard state. @throws {UnknownSegmentError} without a record */
   putHardState(segment: SegmentId, hardState: HardState): Promise<void>
   /** Records up to which height the segment is synced. Not durable immediately: lags by a second at most. */
   markSynced(segment: SegmentId, end: Height): void
@@ -302,9 +303,10 @@ export interface Storage {
    */
   create(header: SegmentHeader): Promise<SegmentStore>
   /**
-   * Opens a segment. If it isn't sealed: verifies all its frames and cuts a torn tail; `end` of the result is what
-   * remains, all of it synced. If it is sealed: checks header, size, seal and index; `verify` checks the rest. All
-   * callers share the same open store.
+   * Opens a segment. If it isn't sealed: verifies all its frames and cuts an invalid tail; `end` of the result is what
+   * remains, all of it synced. If that tail may have been synced before, the shard's record gets {@link LOST_BOOT}
+   * first. If it is sealed: checks header, size, seal and index; `verify` checks the rest. All callers share the same
+   * open store.
    *
    * @throws {CorruptSegmentError} if something below the last known sync is damaged, or the file is missing
    * @throws {UnknownSegmentError} if there is neither a file nor a record

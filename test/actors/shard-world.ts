@@ -79,7 +79,10 @@ export class WorldNode {
       peers: this.#peers(),
       clock,
       log,
-      catalog: { genesisOf: stream => world.geneses.get(stream) },
+      catalog: {
+        genesisOf: stream => world.geneses.get(stream),
+        removedAt: peer => world.removed.has(peer) ? 0 : undefined
+      },
       maintenance: world.options,
       nodeOptions: { scrubPeriodMs: 0, lowerEpochs, ...world.options }
     })
@@ -106,8 +109,8 @@ export class WorldNode {
     }
   }
 
-  /** Ends the process; the disk stays as it is. */
-  async stop (): Promise<void> {
+  /** Ends the process. The disk stays as it is, or loses what isn't synced. */
+  async stop ({ losesPower = false } = {}): Promise<void> {
     if (!this.isUp) {
       return
     }
@@ -117,7 +120,7 @@ export class WorldNode {
     })
     await this.finder.stop()
     await this.runtime.stopShards()
-    this.storage = await this.storage.reopen()
+    this.storage = await (losesPower ? this.storage.crash() : this.storage.reopen())
   }
 
   /** Loses its data directory, and replaces it with an empty one. */
@@ -214,6 +217,8 @@ export class ShardWorld {
   readonly listLies = new Map<string, (answer: LookupAnswer) => LookupAnswer>()
   /** what a node's statements are turned into on the way, by peer id */
   readonly statementLies = new Map<string, (statement: Statement) => Statement>()
+  /** peer ids of the nodes that the catalog lists as removed */
+  readonly removed = new Set<string>()
   /** height in the catalog after the last change of the members */
   membersAsOf = 0
   /** the nodes that were asked for copies, in order */

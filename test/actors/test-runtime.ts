@@ -27,6 +27,7 @@ export class TestRuntime extends ShardRuntime {
       authorise: async () => {},
       genesisOf: () => undefined,
       isPurged: () => false,
+      removedAt: () => undefined,
       isBeforeReturn: () => false,
       partitionCount: () => 1,
       lastRecoveryOf: () => undefined,

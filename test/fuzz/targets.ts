@@ -429,7 +429,7 @@ export const TARGETS: readonly Target[] = [
     name: 'files of segments',
     samples: [data],
     read: async bytes => {
-      await recoverOpen(await onDisk('segment.data', bytes), 'segment', segment, 0)
+      await recoverOpen(await onDisk('segment.data', bytes), 'segment', segment, 0, async () => {})
     }
   },
   {

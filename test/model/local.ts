@@ -189,6 +189,10 @@ export class Locals {
       round: 0,
       roundAsked: 0,
       preVotes: undefined,
+      // it only affects the votes of shards in doubt
+      masteredEpoch: core.settings.lazy && core.masteredEpoch === core.hard.logEpoch || core.role === 'master'
+        ? core.masteredEpoch
+        : undefined,
       pending: core.pending.map(({ id, end }) => ({ id: shift(id), end })),
       unsynced: core.unsynced.map(({ id, end }) => ({ id: shift(id), end })),
       adopting: core.adopting == null ? undefined : { ...core.adopting, id: shift(core.adopting.id) }

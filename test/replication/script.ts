@@ -121,6 +121,9 @@ export class Script {
     disconnect: args => {
       this.#run(args.shard, { type: 'disconnected', from: args.number('from', 0) })
     },
+    retire: args => {
+      this.#run(args.shard, { type: 'disconnected', from: args.number('from', 0), isRetired: true })
+    },
     connect: args => {
       this.#run(args.shard, { type: 'connected', from: args.number('from', 0) })
     },

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { decodeBatches, encodeBatch } from '../../src/storage/disk/journal-batch.js'
+import { decodeBatches, encodeBatch, hasInvalidBatch, NO_BATCH } from '../../src/storage/disk/journal-batch.js'
 import { JOURNAL_FILE } from '../../src/storage/disk/journal.js'
 import { MemoryDisk } from './memory-disk.js'
 import { FILE_BYTES, filled, HALF_BYTES, journaled, textOf } from './journaled.js'
@@ -41,6 +41,24 @@ describe('batches of the journal', () => {
       expect(texts(whole.subarray(0, at)), `${at} bytes`).to.have.length(at < firstBytes ? 0 : 1)
     }
     expect(texts(Buffer.concat([...second, ...first]))).to.have.length(1)
+  })
+
+  it('are invalid with any changed byte or a lost beginning, but not if zeros or older ones follow', () => {
+    const third = encodeBatch({ number: 9, writes: [write('c', 0, 'four')] })
+    const zeros = Buffer.alloc(1024)
+    const whole = Buffer.concat([...first, ...second, ...third])
+    const secondAt = Buffer.concat(first).length
+    const isInvalid = (...parts: Uint8Array[]): boolean => hasInvalidBatch([Buffer.concat([...parts, zeros]), zeros])
+    for (let at = 0; at < whole.length; at++) {
+      const damaged = Buffer.from(whole)
+      damaged[at]! ^= 1
+      expect(isInvalid(damaged), `byte ${at}`).to.equal(true)
+    }
+    expect(isInvalid(Buffer.from(whole).fill(0, secondAt, secondAt + 60))).to.equal(true)
+
+    expect([isInvalid(), isInvalid(whole), isInvalid(...third, ...first, ...second)]).to.eql([false, false, false])
+    const emptied = Buffer.concat([...first, ...second, zeros]).fill(0, 0, NO_BATCH.length)
+    expect(hasInvalidBatch([emptied, Buffer.concat([...third, zeros])])).to.equal(false)
   })
 })
 

@@ -20,7 +20,7 @@ export async function journaled (memory: MemoryDisk, {
   }
 }: JournaledOptions = {}): Promise<JournaledDisk> {
   const disk = new JournaledDisk(memory, { directWrites: 0, halfBytes })
-  await disk.recover(onFailure)
+  await disk.recover({ onFailure, onInvalid: async () => {} })
   const file = await disk.open('first', 'make')
   while (memory.sizeOf(JOURNAL_FILE) < 0) {
     await file.writeDurably([Buffer.alloc(1)], 0)

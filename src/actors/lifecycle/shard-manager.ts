@@ -106,7 +106,7 @@ export interface ShardManagerOptions {
   readonly log: Logger
   /** @default no metrics */
   readonly meter?: Meter
-  readonly events: Events<ShardManagerEvents & { 'catalog:changed': unknown }>
+  readonly events: Events<ShardManagerEvents & { 'catalog:changed': unknown, 'members:changed': unknown }>
   /**
    * the catalog, which a node needs before anything else: the start waits only for its shard @default the start waits
    * for all shards
@@ -191,6 +191,11 @@ export class ShardManager {
         if (owner.role === 'master' && owner.needsFence) {
           owner.post({ type: 'flush' }) // an idle master wouldn't notice it
         }
+      }
+    })
+    options.events.on('members:changed', () => {
+      for (const owner of this.#shards) {
+        owner.loseRemoved()
       }
     })
   }
@@ -531,7 +536,7 @@ export class ShardManager {
       const store = await storage.open(segment)
       if (store.cutAtOpen != null) {
         log(
-          'segment %s: removed %d incomplete bytes from its end: %s',
+          'segment %s: removed %d bytes of an interrupted or damaged write from its end: %s',
           segment,
           store.cutAtOpen.bytes,
           store.cutAtOpen.reason
@@ -545,7 +550,8 @@ export class ShardManager {
       )
       return this.#startOwner({
         store,
-        record: await afterRestart(storage, record),
+        // opening the file may have changed the record
+        record: await afterRestart(storage, await storage.shard(segment) ?? record),
         markedCommitEnd: await storage.markedCommitEnd(segment)
       }, false)
     } catch (err) {
@@ -642,6 +648,7 @@ export class ShardManager {
         owner.meet(peerId, incarnation)
       }
     }
+    owner.loseRemoved()
     const { number, settings, shards, master } = owner.descriptor
     if (
       number === 0 && settings.partitions != null && master !== owner.self &&

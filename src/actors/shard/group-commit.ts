@@ -10,6 +10,7 @@
  * have lost this data.
  */
 import { NO_METER } from '../../base/meter.js'
+import { LOST_BOOT } from '../../storage/segment-store.js'
 import type { SegmentId } from '../../chain/index.js'
 import type { Outbound, Ready } from '../../replication/types.js'
 import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
@@ -22,8 +23,6 @@ const SYNC_INTERVAL_MS = 50
 const AHEAD_BYTES_MAX = 32 * 1024 * 1024
 /** how long a log must be fully synced before its record is marked clean, in ms: marking costs a database write */
 const CLEAN_AFTER_MS = 5_000
-/** a boot id that no machine has: a failed sync may have lost acknowledged data */
-const FAILED_SYNC = 'a sync failed'
 
 /** What a round has achieved for everything up to its `writeId`. */
 export type Made = 'synced' | 'written'
@@ -290,7 +289,7 @@ export class GroupCommit {
 
     try {
       await Promise.allSettled([this.#put]) // no write in progress may overtake this one
-      await this.#putBoot(FAILED_SYNC)
+      await this.#putBoot(LOST_BOOT)
     } catch (err) {
       this.#options.onError(
         new AggregateError(

@@ -59,8 +59,8 @@ export async function withEpochsLeft (storage: Storage, record: ShardRecord): Pr
 }
 
 /**
- * Updates the record of a shard after a restart. If the machine went down before all of its log was on disk, the shard
- * is marked as doubtful (rule 10 of replication), on disk before it sends anything.
+ * Updates the record of a shard after a restart. If its log may lack blocks that it had acknowledged, the shard is
+ * marked as doubtful (rule 10 of replication), on disk before it sends anything.
  */
 export async function afterRestart (storage: Storage, record: ShardRecord): Promise<ShardRecord> {
   const { unsyncedBoot, hardState, certificate } = record

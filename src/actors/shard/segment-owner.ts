@@ -88,7 +88,7 @@ export interface SegmentOwnerOptions {
   readonly justOpened: boolean
   /** known commit end of the log */
   readonly markedCommitEnd?: Height
-  readonly catalog: Pick<ShardCatalog, 'recoveryKeys' | 'hasHadRecoveryKeys' | 'partitionCount'>
+  readonly catalog: Pick<ShardCatalog, 'recoveryKeys' | 'hasHadRecoveryKeys' | 'partitionCount' | 'removedAt'>
   readonly signer: Signer
   readonly certificateVerifier: CertificateVerifier
   readonly peers: ShardPeers
@@ -145,7 +145,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   readonly self: ShardIndex
   readonly openProof: OpenProof
   readonly sealing: Sealing<AppendMessage>
-  /** retired shards and the reasons: their files failed, or their node has another data directory */
+  /** retired shards and the reasons: their files failed, or their node was removed or has another data directory */
   readonly lost = new Map<ShardIndex, string>()
   /** shards that have sent implausible data; logged once for each */
   readonly #implausibleShards = new Set<ShardIndex>()
@@ -285,7 +285,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   /** Records that a shard is retired: if it was master, another one is elected. */
   lose (shard: ShardIndex, why: string): void {
     this.lost.set(shard, why)
-    this.post({ type: 'disconnected', from: shard })
+    this.post({ type: 'disconnected', from: shard, isRetired: true })
   }
 
   /** Records a connected node and its data directory; if that isn't the one with its shard, the shard is lost. */
@@ -294,6 +294,15 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     if (shard !== -1 && this.shardIndexOf(peer, incarnation) === -1) {
       this.lose(shard, `has another data directory (${incarnation})`)
     }
+  }
+
+  /** Retires the shards of nodes that were removed from the cluster. */
+  loseRemoved (): void {
+    this.descriptor.shards.forEach(({ peerId }, shard) => {
+      if (shard !== this.self && !this.lost.has(shard) && this.#options.catalog.removedAt(peerId) != null) {
+        this.lose(shard, 'was removed from the cluster')
+      }
+    })
   }
 
   /**

@@ -145,7 +145,7 @@ export class NodeStatusReader {
         lastTimestamp: owner.lastTimestamp,
         reason: owner.status.doubt == null
           ? shortageOf(shardReplacer.shortage(owner))
-          : 'in doubt: its machine went down with unsynced writes'
+          : 'in doubt: it may have lost its last writes, and waits for the other shards'
       }
     }
   }

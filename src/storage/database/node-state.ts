@@ -115,20 +115,21 @@ export class NodeState {
     return bytes == null ? undefined : named(KEY.shard(segment), () => decodeRecord(bytes, () => hardState))
   }
 
-  async putShard (record: ShardRecord): Promise<void> {
+  /** @param mark - written along with it, if given */
+  async putShard (record: ShardRecord, mark?: Height): Promise<void> {
     const { segment } = record
     this.#known.add(segment)
     await this.#values.write([
       [KEY.shard(segment), encodeRecord(record)],
-      [KEY.hardState(segment), StoredHardState.encode(record.hardState)]
+      ...hardStateChanges(segment, record.hardState, mark)
     ], true)
   }
 
-  async putHardState (segment: SegmentId, hardState: HardState): Promise<void> {
+  async putHardState (segment: SegmentId, hardState: HardState, mark?: Height): Promise<void> {
     if (!this.knows(segment)) {
       throw new UnknownSegmentError(segment)
     }
-    await this.#values.write([[KEY.hardState(segment), StoredHardState.encode(hardState)]], true)
+    await this.#values.write(hardStateChanges(segment, hardState, mark), true)
   }
 
   /** Returns up to which height the segment is known to be synced. */
@@ -146,10 +147,9 @@ export class NodeState {
     decided: ReadonlyMap<SegmentId, Height>,
     durable: boolean
   ): Promise<void> {
-    const change = (key: string, end: Height): Change => [key, Buffer.from(String(end))]
     await this.#values.write([
-      ...[...marks].map(([segment, end]) => change(KEY.mark(segment), end)),
-      ...[...decided].map(([segment, end]) => change(KEY.decided(segment), end))
+      ...[...marks].map(([segment, end]) => heightChange(KEY.mark(segment), end)),
+      ...[...decided].map(([segment, end]) => heightChange(KEY.decided(segment), end))
     ], durable)
   }
 
@@ -338,6 +338,17 @@ function named<T> (key: string, decode: () => T): T {
   } catch (err) {
     throw new StorageError(`The node's database is damaged at ${key}: ${(err as Error).message}`, { cause: err })
   }
+}
+
+function heightChange (key: string, end: Height): Change {
+  return [key, Buffer.from(String(end))]
+}
+
+function hardStateChanges (segment: SegmentId, hardState: HardState, mark: Height | undefined): Change[] {
+  return [
+    [KEY.hardState(segment), StoredHardState.encode(hardState)],
+    ...mark == null ? [] : [heightChange(KEY.mark(segment), mark)]
+  ]
 }
 
 function encodeRecord (record: ShardRecord): Uint8Array {

@@ -81,26 +81,59 @@ function hashOf (batch: Buffer): Buffer {
   return createHash('sha256').update(batch.subarray(0, HASHED_HEAD_BYTES)).update(batch.subarray(HEAD_BYTES)).digest()
 }
 
-/**
- * Iterates over the complete batches at the beginning of a journal file. Anything after them is torn or older, and was
- * never acknowledged.
- */
-export function* decodeBatches (file: Buffer): Generator<Batch, void, undefined> {
+/** Iterates over the complete batches at the beginning of a journal's half. Returns the offset after them. */
+export function* decodeBatches (file: Buffer): Generator<Batch, number, undefined> {
   let at = 0
   let last: number | undefined
   for (;;) {
     const bytes = lengthAt(file, at)
-    if (bytes == null) {
-      return
-    }
-    const batch = decodeBatch(file.subarray(at, at + bytes))
+    const batch = bytes == null ? undefined : decodeBatch(file.subarray(at, at + bytes))
     if (batch == null || (last != null && batch.number !== last + 1)) {
-      return
+      return at
     }
     yield batch
     last = batch.number
-    at += bytes
+    at += bytes!
   }
+}
+
+/**
+ * Returns true if the complete batches are followed by a newer one that is torn or damaged, and not just by zeros or
+ * the remains of older ones.
+ */
+export function hasInvalidBatch (halves: readonly Buffer[]): boolean {
+  const ends = halves.map(half => {
+    const batches = decodeBatches(half)
+    let last: number | undefined
+    let step = batches.next()
+    for (; step.done !== true; step = batches.next()) {
+      last = step.value.number
+    }
+    return { last, rest: half.subarray(step.value) }
+  })
+  const newest = Math.max(...ends.map(({ last }) => last ?? -Infinity))
+
+  return ends.some(({ last, rest }) => {
+    if (last == null && rest.subarray(0, HEAD_BYTES).some(byte => byte !== 0)) {
+      return true
+    }
+    const bytes = lengthAt(rest, 0)
+    if (numberAt(rest, 0) === (last ?? newest) + 1 || (bytes != null && decodeBatch(rest.subarray(0, bytes)) == null)) {
+      return true
+    }
+    for (let at = rest.indexOf(MAGIC); at !== -1; at = rest.indexOf(MAGIC, at + 1)) {
+      const ahead = numberAt(rest, at) - (last ?? newest)
+      if (ahead > 0 && ahead < rest.length / HEAD_BYTES) {
+        return true
+      }
+    }
+    return false
+  })
+}
+
+/** Returns the number of the batch that may begin there; NaN at the end of the bytes. */
+function numberAt (file: Buffer, at: number): number {
+  return at + HEAD_BYTES > file.length ? NaN : Number(file.readBigUInt64LE(at + 16))
 }
 
 /** Returns the length of the batch that seems to begin there. */
@@ -137,5 +170,5 @@ function decodeBatch (bytes: Buffer): Batch | undefined {
     row = pathEnd
   }
 
-  return { number: Number(bytes.readBigUInt64LE(16)), writes }
+  return { number: numberAt(bytes, 0), writes }
 }

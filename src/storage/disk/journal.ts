@@ -8,7 +8,7 @@
  * overwritten elsewhere, it is cancelled in the journal.
  */
 import { newName, orIfMissing, refusal, writeWhole, zeroPieces } from './disk.js'
-import { bytesOf, decodeBatches, encodeBatch, forgettingBytes, NO_BATCH } from './journal-batch.js'
+import { bytesOf, decodeBatches, encodeBatch, forgettingBytes, hasInvalidBatch, NO_BATCH } from './journal-batch.js'
 import type { Clock } from '../../base/clock.js'
 import type { Disk, DiskFile } from './disk.js'
 import type { JournalWrite } from './journal-batch.js'
@@ -419,12 +419,21 @@ export class Journal {
   }
 }
 
+/** What a recovery reports. The journal stays until these calls have resolved. */
+export interface JournalRecovery {
+  /** called for a file that can't be written: what the system returns of it can't be trusted */
+  readonly onFailure: (path: string, err: unknown) => Promise<void>
+  /** called with the journal's bytes if a batch is torn or damaged: the files that it names may lack durable writes */
+  readonly onInvalid: (journal: Buffer) => Promise<void>
+}
+
 /** Writes what an earlier process left in the journal to its files, and removes the journal. */
-export async function recoverJournal (
-  disk: Disk,
-  onFailure: (path: string, err: unknown) => Promise<void>
-): Promise<void> {
-  for (const [path, writes] of await readJournal(disk)) {
+export async function recoverJournal (disk: Disk, { onFailure, onInvalid }: JournalRecovery): Promise<void> {
+  const file = await readWhole(disk, JOURNAL_FILE)
+  if (hasInvalidBatch(halvesOf(file))) {
+    await onInvalid(file)
+  }
+  for (const [path, writes] of await writesIn(disk, file)) {
     await writeAgain(disk, path, writes).catch(async (err: unknown) => {
       await onFailure(path, err)
     })
@@ -443,16 +452,21 @@ async function removeJournal (disk: Disk): Promise<void> {
 
 /** Returns the writes that recovery has to repeat, by path, in their original order. */
 export async function readJournal (disk: Pick<Disk, 'open'>): Promise<Map<string, JournalWrite[]>> {
+  return await writesIn(disk, await readWhole(disk, JOURNAL_FILE))
+}
+
+function halvesOf (file: Buffer): Buffer[] {
+  return [file.subarray(0, file.length / 2), file.subarray(file.length / 2)]
+}
+
+async function writesIn (disk: Pick<Disk, 'open'>, file: Buffer): Promise<Map<string, JournalWrite[]>> {
   const writes = new Map<string, JournalWrite[]>()
-  const file = await readWhole(disk, JOURNAL_FILE)
   const forgotten = new Map(
     [...decodeBatches(await readWhole(disk, FORGOTTEN_FILE))].flatMap(batch => batch.writes).map((
       { path, at }
     ) => [path, at])
   )
-  const halves = [file.subarray(0, file.length / 2), file.subarray(file.length / 2)].map(
-    half => [...decodeBatches(half)]
-  )
+  const halves = halvesOf(file).map(half => [...decodeBatches(half)])
   const batches = halves.sort(([a], [b]) => (a?.number ?? 0) - (b?.number ?? 0)).flat()
   for (const write of batches.flatMap(({ number, writes }) =>
     writes.filter(({ path }) => number > (forgotten.get(path) ?? -1))

@@ -7,7 +7,7 @@ import { isMissing } from './disk.js'
 import { bytesOf } from './journal-batch.js'
 import { Journal, recoverJournal } from './journal.js'
 import type { Disk, DiskEntry, DiskFile, DiskMode, DiskRoom } from './disk.js'
-import type { Journaled } from './journal.js'
+import type { Journaled, JournalRecovery } from './journal.js'
 
 /** Node's default number of I/O threads: so many writes don't have to wait for one another */
 const DIRECT_WRITES = 4
@@ -46,14 +46,9 @@ export class JournaledDisk implements Disk {
     this.#options = options
   }
 
-  /**
-   * Writes what an earlier process left in the journal to its files. Call it before opening any file.
-   *
-   * @param onFailure - called for a file that can't be written, before the journal is removed: what the system returns
-   *   of it can't be trusted
-   */
-  async recover (onFailure: (path: string, err: unknown) => Promise<void>): Promise<void> {
-    await recoverJournal(this.#disk, onFailure)
+  /** Writes what an earlier process left in the journal to its files. Call it before opening any file. */
+  async recover (options: JournalRecovery): Promise<void> {
+    await recoverJournal(this.#disk, options)
   }
 
   /** Overwrites the journal's content. Returns false if that isn't possible yet. */

@@ -1,8 +1,9 @@
 /**
  * Creates segments from files, and reopens them after any kind of interruption.
  *
- * Everything below the mark is known to have been synced. Invalid data above it is a torn tail, which was never
- * acknowledged, and is cut. Below the mark it is corruption.
+ * Everything below the mark is known to have been synced, so invalid data there is corruption. Above the mark it is
+ * cut. It is usually a torn write, but the mark lags, so it may as well be damage to blocks that were acknowledged. The
+ * file alone can't tell (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018).
  */
 import { bytesEqual, hashToId, idToHash, parseFrame, verifyFrame } from '../../chain/index.js'
 import { CorruptSegmentError } from '../../base/errors.js'
@@ -26,6 +27,11 @@ import type { SegmentHeader } from '../segment-store.js'
 import type { LogEnd, WalkEnd } from './segment-walk.js'
 
 const COPY_BYTES = 1024 * 1024
+/**
+ * how many bytes after the last frame must be zero, since a lost page looks like the end. Reading the whole rest of
+ * thousands of files would delay a start by minutes
+ */
+const CLEAN_END_BYTES = 64 * 1024
 
 /** What recovery found in the files. */
 export interface SegmentContent {
@@ -85,9 +91,11 @@ export function emptyContent (file: DiskFile, header: SegmentHeader): SegmentCon
 }
 
 /**
- * Opens a segment that isn't sealed: reads all of it and cuts a torn tail. The rest is durable when it resolves.
+ * Opens a segment that isn't sealed: reads all of it and cuts an invalid tail. The rest is durable when it resolves.
  *
  * @param mark - height below which everything is known to have been synced
+ * @param beforeCut - called with the end of the valid frames if others may have followed. The file keeps the evidence
+ *   until it resolves
  * @throws {CorruptSegmentError} if anything below the mark is missing or damaged
  * @throws {StorageError} for other disk errors
  */
@@ -95,7 +103,8 @@ export async function recoverOpen (
   disk: Disk,
   path: string,
   segment: SegmentId,
-  mark: Height
+  mark: Height,
+  beforeCut: (end: Height) => Promise<void>
 ): Promise<SegmentContent> {
   return await withFile(disk, `${path}.data`, 'write', async file => {
     const header = await readSegmentHeader(file)
@@ -111,23 +120,36 @@ export async function recoverOpen (
       )
     }
 
+    const reason = log.fault ??
+      (log.sealed ? undefined : await whyNotClean(file, log.offset, size, header.descriptor.capacity))
+    if (reason != null && !log.sealed) {
+      await beforeCut(log.end)
+    }
     await writeAgain(file, index, mark, log)
-    const bytes = log.fault == null ? 0 : await usedBytesFrom(file, log.offset, size)
+    const cutAtOpen = reason == null ? undefined : { bytes: await usedBytesFrom(file, log.offset, size), reason }
     // a power cut may have kept later pages and lost earlier ones: data after the end must never be read as a frame
     await file.truncate(log.offset)
     await file.truncate(wholePages(header.descriptor.capacity))
     await file.sync()
 
-    return {
-      keepFile: true,
-      content: {
-        header,
-        log,
-        open: { file, index },
-        cutAtOpen: log.fault == null ? undefined : { bytes, reason: log.fault }
-      }
-    }
+    return { keepFile: true, content: { header, log, open: { file, index }, cutAtOpen } }
   })
+}
+
+/** Returns why frames may have followed the log, although none begins at its end. */
+async function whyNotClean (
+  file: DiskFile,
+  offset: number,
+  size: number,
+  capacity: number
+): Promise<string | undefined> {
+  if (size <= offset && size < capacity) {
+    return 'the file is truncated'
+  }
+
+  return await usedBytesFrom(file, offset, Math.min(size, offset + CLEAN_END_BYTES)) > 0
+    ? 'data follows a gap'
+    : undefined
 }
 
 /**

@@ -1,4 +1,4 @@
-/* The addon: `maps`, `fileSystem` and `kafka`, and `chain` and `index` where this Node lends its SHA-256. Each part keeps no state of its own. */
+/* The addon: `maps`, `fileSystem`, `checksums` and `kafka`, and `chain` and `index` where this Node lends its SHA-256. Each part keeps no state of its own. */
 #include "addon.h"
 #include "sha256.h"
 
@@ -8,7 +8,8 @@ NAPI_MODULE_INIT() {
     return NULL;
   }
 #endif
-  if (!add_file_system(env, exports) || !add_kafka_batch(env, exports) || (has_sha256() && !(add_chain(env, exports) && add_sealed_index(env, exports)))) {
+  if (!add_file_system(env, exports) || !add_checksums(env, exports) || !add_kafka_batch(env, exports) ||
+      (has_sha256() && !(add_chain(env, exports) && add_sealed_index(env, exports)))) {
     return NULL;
   }
 

@@ -64,6 +64,12 @@ static inline bool add_part(napi_env env, napi_value exports, const char *name, 
     napi_set_named_property(env, exports, name, part) == napi_ok;
 }
 
+/* Only call `crc32c` if this is true. Both exist on x64, and on arm64 with Linux or macOS. */
+bool has_crc32c(void);
+/* `before` is the checksum of the preceding bytes, or 0. */
+uint32_t crc32c(uint32_t before, const uint8_t *bytes, size_t length);
+
+bool add_checksums(napi_env env, napi_value exports);
 bool add_chain(napi_env env, napi_value exports);
 bool add_sealed_index(napi_env env, napi_value exports);
 bool add_maps(napi_env env, napi_value exports);

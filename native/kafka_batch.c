@@ -9,11 +9,7 @@
 #if defined(__x86_64__)
 #include "frame.h"
 
-#include <cpuid.h>
-#include <nmmintrin.h>
 #include <string.h>
-
-#define WITH_CRC __attribute__((target("sse4.2,crc32")))
 
 #define BATCH_HEADER_BYTES 61
 /* bytes before those that the batch's length counts */
@@ -146,18 +142,6 @@ static bool read_record(const uint8_t *bytes, uint32_t length, int64_t frame_tim
   return true;
 }
 
-static WITH_CRC uint32_t crc32c(const uint8_t *bytes, size_t length) {
-  uint64_t crc = UINT32_MAX;
-  for (; length >= 8; bytes += 8, length -= 8) {
-    crc = _mm_crc32_u64(crc, read_u64(bytes));
-  }
-  for (; length > 0; bytes++, length--) {
-    crc = _mm_crc32_u8((uint32_t) crc, *bytes);
-  }
-
-  return ~(uint32_t) crc;
-}
-
 /* Returns the length of the batch; 0 if it doesn't fit, the frame isn't valid, or its times are too far apart for one batch. */
 static size_t to_batch(const frame *in, bool has_records, array out) {
   const int64_t frame_time = (int64_t) (read_u64(in->bytes + AT_TIMESTAMP) / 1000);
@@ -234,7 +218,7 @@ static size_t to_batch(const frame *in, bool has_records, array out) {
   put_u64_be(out.bytes + 35, (uint64_t) latest);
   memset(out.bytes + 43, 0xff, 14); /* producer, its epoch and sequence */
   write_u32_be(out.bytes + 57, count);
-  write_u32_be(out.bytes + 17, crc32c(out.bytes + CRC_END, at - CRC_END));
+  write_u32_be(out.bytes + 17, crc32c(0, out.bytes + CRC_END, at - CRC_END));
 
   return at;
 }
@@ -440,34 +424,16 @@ static napi_value to_batch_call(napi_env env, napi_callback_info info) {
   return result;
 }
 
-/* crc32c(bytes: Uint8Array): number */
-static napi_value crc32c_call(napi_env env, napi_callback_info info) {
-  napi_value argument;
-  size_t count = 1;
-  array in;
-  if (napi_get_cb_info(env, info, &count, &argument, NULL, NULL) != napi_ok || !read_array(env, argument, napi_uint8_array, &in)) {
-    napi_throw_type_error(env, NULL, "These are no bytes");
-    return NULL;
-  }
-  napi_value result = NULL;
-  napi_create_uint32(env, crc32c(in.bytes, in.length), &result);
-
-  return result;
-}
-
 bool add_kafka_batch(napi_env env, napi_value exports) {
-  unsigned int a, b, c, d;
   const napi_property_descriptor properties[] = {
     { "toBatch", NULL, to_batch_call, NULL, NULL, NULL, napi_enumerable, NULL },
-    { "toBlocks", NULL, to_blocks_call, NULL, NULL, NULL, napi_enumerable, NULL },
-    { "crc32c", NULL, crc32c_call, NULL, NULL, NULL, napi_enumerable, NULL }
+    { "toBlocks", NULL, to_blocks_call, NULL, NULL, NULL, napi_enumerable, NULL }
   };
 
-  return __get_cpuid(1, &a, &b, &c, &d) == 0 || (c & bit_SSE4_2) == 0 ||
-    add_part(env, exports, "kafka", properties, sizeof properties / sizeof properties[0]);
+  return !has_crc32c() || add_part(env, exports, "kafka", properties, sizeof properties / sizeof properties[0]);
 }
 #else
-/* Other processors have no such instruction that all of them share. */
+/* Other processors convert in JavaScript. */
 bool add_kafka_batch(napi_env env, napi_value exports) {
   (void) env;
   (void) exports;

@@ -16,7 +16,9 @@ export interface Addon {
   readonly index?: unknown
   /** parts of files as memory; not on Windows */
   readonly maps?: unknown
-  /** makes Kafka's record batches; missing where the processor computes no CRC-32C */
+  /** missing where the processor computes no CRC-32C */
+  readonly checksums?: unknown
+  /** makes Kafka's record batches; only on x64, with `checksums` */
   readonly kafka?: unknown
   /** makes a whole file system durable, and writes to many files in one call; Linux only */
   readonly fileSystem?: unknown

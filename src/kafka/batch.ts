@@ -3,8 +3,8 @@
  * its headers after its value and signed lengths; a Catenary record (`chain/records.ts`) has its value last.
  */
 import { randomFillSync } from 'node:crypto'
-import crc32c from 'crc-32/crc32c.js'
 import { addon } from '../base/addon.js'
+import { crc32c } from '../base/crc32c.js'
 import {
   allocate,
   allocateShared,
@@ -26,7 +26,6 @@ interface NativeBatches {
    * valid, or one batch isn't enough.
    */
   toBatch(frame: Uint8Array, hasRecords: boolean, batch: Uint8Array): number
-  crc32c(bytes: Uint8Array): number
   /**
    * Writes a batch's uncompressed records as blocks, as many as fit into `frame`. `state` has the index of the next
    * record, where it begins, and where the next block begins in the frame. `salts` has 32 random bytes for each block
@@ -45,10 +44,6 @@ interface NativeBatches {
 
 /** undefined where the addon can't be used, or the processor computes no CRC-32C */
 export const nativeBatches = addon.kafka as NativeBatches | undefined
-
-function checksumOf (bytes: Uint8Array): number {
-  return nativeBatches?.crc32c(bytes) ?? crc32c.buf(bytes) >>> 0
-}
 
 const HEADER_BYTES = 61
 /** bytes before those that the batch's length counts */
@@ -115,7 +110,7 @@ export function parseBatch (bytes: Uint8Array): Batch {
   if (bytes.length < HEADER_BYTES || view.getInt8(16) !== MAGIC || view.getInt32(8) + LENGTH_END !== bytes.length) {
     throw new KafkaError(KAFKA.corruptMessage, `Expected one complete record batch, got ${bytes.length} bytes`)
   }
-  if (checksumOf(bytes.subarray(CRC_END)) !== view.getUint32(17)) {
+  if (crc32c(bytes.subarray(CRC_END)) !== view.getUint32(17)) {
     throw new KafkaError(KAFKA.corruptMessage, 'The checksum of the record batch is wrong')
   }
   const attributes = view.getInt16(CRC_END)
@@ -463,7 +458,7 @@ export function markAppendTime (batches: Uint8Array, frame: Frame): void {
     end = at + LENGTH_END + view.getInt32(at + 8)
     view.setInt16(at + CRC_END, view.getInt16(at + CRC_END) | APPEND_TIME_BIT)
     view.setBigInt64(at + 35, BigInt(Math.floor(frame.timestamp / 1000)))
-    view.setUint32(at + 17, checksumOf(batches.subarray(at + CRC_END, end)))
+    view.setUint32(at + 17, crc32c(batches.subarray(at + CRC_END, end)))
   }
 }
 
@@ -601,7 +596,7 @@ function endBatch (
   view.setInt16(51, -1)
   view.setInt32(53, -1)
   view.setInt32(57, count)
-  view.setUint32(17, checksumOf(bytes.subarray(start + CRC_END, at)))
+  view.setUint32(17, crc32c(bytes.subarray(start + CRC_END, at)))
 }
 
 function addRecord (output: Scratch, data: Uint8Array, content: Content, time: number, offset: number): void {

@@ -17,6 +17,7 @@ import type {
   StreamId,
   Timestamp
 } from '../chain/index.js'
+import type { CorruptSegmentError } from '../base/errors.js'
 import type { HardState } from '../replication/types.js'
 
 /** A boot id that no machine has. As `unsyncedBoot`, it means that the log may have lost writes in any case. */
@@ -68,6 +69,8 @@ export interface SegmentStore {
   readonly sealed: boolean
   /** what recovery cut from the file's end when it was opened, undefined if nothing */
   readonly cutAtOpen?: { readonly bytes: number, readonly reason: string }
+  /** is called when any read finds a damaged frame, before that read throws the error */
+  onDamage?: (err: CorruptSegmentError) => void
 
   /**
    * Stages a frame that was filled or verified (it needs `frame.prefixes`). Keeps `frame.bytes` until it is written.
@@ -120,13 +123,9 @@ export interface SegmentStore {
    * few pieces as possible, at most `maxBytes` but at least one frame. Pieces alias the map (valid as long as they are
    * referenced) or staged frames. Empty if there are no frames.
    *
-   * @throws {CorruptSegmentError} if the data isn't a frame, or the file has become shorter
+   * @throws {CorruptSegmentError} if a frame doesn't match its checksum, or the file has become shorter
    */
   read(from: Height, to: Height, maxBytes: number): Uint8Array[]
-  /**
-   * Like `read`, but verifies the chain of everything read from the file. @throws {CorruptSegmentError} if it is broken
-   */
-  readVerified(from: Height, to: Height, maxBytes: number): Uint8Array[]
   /** Returns the frame that contains `height`; undefined if there is none. */
   frameAt(height: Height): FramePlace | undefined
   /** Returns the height of the first block at or after this time; undefined if there is none. */

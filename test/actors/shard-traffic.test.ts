@@ -165,7 +165,7 @@ describe('messages from other nodes to shards', () => {
       store: async () => ({
         header: { descriptorBytes: new Uint8Array(0) },
         load: () => undefined,
-        readVerified: () => []
+        read: () => []
       })
     }
     const scrubber = {
@@ -196,7 +196,7 @@ describe('messages from other nodes to shards', () => {
       end: 3,
       header: { descriptorBytes: Buffer.from('descriptor') },
       load: () => undefined,
-      readVerified: () => [frame.bytes]
+      read: () => [frame.bytes]
     }
     const owner: { store: unknown, openProof: unknown, certificate?: Certificate } = { store, openProof }
     const sealedSegments = { record: () => undefined }

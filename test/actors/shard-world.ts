@@ -10,7 +10,6 @@ import { eventually } from '../cluster/eventually.js'
 import { patientClock } from '../patient-clock.js'
 import { memoryLog } from './fixtures.js'
 import { TestRuntime } from './test-runtime.js'
-import type { SegmentStore } from '../../src/storage/segment-store.js'
 import type { Clock } from '../../src/base/clock.js'
 import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
 import type { ShardPeers } from '../../src/actors/ports.js'
@@ -385,7 +384,7 @@ export class ShardWorld {
   async texts (node: WorldNode, segment: SegmentId): Promise<string[]> {
     const { store, commitEnd } = await node.runtime.shards.readable(segment)
 
-    return (store as SegmentStore).readVerified(store.header.descriptor.baseHeight, commitEnd, Infinity)
+    return store.read(store.header.descriptor.baseHeight, commitEnd, Infinity)
       .flatMap(bytes => [...framesOf(bytes)])
       .filter(frame => frame.kind === BlockKind.data)
       .flatMap(frame => [...frame.data()].map(data => Buffer.from(data).toString()))

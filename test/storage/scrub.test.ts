@@ -93,14 +93,17 @@ describe('verifying a sealed segment', () => {
     expect((await verifyAgain()).some(({ indexMade }) => indexMade)).to.equal(false)
   })
 
-  it('also checks the links of what is read, if the reader relies on them', async () => {
-    expect(store.readVerified(0, store.end, Infinity)).to.have.length(1)
-    const bytes = file('data')
-    const at = bytes.indexOf('and two')
-    bytes[at]! ^= 1
-
-    expect(store.read(0, store.end, Infinity)).to.have.length(1)
-    expect(() => store.readVerified(0, store.end, Infinity)).to.throw(CorruptSegmentError)
+  it('refuses to read a frame with any changed byte, and reads the others', () => {
+    const { offset, length, end } = store.frameAt(0)!
+    const rest = Buffer.concat(store.read(end, store.end, Infinity))
+    for (let at = offset; at < offset + length; at++) {
+      file('data')[at]! ^= 1 << (at % 8)
+      expect(() => store.read(0, store.end, Infinity), `byte ${at}`).to.throw(CorruptSegmentError)
+      expect(() => [...store.frames()], `byte ${at}`).to.throw(CorruptSegmentError)
+      expect(Buffer.concat(store.read(end, store.end, Infinity))).to.deep.equal(rest)
+      file('data')[at]! ^= 1 << (at % 8)
+    }
+    expect(texts(store)).to.have.length(4)
   })
 
   it('moves damaged files to quarantine with all their bytes, and frees their name', async () => {

@@ -172,12 +172,12 @@ describe('a segment with large writes', () => {
   it('reads the latest frames from memory, while the scrubber reads them from the disk', async () => {
     await written(store, large('a'), large('b'))
     expect(await scrubbedEnd(store)).to.equal(2)
-    const frames = Buffer.concat(store.readVerified(0, 2, Infinity))
+    const frames = Buffer.concat(store.read(0, 2, Infinity))
     dataFile().write('damage', dataFile().indexOf('bbbbbb'))
     storage.memory.isInMemory = () => false
 
     expect(store.load(0, 2, Infinity)).to.equal(undefined)
-    expect(Buffer.concat(store.readVerified(0, 2, Infinity)).equals(frames)).to.equal(true)
+    expect(Buffer.concat(store.read(0, 2, Infinity)).equals(frames)).to.equal(true)
     expect(await failureOf(scrubbedEnd(store))).to.be.instanceOf(CorruptSegmentError)
   })
 
@@ -187,7 +187,7 @@ describe('a segment with large writes', () => {
     await written(store, large('a'), between, large('b'))
     dataFile().write('damage', dataFile().indexOf(between))
 
-    expect(() => store.readVerified(0, 3, Infinity)).to.throw(CorruptSegmentError)
+    expect(() => store.read(0, 3, Infinity)).to.throw(CorruptSegmentError)
   })
 
   it('returns frames that stay the same when the memory is reused', async () => {

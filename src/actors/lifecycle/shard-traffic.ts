@@ -238,7 +238,7 @@ export class ShardTraffic implements ReplicateService, OpenService, ReserveServi
           await loading
           continue
         }
-        pieces = store.readVerified(next, certificate.end, COPY_PIECE_BYTES)
+        pieces = store.read(next, certificate.end, COPY_PIECE_BYTES)
         endOfPieces(pieces, next, segment)
       } catch (err) {
         if (err instanceof CorruptSegmentError) {

@@ -9,7 +9,7 @@ import type { SegmentStore } from '../../storage/segment-store.js'
 import type { ActorOptions } from '../runtime/actor.js'
 
 /** a row of the core's `LogTable`, and one of the store's `OpenIndex` */
-const FRAME_INDEX_BYTES = 77 + 17
+const FRAME_INDEX_BYTES = 77 + 21
 /** the prefix of its hash, and its share of the hash tree */
 const BLOCK_INDEX_BYTES = 8 + 4
 /** how much less room the next segment may have, because its descriptor is longer */

@@ -167,6 +167,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
   readonly #commitMark: CommitMark
   #wasEndKnown = false
   #wasMaster = false
+  #isDamaged = false
   /** where the log ended when this shard was last master, also before a restart */
   #endAsMaster: Height
   #cancelCommitNotice: (() => void) | undefined
@@ -264,6 +265,11 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       heartbeatOf: shard => this.#heartbeatOf(shard),
       heardAtMs: shard => options.heartbeatOf(this.descriptor.shards[shard]!.peerId)?.atMs ?? 0
     })
+    store.onDamage = err => {
+      clock.defer(() => {
+        this.#onDamage(err)
+      })
+    }
     this.post({ type: 'tick', nowMs: time.now() })
   }
 
@@ -620,6 +626,30 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     const isWaiting = there.some(shard => awaits(this.core, shard))
 
     return !isWaiting && there.length + 1 >= majority(this.descriptor.shards.length) ? there : undefined
+  }
+
+  /**
+   * Retires this shard if the others can continue without it. Otherwise it keeps serving its intact frames, and a
+   * master seals the segment, because only a sealed one can be repaired.
+   */
+  #onDamage (err: Error): void {
+    const { shards } = this.descriptor
+    if (this.stopped) {
+      return
+    }
+    if (
+      shards.filter((_, shard) => shard !== this.self && this.#isReachable(shard)).length >= majority(shards.length)
+    ) {
+      this.fail(err)
+    } else if (!this.#isDamaged) {
+      this.#isDamaged = true
+      this.log.error('%s: found a damaged frame, which this node no longer serves. Check its disk: %e', this.name, err)
+      if (this.role === 'master') {
+        this.sealEarly(SealReason.moved).catch((err: unknown) => {
+          this.log('%s: could not seal the damaged segment: %e', this.name, err)
+        })
+      }
+    }
   }
 
   #isReachable (shard: ShardIndex): boolean {

@@ -98,7 +98,7 @@ export class ShardSender {
       round,
       proofEnd,
       certificate,
-      frames: range.from < range.to ? this.#options.store.readVerified(range.from, range.to, Infinity) : []
+      frames: range.from < range.to ? this.#options.store.read(range.from, range.to, Infinity) : []
     })
   }
 

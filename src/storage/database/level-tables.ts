@@ -7,7 +7,7 @@
  */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import crc32c from 'crc-32/crc32c.js'
+import { crc32c } from '../../base/crc32c.js'
 import { orIfMissing } from '../disk/disk.js'
 
 /** the file that names the current manifest */
@@ -93,7 +93,7 @@ function checkedBlock (table: Buffer, { at, bytes }: Block): Buffer {
   if (end + TRAILER_BYTES > table.length) {
     throw new Error(`a block at byte ${at} would be ${bytes} bytes long`)
   }
-  const crc = crc32c.buf(table.subarray(at, end + 1)) >>> 0
+  const crc = crc32c(table.subarray(at, end + 1))
   const masked = (((crc >>> 15) | (crc << 17)) + CRC_MASK_DELTA) >>> 0
   if (table.readUInt32LE(end + 1) !== masked) {
     throw new Error(`the block at byte ${at} does not match its checksum`)

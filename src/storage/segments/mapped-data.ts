@@ -3,16 +3,19 @@
  * full garbage collection on all its threads for every 64 MiB. Mapping a whole segment triggered that at the first read
  * of each segment, in the middle of appends. For the same reason, the first window is mapped in steps: a node may have
  * thousands of segments with a few frames each. If the disk only supports copies, each piece is a separate copy. Frames
- * that were written past the page cache come from memory while it has them.
+ * that were written past the page cache come from memory while it has them. All others are checked against the index.
  */
-import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, frameLengthAt, parseFrame } from '../../chain/index.js'
+import { crc32c } from '../../base/crc32c.js'
+import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, frameLengthAt, parseFrame, verifyFrame } from '../../chain/index.js'
 import { CorruptSegmentError, InvalidFrameError } from '../../base/errors.js'
 import { mapped } from '../disk/disk.js'
+import { checksumBefore } from './segment-index.js'
 import { diskFault } from './segment-recovery.js'
 import type { Frame } from '../../chain/index.js'
 import type { Disk } from '../disk/disk.js'
 import type { MapCache } from '../disk/map-cache.js'
 import type { SegmentFiles } from './segment-context.js'
+import type { SegmentIndex } from './segment-index.js'
 import type { SegmentTail } from './tail-cache.js'
 
 /** size of one map: it serves the frames that begin in it, to their ends. A multiple of every page size */
@@ -26,6 +29,8 @@ export const ALIGNMENT_BYTES = 64 * 1024
 
 /** Adjacent frames that begin in one window: their offsets in the file, and the length of each. */
 export interface Run {
+  /** number of the first frame in the index */
+  readonly first: number
   readonly from: number
   to: number
   readonly lengths: number[]
@@ -38,34 +43,40 @@ export class MappedData {
   readonly #maps: MapCache
   readonly #files: SegmentFiles
   readonly #tail: SegmentTail
+  readonly #onDamage: (err: CorruptSegmentError) => void
   /** identifies each window in the cache of maps */
   readonly #owners: object[] = []
 
-  constructor (disk: Disk, maps: MapCache, files: SegmentFiles, tail: SegmentTail) {
+  constructor (
+    disk: Disk,
+    maps: MapCache,
+    files: SegmentFiles,
+    tail: SegmentTail,
+    onDamage: (err: CorruptSegmentError) => void
+  ) {
     this.#disk = disk
     this.#maps = maps
     this.#files = files
     this.#tail = tail
+    this.#onDamage = onDamage
   }
 
   /** Returns the frame, which may alias the map, without its hashes. @throws {CorruptSegmentError} */
-  frame (offset: number, length: number): Frame {
-    try {
-      return parseFrame(this.piece({ from: offset, to: offset + length, lengths: [length] }))
-    } catch (err) {
-      throw err instanceof InvalidFrameError ? new CorruptSegmentError(this.#path, err.reason, offset + err.at) : err
-    }
+  frame (index: SegmentIndex, first: number, length: number): Frame {
+    const from = index.offsetAt(first)
+
+    return parseFrame(this.piece(index, { first, from, to: from + length, lengths: [length] }))
   }
 
   /** Adds the next frame to the last run if both are read from the same place, otherwise as a new run. */
-  extend (runs: Run[], offset: number, length: number): void {
+  extend (runs: Run[], frame: number, offset: number, length: number): void {
     const last = runs.at(-1)
     const isInTail = this.#tail.has({ from: offset, to: offset + length })
     if (last?.isInTail === isInTail && windowAt(last.from) === windowAt(offset)) {
       last.to = offset + length
       last.lengths.push(length)
     } else {
-      runs.push({ from: offset, to: offset + length, lengths: [length], isInTail })
+      runs.push({ first: frame, from: offset, to: offset + length, lengths: [length], isInTail })
     }
   }
 
@@ -73,14 +84,21 @@ export class MappedData {
    * Returns the bytes of a run, which may alias the map. @throws {CorruptSegmentError} if they aren't the frames that
    * the index describes
    */
-  piece ({ from, to, lengths }: Omit<Run, 'isInTail'>): Buffer {
-    const bytes = this.#tail.read({ from, to }) ?? this.#bytes(from, to)
+  piece (index: SegmentIndex, { first, from, to, lengths }: Omit<Run, 'isInTail'>): Buffer {
+    const kept = this.#tail.read({ from, to })
+    const bytes = kept ?? this.#bytes(from, to)
+    const isIntact = kept != null || hasChecksum(bytes, index, first, first + lengths.length - 1)
     let at = 0
+    let frame = first
     for (const length of lengths) {
       if (length < FRAME_HEADER_BYTES || at + length > bytes.length || frameLengthAt(bytes, at) !== length) {
-        throw new CorruptSegmentError(this.#path, `no frame of ${length} bytes`, from + at)
+        throw this.#damage(`no frame of ${length} bytes`, from + at)
+      }
+      if (!isIntact && !isValid(bytes.subarray(at, at + length), index, frame)) {
+        throw this.#damage("the frame doesn't match its checksum", from + at)
       }
       at += length
+      frame++
     }
 
     return bytes
@@ -103,6 +121,13 @@ export class MappedData {
 
   get #path (): string {
     return `${this.#files.path}.data`
+  }
+
+  #damage (reason: string, offset: number): CorruptSegmentError {
+    const err = new CorruptSegmentError(this.#path, reason, offset)
+    this.#onDamage(err)
+
+    return err
   }
 
   /** Returns the available part of these bytes, which begin in one window. */
@@ -138,6 +163,27 @@ export class MappedData {
     this.#maps.drop(owner)
 
     return this.#maps.get(owner, make)
+  }
+}
+
+function hasChecksum (bytes: Uint8Array, index: SegmentIndex, first: number, last: number): boolean {
+  return crc32c(bytes, checksumBefore(index, first)) === index.checksumAt(last)
+}
+
+/** Returns true for an intact frame. An erasure changes its checksum, but not its hashes. */
+function isValid (bytes: Uint8Array, index: SegmentIndex, number: number): boolean {
+  if (hasChecksum(bytes, index, number, number)) {
+    return true
+  }
+  try {
+    const frame = parseFrame(bytes)
+
+    return frame.hasErased && frame.height === index.baseHeight + index.ordinalAt(number) && verifyFrame(frame)
+  } catch (err) {
+    if (err instanceof InvalidFrameError) {
+      return false
+    }
+    throw err
   }
 }
 

@@ -19,7 +19,7 @@ import type { OpenIndex, SegmentIndex } from './segment-index.js'
 
 /** `CTNI` */
 const MAGIC = 0x494e5443
-const FORMAT_VERSION = 1
+const FORMAT_VERSION = 2
 export const INDEX_HEADER_BYTES = 128
 const AT = {
   version: 4,
@@ -51,6 +51,7 @@ interface Layout {
   readonly offsets: number
   readonly timestamps: number
   readonly kinds: number
+  readonly checksums: number
   readonly order: number
   readonly prefixes: number
   readonly tree: number
@@ -62,13 +63,14 @@ function layoutOf (frames: number, blocks: number, baseHeight: Height): Layout {
   const offsets = ordinals + padded(frames * 4)
   const timestamps = offsets + padded(frames * 4)
   const kinds = timestamps + frames * 8
-  const order = kinds + padded(frames)
+  const checksums = kinds + padded(frames)
+  const order = checksums + padded(frames * 4)
   const prefixes = order + padded(blocks * 4)
 
   const tree = prefixes + blocks * 8
   const bytes = tree + treeBytes(leavesBelow(baseHeight + blocks, baseHeight))
 
-  return { ordinals, offsets, timestamps, kinds, order, prefixes, tree, bytes }
+  return { ordinals, offsets, timestamps, kinds, checksums, order, prefixes, tree, bytes }
 }
 
 /** Returns where the columns of blocks, and after them the rows of the tree, begin in an index of this length. */
@@ -103,6 +105,7 @@ export async function encodeIndex (index: OpenIndex, place: SealPlace, finishInd
     view.setUint32(layout.offsets + frame * 4, index.offsetAt(frame), true)
     writeUint64(view, layout.timestamps + frame * 8, index.timestampAt(frame))
     view.setUint8(layout.kinds + frame, index.kindAt(frame))
+    view.setUint32(layout.checksums + frame * 4, index.checksumAt(frame), true)
   }
 
   let treeAt = layout.tree
@@ -155,6 +158,7 @@ export function takeChecksum (header: Buffer): Buffer {
 
 /** A view of an index file's bytes, which it aliases and reads on demand. */
 export class SealedIndex implements SegmentIndex {
+  readonly baseHeight: Height
   readonly frames: number
   readonly blocks: number
   /** over every 16th block hash */
@@ -172,6 +176,7 @@ export class SealedIndex implements SegmentIndex {
     this.frames = this.#view.getUint32(AT.frames, true)
     this.blocks = this.#view.getUint32(AT.blocks, true)
     const baseHeight = readUint64(this.#view, AT.baseHeight)
+    this.baseHeight = baseHeight
     this.#layout = layoutOf(this.frames, this.blocks, baseHeight)
     if (this.#layout.bytes !== bytes.length) {
       throw new CorruptSegmentError(file, `${bytes.length} bytes are not what its counts need`, AT.frames)
@@ -193,6 +198,10 @@ export class SealedIndex implements SegmentIndex {
 
   kindAt (frame: number): number {
     return this.#view.getUint8(this.#layout.kinds + frame)
+  }
+
+  checksumAt (frame: number): number {
+    return this.#view.getUint32(this.#layout.checksums + frame * 4, true)
   }
 
   candidates (blockHash: Uint8Array): number[] {

@@ -15,7 +15,7 @@ import { segmentHeaderBytes, wholePages } from './segment-header.js'
 import { endsWithSeal, frameAtOrAfter, frameOfOrdinal } from './segment-index.js'
 import { columnsOf, SealedIndex } from './sealed-index.js'
 import { wholeIndex } from './segment-recovery.js'
-import { checkFrames, verifyFile } from './segment-verify.js'
+import { verifyFile } from './segment-verify.js'
 import { writerOf } from './segment-writer.js'
 import { SegmentTail } from './tail-cache.js'
 import type { Frame, HashTree, Height, Timestamp } from '../../chain/index.js'
@@ -31,6 +31,7 @@ export class SegmentFile implements SegmentStore {
   readonly header: SegmentHeader
   readonly roomBytes: number
   readonly cutAtOpen?: { readonly bytes: number, readonly reason: string }
+  onDamage?: (err: CorruptSegmentError) => void
   readonly #context: SegmentContext
   readonly #files: SegmentFiles
   readonly #firstOffset: number
@@ -62,7 +63,7 @@ export class SegmentFile implements SegmentStore {
     this.#context = context
     this.#files = files
     this.#tail = new SegmentTail(context.tailCache)
-    this.#data = new MappedData(context.disk, context.maps, files, this.#tail)
+    this.#data = new MappedData(context.disk, context.maps, files, this.#tail, err => this.onDamage?.(err))
     this.#firstOffset = segmentHeaderBytes(header.descriptorBytes.length)
     this.roomBytes = header.descriptor.capacity - this.#firstOffset
     this.#base = header.descriptor.baseHeight
@@ -238,17 +239,31 @@ export class SegmentFile implements SegmentStore {
   }
 
   read (from: Height, to: Height, maxBytes: number): Uint8Array[] {
-    const { stored, inMemory } = this.#pieces(from, to, maxBytes)
+    this.#checkReadable(from)
+    if (from < this.#base || from >= this.#end) {
+      return []
+    }
 
-    return [...stored, ...inMemory]
-  }
+    const index = this.#index
+    const written = this.#writtenFrames(index)
+    const runs: Run[] = []
+    const staged: Uint8Array[] = []
+    let bytes = 0
 
-  readVerified (from: Height, to: Height, maxBytes: number): Uint8Array[] {
-    const { stored, inMemory } = this.#pieces(from, to, maxBytes)
-    // frames that haven't left memory were verified or made here
-    checkFrames(stored, this.#names.data)
+    for (let frame = frameOfOrdinal(index, from - this.#base); frame < index.frames; frame++) {
+      const length = this.#lengthOf(index, frame)
+      if (this.#endOf(index, frame) > to || (bytes > 0 && bytes + length > maxBytes)) {
+        break
+      }
+      if (frame < written) {
+        this.#data.extend(runs, frame, index.offsetAt(frame), length)
+      } else {
+        staged.push(this.#writer!.frame(frame - written).bytes)
+      }
+      bytes += length
+    }
 
-    return [...stored, ...inMemory]
+    return [...runs.map(run => this.#data.piece(index, run)), ...staged]
   }
 
   frameAt (height: Height): FramePlace | undefined {
@@ -403,37 +418,6 @@ export class SegmentFile implements SegmentStore {
     return this.#readableIndex.load(from, to)
   }
 
-  /** Returns whole frames: first those up to the last one that comes from the file, then those from memory. */
-  #pieces (from: Height, to: Height, maxBytes: number): { stored: Uint8Array[], inMemory: Uint8Array[] } {
-    this.#checkReadable(from)
-    if (from < this.#base || from >= this.#end) {
-      return { stored: [], inMemory: [] }
-    }
-
-    const index = this.#index
-    const written = this.#writtenFrames(index)
-    const runs: Run[] = []
-    const staged: Uint8Array[] = []
-    let bytes = 0
-
-    for (let frame = frameOfOrdinal(index, from - this.#base); frame < index.frames; frame++) {
-      const length = this.#lengthOf(index, frame)
-      if (this.#endOf(index, frame) > to || (bytes > 0 && bytes + length > maxBytes)) {
-        break
-      }
-      if (frame < written) {
-        this.#data.extend(runs, index.offsetAt(frame), length)
-      } else {
-        staged.push(this.#writer!.frame(frame - written).bytes)
-      }
-      bytes += length
-    }
-    const pieces = runs.map(run => this.#data.piece(run))
-    const stored = runs.findLastIndex(({ isInTail }) => !isInTail) + 1
-
-    return { stored: pieces.slice(0, stored), inMemory: [...pieces.slice(stored), ...staged] }
-  }
-
   async #sealOnce (): Promise<void> {
     if (this.#seal != null) {
       return
@@ -532,7 +516,7 @@ export class SegmentFile implements SegmentStore {
       return this.#writer!.frame(frame - written)
     }
 
-    return this.#data.frame(index.offsetAt(frame), this.#lengthOf(index, frame))
+    return this.#data.frame(index, frame, this.#lengthOf(index, frame))
   }
 }
 

@@ -3,11 +3,13 @@
  * is their height minus the segment's base. The index of an open segment is in memory, in columns: no object per frame,
  * and 8 bytes of hash per block. That of a sealed segment is a file (`sealed-index.ts`).
  */
+import { crc32c } from '../../base/crc32c.js'
 import { BlockKind, HashTree, leavesBelow, PREFIX_WORDS } from '../../chain/index.js'
 import type { Frame, Height, Timestamp } from '../../chain/index.js'
 
 /** The interface of both kinds of index. Frames are numbered from 0 in the order of the file. */
 export interface SegmentIndex {
+  readonly baseHeight: Height
   readonly frames: number
   readonly blocks: number
   /** over every 16th block hash */
@@ -17,6 +19,8 @@ export interface SegmentIndex {
   offsetAt(frame: number): number
   timestampAt(frame: number): Timestamp
   kindAt(frame: number): number
+  /** CRC-32C of all frames up to and including this one, so that one call checks any run of them */
+  checksumAt(frame: number): number
   /** ordinals of the blocks whose hashes begin with the same 8 bytes: rarely more than one */
   candidates(blockHash: Uint8Array): number[]
 }
@@ -29,6 +33,11 @@ export function frameOfOrdinal (index: SegmentIndex, ordinal: number): number {
 /** Returns the first frame at or after this time; the number of frames if there is none. */
 export function frameAtOrAfter (index: SegmentIndex, time: Timestamp): number {
   return firstFrame(index, frame => index.timestampAt(frame) >= time)
+}
+
+/** Returns the checksum with which that of a frame continues. */
+export function checksumBefore (index: SegmentIndex, frame: number): number {
+  return frame === 0 ? 0 : index.checksumAt(frame - 1)
 }
 
 /** Returns true if the last frame holds the segment's seal. */
@@ -62,6 +71,7 @@ export class OpenIndex implements SegmentIndex {
   #offsets = new Uint32Array(FRAMES_AT_FIRST)
   #timestamps = new Float64Array(FRAMES_AT_FIRST)
   #kinds = new Uint8Array(FRAMES_AT_FIRST)
+  #checksums = new Uint32Array(FRAMES_AT_FIRST)
   #prefixes = new Uint32Array(BLOCKS_AT_FIRST * PREFIX_WORDS)
   /** over every 16th block hash */
   readonly tree = new HashTree()
@@ -92,6 +102,10 @@ export class OpenIndex implements SegmentIndex {
     return this.#kinds[frame] as number
   }
 
+  checksumAt (frame: number): number {
+    return this.#checksums[frame] as number
+  }
+
   /**
    * the first 8 bytes of each block's hash, as two big-endian words, by ordinal; aliases the index until it next
    * changes
@@ -110,6 +124,7 @@ export class OpenIndex implements SegmentIndex {
     this.#offsets[at] = offset
     this.#timestamps[at] = frame.timestamp
     this.#kinds[at] = frame.kind
+    this.#checksums[at] = crc32c(frame.bytes, checksumBefore(this, at))
     this.#frames = at + 1
 
     const blocks = this.#blocks + frame.count
@@ -157,6 +172,7 @@ export class OpenIndex implements SegmentIndex {
     this.#offsets = grown(this.#offsets, new Uint32Array(length))
     this.#timestamps = grown(this.#timestamps, new Float64Array(length))
     this.#kinds = grown(this.#kinds, new Uint8Array(length))
+    this.#checksums = grown(this.#checksums, new Uint32Array(length))
   }
 
   #growBlocks (atLeast: number): void {

@@ -1,6 +1,6 @@
 /** Scrubbing: reads a whole data file again, and checks that nothing has changed. */
-import { bytesEqual, framesOf, verifyFrame } from '../../chain/index.js'
-import { CorruptSegmentError, InvalidFrameError } from '../../base/errors.js'
+import { bytesEqual } from '../../chain/index.js'
+import { CorruptSegmentError } from '../../base/errors.js'
 import { PAGE_BYTES, segmentHeaderBytes, wholePages } from './segment-header.js'
 import { diskFault, readSegmentHeader, startOf } from './segment-recovery.js'
 import { usedBytesFrom, walkFrames } from './segment-walk.js'
@@ -94,28 +94,5 @@ async function* verified (
     if (size !== wholePages(offset) || await usedBytesFrom(file, offset, offset + PAGE_BYTES) !== 0) {
       throw new CorruptSegmentError(file.path, 'something follows the seal', offset)
     }
-  }
-}
-
-/**
- * Verifies frames in pieces: each frame itself, and that it follows on the one before. @throws {CorruptSegmentError}
- */
-export function checkFrames (pieces: readonly Uint8Array[], path: string): void {
-  let end: number | undefined
-  let lastHash: Uint8Array | undefined
-  try {
-    for (const piece of pieces) {
-      for (const frame of framesOf(piece)) {
-        if (
-          (end != null && frame.height !== end) || (lastHash != null && !bytesEqual(frame.prevHash, lastHash)) ||
-          !verifyFrame(frame)
-        ) {
-          throw new CorruptSegmentError(path, `the hashes don't match the blocks from height ${frame.height} on`, 0)
-        }
-        ;({ end, lastHash } = frame)
-      }
-    }
-  } catch (err) {
-    throw err instanceof InvalidFrameError ? new CorruptSegmentError(path, err.reason, err.at) : err
   }
 }

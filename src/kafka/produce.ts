@@ -418,7 +418,10 @@ export class Produce {
     const { isFirst, isLast, isResumed } = part
     const { height, sequence, lastSequence } = await this.#runtime.services.append.place(request, peer)
     if (height == null && isResumed === true) {
-      throw new KafkaError(KAFKA.requestTimedOut, 'The partition is trimmed, so it is unknown whether it had this batch')
+      throw new KafkaError(
+        KAFKA.requestTimedOut,
+        'The partition is trimmed, so it is unknown whether it had this batch'
+      )
     }
     if (
       lastSequence < frame.sequence || (isFirst && sequence !== frame.sequence) ||

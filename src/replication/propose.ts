@@ -34,7 +34,9 @@ export function propose (state: ShardState, event: Propose): void {
   }
   // an empty segment of the full size takes what fits of a batch: the next one wouldn't have more room
   const { capacity, settings } = state.settings.descriptor
-  const needed = state.log.rows === 0 && capacity >= settings.segmentBytes ? frame.length : event.batchBytes ?? frame.length
+  const needed = state.log.rows === 0 && capacity >= settings.segmentBytes
+    ? frame.length
+    : event.batchBytes ?? frame.length
   if (needed > room(state)) {
     state.out.settled.push({ id, refused: { reason: 'full' } })
     return

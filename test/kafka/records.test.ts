@@ -135,7 +135,8 @@ describe('records of Kafka clients', () => {
 
   it("get consecutive offsets if their batch is larger than a stream's first segment", async () => {
     const stream = await operator.createStream('growing', { content: 'records' })
-    const producer = new kafkajs.Kafka({ brokers: [`127.0.0.1:${port}`], logLevel: kafkajs.logLevel.NOTHING }).producer()
+    const producer = new kafkajs.Kafka({ brokers: [`127.0.0.1:${port}`], logLevel: kafkajs.logLevel.NOTHING })
+      .producer()
     await producer.connect()
     const messages = Array.from({ length: 8 }, () => ({ value: 'a'.repeat(1_040_000) }))
     const offset = Number((await producer.send({ topic: 'growing', messages }))[0]!.baseOffset)

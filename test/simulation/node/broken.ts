@@ -12,6 +12,7 @@ export type Mistake = BrokenNode | TransactionMistake
  */
 export const SOONEST: Readonly<Record<Mistake, number>> = {
   'same-boot': 1,
+  'trusted-tail': 1,
   'same-incarnation': 3,
   'blind-scrubber': 0,
   'lying-disk': 9,

@@ -7,7 +7,7 @@ import { random, randomInteger } from '../../../src/replication/random.js'
 import type { Random } from '../../../src/replication/random.js'
 
 export const PAGE_BYTES = 4096
-const SECTOR_BYTES = 512
+export const SECTOR_BYTES = 512
 /** a page where nothing was ever written, of which there are many: not to be changed */
 const EMPTY_PAGE = Buffer.alloc(PAGE_BYTES)
 

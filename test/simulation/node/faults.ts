@@ -1,4 +1,5 @@
 /** Injects random faults and repairs them. There are never more at a time than the guarantees cover. */
+import { CATALOG_NAME } from '../../../src/chain/index.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { Harm } from './harm.js'
 import { Health } from './health.js'
@@ -7,6 +8,8 @@ import type { ClusterFile } from '../../../src/node/cluster-file.js'
 import type { SimMachine as Machine, World } from './world.js'
 
 const FIVE_HOURS_MICROS = 5 * 3_600_000_000
+/** long enough for an election */
+const INTACT_AWAY_MS = 1_500
 
 export class Faults {
   active = false
@@ -65,6 +68,8 @@ export class Faults {
                 ? FAULTS_OF_MOVES
                 : profile.restarts
                 ? FAULTS_OF_RESTARTS
+                : profile.damagedEnds
+                ? FAULTS_OF_DAMAGED_ENDS
                 : profile.rollbacks
                 ? FAULTS_OF_ROLLBACKS
                 : FAULTS
@@ -147,10 +152,51 @@ export class Faults {
     if (random(this.#world.random) < 0.25) {
       await this.harm.rotUnsynced(machine)
     }
+    if (!this.#world.profile.blackouts && random(this.#world.random) < 0.25) {
+      await this.harm.damageEnds(machine)
+    }
     this.#startLater(machine)
   }
 
-  pause (machine: Machine): void {
+  /**
+   * The machine is away while the others acknowledge blocks. Then they are killed, the newest frames of one are damaged,
+   * and the intact ones start last.
+   */
+  damageEnd (away: Machine): void {
+    const { machines, timeline, coverage, random: generator } = this.#world
+    away.die(true)
+    timeline.plan(200 + 600 * random(generator), () => {
+      const damaged = oneOf(this.#world, machines.filter(machine => machine !== away))!
+      this.#wait((async () => {
+        if (!this.active) {
+          return
+        }
+        machines.forEach(machine => machine.die(true))
+        coverage.count('ends damaged while a node was away', Number(await this.harm.damageEnds(damaged)))
+        away.start(this.#cluster)
+        damaged.start(this.#cluster)
+        timeline.plan(INTACT_AWAY_MS, () => {
+          machines.forEach(machine => machine.start(this.#cluster))
+        })
+      })())
+    })
+  }
+
+  /** Stops a master for long enough that it may be replaced. */
+  pauseMaster (): void {
+    const masters = this.#world.machines.filter(({ life }) =>
+      [...life?.core?.owners ?? []].some(({ role, descriptor }) =>
+        role === 'master' && descriptor.settings.name !== CATALOG_NAME
+      )
+    )
+    const master = oneOf(this.#world, masters)
+    if (master != null) {
+      this.#world.coverage.count('pauses of masters')
+      this.pause(master, 4000)
+    }
+  }
+
+  pause (machine: Machine, longestMs = 2000): void {
     const { life } = machine
     if (life == null || life.process.isStopped) {
       return
@@ -158,7 +204,7 @@ export class Faults {
     this.#world.coverage.count('pauses')
     this.#say(`${machine.name} is stopped`)
     life.process.stop()
-    this.#later(2000, () => {
+    this.#later(longestMs, () => {
       life.process.goOn()
     })
   }
@@ -295,7 +341,7 @@ const FAULTS = [
   'powerCut',
   'powerCut',
   'pause',
-  'pause',
+  'pauseMaster',
   'partition',
   'partition',
   'partition',
@@ -349,6 +395,14 @@ const FAULTS_OF_ROLLBACKS: ReadonlyArray<typeof FAULTS[number] | 'rollBack'> = [
   'partition',
   'reset',
   'slowLink'
+]
+
+const FAULTS_OF_DAMAGED_ENDS: ReadonlyArray<typeof FAULTS[number] | 'damageEnd'> = [
+  'damageEnd',
+  'damageEnd',
+  'powerCut',
+  'pauseMaster',
+  'clockJump'
 ]
 
 const FAULTS_OF_RESTARTS: ReadonlyArray<typeof FAULTS[number]> = ['kill', 'kill', 'killAll']

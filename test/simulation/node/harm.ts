@@ -4,6 +4,7 @@
  * them is.
  */
 import { random } from '../../../src/replication/random.js'
+import { PAGE_BYTES } from './disk-content.js'
 import { pathOf, stateOf } from './health.js'
 import { oneOf } from './machine.js'
 import type { Health, SegmentHealth } from './health.js'
@@ -105,6 +106,26 @@ export class Harm {
       this.#world.trace?.(`FAULT ${machine.name}'s ${path} has garbage where nothing was synced`)
       this.#world.coverage.count('bits flipped when unsynced')
     }
+  }
+
+  /** Damages the newest frames of the open segments of a machine that is down. Returns false if it has none. */
+  async damageEnds (machine: SimMachine): Promise<boolean> {
+    let isDamaged = false
+    for (const health of await this.#health.look()) {
+      const path = pathOf(machine, health)
+      if (
+        machine.life == null && path != null && !machine.disk.files.has(`${path}.index`) &&
+        health.holders.includes(machine) && this.#health.survives(health, machine) &&
+        machine.disk.damageEnd(`${path}.data`, PAGE_BYTES)
+      ) {
+        this.#world.trace?.(`FAULT the end of ${machine.name}'s ${path} is damaged`)
+        this.#world.coverage.count('ends damaged')
+        machine.damagedEnds.add(health.segment)
+        isDamaged = true
+      }
+    }
+
+    return isDamaged
   }
 
   /** True if all segments go on without the machine's shards, or all of that kind. */

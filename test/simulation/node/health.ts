@@ -143,16 +143,18 @@ export class Health {
         : record.state === 'opened'
         ? !isRunning(machine, segment)
         : record.state !== 'sealed'
+      const isInDoubt = record?.state === 'opened' &&
+        (record.hardState.doubt != null || (record.unsyncedBoot != null && record.unsyncedBoot !== machine.bootId))
+      // until a start has cut the damaged end, and the shard has its blocks again
+      const lacksEnd = machine.damagedEnds.has(segment) && record?.state === 'opened' &&
+        (isInDoubt || machine.life?.core == null)
       if (
         machine.isGone || machine.isStale || isOut || (machine.disk.isFailing && record?.state !== 'sealed') ||
-        isDamaged(machine, segment, number)
+        lacksEnd || isDamaged(machine, segment, number)
       ) {
         harmed.add(machine)
       }
-      if (
-        record?.state === 'opened' &&
-        (record.hardState.doubt != null || (record.unsyncedBoot != null && record.unsyncedBoot !== machine.bootId))
-      ) {
+      if (isInDoubt) {
         doubtful.add(machine)
       }
     }

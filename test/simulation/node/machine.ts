@@ -42,6 +42,7 @@ export class Machine implements SimMachine {
   incarnation: string
   bootId: string
   readonly damage = new Map<SegmentId, readonly Flip[]>()
+  readonly damagedEnds = new Set<SegmentId>()
   readonly wall: WallClock = { offsetMicros: 0 }
   readonly disk: SimDisk
   life: Life | undefined
@@ -145,6 +146,7 @@ export class Machine implements SimMachine {
     this.#world.trace?.(`FAULT ${this.name} loses its data directory`)
     this.disk.wipe()
     this.damage.clear()
+    this.damagedEnds.clear()
     this.isStale = false
     if (this.#world.broken.has('same-incarnation')) {
       return

@@ -2,7 +2,8 @@
  * Mistakes in how others are judged, which all nodes make: a ticket that no operator issued, a command that its author
  * may not give, a stream whose files go before its grace is over, a member whose word is taken for what came before a
  * segment, an erasure that can't be canceled, and data that is taken for erased: whatever is in a file that was just
- * sealed or copied, or all that there is; and a catalog that is taken for up to date after a start.
+ * sealed or copied, or all that there is; a catalog that is taken for up to date after a start; and an invalid end of a
+ * file that is taken for a torn write.
  */
 import { StreamUnavailableError } from '../../../src/base/errors.js'
 import { hashToId } from '../../../src/chain/index.js'
@@ -13,6 +14,8 @@ import { erasures } from '../../../src/cluster/state/erasures.js'
 import { members } from '../../../src/cluster/state/members.js'
 import { streams } from '../../../src/cluster/state/streams.js'
 import { CatalogStream } from '../../../src/node/catalog-stream.js'
+import { NodeState } from '../../../src/storage/database/node-state.js'
+import { LOST_BOOT } from '../../../src/storage/segment-store.js'
 import { OPERATOR } from './keys.js'
 import type { DescribedSegment, SegmentId } from '../../../src/chain/index.js'
 import type { CatalogModule } from '../../../src/cluster/state/catalog-module.js'
@@ -84,6 +87,12 @@ export function misjudge (
   if (broken.has('served-after-return')) {
     Object.defineProperty(CatalogStream.prototype, 'isRead', { get: () => true })
   }
+  const { putShard } = Object.getOwnPropertyDescriptors(NodeState.prototype)
+  if (broken.has('trusted-tail')) {
+    NodeState.prototype.putShard = async function (record, mark) {
+      await (record.unsyncedBoot === LOST_BOOT ? undefined : putShard.value!.call(this, record, mark))
+    }
+  }
   const made = [...broken].flatMap(mistake => {
     const [commands, wrong] = MISTAKES[mistake] ?? []
     return commands == null ? [] : [{ commands, right: { ...commands }, wrong }]
@@ -97,6 +106,7 @@ export function misjudge (
     Object.defineProperties(SealedSegments.prototype, { hold })
     Object.defineProperties(Eraser.prototype, { state })
     Object.defineProperties(CatalogStream.prototype, { isRead })
+    Object.defineProperties(NodeState.prototype, { putShard })
     made.forEach(({ commands, right }) => {
       Object.assign(commands, right)
     })

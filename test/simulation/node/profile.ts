@@ -18,6 +18,8 @@ export interface Profile {
   readonly moves: boolean
   /** data directorys are restored from snapshots */
   readonly rollbacks: boolean
+  /** nodes are killed right after they have acknowledged blocks, and the newest frames of one are damaged */
+  readonly damagedEnds: boolean
   /** a member lies about epochs, rounds, leases and times, until it is removed */
   readonly lies: boolean
   /** a member forges the blocks that it serves, and recomputes their hashes */
@@ -82,6 +84,8 @@ export const LIES_EVERY = 50
 const ERASURES_EVERY = 50
 /** And some are of folders that were restored. */
 const ROLLBACKS_EVERY = 25
+/** And some are of damage to what was just synced. */
+const DAMAGED_ENDS_EVERY = 20
 
 export const MOVES = {
   moves: true,
@@ -161,6 +165,16 @@ export const ROLLBACKS = {
   pauseMs: 20
 } as const
 
+export const DAMAGED_ENDS = {
+  ...ROLLBACKS,
+  rollbacks: false,
+  damagedEnds: true,
+  machines: 3,
+  faultMs: 6_000,
+  faultEveryMs: 1_200,
+  blockBytesMax: 2_000
+} as const
+
 export const ERASURES = {
   ...FLOWS,
   flows: false,
@@ -204,6 +218,10 @@ export function profileOf (seed: number, generator: Random): Profile {
     return { ...profile, ...ROLLBACKS }
   }
 
+  if (seed % DAMAGED_ENDS_EVERY === 8) {
+    return { ...profile, ...DAMAGED_ENDS }
+  }
+
   return blackouts ? { ...profile, ...BLACKOUTS } : profile
 }
 
@@ -221,6 +239,7 @@ function drawn (generator: Random): Profile {
     flows: false,
     erasures: false,
     rollbacks: false,
+    damagedEnds: false,
     journal: false,
     bypassesCache: false,
     startsCalmly: random(generator) < 0.85,

@@ -1,10 +1,13 @@
 /** A machine's disk: its files and its database, which outlive the processes that use them. */
-import { randomInteger } from '../../../src/replication/random.js'
-import { PAGE_BYTES } from './disk-content.js'
+import { random, randomInteger } from '../../../src/replication/random.js'
+import { PAGE_BYTES, SECTOR_BYTES } from './disk-content.js'
 import type { Change } from '../../../src/storage/database/key-values.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { Coverage } from './coverage.js'
 import type { Content, Flip } from './disk-content.js'
+
+/** how much of a file counts as its end: a few frames */
+const END_BYTES = 16 * 1024
 
 /** What a disk does wrong. */
 export interface DiskTrouble {
@@ -113,6 +116,27 @@ export class SimDisk {
     const content = this.files.get(path)
 
     return content != null && this.flip(path, content.writtenEnd + PAGE_BYTES) != null
+  }
+
+  /**
+   * Damages the last bytes that were written to a file, whether they are synced or not: a bit flips, or a sector before
+   * the last one becomes zeros. Returns false if it has nothing after its header.
+   */
+  damageEnd (path: string, headerBytes: number): boolean {
+    const memory = this.files.get(path)?.memory
+    const end = (memory?.findLastIndex(byte => byte !== 0) ?? -1) + 1
+    if (memory == null || end <= headerBytes) {
+      return false
+    }
+    const at = randomInteger(this.random, Math.max(headerBytes, end - END_BYTES), end)
+    const sector = at - at % SECTOR_BYTES
+    if (sector + SECTOR_BYTES < end && random(this.random) < 0.3) {
+      memory.fill(0, sector, sector + SECTOR_BYTES)
+    } else {
+      this.flip(path, at, at + 1)
+    }
+
+    return true
   }
 
   /** Flips a bit of a file, as it is on the disk and in the cache. Undefined if there is none to flip. */

@@ -26,7 +26,7 @@ import { whatIsWrong } from './history.js'
 import { Invariants } from './invariants.js'
 import { OPERATOR, peerIdOf } from './keys.js'
 import { Machine, oneOf } from './machine.js'
-import { BLACKOUTS, ERASURES, FLOWS, MOVES, profileOf, RESTARTS, ROLLBACKS } from './profile.js'
+import { BLACKOUTS, DAMAGED_ENDS, ERASURES, FLOWS, MOVES, profileOf, RESTARTS, ROLLBACKS } from './profile.js'
 import { checkProof, checkReceipts } from './proofs.js'
 import { SimClient, valuesOf } from './sim-client.js'
 import { SimErasures } from './sim-erasures.js'
@@ -99,6 +99,7 @@ const NOTICED_WITH: Partial<Record<BrokenNode, Partial<Profile>>> = {
   },
   'trusted-node': { forgeries: true },
   'same-boot': BLACKOUTS,
+  'trusted-tail': DAMAGED_ENDS,
   'unread-journal': { ...BLACKOUTS, journal: true, machines: 3, streams: ['sync', 'sync'], faultEveryMs: 200 },
   'guessed-end': RESTARTS,
   'blind-scrubber': {

@@ -39,6 +39,8 @@ export interface SimMachine {
   readonly bootId: string
   /** bits that flipped in data files, by their segments */
   readonly damage: Map<SegmentId, readonly Flip[]>
+  /** segments whose newest frames were damaged while they were open */
+  readonly damagedEnds: Set<SegmentId>
   readonly disk: SimDisk
   readonly wall: WallClock
   readonly life: Life | undefined
@@ -74,6 +76,7 @@ export interface SimMachine {
  */
 export type BrokenNode =
   'same-boot' |
+  'trusted-tail' |
   'same-incarnation' |
   'blind-scrubber' |
   'lying-disk' |

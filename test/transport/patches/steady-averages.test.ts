@@ -4,7 +4,7 @@ import { createClientHost } from '../../../src/transport/client-host.js'
 
 const HOUR_MS = 3_600_000
 
-describe('libp2p\'s adaptive timeouts', () => {
+describe("libp2p's adaptive timeouts", () => {
   const { now } = Date
   afterEach(() => {
     Date.now = now

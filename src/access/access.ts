@@ -221,7 +221,9 @@ export class Access {
     // by name: permissions of everyone need no credential
     const isGranted = (): boolean => this.#hasAnyRight(issuer, true)
     if (!isGranted()) {
-      await catalogStream.recheck().catch(() => {})
+      await catalogStream.recheck().catch(() => {
+        throw new BusyError(`This node can't read the catalog, so it doesn't know the permissions of ${issuer}`)
+      })
     }
     if (!isGranted()) {
       throw new NotAllowedError(issuer, 'pass on rights in', `cluster ${cluster}`, credential.rights[0] ?? 'read')
@@ -284,7 +286,7 @@ export class Access {
    * true if the rules were followed, in this run or before, so that they contain more than the cluster's initial
    * permissions
    */
-  get #isFollowed (): boolean {
+  get isFollowed (): boolean {
     const { catalog, catalogStream } = this.#options
 
     return catalogStream.isRead || !catalog.isEmpty
@@ -331,10 +333,9 @@ export class Access {
    */
   async check (peer: string, right: Right, asked: Asked = {}): Promise<void> {
     if (!this.may(peer, right, asked)) {
-      // without the other nodes, decide by what is known here
-      await this.#options.catalogStream.recheck().catch(() => {})
-      if (!this.#isFollowed) {
-        throw new BusyError('This node has not loaded the permissions of its cluster yet')
+      const isCurrent = await this.#options.catalogStream.recheck().then(() => true, () => false)
+      if (!isCurrent && !this.may(peer, right, asked) && this.#refusal(peer, right, asked) instanceof NotAllowedError) {
+        throw new BusyError(`This node can't read the catalog, so it doesn't know the permissions of ${peer}`)
       }
       this.demand(peer, right, asked)
     }
@@ -403,7 +404,7 @@ export class Access {
     }
     if (
       right === 'replicate' || (isCompanion && !OF_COMPANIONS.includes(right)) ||
-      (OF_SHARDS.includes(right) && !this.#isFollowed)
+      (OF_SHARDS.includes(right) && !this.isFollowed)
     ) {
       return false
     }

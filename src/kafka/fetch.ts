@@ -18,7 +18,7 @@ import { KAFKA, readCode } from './errors.js'
 import { FetchSessions } from './fetch-sessions.js'
 import { quotaWaitMs } from './quota-wait.js'
 import { firstSince, withGreatestTime } from './time-search.js'
-import { allowedPartition, awaitGrants, isConfirmedLeader, startOf } from './topic-access.js'
+import { allowedPartition, awaitPartitions, isConfirmedLeader, partitionsIn, startOf } from './topic-access.js'
 import { policyOf } from './topic-policy.js'
 import { partitionOf } from './topics.js'
 import { ANY_HORIZON } from '../client/read/stream-reads.js'
@@ -61,7 +61,7 @@ const LATEST_TIERED = -5
 type Runtime =
   Pick<
     GatewayRuntime,
-    'catalog' | 'access' | 'shards' | 'segments' | 'sealHistory' | 'sealedSegments' | 'client' | 'clock'
+    'catalog' | 'catalogStream' | 'access' | 'shards' | 'segments' | 'sealHistory' | 'sealedSegments' | 'client' | 'clock'
   > &
   {
     readonly services: Pick<GatewayRuntime['services'], 'read'>
@@ -184,7 +184,10 @@ export class Fetch {
     this.#lost.set(session.signal, lost)
 
     for (;; looks = lookAtAll()) {
-      if (lost.aborted || !isReady) {
+      for (const look of isReady ? [] : looks.filter(({ served }) => typeof served === 'number')) {
+        look.found = nothing({ end: -1, error: KAFKA.notLeader })
+      }
+      if (lost.aborted) {
         // makes the client ask for the cluster's nodes, and for its coordinator
         this.#lost.delete(session.signal)
         looks.forEach(look => {
@@ -212,7 +215,7 @@ export class Fetch {
     }
   }
 
-  /** Charges for the partitions that don't exist, and waits for recent grants. Returns false as `awaitGrants` does. */
+  /** Charges for the partitions that don't exist, and then works like `awaitPartitions`. */
   async #noteRefused (refused: ReadonlyArray<Wanted<Look>>, session: Session): Promise<boolean> {
     // before anything is awaited, so that the client's other connections already have to wait
     const missing = refused.filter(({ topic, partition }) =>
@@ -222,7 +225,7 @@ export class Fetch {
       this.#budget.charge(session, missing.length * MISSING_COST_BYTES)
     }
 
-    return await awaitGrants(this.#runtime, session.peer, 'read', [...new Set(refused.map(({ topic }) => topic))])
+    return await awaitPartitions(this.#runtime, session.peer, 'read', refused)
   }
 
   /** Begins a look at a partition, or returns the last one if that found nothing, and nothing has changed since. */
@@ -585,14 +588,14 @@ export class Fetch {
 
   async #list ({ topics }: RequestOf<'ListOffsets'>, session: Session): Promise<ResponseOf<'ListOffsets'>> {
     const unseen = distinctPartitions<ListPartition>(({ partitionIndex }) => partitionIndex)
-    const isReady = await awaitGrants(this.#runtime, session.peer, 'read', topics.map(({ name }) => name))
+    const isReady = await awaitPartitions(this.#runtime, session.peer, 'read', partitionsIn(topics))
     // a replaced master may lack the last records, and a client that restores its state up to the end would miss them
     const isConfirmed = async ({ owner }: Served): Promise<boolean> => owner == null || await isConfirmedLeader(owner)
     const asked = topics.map(({ name: topic, partitions }) => ({
       topic,
       partitions: unseen(topic, partitions).map(async ({ partitionIndex, timestamp }) => {
-        const served = isReady ? this.#served({ topic, partition: partitionIndex }, session) : KAFKA.notLeader
-        const isKnown = typeof served === 'number' || timestamp === EARLIEST || await isConfirmed(served)
+        const served = this.#served({ topic, partition: partitionIndex }, session)
+        const isKnown = typeof served === 'number' ? isReady : timestamp === EARLIEST || await isConfirmed(served)
         return { partitionIndex, timestamp, served: isKnown ? served : KAFKA.notLeader }
       })
     }))

@@ -3,11 +3,11 @@ import PQueue from 'p-queue'
 import { isStreamName } from '../chain/index.js'
 import { addWithin } from '../base/add-within.js'
 import { withDeadline } from '../base/deadline.js'
-import { DeadlineError } from '../base/errors.js'
+import { BusyError, DeadlineError } from '../base/errors.js'
 import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'
 import { splitAddress } from './listener.js'
-import { clusterOperations, topicOperations } from './topic-access.js'
+import { awaitPartitions, clusterOperations, partitionsIn, topicOperations } from './topic-access.js'
 import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicId, topicsById } from './topics.js'
 import type { StreamId } from '../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
@@ -37,6 +37,7 @@ type Runtime = Pick<
   | 'members'
   | 'access'
   | 'catalog'
+  | 'catalogStream'
   | 'clock'
   | 'shards'
   | 'directory'
@@ -130,6 +131,14 @@ export class Metadata {
     const { self, cluster, catalog, access } = this.#runtime
     const { peer } = session
     const isAll = topics == null || (topics.length === 0 && session.version === 0)
+    // a peer without permissions sees no topics, unless it has just got one
+    const asked = partitionsIn(isAll && !access.may(peer, 'describe') ? [{}] : topics)
+    const isCurrent = await awaitPartitions(this.#runtime, peer, 'find', asked)
+    if (!access.isFollowed) {
+      // closes the connection: this node knows neither the topics nor the other nodes
+      throw new BusyError('This node has not read the catalog of its cluster yet')
+    }
+    const denial = (code: number): number => isCurrent || code === KAFKA.invalidTopic ? code : KAFKA.leaderNotAvailable
     const nodes = this.nodes(session.listener)
     const listed = isAll
       ? this.#visibleTopics(peer).map(name => ({ topicId: '', name }))
@@ -140,12 +149,12 @@ export class Metadata {
       const byId = first != null && access.may(peer, 'find', { stream: first.stream }) ? first.name : undefined
       const topic = isTopicId(id) ? byId : name
       if (topic == null) {
-        return { errorCode: KAFKA.unknownTopicId, topicId: id }
+        return { errorCode: denial(KAFKA.unknownTopicId), topicId: id }
       }
       const mayCreate = allowAutoTopicCreation && !isAll && catalog.kafkaDefaults.autoCreateTopics
       const partitions = await this.#partitionsFor(topic, mayCreate, session)
       if (typeof partitions === 'number') {
-        return { errorCode: partitions, name: topic, topicId: id }
+        return { errorCode: denial(partitions), name: topic, topicId: id }
       }
 
       return {

@@ -10,7 +10,7 @@ import { KAFKA, KafkaError, produceCode } from './errors.js'
 import { Producers } from './producers.js'
 import { quotaWaitMs } from './quota-wait.js'
 import { RequestDeadline } from './request-deadline.js'
-import { allowedPartition, awaitGrants, startOf } from './topic-access.js'
+import { allowedPartition, awaitPartitions, startOf } from './topic-access.js'
 import { checkRecords, policyOf, RecordError } from './topic-policy.js'
 import { partitionOf } from './topics.js'
 import type { AppendRequest } from '../protocols/append/service.js'
@@ -46,7 +46,7 @@ const RETRIED: readonly number[] = [
   KAFKA.kafkaStorageError
 ]
 
-type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'segments' | 'clock'> & {
+type Runtime = Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'access' | 'shards' | 'segments' | 'clock'> & {
   readonly services: Pick<GatewayRuntime['services'], 'append'>
 }
 
@@ -70,8 +70,8 @@ interface Writing {
   readonly session: Session
   readonly turns: BatchTurns
   readonly deadline: RequestDeadline
-  /** waits for recent grants, once for all batches */
-  readonly awaitGrants: () => Promise<boolean>
+  /** waits for recent grants and topics, once for all batches */
+  readonly awaitCatalog: () => Promise<boolean>
 }
 
 export class Produce {
@@ -163,9 +163,9 @@ export class Produce {
     this.#turns.set(session.signal, turns)
     let granted: Promise<boolean> | undefined
     const awaitAll = async (): Promise<boolean> =>
-      await (granted ??= awaitGrants(this.#runtime, session.peer, 'append', topicData.map(({ name }) => name)))
+      await (granted ??= awaitPartitions(this.#runtime, session.peer, 'append', topicData.flatMap(({ name: topic, partitionData }) => partitionData.map(({ index }) => ({ topic, partition: index })))))
     const deadline = new RequestDeadline(this.#runtime.clock)
-    const writing = { transactionalId, ack: ack!, timeoutMs, session, turns, deadline, awaitGrants: awaitAll }
+    const writing = { transactionalId, ack: ack!, timeoutMs, session, turns, deadline, awaitCatalog: awaitAll }
     const results = topicData.map(({ name, partitionData }) => ({
       name,
       partitions: partitionData.map(async ({ index, records }): Promise<PartitionResponse> => {
@@ -219,13 +219,11 @@ export class Produce {
       }
     }
     const named = allowedPartition(this.#runtime, place.peer, 'append', place)
-    if (named === KAFKA.topicAuthorizationFailed) {
-      if (!await request.awaitGrants() || allowedPartition(this.#runtime, place.peer, 'append', place) !== named) {
-        refused(KAFKA.notEnoughReplicas) // later batches may have overtaken it meanwhile
-        throw new BusyError(`The permission of ${place.peer} for ${place.topic} is still propagating`)
-      }
-    }
     if (typeof named === 'number') {
+      if (!await request.awaitCatalog() || allowedPartition(this.#runtime, place.peer, 'append', place) !== named) {
+        refused(KAFKA.notEnoughReplicas) // later batches may have overtaken it meanwhile
+        throw new BusyError(`Topic ${place.topic}, or the permission of ${place.peer} for it, is still propagating`)
+      }
       refused(named)
       return { index: place.partition, errorCode: named, baseOffset: -1 }
     }

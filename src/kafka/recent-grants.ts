@@ -1,41 +1,40 @@
 /**
- * Lets requests wait for recent grants. Clients never repeat a request that was refused for lack of a permission, so a
- * node must not refuse one because it lags behind, or has just started.
+ * Lets requests wait for recent grants and topics. Clients never repeat a request that was refused for lack of a
+ * permission, and few do so for an unknown topic, so a node must not refuse one because it lags behind the catalog.
  */
 import { BusyError } from '../base/errors.js'
 import { RESOURCE } from './config-definitions.js'
-import { awaitGrants, knowsGrants } from './topic-access.js'
+import { awaitPartitions, knowsGrants, partitionsIn } from './topic-access.js'
 import type { Right } from '../access/rights.js'
 import type { ApiName, RequestOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { Handler, Handlers } from './session.js'
+import type { AskedTopic } from './topic-access.js'
 
-type Runtime = Pick<GatewayRuntime, 'access' | 'catalog'>
+type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>
 
 /** Returns the right that a request needs, and the topics on which it needs it. */
-type Needs<Name extends ApiName> = (request: RequestOf<Name>) => readonly [Right, readonly string[]]
+type Needs<Name extends ApiName> = (request: RequestOf<Name>) => readonly [Right, readonly AskedTopic[] | null]
 
-const namesOf = (topics: ReadonlyArray<{ readonly name: string | null }> | null): string[] =>
-  topics?.flatMap(({ name }) => name ?? []) ?? []
-const onCluster = () => ['describe', []] as const
+const onCluster = () => ['describe', null] as const
 
 /** The other handlers wait themselves, and have an error code at which clients retry. */
 const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
-  Metadata: ({ topics }) => ['find', namesOf(topics)],
-  DescribeTopicPartitions: ({ topics }) => ['find', namesOf(topics)],
+  DescribeTopicPartitions: ({ topics }) => ['find', topics],
   DescribeConfigs: ({ resources }) => [
     'find',
-    resources.filter(({ resourceType }) => resourceType === RESOURCE.topic).map(({ resourceName }) => resourceName)
+    resources.flatMap(({ resourceType, resourceName: name }) => resourceType === RESOURCE.topic ? { name } : [])
   ],
-  DescribeLogDirs: ({ topics }) => ['find', topics?.map(({ topic }) => topic) ?? []],
-  ElectLeaders: ({ topicPartitions }) => ['find', topicPartitions?.map(({ topic }) => topic) ?? []],
-  DeleteRecords: ({ topics }) => ['find', namesOf(topics)],
-  DescribeProducers: ({ topics }) => ['read', namesOf(topics)],
-  OffsetCommit: ({ topics }) => ['read', namesOf(topics)],
-  TxnOffsetCommit: ({ topics }) => ['read', namesOf(topics)],
-  AddPartitionsToTxn: ({ topics }) => ['append', namesOf(topics)],
-  OffsetDelete: ({ topics }) => ['read', namesOf(topics)],
-  OffsetFetch: ({ topics, groups }) => ['read', [topics, ...groups.map(({ topics }) => topics)].flatMap(namesOf)],
+  DescribeLogDirs: ({ topics }) => ['find', topics],
+  ElectLeaders: ({ topicPartitions }) => ['find', topicPartitions],
+  DeleteTopics: ({ topics }) => ['find', topics],
+  DeleteRecords: ({ topics }) => ['find', topics],
+  DescribeProducers: ({ topics }) => ['read', topics],
+  OffsetCommit: ({ topics }) => ['read', topics],
+  TxnOffsetCommit: ({ topics }) => ['read', topics],
+  AddPartitionsToTxn: ({ topics }) => ['append', topics],
+  OffsetDelete: ({ topics }) => ['read', topics],
+  OffsetFetch: ({ topics, groups }) => ['read', [{ topics }, ...groups].flatMap(({ topics }) => topics ?? [])],
   ListGroups: onCluster,
   ListTransactions: onCluster,
   ListConfigResources: onCluster,
@@ -44,17 +43,19 @@ const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
 }
 
 /**
- * Returns handlers that first catch up with the catalog if the client lacks a permission. While the node knows no
- * permissions at all, they throw a {@link BusyError}. That closes the connection, and the client tries another node.
+ * Returns handlers that first catch up with the catalog if the client lacks a permission, or a partition is unknown. If
+ * that fails, or the node has never read the catalog, they throw a {@link BusyError}. That closes the connection, and
+ * the client tries another node.
  */
 export function withRecentGrants (runtime: Runtime, handlers: Handlers): Handlers {
   const waiting = <Name extends ApiName>(name: Name): Handler<Name> => async (request, session) => {
     const [right, topics] = NEEDS[name]!(request)
-    const isKnown = topics.length === 0
+    const partitions = partitionsIn(topics)
+    const isKnown = partitions.length === 0
       ? await knowsGrants(runtime, session.peer, 'describe')
-      : await awaitGrants(runtime, session.peer, right, topics)
-    if (!isKnown) {
-      throw new BusyError('This node has not loaded the permissions of its cluster yet')
+      : await awaitPartitions(runtime, session.peer, right, partitions)
+    if (!isKnown || !runtime.access.isFollowed) {
+      throw new BusyError("This node can't read the catalog of its cluster")
     }
 
     return await handlers[name](request, session)

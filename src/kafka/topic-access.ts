@@ -1,5 +1,6 @@
 /** Finds partitions for a client, without revealing whether a topic exists that the client may not use. */
 import { ALL, NODES } from '../access/rules.js'
+import { withDeadline } from '../base/deadline.js'
 import { BusyError, NotAllowedError } from '../base/errors.js'
 import { ANONYMOUS } from './anonymous.js'
 import { KAFKA, KafkaError } from './errors.js'
@@ -11,6 +12,21 @@ import type { NamedStream } from '../cluster/catalog.js'
 import type { GatewayRuntime } from './runtime.js'
 
 const CONFIRM_TIMEOUT_MS = 5_000
+/** how long a request waits for the catalog, in ms: its other partitions wait too */
+const CATALOG_WAIT_MS = 2_000
+
+export interface TopicPartition {
+  readonly topic: string
+  readonly partition: number
+}
+
+/** A topic in any request. */
+export interface AskedTopic {
+  readonly name?: string | null
+  readonly topic?: string
+  readonly partitions?: ReadonlyArray<number | { readonly partitionIndex: number }>
+  readonly partitionIndexes?: readonly number[]
+}
 
 /** the bits of Kafka's authorized operations */
 const OPERATION = {
@@ -36,7 +52,7 @@ export function allowedPartition (
   { access, catalog }: Pick<GatewayRuntime, 'access' | 'catalog'>,
   peer: string,
   right: Right,
-  { topic, partition }: { readonly topic: string, readonly partition: number }
+  { topic, partition }: TopicPartition
 ): NamedStream | typeof KAFKA.unknownTopicOrPartition | typeof KAFKA.topicAuthorizationFailed {
   const named = partitionOf(catalog, topic, partition)
   const stream = (named ?? partitionOf(catalog, topic, 0))?.stream
@@ -48,25 +64,41 @@ export function allowedPartition (
 }
 
 /**
- * Waits until this node knows of recent grants, if the peer lacks a right on one of a request's topics. The clients of
- * a new topic shouldn't be refused because this node lags behind. Returns false as {@link knowsGrants} does.
+ * Catches up with the catalog if one of a request's partitions is unknown here, or forbidden to the peer. Returns false
+ * if that fails. The client must then get neither answer, because it would give up its records or its position.
  */
-export async function awaitGrants (
-  runtime: Pick<GatewayRuntime, 'access' | 'catalog'>,
+export async function awaitPartitions (
+  runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>,
   peer: string,
   right: Right,
-  topics: readonly string[]
+  partitions: readonly TopicPartition[]
 ): Promise<boolean> {
-  const name = topics.find(topic =>
-    allowedPartition(runtime, peer, right, { topic, partition: 0 }) === KAFKA.topicAuthorizationFailed
-  )
+  const refused = partitions.find(one => typeof allowedPartition(runtime, peer, right, one) === 'number')
+  if (refused == null) {
+    return true
+  }
+  // `knowsGrants` is rate-limited
+  const knowing = runtime.access.may(peer, right, { name: refused.topic })
+    ? runtime.catalogStream.catchUp().then(() => true)
+    : knowsGrants(runtime, peer, right, refused.topic)
+  const late = (): Error => new BusyError('This node is still reading the catalog')
 
-  return name == null || await knowsGrants(runtime, peer, right, name)
+  return await withDeadline(runtime.clock, CATALOG_WAIT_MS, { late }, async () => await knowing).catch(() => false)
+}
+
+/** Returns the partitions that a request names; partition 0 for a topic without any, and for one that has only an id. */
+export function partitionsIn (topics: readonly AskedTopic[] | null): TopicPartition[] {
+  return (topics ?? []).flatMap(({ name, topic, partitionIndexes, partitions = partitionIndexes }) =>
+    (partitions ?? [0]).map(one => ({
+      topic: name ?? topic ?? '',
+      partition: typeof one === 'number' ? one : one.partitionIndex
+    }))
+  )
 }
 
 /**
- * Waits until this node knows of recent grants for a name, or for the cluster. Returns false if it has just started,
- * and knows none yet: clients never repeat a request that was refused for lack of a permission.
+ * Waits until this node knows of recent grants for a name, or for the cluster. Returns false if it can't read the
+ * catalog: clients never repeat a request that was refused for lack of a permission.
  */
 export async function knowsGrants (
   { access }: Pick<GatewayRuntime, 'access'>,

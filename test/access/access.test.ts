@@ -144,6 +144,9 @@ describe('permissions', () => {
     expect(await lost.check('friend', 'read', { stream: ORDERS }).catch((err: unknown) => err)).to.be.instanceOf(
       BusyError
     )
+    const lagging = accessTo(rulesOf([]), { catchUp: async () => await Promise.reject(new Error('no majority')) })
+    expect(await lagging.check('friend', 'read', { stream: ORDERS }).catch((err: unknown) => err))
+      .to.be.instanceOf(BusyError)
   })
 
   it('end within a minute of their time, even if the clock was set or the machine has slept', async () => {

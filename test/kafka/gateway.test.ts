@@ -56,6 +56,7 @@ describe('the Kafka gateway', () => {
       events: new Events(),
       shards: { isLocked: () => true, tail: () => undefined },
       access: {
+        isFollowed: true,
         may: () => isAllowed,
         rates: { over: () => undefined },
         check: async (peer: string, right: string, { stream = 'the cluster' } = {}) => {
@@ -182,13 +183,21 @@ describe('the Kafka gateway', () => {
       expect(await answer('missing')).to.include(`"errorCode":${KAFKA.unknownTopicOrPartition}`)
     })
 
+    it(`does not report a topic as unknown unless it has caught up with the catalog: ${api}`, async () => {
+      isAllowed = true
+      runtime.catalogStream.catchUp = async () => await Promise.reject(new Error('no majority'))
+
+      expect(await askFor('missing').then(JSON.stringify, (err: Error) => err.name))
+        .to.match(/^BusyError$|"errorCode":(5|6|7|19)\b/)
+    })
+
     it(`does not refuse a client whose permission the node has not heard of yet: ${api}`, async () => {
       const refusal = `"errorCode":${KAFKA.topicAuthorizationFailed}`
       runtime.access.check = async () => {
         throw new BusyError('The node has just started')
       }
       const answer = await askFor('missing').then(JSON.stringify, (err: Error) => err.name)
-      expect(answer).to.match(/^BusyError$|"errorCode":(6|7|19)\b/).and.not.include(refusal)
+      expect(answer).to.match(/^BusyError$|"errorCode":(5|6|7|19)\b/).and.not.include(refusal)
 
       runtime.access.check = async () => {
         isAllowed = true
@@ -196,6 +205,16 @@ describe('the Kafka gateway', () => {
       expect(JSON.stringify(await askFor('missing'))).to.include('errorCode').and.not.include(refusal)
     })
   }
+
+  it('lists no topics before it has read the catalog, and the known ones while it lags behind', async () => {
+    isAllowed = true
+    runtime.catalogStream.catchUp = async () => await Promise.reject(new Error('no majority'))
+    const { topics } = await ask('Metadata', { topics: ['single', 'missing'].map(name => ({ name, topicId: '' })) })
+    expect(topics!.map(({ errorCode }) => errorCode)).to.deep.equal([undefined, KAFKA.leaderNotAvailable])
+
+    Object.assign(runtime.access, { isFollowed: false })
+    expect(await ask('Metadata', { topics: null }).catch((err: unknown) => err)).to.be.instanceOf(BusyError)
+  })
 
   it('reports how long a consumer has waited for its quota', async () => {
     isAllowed = true

@@ -1,6 +1,6 @@
 /** Converts between the messages of Kafka's consumer protocol and its groups. */
 import { KAFKA, KafkaError } from '../errors.js'
-import { allowedPartition, awaitGrants } from '../topic-access.js'
+import { allowedPartition, awaitPartitions } from '../topic-access.js'
 import { isTopicName } from '../topics.js'
 import { ASSIGNORS, isAssignorName, partitionId } from './assignors.js'
 import { AWAY, HEARTBEAT_EVERY_MS, JOIN } from './consumer.js'
@@ -9,6 +9,7 @@ import type { RequestOf, ResponseOf } from '../apis.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { ItemOf } from '../schema.js'
 import type { Session } from '../session.js'
+import type { TopicPartition } from '../topic-access.js'
 import type { Partition } from './assignors.js'
 import type { ConsumerGroup, Heartbeat, HeartbeatAnswer } from './consumer.js'
 import type { SubscribedTopics } from './subscribed-topics.js'
@@ -27,7 +28,7 @@ const MESSAGES: Readonly<Record<number, string>> = {
   [KAFKA.groupMaxSizeReached]: 'The group has too many members'
 }
 
-type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'clock'>
+type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>
 type Request = RequestOf<'ConsumerGroupHeartbeat'>
 export type DescribedConsumerGroup = ItemOf<ResponseOf<'ConsumerGroupDescribe'>['groups']>
 type DescribedMember = ItemOf<DescribedConsumerGroup['members']>
@@ -52,12 +53,13 @@ export async function heartbeatOf (runtime: Runtime, request: Request, session: 
     ? undefined
     : [...new Set(subscribedTopicNames)].filter(isTopicName).sort()
   if (topics != null && epoch >= JOIN) {
-    if (!await awaitGrants(runtime, peer, 'read', topics)) {
-      throw new KafkaError(KAFKA.coordinatorNotAvailable, 'This node has not loaded the permissions yet')
+    const forbidden = (): TopicPartition[] =>
+      topics.map(topic => ({ topic, partition: 0 }))
+        .filter(first => allowedPartition(runtime, peer, 'read', first) === KAFKA.topicAuthorizationFailed)
+    if (!await awaitPartitions(runtime, peer, 'read', forbidden())) {
+      throw new KafkaError(KAFKA.coordinatorNotAvailable, "This node can't read the catalog")
     }
-    const denied = topics.find(topic =>
-      allowedPartition(runtime, peer, 'read', { topic, partition: 0 }) === KAFKA.topicAuthorizationFailed
-    )
+    const denied = forbidden()[0]?.topic
     if (denied != null) {
       throw new KafkaError(
         KAFKA.topicAuthorizationFailed,

@@ -51,7 +51,7 @@ const NO_OFFSET = { committedOffset: -1, metadata: '' }
 /** how often a request looks whether this node has become the coordinator, in ms */
 const STARTING_EVERY_MS = 20
 
-type Runtime = IdsRuntime & Pick<GatewayRuntime, 'catalog' | 'client' | 'clock' | 'logger' | 'self' | 'shards'>
+type Runtime = IdsRuntime & Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'client' | 'clock' | 'logger' | 'self' | 'shards'>
 
 type GroupApi =
   | 'FindCoordinator'
@@ -577,7 +577,7 @@ export class Groups {
       throw new KafkaError(KAFKA.invalidGroupId, 'The name of the group is invalid')
     }
     if (!this.#may(group, session) && !await knowsGrants(this.#runtime, session.peer, 'join', group)) {
-      throw new KafkaError(KAFKA.coordinatorNotAvailable, 'This node has not loaded the permissions yet')
+      throw new KafkaError(KAFKA.coordinatorNotAvailable, "This node can't read the catalog")
     }
     if (!this.#may(group, session)) {
       throw new KafkaError(

@@ -35,7 +35,7 @@ export async function allowedCoordinator (runtime: IdsRuntime, id: string, peer:
     throw new KafkaError(KAFKA.invalidRequest, `A transactional id has 1 to ${ID_BYTES_MAX} bytes`)
   }
   if (!mayUseId(runtime, id, peer) && !await knowsGrants(runtime, peer, 'append', id)) {
-    throw new KafkaError(KAFKA.coordinatorNotAvailable, 'This node has not loaded the permissions yet')
+    throw new KafkaError(KAFKA.coordinatorNotAvailable, "This node can't read the catalog")
   }
   if (!mayUseId(runtime, id, peer)) {
     throw new KafkaError(

@@ -38,6 +38,7 @@ export interface GatewayRuntime {
     | 'streams'
     | 'byName'
     | 'byStream'
+    | 'whyGone'
     | 'partitionCount'
     | 'partitionsOf'
     | 'member'

@@ -32,6 +32,8 @@ describe('groups of Kafka clients', () => {
   let aheadMs: number
   let refusal: Error | undefined
   let restart: () => void
+  /** the node's catalog lacks the topic */
+  let isLagging: boolean
   let confirmation: () => Promise<void>
 
   /** The group `team` has one member. */
@@ -39,6 +41,7 @@ describe('groups of Kafka clients', () => {
     clock = new ManualClock()
     aheadMs = 0
     refusal = undefined
+    isLagging = false
     confirmation = async () => {}
     const nowMicros = clock.nowMicros.bind(clock)
     clock.nowMicros = () => nowMicros() + aheadMs * 1000
@@ -50,7 +53,8 @@ describe('groups of Kafka clients', () => {
     const named = { stream: 'groups', name: 'orders', genesis: { descriptor: { settings: { name: 'orders' } } } }
     const runtime = {
       access: { may: () => refusal == null, check: async () => await Promise.reject(refusal ?? new Error()) },
-      catalog: { byName: () => named, byStream: () => named, partitionCount: () => 1 },
+      catalog: { byName: () => named, byStream: () => isLagging ? undefined : named, whyGone: () => undefined, partitionCount: () => 1 },
+      catalogStream: { catchUp: async () => await Promise.reject(new Error('no majority')) },
       client: { openStream: async () => stream },
       clock,
       logger: () => () => {},
@@ -115,6 +119,32 @@ describe('groups of Kafka clients', () => {
 
     expect(await ask('OffsetFetch', { groups: [{ groupId: 'team', topics: null }] }))
       .to.have.nested.property('groups[0].errorCode', KAFKA.notCoordinator)
+  })
+
+  it('deny no group and no member unless a majority confirms their coordinator', async () => {
+    const codes = async (): Promise<unknown[]> => [
+      (await ask('Heartbeat', { groupId: 'team', memberId: 'new', generationId: 2 })).errorCode,
+      (await ask('DescribeGroups', { groups: ['new'] })).groups![0]!.errorCode,
+      (await ask('ConsumerGroupDescribe', { groupIds: ['new'] })).groups![0]!.errorCode,
+      (await ask('DeleteGroups', { groupsNames: ['new'] })).results![0]!.errorCode,
+      (await ask('OffsetDelete', { groupId: 'new', topics: [] })).errorCode
+    ]
+    expect(await codes()).to.deep.equal([KAFKA.unknownMemberId, ...Array(4).fill(KAFKA.groupIdNotFound)])
+
+    confirmation = async () => await Promise.reject(new Error('another node is the master'))
+    expect(await codes()).to.deep.equal(Array(5).fill(KAFKA.notCoordinator))
+  })
+
+  it("neither hide nor delete the offsets of a topic that their coordinator's catalog lacks", async () => {
+    const fetch = async (): Promise<unknown> =>
+      (await ask('OffsetFetch', { groups: [{ groupId: 'other', topics: null }] })).groups![0]
+    await commit('other', [5])
+    isLagging = true
+    expect(await fetch()).to.include({ errorCode: KAFKA.coordinatorLoadInProgress })
+    await clock.advance(120_000)
+
+    isLagging = false
+    expect(await fetch()).to.have.nested.property('topics[0].partitions[0].committedOffset', 5)
   })
 
   it('are refused for lack of a permission only once the node has loaded the permissions', async () => {

@@ -50,6 +50,8 @@ const [GROUP, TRANSACTION] = [0, 1]
 const NO_OFFSET = { committedOffset: -1, metadata: '' }
 /** how often a request looks whether this node has become the coordinator, in ms */
 const STARTING_EVERY_MS = 20
+/** the codes that tell a member that it has lost its place in its group */
+const EXPELLED: ReadonlyArray<number | undefined> = [KAFKA.unknownMemberId, KAFKA.illegalGeneration, KAFKA.fencedInstanceId]
 
 type Runtime = IdsRuntime & Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'client' | 'clock' | 'logger' | 'self' | 'shards'>
 
@@ -104,9 +106,9 @@ export class Groups {
     this.#metadata = metadata
     this.#topics = new SubscribedTopics(runtime)
     const { client, clock, catalog, shards } = runtime
-    // a removed stream has no topic, but may be restored
+    // a removed stream has no topic, but may be restored. One that is unknown here may be newer than this node's catalog
     const topicName = (stream: StreamId): string | undefined =>
-      topicOf(catalog, stream)?.topic ?? catalog.byStream(stream)?.name
+      topicOf(catalog, stream)?.topic ?? catalog.byStream(stream)?.name ?? (this.#isUnknown(stream) ? '' : undefined)
     this.#coordinators = new Coordinators({
       shards,
       clock,
@@ -256,6 +258,9 @@ export class Groups {
     try {
       const coordinator = await this.#coordinator(group, session)
       const { request: _, ...answer } = await coordinator.request(group, event, session.peer, session.signal)
+      if (EXPELLED.includes(answer.errorCode)) {
+        await this.#confirm(group, coordinator)
+      }
       if (event.type === 'sync' && (answer.errorCode ?? KAFKA.none) === KAFKA.none) {
         const synced = { member: event.member, assignment: answer.assignment ?? new Uint8Array(0) }
         const streamOf = (topic: string, index: number): StreamId | undefined =>
@@ -275,14 +280,13 @@ export class Groups {
     const { groupId, topics } = request
     const sender = { ...senderOf({ ...request, generationId: request.generationIdOrMemberEpoch }), peer: session.peer }
 
-    return await this.#store(topics, session, async offsets => {
-      const coordinator = await this.#coordinator(groupId, session)
-      return sender.generation >= 0 && !coordinator.list().has(groupId)
+    return await this.#store(topics, session, async offsets =>
+      await this.#ask(groupId, session, async coordinator =>
+      sender.generation >= 0 && !coordinator.list().has(groupId)
         ? session.version >= 9 ? KAFKA.groupIdNotFound : KAFKA.illegalGeneration
         : session.version < 9 && coordinator.consumers.get(groupId)?.members.has(sender.member) === true
         ? KAFKA.unsupportedVersion
-        : await coordinator.commit(groupId, sender, offsets)
-    })
+        : await coordinator.commit(groupId, sender, offsets), isError))
   }
 
   async #commitInTransaction (
@@ -308,7 +312,10 @@ export class Groups {
         return KAFKA.invalidTxnState
       }
       const sender = { ...senderOf(request), id, producer, transaction: found.unfinished, session }
-      await coordinator.commitInTransaction(groupId, sender, offsets)
+      await coordinator.commitInTransaction(groupId, sender, offsets).catch(async (err: unknown) => {
+        await this.#confirm(groupId, coordinator)
+        throw err
+      })
       return KAFKA.none
     })
   }
@@ -372,7 +379,7 @@ export class Groups {
     )
     try {
       const streams = found.flat().flatMap(named => typeof named === 'number' ? [] : [named.stream])
-      const kept = await (await this.#coordinator(groupId, session)).deleteOffsets(groupId, streams)
+      const kept = await this.#ask(groupId, session, async coordinator => await coordinator.deleteOffsets(groupId, streams))
       const errorOf = (named: NamedStream | number): number =>
         typeof named === 'number' ? named : kept.has(named.stream) ? KAFKA.groupSubscribedToTopic : KAFKA.none
 
@@ -397,6 +404,11 @@ export class Groups {
         const coordinator = await this.#coordinator(groupId, session)
         if (request.requireStable) {
           await coordinator.pending.refresh(groupId)
+        }
+        if ([...coordinator.offsetsOf(groupId).keys()].some(stream => this.#isUnknown(stream))) {
+          await this.#runtime.catalogStream.catchUp().catch(() => {
+            throw new KafkaError(KAFKA.coordinatorLoadInProgress, "This node can't read the catalog")
+          })
         }
         const offsets = coordinator.offsetsOf(groupId)
         const unstable = request.requireStable ? coordinator.pending.streamsOf(groupId) : new Set<StreamId>()
@@ -493,6 +505,7 @@ export class Groups {
           const coordinator = await this.#coordinator(groupId, session)
           const found = coordinator.list().get(groupId)
           if (found == null || coordinator.consumers.get(groupId) != null) {
+            await this.#confirm(groupId, coordinator)
             const error = { errorCode: KAFKA.groupIdNotFound, errorMessage: `Group ${groupId} not found.` }
             return { groupId, groupState: 'Dead', ...session.version >= 6 ? error : allowed }
           }
@@ -524,9 +537,10 @@ export class Groups {
     session: Session
   ): Promise<ResponseOf<'ConsumerGroupHeartbeat'>> {
     try {
-      const { consumers } = await this.#coordinator(request.groupId, session)
-      const heartbeat = await heartbeatOf(this.#runtime, request, session)
-      return heartbeatResponse(heartbeat, await consumers.heartbeat(request.groupId, heartbeat))
+      return await this.#ask(request.groupId, session, async ({ consumers }) => {
+        const heartbeat = await heartbeatOf(this.#runtime, request, session)
+        return heartbeatResponse(heartbeat, await consumers.heartbeat(request.groupId, heartbeat))
+      })
     } catch (err) {
       return { errorCode: this.#codeOf(err), errorMessage: messageOf(err) }
     }
@@ -541,7 +555,7 @@ export class Groups {
     return {
       groups: await Promise.all([...new Set(groupIds)].map(async (groupId): Promise<DescribedConsumerGroup> => {
         try {
-          const group = (await this.#coordinator(groupId, session)).consumers.get(groupId)
+          const group = await this.#ask(groupId, session, ({ consumers }) => consumers.get(groupId), one => one == null)
           if (group == null) {
             throw new KafkaError(KAFKA.groupIdNotFound, `Group ${groupId} not found, or it is a classic group.`)
           }
@@ -557,7 +571,7 @@ export class Groups {
     return {
       results: await Promise.all([...new Set(groupsNames)].map(async groupId => {
         try {
-          return { groupId, errorCode: await (await this.#coordinator(groupId, session)).delete(groupId) }
+          return { groupId, errorCode: await this.#ask(groupId, session, async one => await one.delete(groupId), isError) }
         } catch (err) {
           return { groupId, errorCode: this.#codeOf(err) }
         }
@@ -612,6 +626,31 @@ export class Groups {
     return await withDeadline(clock, LOAD_PATIENCE_MS, { late }, async () => await this.#load(named))
   }
 
+  /** Asks a group's coordinator. One that was replaced lacks newer groups and members, so its refusals are confirmed. */
+  async #ask<T> (
+    group: string,
+    session: Session,
+    ask: (coordinator: Coordinator) => T | Promise<T>,
+    isRefusal: (answer: T) => boolean = () => false
+  ): Promise<T> {
+    const coordinator = await this.#coordinator(group, session)
+    let isRefused = true
+    try {
+      const answer = await ask(coordinator)
+      isRefused = isRefusal(answer)
+      return answer
+    } finally {
+      if (isRefused) {
+        await this.#confirm(group, coordinator)
+      }
+    }
+  }
+
+  /** Returns true if this node's catalog has neither a stream nor its purge. */
+  #isUnknown (stream: StreamId): boolean {
+    return this.#runtime.catalog.byStream(stream) == null && this.#runtime.catalog.whyGone(stream) == null
+  }
+
   /** Returns true if this node may be the group's coordinator in a moment. */
   #mayBeStarting (group: string): boolean {
     const { self, shards } = this.#runtime
@@ -654,6 +693,10 @@ export class Groups {
   #streamOf (group: string): NamedStream | undefined {
     return this.#runtime.catalog.byName(streamNameOfGroup(group))
   }
+}
+
+function isError (code: number): boolean {
+  return code !== KAFKA.none
 }
 
 function listedBy (coordinator: Coordinator): Array<Required<ItemOf<ResponseOf<'ListGroups'>['groups']>>> {

@@ -46,6 +46,21 @@ describe('a client', () => {
 
   const written = (): string[] => all.log.data.map(text)
 
+  it('does not sign a command with a new time if an earlier attempt may have taken effect', async () => {
+    const { connector } = all
+    const [status, command] = [connector.status.bind(connector), connector.command.bind(connector)]
+    // the clocks are set ahead after the first attempt, whose answer is lost
+    connector.status = async (peer, signal) => ({ ...await status(peer, signal), nowMicros: Date.now() * 1000 + 7.2e9 })
+    connector.command = async (peer, bytes, signal) => {
+      await command(peer, bytes, signal)
+      throw connector.commands.length === 1 ? new DeadlineError('no answer') : new InvalidArgumentError('signed before')
+    }
+
+    expect(await rejection(all.client.cluster.resume(all.cluster.node(0).peerId))).to.be.instanceOf(InvalidArgumentError)
+    const [first, ...others] = connector.commands.map(({ signed }) => signed!.issuedAt)
+    expect(others).to.deep.equal([first])
+  })
+
   it("signs commands with the nodes' time if its own clock is far off, in either direction", async () => {
     let aheadMicros = 5 * 3_600_000_000
     const isRight = (issuedAt: number): boolean => Math.abs(issuedAt - Date.now() * 1000 - aheadMicros) < 60_000_000

@@ -49,11 +49,15 @@ export class CatalogClient {
     const { calls, connector, metadata, router, options: { clock } } = this.#context
     const { signer } = connector
     const nonce = clock.randomHex(16)
+    /** the same for all attempts: the catalog forgets a nonce once that time is too long ago, and then refuses it */
+    let issuedAt: number | undefined
+    let attempts = 0
 
     return await calls.write(
       signal,
       async limits =>
         await router.call({ anyNodeTo: 'take the command' }, async (peer, signal) => {
+          const isFirst = ++attempts === 1
           const give = async (cluster: StreamId): Promise<Height> =>
             await connector.command(
               peer,
@@ -61,7 +65,7 @@ export class CatalogClient {
                 cluster,
                 signer,
                 nonce,
-                issuedAt: clock.nowMicros() + this.#behindMicros
+                issuedAt: issuedAt ??= clock.nowMicros() + this.#behindMicros
               }),
               signal
             )
@@ -77,13 +81,16 @@ export class CatalogClient {
                 `Peer ${peer.peerId} belongs to cluster ${cluster}, not ${metadata.cluster}`
               )
             }
-            const behindMicros = (nowMicros ?? 0) - clock.nowMicros()
-            if (
-              cluster == null || nowMicros == null || Math.abs(behindMicros - this.#behindMicros) < CLOCK_SLACK_MICROS
-            ) {
+            if (cluster == null || nowMicros == null || Math.abs(nowMicros - (issuedAt ?? nowMicros)) < CLOCK_SLACK_MICROS) {
               throw err
             }
-            this.#behindMicros = behindMicros
+            this.#behindMicros = nowMicros - clock.nowMicros()
+            if (!isFirst) {
+              throw new InvalidArgumentError(
+                `An earlier attempt may have taken effect, so check that before you repeat the command: ${(err as Error).message}`
+              )
+            }
+            issuedAt = undefined
             return await give(cluster)
           }
         }, { ...limits, answerMs: CREATE_TIMEOUT_MS })

@@ -2,8 +2,9 @@ import { expect } from 'chai'
 import { hashToId } from '../../src/chain/index.js'
 import { systemClock } from '../../src/base/clock.js'
 import { StreamExistenceCache } from '../../src/directory/stream-existence-cache.js'
-import { StreamNotFoundError, StreamUnavailableError } from '../../src/base/errors.js'
+import { NotMasterError, StreamNotFoundError, StreamUnavailableError } from '../../src/base/errors.js'
 import { NodeDirectoryService } from '../../src/node/services/directory-service.js'
+import { trimBefore } from '../../src/node/services/stream-changes.js'
 import type { NamedStream } from '../../src/cluster/catalog.js'
 import type { ShardManager } from '../../src/actors/lifecycle/shard-manager.js'
 import type { LookupKey } from '../../src/protocols/directory/service.js'
@@ -138,4 +139,20 @@ describe('a node that has copied only the first segment of a stream from removed
       expect(peers).to.deep.equal([{ peerId: 'new', addresses: [] }])
     })
   }
+})
+
+describe('a master that was replaced without knowing it', () => {
+  const replaced = new NotMasterError('orders')
+  const store = { header: { stream: 'orders', descriptor: { baseHeight: 0 } }, end: 3 }
+  const owner = { role: 'master', store, confirm: async () => await Promise.reject(replaced) }
+
+  it('does not deny a block after its end, to a reader or to a trim', async () => {
+    const service = new NodeDirectoryService({ shards: { readable: async () => ({ store }), owner: () => owner } } as never)
+    const errors = [
+      service.certify({ stream: 'orders', segment: 'open', height: 5 }, 'peer'),
+      trimBefore(owner as never, 5, {} as never)
+    ].map(async asking => await asking.catch((err: unknown) => err))
+
+    expect(await Promise.all(errors)).to.deep.equal([replaced, replaced])
+  })
 })

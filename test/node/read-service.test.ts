@@ -59,6 +59,27 @@ describe('a read of a segment whose index is damaged', () => {
   })
 })
 
+describe("a read of a stream that a node's catalog lacks", () => {
+  it('fails with StreamNotFound only after the node has caught up with the catalog', async () => {
+    const errorIf = async (catchUp: () => Promise<void>): Promise<string> => {
+      const service = new NodeReadService({
+        ...partsOf({ segments: { of: () => [] } }),
+        catalog: { isNamed: () => false },
+        catalogStream: { isRead: true, catchUp },
+        access: openAccess(),
+        addressesOf: () => [],
+        clock: systemClock
+      })
+      const request = { stream: 'stream', from: { type: 'end' }, limit: 0, waitMs: 0, fresh: false } as const
+      const events = service.read(request, 'peer', new AbortController().signal)[Symbol.asyncIterator]()
+      return await events.next().then(() => '', (err: Error) => err.name)
+    }
+
+    expect([await errorIf(async () => {}), await errorIf(async () => await Promise.reject(new Error('no majority')))])
+      .to.deep.equal(['StreamNotFoundError', 'UnknownSegmentError'])
+  })
+})
+
 describe('a read of a stream whose data may have been erased while the node was away', () => {
   const descriptor = { number: 0, baseHeight: 0, settings: { readers: [], erasable: true } }
   const store = { header: { stream: 'stream', descriptor, descriptorBytes: new Uint8Array(0) } }

@@ -499,6 +499,9 @@ export class NodeAdminService implements AdminService {
         throw new StreamLockedError(stream)
       }
       if (catalog.byStream(stream) == null) {
+        await this.#options.catalogStream.catchUp()
+      }
+      if (catalog.byStream(stream) == null) {
         throw new StreamNotFoundError(stream)
       }
       const master = await findMaster(stream, caller)

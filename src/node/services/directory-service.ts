@@ -235,6 +235,9 @@ export class NodeDirectoryService implements DirectoryService {
     const owner = shards.owner(segment)
     const isComplete = certificate != null || owner?.role === 'master'
     const isBeyond = isComplete && height >= store.end
+    if (isBeyond && certificate == null) {
+      await owner!.confirm(LOOKUP_TIMEOUT_MS) // a replaced master lacks the newest blocks
+    }
     if (isBeyond && certificate != null && store.header.stream === stream && await successorOf(store) != null) {
       // the client has asked a node that doesn't know about the next segment yet
       throw new StreamUnavailableError(stream, [])

@@ -492,7 +492,8 @@ export class NodeReadService implements ReadService {
       : await sealHistory.find(stream, from.type === 'start' ? { number: 0 } : from) ??
         (from.type === 'height' ? undefined : segments.of(stream)[0])
     if (listed == null) {
-      throw !catalogStream.isRead || catalog.isNamed(stream)
+      const isMissing = (): boolean => catalogStream.isRead && !catalog.isNamed(stream)
+      throw !isMissing() || !await catalogStream.catchUp().then(isMissing, () => false)
         ? new UnknownSegmentError(`of stream ${stream}`)
         : new StreamNotFoundError(stream)
     }

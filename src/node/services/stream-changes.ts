@@ -67,6 +67,7 @@ export async function trimBefore (
 ): Promise<Uint8Array> {
   const { descriptor, stream } = owner
   if (before > owner.store.end) {
+    await owner.confirm(CONFIRM_TIMEOUT_MS) // a replaced master lacks the newest blocks
     throw new BlockNotFoundError(`height ${before}`)
   }
   const firstKept = before >= owner.store.end && hasData(owner)

@@ -61,7 +61,15 @@ const LATEST_TIERED = -5
 type Runtime =
   Pick<
     GatewayRuntime,
-    'catalog' | 'catalogStream' | 'access' | 'shards' | 'segments' | 'sealHistory' | 'sealedSegments' | 'client' | 'clock'
+    | 'catalog'
+    | 'catalogStream'
+    | 'access'
+    | 'shards'
+    | 'segments'
+    | 'sealHistory'
+    | 'sealedSegments'
+    | 'client'
+    | 'clock'
   > &
   {
     readonly services: Pick<GatewayRuntime['services'], 'read'>

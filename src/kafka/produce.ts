@@ -163,7 +163,14 @@ export class Produce {
     this.#turns.set(session.signal, turns)
     let granted: Promise<boolean> | undefined
     const awaitAll = async (): Promise<boolean> =>
-      await (granted ??= awaitPartitions(this.#runtime, session.peer, 'append', topicData.flatMap(({ name: topic, partitionData }) => partitionData.map(({ index }) => ({ topic, partition: index })))))
+      await (granted ??= awaitPartitions(
+        this.#runtime,
+        session.peer,
+        'append',
+        topicData.flatMap(({ name: topic, partitionData }) =>
+          partitionData.map(({ index }) => ({ topic, partition: index }))
+        )
+      ))
     const deadline = new RequestDeadline(this.#runtime.clock)
     const writing = { transactionalId, ack: ack!, timeoutMs, session, turns, deadline, awaitCatalog: awaitAll }
     const results = topicData.map(({ name, partitionData }) => ({

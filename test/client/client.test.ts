@@ -56,7 +56,9 @@ describe('a client', () => {
       throw connector.commands.length === 1 ? new DeadlineError('no answer') : new InvalidArgumentError('signed before')
     }
 
-    expect(await rejection(all.client.cluster.resume(all.cluster.node(0).peerId))).to.be.instanceOf(InvalidArgumentError)
+    expect(await rejection(all.client.cluster.resume(all.cluster.node(0).peerId))).to.be.instanceOf(
+      InvalidArgumentError
+    )
     const [first, ...others] = connector.commands.map(({ signed }) => signed!.issuedAt)
     expect(others).to.deep.equal([first])
   })

@@ -53,7 +53,12 @@ describe('groups of Kafka clients', () => {
     const named = { stream: 'groups', name: 'orders', genesis: { descriptor: { settings: { name: 'orders' } } } }
     const runtime = {
       access: { may: () => refusal == null, check: async () => await Promise.reject(refusal ?? new Error()) },
-      catalog: { byName: () => named, byStream: () => isLagging ? undefined : named, whyGone: () => undefined, partitionCount: () => 1 },
+      catalog: {
+        byName: () => named,
+        byStream: () => isLagging ? undefined : named,
+        whyGone: () => undefined,
+        partitionCount: () => 1
+      },
       catalogStream: { catchUp: async () => await Promise.reject(new Error('no majority')) },
       client: { openStream: async () => stream },
       clock,

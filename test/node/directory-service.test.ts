@@ -147,7 +147,9 @@ describe('a master that was replaced without knowing it', () => {
   const owner = { role: 'master', store, confirm: async () => await Promise.reject(replaced) }
 
   it('does not deny a block after its end, to a reader or to a trim', async () => {
-    const service = new NodeDirectoryService({ shards: { readable: async () => ({ store }), owner: () => owner } } as never)
+    const service = new NodeDirectoryService(
+      { shards: { readable: async () => ({ store }), owner: () => owner } } as never
+    )
     const errors = [
       service.certify({ stream: 'orders', segment: 'open', height: 5 }, 'peer'),
       trimBefore(owner as never, 5, {} as never)

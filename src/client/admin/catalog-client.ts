@@ -81,13 +81,17 @@ export class CatalogClient {
                 `Peer ${peer.peerId} belongs to cluster ${cluster}, not ${metadata.cluster}`
               )
             }
-            if (cluster == null || nowMicros == null || Math.abs(nowMicros - (issuedAt ?? nowMicros)) < CLOCK_SLACK_MICROS) {
+            if (
+              cluster == null || nowMicros == null || Math.abs(nowMicros - (issuedAt ?? nowMicros)) < CLOCK_SLACK_MICROS
+            ) {
               throw err
             }
             this.#behindMicros = nowMicros - clock.nowMicros()
             if (!isFirst) {
               throw new InvalidArgumentError(
-                `An earlier attempt may have taken effect, so check that before you repeat the command: ${(err as Error).message}`
+                `An earlier attempt may have taken effect, so check that before you repeat the command: ${
+                  (err as Error).message
+                }`
               )
             }
             issuedAt = undefined

@@ -51,9 +51,15 @@ const NO_OFFSET = { committedOffset: -1, metadata: '' }
 /** how often a request looks whether this node has become the coordinator, in ms */
 const STARTING_EVERY_MS = 20
 /** the codes that tell a member that it has lost its place in its group */
-const EXPELLED: ReadonlyArray<number | undefined> = [KAFKA.unknownMemberId, KAFKA.illegalGeneration, KAFKA.fencedInstanceId]
+const EXPELLED: ReadonlyArray<number | undefined> = [
+  KAFKA.unknownMemberId,
+  KAFKA.illegalGeneration,
+  KAFKA.fencedInstanceId
+]
 
-type Runtime = IdsRuntime & Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'client' | 'clock' | 'logger' | 'self' | 'shards'>
+type Runtime =
+  & IdsRuntime
+  & Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'client' | 'clock' | 'logger' | 'self' | 'shards'>
 
 type GroupApi =
   | 'FindCoordinator'
@@ -280,13 +286,22 @@ export class Groups {
     const { groupId, topics } = request
     const sender = { ...senderOf({ ...request, generationId: request.generationIdOrMemberEpoch }), peer: session.peer }
 
-    return await this.#store(topics, session, async offsets =>
-      await this.#ask(groupId, session, async coordinator =>
-      sender.generation >= 0 && !coordinator.list().has(groupId)
-        ? session.version >= 9 ? KAFKA.groupIdNotFound : KAFKA.illegalGeneration
-        : session.version < 9 && coordinator.consumers.get(groupId)?.members.has(sender.member) === true
-        ? KAFKA.unsupportedVersion
-        : await coordinator.commit(groupId, sender, offsets), isError))
+    return await this.#store(
+      topics,
+      session,
+      async offsets =>
+        await this.#ask(
+          groupId,
+          session,
+          async coordinator =>
+            sender.generation >= 0 && !coordinator.list().has(groupId)
+              ? session.version >= 9 ? KAFKA.groupIdNotFound : KAFKA.illegalGeneration
+              : session.version < 9 && coordinator.consumers.get(groupId)?.members.has(sender.member) === true
+              ? KAFKA.unsupportedVersion
+              : await coordinator.commit(groupId, sender, offsets),
+          isError
+        )
+    )
   }
 
   async #commitInTransaction (
@@ -379,7 +394,11 @@ export class Groups {
     )
     try {
       const streams = found.flat().flatMap(named => typeof named === 'number' ? [] : [named.stream])
-      const kept = await this.#ask(groupId, session, async coordinator => await coordinator.deleteOffsets(groupId, streams))
+      const kept = await this.#ask(
+        groupId,
+        session,
+        async coordinator => await coordinator.deleteOffsets(groupId, streams)
+      )
       const errorOf = (named: NamedStream | number): number =>
         typeof named === 'number' ? named : kept.has(named.stream) ? KAFKA.groupSubscribedToTopic : KAFKA.none
 
@@ -571,7 +590,10 @@ export class Groups {
     return {
       results: await Promise.all([...new Set(groupsNames)].map(async groupId => {
         try {
-          return { groupId, errorCode: await this.#ask(groupId, session, async one => await one.delete(groupId), isError) }
+          return {
+            groupId,
+            errorCode: await this.#ask(groupId, session, async one => await one.delete(groupId), isError)
+          }
         } catch (err) {
           return { groupId, errorCode: this.#codeOf(err) }
         }

@@ -46,6 +46,11 @@ export class ProducersTable {
     return this.#last.peek(id) ?? this.#coordinators?.peek(id)
   }
 
+  /** Returns true if a producer whose last block is at this height or above may have been evicted. */
+  mayHaveEvicted (from: Height): boolean {
+    return this.size >= this.#limit && (this.#last.rvalues().next().value?.height ?? 0) > from
+  }
+
   /** Adds the frames that were appended to the log since the last call. */
   follow (log: LogTable): void {
     for (; this.#rows < log.rows; this.#rows++) {

@@ -118,7 +118,7 @@ function isSettledByProducer (state: ShardState, event: Propose): boolean {
   if (last == null && event.mayIntroduce === true) {
     return rejectsForPartitions(state, event)
   }
-  if (last == null && follows !== 0) {
+  if (last == null && (follows !== 0 || state.producers.mayHaveEvicted(event.mayBeFrom ?? Infinity))) {
     return refused({ reason: 'forgotten' })
   }
 

@@ -195,6 +195,8 @@ export interface Propose {
   readonly batchBytes?: number
   /** the sequence before the frame's first one, for numbered frames */
   readonly follows: Sequence
+  /** an earlier attempt may have written the frame, at this height or above */
+  readonly mayBeFrom?: Height
   /** an unknown producer may begin with any sequence */
   readonly mayIntroduce?: boolean
   readonly ack: Ack

@@ -66,6 +66,7 @@ export class FakeLog {
   /** counts frames that were written, repeats left out */
   writes = 0
   clock = 1_700_000_000_000_000
+  #forgottenBelow = 0
   readonly #producers = new Map<string, Producer>()
   readonly #waiters = new Set<() => void>()
 
@@ -126,7 +127,7 @@ export class FakeLog {
       : ack
   }
 
-  #append ({ frame, follows, expectTail }: AppendRequest): AppendAck {
+  #append ({ frame, follows, mayBeFrom, expectTail }: AppendRequest): AppendAck {
     const id = Buffer.from(frame.producer).toString('hex')
     const producer = this.#producers.get(id) ?? { last: 0, acks: new Map() }
     const repeat = producer.acks.get(frame.sequence - 1)
@@ -141,7 +142,7 @@ export class FakeLog {
     if (this.locked) {
       throw new StreamLockedError(this.stream)
     }
-    if (producer.last === 0 && follows !== 0) {
+    if (producer.last === 0 && (follows !== 0 || (mayBeFrom ?? Infinity) < this.#forgottenBelow)) {
       throw new ProducerForgottenError(id)
     }
     this.#producers.set(id, producer)
@@ -169,6 +170,7 @@ export class FakeLog {
 
   /** As if more producers had written since than a master remembers. */
   forgetProducers (): void {
+    this.#forgottenBelow = this.end
     this.#producers.clear()
   }
 

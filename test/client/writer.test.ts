@@ -482,6 +482,19 @@ describe('a writer', () => {
       expect(written()).to.deep.equal(numbers(0, 2))
     })
 
+    it('does not write its very first block again whose acknowledgement was lost', async () => {
+      const master = all.cluster.node(0)
+      master.lostAcks = 1
+      master.ackAs = ack => {
+        master.ackAs = undefined
+        all.log.forgetProducers()
+        return ack
+      }
+
+      expect(await rejection(write(0).append('block 0'))).to.be.instanceOf(ProducerForgottenError)
+      expect(written()).to.deep.equal(numbers(0, 1))
+    })
+
     it('does not write a block again that an earlier run under its name may have written', async () => {
       const first = write(0)
       for (const block of numbers(0, 3)) {

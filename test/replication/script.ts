@@ -329,6 +329,7 @@ export class Script {
       frame: parseFrame(builder.finish().bytes),
       batchBytes: args.number('batch', 0) === 0 ? undefined : args.number('batch', 0),
       follows: args.number('follows', Math.max(0, (sparse?.[0] ?? sequence) - 1)),
+      mayBeFrom: args.number('mayBeFrom', -1) === -1 ? undefined : args.number('mayBeFrom', -1),
       ack: args.text('ack', 'quorum') as Ack,
       proof: args.words.includes('proof') ? true : undefined,
       expectTail: expect === ''

@@ -672,7 +672,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
     }
 
     const request: JudgedAppend = message.request
-    const { frame, batchBytes, follows, mayIntroduce, ack, expectTail, proof, partitions, judge } = request
+    const { frame, batchBytes, follows, mayBeFrom, mayIntroduce, ack, expectTail, proof, partitions, judge } = request
     let conflict: KeyConflict | undefined
     try {
       conflict = judge != null && this.role === 'master' ? judge(this) : undefined
@@ -686,6 +686,7 @@ export class SegmentOwner extends ReadView<OwnerMessage> {
       frame,
       batchBytes,
       follows,
+      mayBeFrom,
       mayIntroduce,
       ack,
       expectTail,

@@ -14,6 +14,7 @@
 import { BlockCursor, Frame, FrameBuilder, recoveryThatLost, splitFrame } from '../../chain/index.js'
 import {
   AckTimeoutError,
+  BusyError,
   BrokenChainError,
   ClosedError,
   DeadlineError,
@@ -112,6 +113,8 @@ interface Entry extends QueuedAppend, PendingAppend {
   readonly deadlineAt: number
   /** an earlier request without an answer may have written it */
   mayBeWritten: boolean
+  /** where the segment began to which the first such request went */
+  mayBeFrom?: Height
   /** its first block is sent alone, to introduce the producer to a master that has forgotten it */
   introduces: boolean
   settled: boolean
@@ -367,6 +370,7 @@ export class AppendQueue {
       stream,
       frame: own,
       follows,
+      mayBeFrom: entry.mayBeFrom,
       ack,
       ackTimeoutMs,
       expectTail,
@@ -461,6 +465,9 @@ export class AppendQueue {
     this.#armWatch(link)
 
     entry.mayBeWritten ||= err instanceof MasterReplacedError || !REFUSALS.some(refusal => err instanceof refusal)
+    if (entry.mayBeWritten && !(err instanceof BusyError)) {
+      entry.mayBeFrom ??= link.master.baseHeight
+    }
     // the master rejects frames after one that has to be sent again; they are resent after it
     if (
       !entry.settled && link.trouble == null &&
@@ -609,6 +616,7 @@ export class AppendQueue {
     for (const entry of this.#entries) {
       if (!entry.settled && entry.attempts > 0) {
         entry.mayBeWritten = true
+        entry.mayBeFrom ??= link.master.baseHeight
         entry.frame = new Frame(new Uint8Array(entry.frame.bytes))
       }
     }

@@ -32,6 +32,8 @@ export interface AppendRequest {
   readonly ack: Ack
   /** the sequence before the frame's first one: 0 for a producer's very first frame */
   readonly follows: Sequence
+  /** an earlier attempt may have written the frame, at this height or above */
+  readonly mayBeFrom?: Height
   /** the producer's name: its id is SHA-256(peer id, name) cut to 16 bytes */
   readonly producerName: string
   /** expected hash of the stream's last data block, `empty` if it has none: otherwise the append fails */

@@ -18,8 +18,9 @@ async function errorsWith (listeners: readonly string[]): Promise<string[]> {
     clock: new ManualClock(),
     logger: () => log,
     members: { all: () => [{ peerId: 'master', zone: '' }] },
-    access: { may: () => true },
+    access: { isFollowed: true, may: () => true },
     catalog: {
+      partitionCount: () => 1,
       byName: () => topic,
       byStream: () => topic,
       partitionsOf: () => [topic],

@@ -44,17 +44,15 @@ const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
 
 /**
  * Returns handlers that first catch up with the catalog if the client lacks a permission, or a partition is unknown. If
- * that fails, or the node has never read the catalog, they throw a {@link BusyError}. That closes the connection, and
- * the client tries another node.
+ * that fails, they throw a {@link BusyError}. That closes the connection, and the client tries another node.
  */
 export function withRecentGrants (runtime: Runtime, handlers: Handlers): Handlers {
   const waiting = <Name extends ApiName>(name: Name): Handler<Name> => async (request, session) => {
     const [right, topics] = NEEDS[name]!(request)
     const partitions = partitionsIn(topics)
-    const isKnown = partitions.length === 0
-      ? await knowsGrants(runtime, session.peer, 'describe')
-      : await awaitPartitions(runtime, session.peer, right, partitions)
-    if (!isKnown || !runtime.access.isFollowed) {
+    const isKnown = await awaitPartitions(runtime, session.peer, right, partitions) &&
+      (partitions.length > 0 || await knowsGrants(runtime, session.peer, 'describe'))
+    if (!isKnown) {
       throw new BusyError("This node can't read the catalog of its cluster")
     }
 

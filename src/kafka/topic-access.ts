@@ -64,8 +64,9 @@ export function allowedPartition (
 }
 
 /**
- * Catches up with the catalog if one of a request's partitions is unknown here, or forbidden to the peer. Returns false
- * if that fails. The client must then get neither answer, because it would give up its records or its position.
+ * Catches up with the catalog if this node has never read it, or one of a request's partitions is unknown here or
+ * forbidden to the peer. Returns false if that fails. The client must then get neither answer, because it would give up
+ * its records or its position.
  */
 export async function awaitPartitions (
   runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>,
@@ -74,11 +75,11 @@ export async function awaitPartitions (
   partitions: readonly TopicPartition[]
 ): Promise<boolean> {
   const refused = partitions.find(one => typeof allowedPartition(runtime, peer, right, one) === 'number')
-  if (refused == null) {
+  if (refused == null && runtime.access.isFollowed) {
     return true
   }
   // `knowsGrants` is rate-limited
-  const knowing = runtime.access.may(peer, right, { name: refused.topic })
+  const knowing = refused == null || runtime.access.may(peer, right, { name: refused.topic })
     ? runtime.catalogStream.catchUp().then(() => true)
     : knowsGrants(runtime, peer, right, refused.topic)
   const late = (): Error => new BusyError('This node is still reading the catalog')

@@ -64,6 +64,7 @@ describe('groups of the consumer protocol', () => {
     const wholeOf = (id = ''): string => splitPartitionName(byStream(id)?.name ?? '')?.whole ?? byStream(id)?.name ?? ''
     const runtime = {
       access: {
+        isFollowed: true,
         may: (_: string, __: string, asked: { stream?: string, name?: string }) =>
           !unreadable.has(asked.name ?? wholeOf(asked.stream)),
         check: async () => {}

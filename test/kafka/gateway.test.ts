@@ -214,6 +214,13 @@ describe('the Kafka gateway', () => {
 
     Object.assign(runtime.access, { isFollowed: false })
     expect(await ask('Metadata', { topics: null }).catch((err: unknown) => err)).to.be.instanceOf(BusyError)
+    runtime.catalogStream.catchUp = async () => {
+      Object.assign(runtime.access, { isFollowed: true })
+    }
+    expect((await ask('Metadata', { topics: null })).topics!.map(({ name }) => name)).to.deep.equal([
+      'single',
+      'orders'
+    ])
   })
 
   it('reports how long a consumer has waited for its quota', async () => {

@@ -14,15 +14,17 @@ import type { Api } from '../../src/kafka/schema.js'
 /** the header of a request without a client id */
 const HEADER = Buffer.from('0000000000000001ffff', 'hex')
 
-/** Returns a record batch with these values, and their times in ms. */
+/** Returns a record batch with these values, their times in ms, and their keys. */
 export function batchOf (
   values: readonly string[],
   producer?: BatchProducer & { readonly isTransactional?: boolean },
-  times: readonly number[] = []
+  times: readonly number[] = [],
+  keys: readonly string[] = []
 ): Buffer {
   const builder = new FrameBuilder()
   values.forEach((value, index) => {
-    builder.add(encodeRecord({ headers: [], value: Buffer.from(value), time: times[index] ?? Date.now() }))
+    const key = keys[index] == null ? undefined : Buffer.from(keys[index])
+    builder.add(encodeRecord({ key, headers: [], value: Buffer.from(value), time: times[index] ?? Date.now() }))
   })
   const batch = Buffer.from(toBatches(builder.finish(), 'records'))
   if (producer != null) {

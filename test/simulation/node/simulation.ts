@@ -27,6 +27,7 @@ import { Invariants } from './invariants.js'
 import { OPERATOR, peerIdOf } from './keys.js'
 import { Machine, oneOf } from './machine.js'
 import { BLACKOUTS, DAMAGED_ENDS, ERASURES, FLOWS, MOVES, profileOf, RESTARTS, ROLLBACKS } from './profile.js'
+import { ProducerSimulation } from './producer-simulation.js'
 import { checkProof, checkReceipts } from './proofs.js'
 import { SimClient, valuesOf } from './sim-client.js'
 import { SimErasures } from './sim-erasures.js'
@@ -80,6 +81,8 @@ const GROWTH_EVERY = 20
 const TRANSACTIONS_EVERY = 20
 /** one of so many seeds compacts a stream */
 const COMPACTIONS_EVERY = 20
+/** one of so many seeds keeps starting Kafka producers */
+const PRODUCERS_EVERY = 20
 /** one of so many seeds has an archive */
 const ARCHIVES_EVERY = 20
 
@@ -785,6 +788,9 @@ export async function simulateNodes (
     return turn % 2 === 0
       ? await new TransactionSimulation(seed, trace).run()
       : await simulateRace(seed, RACE_NAMES[(turn >> 1) % RACE_NAMES.length]!, trace)
+  }
+  if ((broken == null || broken.length === 0) && seed % PRODUCERS_EVERY === 0) {
+    return await new ProducerSimulation(seed, trace).run()
   }
   const isOfRecoveries = broken == null || broken.length === 0
     ? seed % RECOVERIES_EVERY === RECOVERIES_EVERY - 2

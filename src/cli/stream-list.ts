@@ -31,7 +31,7 @@ export interface Listed extends StreamSummary {
 }
 
 /** maximum concurrent requests for single streams */
-const ASKED_AT_ONCE = 16
+export const ASKED_AT_ONCE = 16
 
 /** the columns of `cellsOf` */
 export const COLUMNS = ['state', 'end', 'bytes', 'last block', 'segment', 'copies']

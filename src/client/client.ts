@@ -744,7 +744,7 @@ export class Client {
       command: async (order, signal) => {
         await this.#catalog.command(order, signal)
       },
-      submit: async (order, signal) => this.#catalog.command(order, signal),
+      submit: async (order, signal, options) => this.#catalog.command(order, signal, options),
       streams: this
     }, settings)
     handles.set(stream, handle)

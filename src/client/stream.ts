@@ -82,6 +82,7 @@ import type { PeerAddresses, SegmentInfo } from '../protocols/directory/service.
 import type { EraseOptions } from './admin/erasures.js'
 import type { Calls } from './calls.js'
 import type { ClientContext } from './client-context.js'
+import type { ChangeStreamRequest } from '../protocols/admin/service.js'
 import type { CloseOptions } from './closing.js'
 import type { AppendResult } from './write/acked-frame.js'
 import type { AppendContext } from './write/append-queue.js'
@@ -145,7 +146,7 @@ type StreamContext = ClientContext & ReaderContext & AppendContext & {
   /** Signs a command and submits it to the cluster. */
   readonly command: (change: CatalogChange, signal?: AbortSignal) => Promise<void>,
   /** Like `command`. Returns its height in the catalog. */
-  readonly submit: (change: CatalogChange, signal?: AbortSignal) => Promise<Height>,
+  readonly submit: (change: CatalogChange, signal?: AbortSignal, options?: { readonly dryRun: boolean }) => Promise<Height>,
   /** the other streams of the same cluster */
   readonly streams: StreamsOfCluster
 }
@@ -507,22 +508,19 @@ export class Stream {
   /**
    * Changes settings of the stream; omitted ones keep their values. The changes apply to the next segment, which starts
    * immediately; writers only see the short pause of a segment change. Succeeds if the settings already have these
-   * values.
+   * values. If a part of the change is refused, nothing is changed.
    *
    * @throws {InvalidArgumentError} {@link InvalidDescriptorError} naming the invalid setting
    * @throws {NotAllowedError} {@link StreamLockedError} {@link StreamUnavailableError}
    */
   async alter (settings: ChangeableSettings, options: CallOptions = {}): Promise<Settings> {
-    const change = resolveChange(settings)
+    const { writers, readers, admins, ...change } = resolveChange(settings)
     const { signal } = CALL_OPTIONS.alter.of(options)
-    const { connector, command } = this.#context
-    const { writers, readers, admins, ...rest } = change
+    const lists = Object.entries({ writers, readers, admins }).filter(([, peers]) => peers != null)
     const before = this.#settings
-    if (Object.keys(rest).length > 0) {
-      const descriptorBytes = await this.#change(
-        signal,
-        async (master, signal) => connector.changeStream(master, { stream: this.id, change: rest }, signal)
-      )
+    if (Object.keys(change).length > 0) {
+      await (lists.length > 0 ? this.checkAlter(settings, signal) : undefined)
+      const descriptorBytes = await this.#changeSettings({ change }, signal)
       this.renew({
         ...decodeDescriptor(descriptorBytes).settings,
         writers: before.writers,
@@ -530,20 +528,37 @@ export class Stream {
         admins: before.admins
       })
     }
-    if (writers != null || readers != null || admins != null) {
-      const lists = Object.fromEntries(
-        Object.entries({ writers, readers, admins }).flatMap(([list, peers]) =>
-          peers == null ? [] : [[list, { peers: [...peers] }]]
-        )
-      )
-      await command({ streamListed: { streamId: idToHash(this.id), ...lists } }, signal)
-      this.#settings = {
-        ...this.#settings,
-        ...Object.fromEntries(Object.entries({ writers, readers, admins }).filter(([, peers]) => peers != null))
-      }
+    // last, because the caller may give up its own permission
+    if (lists.length > 0) {
+      await this.#context.submit(this.#listsChange({ writers, readers, admins }), signal)
+      this.#settings = { ...this.#settings, ...Object.fromEntries(lists) }
     }
 
     return this.#settings
+  }
+
+  /** Throws what `alter` would throw, and changes nothing. @internal */
+  async checkAlter (settings: ChangeableSettings, signal: AbortSignal | undefined): Promise<void> {
+    const { writers, readers, admins, ...change } = resolveChange(settings)
+    if (Object.keys(change).length > 0) {
+      await this.#changeSettings({ change, dryRun: true }, signal)
+    }
+    if ((writers ?? readers ?? admins) != null) {
+      await this.#context.submit(this.#listsChange({ writers, readers, admins }), signal, { dryRun: true })
+    }
+  }
+
+  async #changeSettings (request: Omit<ChangeStreamRequest, 'stream'>, signal?: AbortSignal): Promise<Uint8Array> {
+    return await this.#change(
+      signal,
+      async (master, signal) => this.#context.connector.changeStream(master, { stream: this.id, ...request }, signal)
+    )
+  }
+
+  #listsChange (lists: Record<string, readonly string[] | undefined>): CatalogChange {
+    const given = Object.entries(lists).flatMap(([list, peers]) => peers == null ? [] : [[list, { peers }] as const])
+
+    return { streamListed: { streamId: idToHash(this.id), ...Object.fromEntries(given) } }
   }
 
   /**
@@ -555,6 +570,11 @@ export class Stream {
    * @throws {NotAllowedError} {@link StreamLockedError} {@link StreamUnavailableError}
    */
   async trim (options: TrimOptions): Promise<Height> {
+    return await this.trimOrCheck(options, false)
+  }
+
+  /** Like `trim`. A dry run throws the same errors, and changes nothing. @internal */
+  async trimOrCheck (options: TrimOptions, dryRun: boolean): Promise<Height> {
     const { before, signal } = TRIM_OPTIONS.of(options)
     const { connector, options: { clock } } = this.#context
     if (before instanceof Date && before.getTime() > clock.nowMicros() / 1000 + CLOCK_SLACK_MS) {
@@ -565,7 +585,7 @@ export class Stream {
     const height = await this.heightOf(before, { signal })
     const descriptorBytes = await this.#change(
       signal,
-      async (master, signal) => connector.trimStream(master, { stream: this.id, before: height }, signal)
+      async (master, signal) => connector.trimStream(master, { stream: this.id, before: height, dryRun }, signal)
     )
 
     this.#kept.height = Math.max(this.#kept.height, startHeightOf(decodeDescriptor(descriptorBytes)))

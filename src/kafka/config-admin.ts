@@ -31,7 +31,7 @@ import type { Configs, DescribedConfig } from './topic-configs.js'
 
 /** what IncrementalAlterConfigs does with a config */
 const [SET, DELETE, APPEND, SUBTRACT] = [0, 1, 2, 3]
-/** how many topics or partitions of a request are looked up or changed concurrently */
+/** how many topics of a request are looked up or changed concurrently */
 const CONCURRENCY = 16
 /** how long a topic's current settings are looked for, in ms */
 const LOOKUP_TIMEOUT_MS = 2_000
@@ -244,15 +244,7 @@ export class ConfigAdmin {
     if (replacesAll || [...ARCHIVE_CONFIGS, 'cleanup.policy'].some(name => named.includes(name))) {
       checkArchiveConfigs(catalog, configs)
     }
-    if (validateOnly) {
-      return
-    }
     const stored = configsFrom(whole.kafkaConfigs)
-    const entries = [...new Set([...stored.keys(), ...configs.keys()])]
-      .filter(name => stored.get(name) !== configs.get(name)).map(name => ({ name, value: configs.get(name) }))
-    if (entries.length > 0 || ARCHIVE_CONFIGS.some(name => named.includes(name))) {
-      changeQuota.count(peer, whole, whole.name, COMMAND_BYTES)
-    }
     const isNamed = (names: readonly string[]): boolean =>
       replacesAll || changes.some(({ name }) => names.includes(name))
     const { retention, segmentBytes, compact } = settingsFor(configs)
@@ -263,11 +255,17 @@ export class ConfigAdmin {
       ...compact === false && cleanupOf(stored).includes('compact') ? { keyIndex: false, compact } : {},
       ...isNamed(['segment.bytes']) ? { segmentBytes } : {}
     }
-    if (Object.keys(settings).length > 0) {
-      await inParallel(catalog.partitionsOf(whole.stream), CONCURRENCY, async ({ stream }) => {
-        await (await client.openStream(stream)).alter(settings)
-      })
+    const topic = Object.keys(settings).length > 0 ? await client.openPartitioned(whole.stream) : undefined
+    if (validateOnly) {
+      await topic?.checkAlter(settings, undefined)
+      return
     }
+    const entries = [...new Set([...stored.keys(), ...configs.keys()])]
+      .filter(name => stored.get(name) !== configs.get(name)).map(name => ({ name, value: configs.get(name) }))
+    if (entries.length > 0 || ARCHIVE_CONFIGS.some(name => named.includes(name))) {
+      changeQuota.count(peer, whole, whole.name, COMMAND_BYTES)
+    }
+    await topic?.alter(settings)
     await setArchiveConfigs(this.#runtime, whole.stream, configs, [...named, ...entries.map(({ name }) => name)])
     if (entries.length > 0) {
       await catalogStream.submit({ kafkaConfigsSet: { streamId: idToHash(whole.stream), entries } })

@@ -685,7 +685,7 @@ export class FakeConnector implements NodeConnector {
 
   async changeStream (
     peer: PeerAddresses,
-    { stream, change }: ChangeStreamRequest,
+    { stream, change, dryRun }: ChangeStreamRequest,
     signal: AbortSignal
   ): Promise<Uint8Array> {
     const node = await this.#reach(peer, signal)
@@ -693,13 +693,15 @@ export class FakeConnector implements NodeConnector {
       throw new NotMasterError(stream, this.cluster.master?.peerId, this.cluster.master?.addresses)
     }
     const log = this.cluster.log(stream)
-    log.seal(log.tail.descriptor.shards, { settings: { ...log.tail.descriptor.settings, ...change } })
+    if (dryRun !== true) {
+      log.seal(log.tail.descriptor.shards, { settings: { ...log.tail.descriptor.settings, ...change } })
+    }
     return log.tail.descriptorBytes
   }
 
   async trimStream (
     peer: PeerAddresses,
-    { stream, before }: TrimStreamRequest,
+    { stream, before, dryRun }: TrimStreamRequest,
     signal: AbortSignal
   ): Promise<Uint8Array> {
     await this.#reach(peer, signal)
@@ -707,7 +709,9 @@ export class FakeConnector implements NodeConnector {
     const { id, descriptor: { number, baseHeight } } = log.segments.findLast(({ descriptor }) =>
       descriptor.baseHeight <= before
     )!
-    log.seal(log.tail.descriptor.shards, { firstKept: { number, id, height: baseHeight } })
+    if (dryRun !== true) {
+      log.seal(log.tail.descriptor.shards, { firstKept: { number, id, height: baseHeight } })
+    }
     return log.tail.descriptorBytes
   }
 
@@ -803,6 +807,11 @@ export class FakeConnector implements NodeConnector {
   async command (peer: PeerAddresses, command: Uint8Array, signal: AbortSignal): Promise<number> {
     await this.#reach(peer, signal)
     this.commands.push(await readCommand(command, this.cluster.id, verifySignature))
+    return this.commands.length
+  }
+
+  async checkCommand (peer: PeerAddresses, _command: Uint8Array, signal: AbortSignal): Promise<number> {
+    await this.#reach(peer, signal)
     return this.commands.length
   }
 

@@ -240,7 +240,7 @@ describe('a stream with partitions', () => {
       const err = await failureOf(orders.alter({ replication: 3 }))
       expect(err).to.be.instanceOf(StreamLockedError)
       expect(err.message).to.match(/^Partition 1: .* also failed for the partitions 3$/)
-      expect(orders.partitions[2]!.settings.replication).to.equal(3)
+      expect(orders.partitions[2]!.settings.replication).to.equal(2)
     })
 
     it('requests one erasure in each partition that has any of the blocks', async () => {

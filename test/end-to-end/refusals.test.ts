@@ -1,22 +1,51 @@
 import { expect } from 'chai'
-import { InvalidArgumentError } from '../../src/base/errors.js'
+import { BlockNotFoundError, InvalidArgumentError, NotErasableError, StreamLockedError } from '../../src/base/errors.js'
 import { idToHash } from '../../src/chain/index.js'
 import { encodeRuns } from '../../src/chain/run-codec.js'
+import { KAFKA } from '../../src/kafka/errors.js'
+import { freePorts } from '../../src/node/free-ports.js'
 import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { Client } from '../../src/client/index.js'
+import { runCommand } from '../cluster/run-command.js'
+import { RawClient } from '../kafka/raw-client.js'
+import type { Client, PartitionedStream, StreamSettings } from '../../src/client/index.js'
 
 describe('a refused command', () => {
   let cluster: LocalCluster
   let client: Client
+  let kafka: RawClient
 
   before(async () => {
-    cluster = await LocalCluster.start(1)
+    const [port] = await freePorts(1) as [number]
+    cluster = await LocalCluster.start(1, { kafkaPorts: [port] })
+    kafka = await RawClient.connect(port)
     client = await cluster.operator()
   })
   after(async () => {
+    kafka.close()
     await cluster.stop()
   })
+
+  const create = async (name: string, settings: StreamSettings = {}): Promise<PartitionedStream> =>
+    await client.createStream(name, { content: 'records', segmentBytes: 1 << 20, partitions: 2, ...settings })
+  const run = async (line: string): ReturnType<typeof runCommand> => await runCommand(cluster, line.split(' '))
+  /** Returns the error of a call, which must leave the settings, segments and erasures of all partitions as they are. */
+  const refusalOf = async <T>({ name }: { readonly name: string }, call: () => Promise<T>): Promise<unknown> => {
+    const state = async (): Promise<unknown> =>
+      await Promise.all((await (await client.openPartitioned(name)).refresh()).map(async partition => {
+        const [{ end }, { settings, segments }] = [await partition.tail(), await partition.info()]
+        return { end, settings, segments: segments.map(({ number }) => number), erasures: await partition.erasures.list() }
+      }))
+    const before = await state()
+    const outcome = await call().catch((err: unknown) => err)
+    expect(await state()).to.deep.equal(before)
+
+    return outcome
+  }
+  const alterTopic = async (resourceName: string, name: string, value: string, validateOnly = false): Promise<number> => {
+    const resources = [{ resourceType: 2, resourceName, configs: [{ name, value }] }]
+    return (await kafka.ask('IncrementalAlterConfigs', 1, { resources, validateOnly })).responses![0]!.errorCode!
+  }
 
   it('is one that omits a field whose zero gives up data', async () => {
     const stream = await client.createStream('omitted')
@@ -33,5 +62,75 @@ describe('a refused command', () => {
       expect(err).to.be.instanceOf(InvalidArgumentError).with.property('message').that.contains(`${field} is missing`)
     }
     expect((await stream.poll()).map(block => block.text())).to.deep.equal(['kept'])
+  })
+
+  it('changes no partition if one of them refuses', async () => {
+    const stream = await create('one-locked')
+    await stream.partitions[1]!.lock()
+
+    expect(await refusalOf(stream, async () => stream.alter({ compact: true }))).to.be.instanceOf(StreamLockedError)
+    for (const validateOnly of [true, false]) {
+      expect(await refusalOf(stream, async () => alterTopic(stream.name, 'retention.ms', '5000', validateOnly)))
+        .to.not.equal(KAFKA.none)
+    }
+  })
+
+  it('changes no setting if the growth is refused', async () => {
+    const stream = await create('growing')
+
+    for (const change of [{ compact: true, partitions: 3 }, { replication: 2, partitions: 1 }]) {
+      expect(await refusalOf(stream, async () => stream.alter(change))).to.be.instanceOf(InvalidArgumentError)
+    }
+    await stream.alter({ keyIndex: true })
+    expect(await stream.alter({ keyIndex: false, partitions: 3 })).to.include({ partitions: 3 })
+  })
+
+  it('changes no setting if the lists are refused', async () => {
+    const stream = await create('listed')
+    const change = { replication: 2, readers: ['*'] }
+
+    expect(await refusalOf(stream, async () => stream.partitions[1]!.alter(change)))
+      .to.be.instanceOf(InvalidArgumentError)
+  })
+
+  it('leaves the options for the archive as they are', async () => {
+    await create('archived')
+    const catalog = await client.openStream('catalog')
+    const { end } = await catalog.tail()
+    const { code } = await run('stream alter archived --archive off --frame-size 1KiB')
+
+    expect(code).to.equal(1)
+    expect(await catalog.tail()).to.include({ end })
+  })
+
+  it('trims, compacts and erases in no partition, and moves no group', async () => {
+    const stream = await create('partly')
+    await stream.partitions[0]!.alter({ compact: true })
+    await stream.partitions[1]!.alter({ erasable: false })
+    const blocks = await Promise.all([0, 1].map(async partition => stream.append({ key: 'a', value: 'b' }, { partition })))
+    const group = stream.group('billing', { from: 'start' })
+    await group.create()
+    const { floor } = await group.info()
+
+    expect(await refusalOf(stream, async () => stream.trim({ before: '0:2,1:99' }))).to.be.instanceOf(BlockNotFoundError)
+    expect(await refusalOf(stream, async () => stream.compact())).to.be.instanceOf(InvalidArgumentError)
+    expect(await refusalOf(stream, async () => stream.erase(blocks))).to.be.instanceOf(NotErasableError)
+    expect(await failureOf(group.moveTo('0:2,1:99'))).to.be.instanceOf(InvalidArgumentError)
+    expect((await group.info()).floor).to.equal(floor)
+  })
+
+  it('deletes no key whose records can\'t be erased', async () => {
+    const stream = await create('kept-key', { keyIndex: true, erasable: false })
+    await stream.append({ key: 'a', value: 'b' })
+
+    expect(await refusalOf(stream, async () => run('stream erase kept-key --record-key a --yes'))).to.include({ code: 1 })
+  })
+
+  it('leaves nothing hidden: stream info shows partitions that differ', async () => {
+    const stream = await create('differing')
+    await stream.partitions[1]!.alter({ keyIndex: true, erasable: false })
+
+    expect((await run('stream info differing')).stdout.split('\n').filter(line => line.includes('differs')))
+      .to.deep.equal(['partition 1 differs: key index yes', 'partition 1 differs: erasable no'])
   })
 })

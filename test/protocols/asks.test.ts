@@ -387,6 +387,7 @@ describe('unary calls', () => {
       trimStream: async () => Buffer.from('descriptor'),
       changeStream: async ({ change }) => Buffer.from(JSON.stringify(change)),
       status: async () => status,
+      checkCommand: async bytes => bytes.length,
       command: async bytes => bytes.length,
       introduce: async nodes => nodes.length,
       recoveryKeys: async () => [],

@@ -154,6 +154,7 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
       },
       trimStream: { request: { stream: someId(6), before: 2 ** 40 }, answer: Buffer.from('descriptor') },
       status: { answer: status },
+      checkCommand: { request: Buffer.from('command'), answer: 76 },
       command: { request: Buffer.from('command'), answer: 77 },
       present: { request: Buffer.from('a credential'), answer: 1_800_000_000_000_000 },
       catalogSnapshot: {

@@ -163,14 +163,14 @@ async function eraseBlocks (
   }
 
   if (given.recordKey != null && given.tombstone) {
-    await deleteKey(found, given.recordKey, signal, output)
+    await deleteKey(found, { ...given, recordKey: given.recordKey }, signal, output)
   }
 
   const requested: NamedErasure[] = []
   for (const part of wanted) {
     try {
-      for await (const erasure of requestAll(part, given, signal)) {
-        requested.push(erasure)
+      for (const [named, options] of requestsFor(part, given, signal)) {
+        requested.push({ ...await part.stream.erase(named, options), name: nameOf(part.stream) })
       }
     } catch (err) {
       if (requested.length === 0 || !(err instanceof CatenaryError)) {
@@ -188,15 +188,18 @@ async function eraseBlocks (
 /** Writes a tombstone wherever a table may have the key, because an erasure itself doesn't reach its views. */
 async function deleteKey (
   found: readonly FoundBlocks[],
-  key: string,
+  given: EraseArguments & { readonly recordKey: string },
   signal: AbortSignal,
   output: Output
 ): Promise<void> {
-  for (
-    const { stream } of found.filter(({ stream, blocks }) => stream.settings.keyIndex === true && blocks.length > 0)
-  ) {
+  for (const part of found.filter(({ stream, blocks }) => stream.settings.keyIndex === true && blocks.length > 0)) {
+    const { stream } = part
+    // a refused erasure must not delete the key
+    for (const [named, options] of requestsFor(part, given, signal)) {
+      await stream.erasures.check(named, options)
+    }
     try {
-      const { height } = await stream.append({ key }, { signal })
+      const { height } = await stream.append({ key: given.recordKey }, { signal })
       output.note(
         `deleted the key in ${nameOf(stream)}: its tombstone at height ${height} still contains the key itself`
       )
@@ -213,16 +216,16 @@ async function deleteKey (
   }
 }
 
-async function* requestAll (
-  { stream, blocks }: FoundBlocks,
+function* requestsFor (
+  { blocks }: FoundBlocks,
   { reference, now }: EraseArguments,
   signal: AbortSignal
-): AsyncGenerator<NamedErasure, void, undefined> {
+): Generator<Parameters<Stream['erase']>, void, undefined> {
   for (let at = 0; at < blocks.length; at += BLOCKS_AT_ONCE) {
     const named = blocks.slice(at, at + BLOCKS_AT_ONCE).map(({ height, token }) =>
       token == null ? height : { height, token }
     )
-    yield { ...await stream.erase(named, { reference, ...now ? { delayMs: 0 } : {}, signal }), name: nameOf(stream) }
+    yield [named, { reference, ...now ? { delayMs: 0 } : {}, signal }]
   }
 }
 

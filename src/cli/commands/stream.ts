@@ -13,6 +13,7 @@ import {
   SHARDS_MAX,
   STREAM_NAME_WORDS
 } from '../../chain/index.js'
+import { inParallel } from '../../base/in-parallel.js'
 import { describeTime } from '../../base/times.js'
 import { PartitionedStream } from '../../client/index.js'
 import { parseHeights } from '../../client/partitions/position.js'
@@ -26,7 +27,7 @@ import { checkWhole, nameOf, onePartition, openAny, openOne, partitionsOf } from
 import { logPlace } from '../place.js'
 import { Progress } from '../progress.js'
 import { describeRecovery, recoveryJson, recoveryKeyOf, recoveryKeyOption, skipOption } from '../recoveries.js'
-import { cellsOf, COLUMNS, listPartitions, listRemoved, listStreams } from '../stream-list.js'
+import { ASKED_AT_ONCE, cellsOf, COLUMNS, listPartitions, listRemoved, listStreams } from '../stream-list.js'
 import { formatRetention, parseRetention } from '../retention.js'
 import { formatCount, formatDuration, formatSize, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
@@ -157,7 +158,10 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           const stream = partitions === 1
             ? await client.createStream(name, settings, options)
             : await client.createStream(name, { ...settings, partitions }, options)
-          await configureArchive(client, stream, { archive, keepLocal }, options.signal)
+          await configureArchive(client, stream, { archive, keepLocal }, options.signal).catch((err: unknown) => {
+            output.note(`created ${name}, but without the options for the archive. An admin sets them with: catenary stream alter`)
+            throw err
+          })
           const copies = Math.min(
             ...partitionsOf(stream).map(({ genesis }) =>
               genesis == null ? Infinity : decodeGenesis(genesis).descriptor.shards.length
@@ -277,6 +281,9 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           if (partitions != null) {
             stream = await client.openPartitioned(stream.id, { signal })
             await confirmGrowth(stream, { partitions, yes }, terminal, output)
+          }
+          if ((archive ?? keepLocal) != null && Object.keys(change).length > 0) {
+            await stream.checkAlter(change, signal)
           }
           const archiving = await configureArchive(client, stream, { archive, keepLocal }, signal)
           const settings = Object.keys(change).length === 0
@@ -514,8 +521,12 @@ async function showPartitions (
   signal: AbortSignal,
   output: Output
 ): Promise<void> {
-  const partitions = await listPartitions(client, whole, signal)
-  const { name, id: stream, settings } = whole
+  const listed = await listPartitions(client, whole, signal)
+  const all = await inParallel(listed, ASKED_AT_ONCE, async ({ stream, state }) =>
+    state === 'unavailable' ? undefined : (await (await client.openStream(stream, { signal })).info({ last: 1, signal })).settings)
+  const { name, id: stream } = whole
+  const settings = all[0] ?? whole.settings
+  const partitions = listed.map((row, index) => ({ ...row, ...differenceOf(all[index] ?? settings, settings) }))
   const locked = partitions.every(({ state }) => state === 'locked')
   if (output.isJson) {
     await output.result({ name, stream, settings, locked, partitions }, '')
@@ -528,7 +539,24 @@ async function showPartitions (
   partitions.forEach((listed, partition) => {
     table.push([partition, listed.master == null ? '' : nodeInTable(listed.master, output), ...cellsOf(listed)])
   })
-  await output.write(`${facts.toString()}\n\n${table.toString()}\n`)
+  const differing = partitions.flatMap(({ differs }, partition) =>
+    Object.entries(differs ?? {}).map(([setting, value]) => `partition ${partition} differs: ${setting} ${value}\n`)
+  )
+  await output.write(`${facts.toString()}\n\n${table.toString()}\n${differing.join('')}`)
+}
+
+/** Returns the settings in which a partition differs from the first one, as they are shown. */
+function differenceOf (own: Settings, first: Settings): { differs?: Record<string, string | number> } {
+  const { partitions, writers, readers, admins } = first
+  const [shown, expected] = [own, first].map(settings =>
+    Object.assign(
+      { 'key index': 'no', compact: 'no', 'frame size': formatSize(settings.frameBytesMax) },
+      ...settingsRows({ ...settings, partitions, writers, readers, admins })
+    ) as Record<string, string | number>
+  )
+  const differing = Object.entries(shown!).filter(([setting, value]) => value !== expected![setting])
+
+  return differing.length === 0 ? {} : { differs: Object.fromEntries(differing) }
 }
 
 /** the number of a stream's newest segments in its table */

@@ -43,9 +43,9 @@ export class CatalogClient {
 
   /**
    * Signs a command once, so that it is applied once, whichever nodes receive it. Resolves with its height once it is
-   * committed.
+   * committed. With `dryRun`, a node only checks it.
    */
-  async command (change: CatalogChange, signal?: AbortSignal): Promise<Height> {
+  async command (change: CatalogChange, signal?: AbortSignal, { dryRun = false } = {}): Promise<Height> {
     const { calls, connector, metadata, router, options: { clock } } = this.#context
     const { signer } = connector
     const nonce = clock.randomHex(16)
@@ -59,7 +59,7 @@ export class CatalogClient {
         await router.call({ anyNodeTo: 'take the command' }, async (peer, signal) => {
           const isFirst = ++attempts === 1
           const give = async (cluster: StreamId): Promise<Height> =>
-            await connector.command(
+            await connector[dryRun ? 'checkCommand' : 'command'](
               peer,
               await signCommand(change, {
                 cluster,

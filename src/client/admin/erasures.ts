@@ -116,7 +116,7 @@ export interface ErasureReport {
 type NodeStatement = ErasureReport['statements'][number]
 
 type ErasureContext = ReaderContext & ClientContext & {
-  readonly submit: (change: CatalogChange, signal?: AbortSignal) => Promise<Height>
+  readonly submit: (change: CatalogChange, signal?: AbortSignal, options?: { readonly dryRun: boolean }) => Promise<Height>
 }
 
 /** The parts of a stream that prove its blocks and segments. @internal */
@@ -151,6 +151,18 @@ export class StreamErasures {
 
   /** Does the work of `Stream.erase`. */
   async request (blocks: readonly BlockToErase[], options: EraseOptions = {}): Promise<Erasure> {
+    const height = await this.#submit(blocks, options, false)
+    const [erasure] = await this.#page(height - 1, options.signal)
+
+    return erasure!
+  }
+
+  /** Throws what `request` would throw, and changes nothing. @internal */
+  async check (blocks: readonly BlockToErase[], options: EraseOptions = {}): Promise<void> {
+    await this.#submit(blocks, options, true)
+  }
+
+  async #submit (blocks: readonly BlockToErase[], options: EraseOptions, dryRun: boolean): Promise<Height> {
     const { delayMs, reference, signal } = ERASE_OPTIONS.of(options)
     const found = new Map<Height, string | undefined>()
     for (const block of blocksToErase.needed.check(blocks, 'erase: blocks')) {
@@ -172,7 +184,8 @@ export class StreamErasures {
     if (lastHash == null) {
       throw new NotErasableError(last, 'there is no such block')
     }
-    const height = await this.#context.submit({
+
+    return await this.#context.submit({
       erasureRequested: {
         streamId: idToHash(this.#context.stream),
         runs: encodeRuns(runsOf(heights)),
@@ -180,10 +193,7 @@ export class StreamErasures {
         reference,
         lastHash
       }
-    }, signal)
-    const [erasure] = await this.#page(height - 1, signal)
-
-    return erasure!
+    }, signal, { dryRun })
   }
 
   /**

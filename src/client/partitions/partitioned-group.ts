@@ -1,3 +1,4 @@
+import { InvalidArgumentError } from '../../base/errors.js'
 import { StreamNotFoundError } from '../../base/errors.js'
 import { GroupConsumer, groupName } from '../groups/group-consumer.js'
 import { GroupMembership } from '../groups/group-membership.js'
@@ -174,7 +175,15 @@ export class PartitionedGroup extends GroupConsumer {
     const partitions = this.#partitions
     const heights = await partitions.context.calls.run(signal, async signal => {
       await partitions.refresh(signal)
-      return await partitions.heightsOf(place, signal)
+      const heights = await partitions.heightsOf(place, signal)
+      // before any partition is paused or moved
+      await partitions.each(async (stream, partition) => {
+        const height = Array.isArray(place) ? heights[partition] ?? 0 : 0
+        if (height > 0 && height > (await stream.tail({ signal })).end) {
+          throw new InvalidArgumentError(`${stream.name} has no block below height ${height}`)
+        }
+      })
+      return heights
     })
 
     const paused = partitions.counts.length === 1 ? [] : await this.#each(options, async (group, options) => {

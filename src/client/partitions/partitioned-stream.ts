@@ -20,6 +20,7 @@ import { Partitions } from './partitions.js'
 import { formatHeights, needsPartition, position } from './position.js'
 import type { Proof, Settings, StreamId } from '../../chain/index.js'
 import type { CompactionResult, Erasure } from '../../protocols/admin/service.js'
+import type { AddPartitionsRequest } from '../../protocols/admin/service.js'
 import type { EraseOptions } from '../admin/erasures.js'
 import type { ClientContext } from '../client-context.js'
 import type { CloseOptions } from '../closing.js'
@@ -259,8 +260,8 @@ export class PartitionedStream {
   }
 
   /**
-   * Changes settings in all partitions, and then adds partitions. Retention applies to each partition. If it fails for
-   * some, which the error names, repeat the call.
+   * Changes settings in all partitions, and then adds partitions. Retention applies to each partition. Everything is
+   * checked first, so a refusal changes nothing. If partitions fail after that, the error names them: repeat the call.
    *
    * With more partitions, most keys move to another one. Catenary's writers, readers, groups and pipelines keep the
    * order of each key; Kafka's clients don't.
@@ -270,32 +271,47 @@ export class PartitionedStream {
    */
   async alter (settings: PartitionedSettings, options: CallOptions = {}): Promise<Settings> {
     const { signal } = CALL_OPTIONS.alter.of(options)
-    const { partitions: given, ...others } = Object(settings) as PartitionedSettings
-    const count = whole(1, PARTITIONS_MAX).check(given, 'alter: partitions')
-    if (count == null || Object.values(others).some(value => value !== undefined)) {
-      resolveChange(others)
-      const { writers: _, readers: __, admins: ___, ...own } = others
-      const isOwn = Object.values(own).some(value => value !== undefined)
-      await this.#each(signal, async (stream, signal, partition) => {
-        // the lists exist once
-        if (partition === 0 || isOwn) {
-          await stream.alter(partition === 0 ? others : own, { signal })
-        }
-      })
+    await this.checkAlter(settings, signal)
+    const { partitions: count, writers, readers, admins, ...own } = settings
+    if (hasAny(own)) {
+      await this.#each(signal, async (stream, signal) => stream.alter(own, { signal }))
     }
     if (count != null) {
       await this.#grow(count, signal)
+    }
+    // the lists exist once. They come last, because the caller may give up its own permission
+    if (hasAny({ writers, readers, admins })) {
+      await this.#partitions.first.alter({ writers, readers, admins }, { signal })
     }
 
     return this.settings
   }
 
+  /** Throws what `alter` would throw in any partition, and changes nothing. @internal */
+  async checkAlter (settings: PartitionedSettings, signal: AbortSignal | undefined): Promise<void> {
+    const { partitions: given, ...others } = Object(settings) as PartitionedSettings
+    const partitions = whole(1, PARTITIONS_MAX).check(given, 'alter: partitions')
+    const { keyIndex } = partitions == null || hasAny(others) ? resolveChange(others) : {}
+    const { writers: _, readers: __, admins: ___, ...own } = others
+    await this.#each(signal, async (stream, signal, partition) => {
+      const change = partition === 0 ? others : own
+      await (hasAny(change) ? stream.checkAlter(change, signal) : undefined)
+    })
+    if (partitions != null) {
+      await this.#addPartitions({ partitions, dryRun: true, keyIndex }, signal)
+    }
+  }
+
   /** Compacts every partition, as `Stream.compact` does. Resolves with the result for each. */
   async compact (options: CallOptions = {}): Promise<CompactionResult[]> {
-    return await this.#each(
-      CALL_OPTIONS.compact.of(options).signal,
-      async (stream, signal) => stream.compact({ signal })
-    )
+    const { signal } = CALL_OPTIONS.compact.of(options)
+    await this.#each(signal, async (stream, signal) => {
+      if ((await stream.provenDescriptor(signal)).settings.compact == null) {
+        throw new InvalidArgumentError(`${stream.name} doesn't have the setting compact, so nothing was compacted`)
+      }
+    })
+
+    return await this.#each(signal, async (stream, signal) => stream.compact({ signal }))
   }
 
   /** Trims every partition, as `Stream.trim` does. Resolves with the first position that is kept. */
@@ -304,14 +320,15 @@ export class PartitionedStream {
     const heights = before === 'end' || before instanceof Date
       ? undefined
       : await this.#current(signal, async signal => this.#partitions.heightsOf(before, signal))
-
-    return formatHeights(
+    const trimAll = async (dryRun: boolean): Promise<number[]> =>
       await this.#each(
         signal,
         async (stream, signal, partition) =>
-          stream.trim({ before: heights == null ? before as 'end' | Date : heights[partition] ?? 0, signal })
+          stream.trimOrCheck({ before: heights == null ? before as 'end' | Date : heights[partition] ?? 0, signal }, dryRun)
       )
-    )
+    await trimAll(true)
+
+    return formatHeights(await trimAll(false))
   }
 
   /**
@@ -334,6 +351,9 @@ export class PartitionedStream {
       bySegment.set(segment, stream)
       byStream.set(stream, byStream.get(stream) ?? []).get(stream)!.push(block)
     }
+    await this.#partitions.each(async stream =>
+      byStream.size > 1 && byStream.has(stream) ? await stream.erasures.check(byStream.get(stream)!, options) : undefined
+    )
     const erasures = await this.#partitions.each(async (stream, partition) =>
       byStream.has(stream) ? { ...await stream.erase(byStream.get(stream)!, options), partition } : undefined
     )
@@ -406,15 +426,19 @@ export class PartitionedStream {
     }
   }
 
-  async #grow (partitions: number, signal: AbortSignal | undefined): Promise<void> {
-    const { calls, connector, router, options } = this.#partitions.context
-    const request = { stream: this.id, partitions, nonce: options.clock.randomHex(16) }
+  async #addPartitions (request: Omit<AddPartitionsRequest, 'stream'>, signal: AbortSignal | undefined): Promise<void> {
+    const { calls, connector, router } = this.#partitions.context
     await calls.write(signal, async limits =>
       router.call(
         { anyNodeTo: `add partitions to ${this.name}` },
-        async (peer, signal) => connector.addPartitions(peer, request, signal),
-        { ...limits, answerMs: createTimeoutMs(partitions) }
+        async (peer, signal) => connector.addPartitions(peer, { stream: this.id, ...request }, signal),
+        { ...limits, answerMs: createTimeoutMs(request.partitions) }
       ))
+  }
+
+  async #grow (partitions: number, signal: AbortSignal | undefined): Promise<void> {
+    const { calls, options } = this.#partitions.context
+    await this.#addPartitions({ partitions }, signal)
     await calls.run(signal, async signal => {
       await this.#partitions.refresh(signal, partitions)
       await this.#partitions.sealed(partitions, options.deadlineMs, signal)
@@ -438,4 +462,8 @@ export class PartitionedStream {
       async signal => this.#partitions.each(async (stream, partition) => work(stream, signal, partition))
     )
   }
+}
+
+function hasAny (settings: object): boolean {
+  return Object.values(settings).some(value => value !== undefined)
 }

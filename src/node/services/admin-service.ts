@@ -12,7 +12,7 @@ import {
   signStatement
 } from '../../chain/index.js'
 import { InvalidArgumentError, NotMasterError, StreamLockedError, StreamNotFoundError } from '../../base/errors.js'
-import { changeSettings, trimBefore } from './stream-changes.js'
+import { changedSettings, changeSettings, checkTrim, confirmedDescriptor, trimBefore } from './stream-changes.js'
 import { entriesOf } from '../../access/entries.js'
 import { SNAPSHOT_PART_BYTES } from '../../protocols/admin/service.js'
 import { ALL, isMeant } from '../../access/rules.js'
@@ -25,8 +25,7 @@ import { checkNameIsFree } from './name-check.js'
 import { JUDGED_AT_ONCE, judged, NodeStatusReader } from './node-status.js'
 import { nextTurn } from '../../base/clock.js'
 import type { CatenaryError } from '../../base/errors.js'
-import type { Height, ShardSignature, Signer, StreamId, Timestamp, VerifySignature } from '../../chain/index.js'
-import type { Command } from '../../chain/pb/catalog.pb.js'
+import type { CatalogChange, CatalogCommand, Height, ShardSignature, Signer, StreamId, Timestamp, VerifySignature } from '../../chain/index.js'
 import type { NamedStream } from '../../cluster/catalog.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Logger } from '../../base/log.js'
@@ -134,6 +133,11 @@ export class NodeAdminService implements AdminService {
 
   async addPartitions (request: AddPartitionsRequest, peer: string): Promise<StreamId[]> {
     checkPartitions(this.#options.catalog.nameOf(request.stream) ?? '', request.partitions)
+    if (request.dryRun === true) {
+      await this.#options.catalogStream.catchUp()
+      await this.#options.creator.checkAddPartitions(request, peer)
+      return []
+    }
 
     return await this.#options.creator.addPartitions(request, peer)
   }
@@ -220,7 +224,7 @@ export class NodeAdminService implements AdminService {
     }
   }
 
-  async changeStream ({ stream, change }: ChangeStreamRequest, caller: string): Promise<Uint8Array> {
+  async changeStream ({ stream, change, dryRun }: ChangeStreamRequest, caller: string): Promise<Uint8Array> {
     if (change.writers != null || change.readers != null || change.admins != null) {
       throw new InvalidArgumentError('Access lists are changed by a command to the catalog')
     }
@@ -238,6 +242,10 @@ export class NodeAdminService implements AdminService {
     if (change.keyIndex === true && owner.descriptor.settings.keyIndex !== true) {
       await this.#checkNotArchived(stream)
     }
+    if (dryRun === true) {
+      changedSettings(owner.descriptor, change)
+      return await confirmedDescriptor(owner)
+    }
     this.#options.changeQuota.count(caller, named, named?.name ?? ALL)
 
     const descriptorBytes = await changeSettings(owner, change, this.#options.trimmer)
@@ -249,9 +257,13 @@ export class NodeAdminService implements AdminService {
     return descriptorBytes
   }
 
-  async trimStream ({ stream, before }: TrimStreamRequest, caller: string): Promise<Uint8Array> {
+  async trimStream ({ stream, before, dryRun }: TrimStreamRequest, caller: string): Promise<Uint8Array> {
     this.#checkNotStaging(stream, 'trimmed')
     const owner = await this.#mastered(stream, caller, 'trimmed')
+    if (dryRun === true) {
+      await checkTrim(owner, before)
+      return await confirmedDescriptor(owner)
+    }
     const descriptorBytes = await trimBefore(owner, before, this.#options)
     await this.#options.shards.untilSealIsKnown(owner)
 
@@ -290,38 +302,16 @@ export class NodeAdminService implements AdminService {
   }
 
   async command (bytes: Uint8Array): Promise<Height> {
-    const { catalog, cluster, clock, verify, catalogStream } = this.#options
-    const command = await readCommand(bytes, cluster, verify)
-    const { signed } = command
-    if (signed == null) {
-      throw new InvalidArgumentError('A command must be signed by its sender')
-    }
-    checkExplicit(command.change)
-
-    // check the command before writing it; an unread catalog entry may have made it valid
-    const wrong = (): CatenaryError | undefined => rejectionReason(catalog.state, command, clock.nowMicros())
-    if (wrong() != null) {
-      await catalogStream.recheck()
-    }
-    const known = catalog.outcomeOf(signed)
-    const refusal = known == null ? wrong() : known.wrong
-    if (refusal != null) {
-      throw refusal
-    }
-    if (known != null) {
-      return known.height
+    const { catalog, catalogStream } = this.#options
+    const { change, signed, knownAt } = await this.#checked(bytes)
+    if (knownAt != null) {
+      return knownAt
     }
 
-    const { streamId, name = ALL, pattern = name } = Object.values(command.change).find(order => order != null) as {
+    const { streamId, name = ALL, pattern = name } = Object.values(change).find(order => order != null) as {
       readonly streamId?: Uint8Array | StreamId,
       readonly name?: string,
       readonly pattern?: string
-    }
-    if (command.change.erasureRequested != null) {
-      await checkErasureRequest(command.change.erasureRequested, this.#options)
-    }
-    if (command.change.nodeAdmitted != null) {
-      await checkNameIsFree(command.change.nodeAdmitted, signed.author, this.#options)
     }
     const named = typeof streamId === 'string'
       ? catalog.byStream(streamId)
@@ -338,6 +328,42 @@ export class NodeAdminService implements AdminService {
     }
 
     return outcome?.height ?? height
+  }
+
+  async checkCommand (bytes: Uint8Array): Promise<Height> {
+    await this.#checked(bytes)
+
+    return this.#options.catalog.end
+  }
+
+  /** Checks a command before it is written. `knownAt` is its height if the catalog already has it. */
+  async #checked (bytes: Uint8Array): Promise<Required<Pick<CatalogCommand, 'change' | 'signed'>> & { knownAt?: Height }> {
+    const { catalog, cluster, clock, verify, catalogStream } = this.#options
+    const command = await readCommand(bytes, cluster, verify)
+    const { change, signed } = command
+    if (signed == null) {
+      throw new InvalidArgumentError('A command must be signed by its sender')
+    }
+    checkExplicit(change)
+
+    // an unread catalog entry may have made it valid
+    const wrong = (): CatenaryError | undefined => rejectionReason(catalog.state, command, clock.nowMicros())
+    if (wrong() != null) {
+      await catalogStream.recheck()
+    }
+    const known = catalog.outcomeOf(signed)
+    const refusal = known == null ? wrong() : known.wrong
+    if (refusal != null) {
+      throw refusal
+    }
+    if (known == null && change.erasureRequested != null) {
+      await checkErasureRequest(change.erasureRequested, this.#options)
+    }
+    if (known == null && change.nodeAdmitted != null) {
+      await checkNameIsFree(change.nodeAdmitted, signed.author, this.#options)
+    }
+
+    return { change, signed, knownAt: known?.height }
   }
 
   /** Includes everything that was requested before the call, unless a reader only wants some heights confirmed. */
@@ -516,7 +542,7 @@ export class NodeAdminService implements AdminService {
 }
 
 /** @throws {InvalidArgumentError} if a command omits a field whose zero gives up data */
-function checkExplicit ({ streamRemoved, erasureRequested, nodeRemoved }: Partial<Command>): void {
+function checkExplicit ({ streamRemoved, erasureRequested, nodeRemoved }: CatalogChange): void {
   const omitted = [
     streamRemoved != null && streamRemoved.graceMs == null && 'StreamRemoved.graceMs',
     erasureRequested != null && erasureRequested.delayMs == null && 'ErasureRequested.delayMs',

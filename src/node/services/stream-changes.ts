@@ -36,11 +36,9 @@ export async function changeSettings (
   trimmer?: Pick<Trimmer, 'lookUp'>
 ): Promise<Uint8Array> {
   const { descriptor } = owner
-  const settings = changed(descriptor.settings, change)
-  checkChange(descriptor, settings)
+  const settings = changedSettings(descriptor, change)
   if (equals(encodeDescriptor({ ...descriptor, settings }), encodeDescriptor(descriptor))) {
-    await owner.confirm(CONFIRM_TIMEOUT_MS) // a replaced master doesn't know the current settings
-    return owner.store.header.descriptorBytes
+    return await confirmedDescriptor(owner)
   }
 
   const lookingUp = trimmer?.lookUp(owner, settings)
@@ -57,7 +55,7 @@ export async function changeSettings (
  * no such segment is left.
  *
  * @param owner - the master of the stream's open segment
- * @throws {BlockNotFoundError} for a height after the end, which could trim more than intended
+ * @throws {BlockNotFoundError} as `checkTrim` does
  * @throws {BusyError} as for `changeSettings`
  */
 export async function trimBefore (
@@ -66,10 +64,7 @@ export async function trimBefore (
   { sealHistory }: { readonly sealHistory: Pick<SealHistory, 'findLast'> }
 ): Promise<Uint8Array> {
   const { descriptor, stream } = owner
-  if (before > owner.store.end) {
-    await owner.confirm(CONFIRM_TIMEOUT_MS) // a replaced master lacks the newest blocks
-    throw new BlockNotFoundError(`height ${before}`)
-  }
+  await checkTrim(owner, before)
   const firstKept = before >= owner.store.end && hasData(owner)
     ? { allBefore: owner.store.end }
     : trimmedTo(
@@ -80,13 +75,27 @@ export async function trimBefore (
       )
     )
   if (firstKept == null) {
-    await owner.confirm(CONFIRM_TIMEOUT_MS)
-    return owner.store.header.descriptorBytes
+    return await confirmedDescriptor(owner)
   }
 
   await owner.seal(SealReason.trimmed, { firstKept })
 
   return successorOf(owner, SealReason.trimmed)
+}
+
+/** @throws {BlockNotFoundError} for a height after the end, which could trim more than intended */
+export async function checkTrim (owner: SegmentOwner, before: Height): Promise<void> {
+  if (before > owner.store.end) {
+    await owner.confirm(CONFIRM_TIMEOUT_MS) // a replaced master lacks the newest blocks
+    throw new BlockNotFoundError(`height ${before}`)
+  }
+}
+
+/** Returns the open segment's encoded descriptor, once it is confirmed: a replaced master has an outdated one. */
+export async function confirmedDescriptor (owner: SegmentOwner): Promise<Uint8Array> {
+  await owner.confirm(CONFIRM_TIMEOUT_MS)
+
+  return owner.store.header.descriptorBytes
 }
 
 /** Returns false if the segment has no data: sealing it would trim nothing. */
@@ -122,8 +131,9 @@ function changed (settings: Settings, { retention, compact, ...change }: Setting
   }
 }
 
-/** @throws {InvalidDescriptorError} */
-function checkChange (descriptor: Descriptor, settings: Settings): void {
+/** Returns the settings after a change. @throws {InvalidDescriptorError} naming the invalid setting */
+export function changedSettings (descriptor: Descriptor, change: SettingsChange): Settings {
+  const settings = changed(descriptor.settings, change)
   checkSettings(settings)
   const before = frameBytesMax(descriptor)
   const after = frameBytesMax({ capacity: settings.segmentBytes, settings })
@@ -143,4 +153,6 @@ function checkChange (descriptor: Descriptor, settings: Settings): void {
       `settings that make a descriptor of ${bytes} bytes need segments that are larger than ${capacity} bytes`
     )
   }
+
+  return settings
 }

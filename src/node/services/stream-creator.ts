@@ -167,14 +167,14 @@ export class StreamCreator {
     const whole = this.#checkGrowth(request)
     const from = namedPartitionsOf(catalog.allStreams, whole).length
     const settings = { ...whole.genesis.descriptor.settings, partitions: request.partitions }
-    const [next] = draftsOf(
+    const drafts = draftsOf(
       { settings, creator, nonce: whole.genesis.nonce, partitionOf: whole.stream },
       from,
       request.partitions
     )
-    if (next != null) {
-      await this.#check([this.#anywhere(next)])
-      await this.#settingsBeforeGrowth(catalog.partitionsOf(whole.stream))
+    if (drafts.length > 0) {
+      await this.#check(drafts.map(draft => this.#anywhere(draft)))
+      await this.#settingsBeforeGrowth(catalog.partitionsOf(whole.stream), request.keyIndex)
     }
   }
 
@@ -255,10 +255,15 @@ export class StreamCreator {
     return whole
   }
 
-  /** Returns the current settings of all partitions. @throws {InvalidArgumentError} if keys must not move */
-  async #settingsBeforeGrowth (partitions: readonly NamedStream[]): Promise<Settings[]> {
+  /**
+   * Returns the current settings of all partitions.
+   *
+   * @param willIndex - replaces their `keyIndex`, which is about to be changed
+   * @throws {InvalidArgumentError} if keys must not move
+   */
+  async #settingsBeforeGrowth (partitions: readonly NamedStream[], willIndex?: boolean): Promise<Settings[]> {
     const all = await inParallel(partitions, CONCURRENCY, async named => await this.#settingsAtMaster(named))
-    if (all.some(({ keyIndex }) => keyIndex === true)) {
+    if (willIndex ?? all.some(({ keyIndex }) => keyIndex === true)) {
       throw new InvalidArgumentError(
         `${
           all[0]!.name
@@ -354,8 +359,12 @@ export class StreamCreator {
         shards[index]!
       )
     )
+    const entries = [...inEntries(geneses)]
+    if (entries.length > 1) {
+      await this.#check(geneses) // a quota could otherwise refuse a later entry, after the first has taken effect
+    }
     let named = 0
-    for (const entry of inEntries(geneses)) {
+    for (const entry of entries) {
       if (!await this.#name(entry, named === 0 ? kafkaConfigs : undefined)) {
         await this.#explain(drafts[named]!, entry)
         return

@@ -40,6 +40,7 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
       segment != null ? { right: 'read', segment } : { right: start ? 'maintain' : 'describe' }
   },
   command: { right: 'command' },
+  checkCommand: { right: 'command' },
   present: { right: 'command' },
   recoveryKeys: { right: 'describe' },
   kafkaDefaults: { right: 'describe' },

@@ -195,6 +195,20 @@ export function whyNotCompact (
       : `compact is not available for ${name}, because its survivors need a stream with the name ${companion}, which is too long or reserved`)
 }
 
+/**
+ * Checks settings that a stream is about to get. A compaction removes chosen records, which `erasable` rules out.
+ *
+ * @throws {InvalidDescriptorError} naming the invalid setting
+ */
+export function checkNewSettings (settings: Settings): void {
+  checkSettings(settings)
+  if (settings.compact != null && settings.erasable !== true) {
+    throw new InvalidDescriptorError(
+      `${settings.name} can only be compacted if it is erasable, because a compaction removes single records. For a table that keeps its history, use only a key index`
+    )
+  }
+}
+
 /** @throws {InvalidDescriptorError} naming the setting that is out of range */
 export function checkSettings (settings: Settings): void {
   if (!isStreamName(settings.name)) {

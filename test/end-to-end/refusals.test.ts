@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { BlockNotFoundError, InvalidArgumentError, NotErasableError, StreamLockedError } from '../../src/base/errors.js'
+import { BlockNotFoundError, InvalidArgumentError, InvalidDescriptorError, NotErasableError, StreamLockedError } from '../../src/base/errors.js'
 import { idToHash } from '../../src/chain/index.js'
 import { encodeRuns } from '../../src/chain/run-codec.js'
 import { KAFKA } from '../../src/kafka/errors.js'
@@ -132,5 +132,29 @@ describe('a refused command', () => {
 
     expect((await run('stream info differing')).stdout.split('\n').filter(line => line.includes('differs')))
       .to.deep.equal(['partition 1 differs: key index yes', 'partition 1 differs: erasable no'])
+  })
+
+  it('is one that would compact records that were written while the stream wasn\'t erasable', async () => {
+    const both = { compact: true, erasable: false }
+    expect(await failureOf(create('both', both))).to.be.instanceOf(InvalidDescriptorError)
+    const table = await create('table', { compact: true })
+    expect(await refusalOf(table, async () => table.alter({ erasable: false }))).to.be.instanceOf(InvalidDescriptorError)
+
+    const audit = await create('audit', { erasable: false })
+    await audit.append({ key: 'a', value: 'b' }, { partition: 1 })
+    const compact = async (erasable?: boolean): Promise<unknown> =>
+      await refusalOf(audit, async () => audit.alter({ compact: true, erasable }))
+    expect(await compact()).to.be.instanceOf(InvalidDescriptorError)
+    expect(await compact(true)).to.be.instanceOf(InvalidArgumentError)
+    await audit.alter({ erasable: true })
+    expect(await compact()).to.be.instanceOf(InvalidArgumentError).with.property('message').that
+      .matches(/^Partition 1: .* from height 0 on were written while it wasn't erasable/)
+    expect(await refusalOf(audit, async () => alterTopic('audit', 'cleanup.policy', 'compact')))
+      .to.equal(KAFKA.invalidConfig)
+
+    await audit.trim({ before: 'end' })
+    await audit.alter({ compact: true })
+    await Promise.all(['c', 'd'].map(async value => audit.append({ key: 'a', value }, { partition: 1 })))
+    expect((await audit.compact()).map(({ records }) => records)).to.deep.equal([0, 1])
   })
 })

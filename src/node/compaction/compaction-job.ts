@@ -2,6 +2,7 @@ import { CompactionError } from '../../base/errors.js'
 import { BlockKind, bytesEqual, decodeCompanionBlock, decodeDescriptor, hashToId, idToHash } from '../../chain/index.js'
 import { audit } from '../../compaction/audit.js'
 import { Marks } from '../../compaction/marks.js'
+import { checkCompactable } from '../services/erasable.js'
 import type { Clock } from '../../base/clock.js'
 import type { CompactionPlan, DescribedSegment, Frame, GenerationManifest, Height } from '../../chain/index.js'
 import type { Stream } from '../../client/index.js'
@@ -61,7 +62,10 @@ export class CompactionJob {
     this.#sliceMs = node.clock.nowMs()
   }
 
-  /** @throws {CompactionError} if the plan's horizon isn't a segment of the stream */
+  /**
+   * @throws {CompactionError} if the plan's horizon isn't a segment of the stream
+   * @throws {InvalidArgumentError} if a record below it isn't erasable
+   */
   async mark (plan: CompactionPlan): Promise<Marks> {
     const { descriptor: { firstKept, compacted, number } } = this.#base
     const { horizon } = plan
@@ -70,6 +74,7 @@ export class CompactionJob {
     if (proven?.segment !== horizon.id || proven.descriptor.baseHeight !== horizon.height) {
       throw new CompactionError(`the plan's horizon at height ${horizon.height} is not a segment of the stream`)
     }
+    await checkCompactable(this.#source, this.#base.descriptor, horizon.number, this.#signal)
     const generation = compacted == null ? undefined : this.#source.generationOf(this.#base)
     const input: CompactionInput = {
       generation: () => this.#framesOf(generation?.parts(0, Infinity, this.#signal) ?? []),

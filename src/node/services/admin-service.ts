@@ -12,13 +12,14 @@ import {
   signStatement
 } from '../../chain/index.js'
 import { InvalidArgumentError, NotMasterError, StreamLockedError, StreamNotFoundError } from '../../base/errors.js'
-import { changedSettings, changeSettings, checkTrim, confirmedDescriptor, trimBefore } from './stream-changes.js'
+import { changedSettings, changeSettings, checkTrim, confirmedDescriptor, hasData, trimBefore } from './stream-changes.js'
 import { entriesOf } from '../../access/entries.js'
 import { SNAPSHOT_PART_BYTES } from '../../protocols/admin/service.js'
 import { ALL, isMeant } from '../../access/rules.js'
 import { decodeState, rejectionReason } from '../../cluster/state/catalog-state.js'
 import { CopyFinder } from './copy-finder.js'
 import { hasGrown } from '../../cluster/state/partitions.js'
+import { checkCompactable, notCompactable } from './erasable.js'
 import { checkErasureRequest, listedErasures, statedOf } from './erasures.js'
 import { heldBy } from './held-segments.js'
 import { checkNameIsFree } from './name-check.js'
@@ -242,8 +243,10 @@ export class NodeAdminService implements AdminService {
     if (change.keyIndex === true && owner.descriptor.settings.keyIndex !== true) {
       await this.#checkNotArchived(stream)
     }
+    if (changedSettings(owner.descriptor, change).compact != null && owner.descriptor.settings.compact == null) {
+      await this.#checkCompactable(owner)
+    }
     if (dryRun === true) {
-      changedSettings(owner.descriptor, change)
       return await confirmedDescriptor(owner)
     }
     this.#options.changeQuota.count(caller, named, named?.name ?? ALL)
@@ -483,6 +486,17 @@ export class NodeAdminService implements AdminService {
     }
 
     return scrubber.progress
+  }
+
+  /** @throws {InvalidArgumentError} if the stream has records that were written while it wasn't erasable */
+  async #checkCompactable (owner: SegmentOwner): Promise<void> {
+    const { client, clock } = this.#options
+    const { stream, descriptor } = owner
+    const signal = clock.timeout(CATALOG_TIMEOUT_MS)
+    await checkCompactable(await client.openStream(stream, { signal }), descriptor, descriptor.number, signal)
+    if (descriptor.settings.erasable !== true && hasData(owner)) {
+      throw notCompactable(descriptor)
+    }
   }
 
   /** @throws {InvalidArgumentError} if the stream has archived segments: a key index needs them on the nodes */

@@ -2,7 +2,7 @@
 import { equals } from 'uint8arrays/equals'
 import {
   BlockKind,
-  checkSettings,
+  checkNewSettings,
   COMPACTED_BYTES_MAX,
   decodeSealFrame,
   descriptorBytesMax,
@@ -134,7 +134,7 @@ function changed (settings: Settings, { retention, compact, ...change }: Setting
 /** Returns the settings after a change. @throws {InvalidDescriptorError} naming the invalid setting */
 export function changedSettings (descriptor: Descriptor, change: SettingsChange): Settings {
   const settings = changed(descriptor.settings, change)
-  checkSettings(settings)
+  checkNewSettings(settings)
   const before = frameBytesMax(descriptor)
   const after = frameBytesMax({ capacity: settings.segmentBytes, settings })
   if (after < before) {

@@ -10,7 +10,7 @@ import {
 } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import {
-  checkSettings,
+  checkNewSettings,
   COMMAND_BYTES_MAX,
   COMPACTED_BYTES_MAX,
   decodeGenesis,
@@ -221,7 +221,7 @@ export class StreamCreator {
     if (reason != null) {
       throw new InvalidArgumentError(`Can't create ${name}: ${reason}`)
     }
-    checkSettings(settings)
+    checkNewSettings(settings)
     if (isHashId(name)) {
       throw new InvalidDescriptorError(`invalid stream name ${name}: it looks like the id of a stream`)
     }

@@ -6,7 +6,7 @@ import { segmentsOf, verifySegment } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { backupSource } from './backup-source.js'
 import { countsOf, holesOf, timelineOf } from './manifest.js'
-import { generationIn } from './backed-up-survivors.js'
+import { generationIn, survivorsOf } from './backed-up-survivors.js'
 import type { OptionTable } from '../base/options.js'
 import type { BackedUpStream, BackupHole } from './manifest.js'
 
@@ -84,7 +84,11 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
         onProgress?.(bytes)
       })
     }
-    await generationIn(folder, manifest, stream)
+    const generation = await generationIn(folder, manifest, stream)
+    // a companion with a valid chain may still have other blocks at these heights
+    for await (const _ of generation == null ? [] : survivorsOf(folder, generation)) {
+      signal?.throwIfAborted()
+    }
     // a stream without blocks still needs its seals
     if (recoveryKey != null || stream.receipt == null) {
       checkKey(stream, (await backupSource(folder, stream)).newest?.sealFrame, recoveryKey)

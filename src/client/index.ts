@@ -141,5 +141,5 @@ export type {
 } from './read/read-options.js'
 export type { StreamInfo } from './stream.js'
 export type { Tail } from './read/stream-reads.js'
-export type { VerifyResult } from './read/verify.js'
+export type { VerifiedSurvivors, VerifyResult } from './read/verify.js'
 export type { AppendOptions, FlushOptions, WriterOptions } from './write/write-options.js'

@@ -458,13 +458,23 @@ export class Stream {
   }
 
   /**
-   * Verifies the chain and every seal's certificate, by default from the genesis. @throws {BrokenChainError} naming
-   * height and node; {@link InvalidCertificateError} naming the segment
+   * Verifies the chain and every seal's certificate, by default from the genesis, and then also the survivors of a
+   * compacted stream.
+   *
+   * @throws {BrokenChainError} naming height and node; {@link InvalidCertificateError} naming the segment
    */
   async verify (options: VerifyOptions = {}): Promise<VerifyResult> {
     const checked = checkedRange(VERIFY_OPTIONS.of(options), 'to')
 
-    return this.#calls.run(checked.signal, async signal => verifyStream(this.#context, { ...checked, signal }))
+    return this.#calls.run(checked.signal, async signal => {
+      const result = await verifyStream(this.#context, { ...checked, signal })
+      // afterwards, so that it includes what a compaction has moved meanwhile. New reads have no cached manifest
+      const survivors = result.trimmed != null && this.#first.content === 'records'
+        ? await new RecordReads(this.#context).verifySurvivors(signal)
+        : undefined
+
+      return survivors == null ? result : { ...result, survivors }
+    })
   }
 
   /**

@@ -14,6 +14,7 @@ import { countOf, joined } from '../chain/heights.js'
 import {
   anchorEndOf,
   BlockKind,
+  bytesEqual,
   erasedRanges,
   firstKeptBy,
   firstSegment,
@@ -27,6 +28,7 @@ import { toBlocks, VerifiedBatch } from '../client/read/block.js'
 import { timestampOf } from '../client/read/place.js'
 import { proofBlocksOf } from '../client/read/proof-blocks-of.js'
 import { checkedRange, checkOrder, checkStart } from '../client/read/read-options.js'
+import { countSurvivors } from '../client/read/verify.js'
 import { height, pastTime, place, token } from '../client/validators.js'
 import { SealWalk } from '../protocols/directory/seal-walk.js'
 import { openSegment, sealedSegment } from './stored-segment.js'
@@ -35,6 +37,7 @@ import type { Clock } from '../base/clock.js'
 import type { OptionTable } from '../base/options.js'
 import type {
   CertifiedSeal,
+  Compacted,
   DescribedSegment,
   Descriptor,
   FirstKept,
@@ -90,6 +93,8 @@ export interface ArchivedStreamParts {
   readonly cache: ArchiveCache
   readonly verify: VerifySignature
   readonly clock: Clock
+  /** opens the companion of a compacted stream */
+  readonly open: (stream: StreamId, options: CallOptions) => Promise<ArchivedStream>
   /** is called with blocks that lack their data; undefined if these aren't accepted */
   readonly onErased: ((heights: HeightRange) => void) | undefined
 }
@@ -240,7 +245,7 @@ export class ArchivedStream {
     return proof
   }
 
-  /** Verifies every seal from the genesis on, and every stored byte of the segments that aren't trimmed. */
+  /** Verifies every seal from the genesis on, every stored byte of the kept segments, and the survivors. */
   async verify (options: ArchivedVerifyOptions = {}): Promise<ArchivedVerifyResult> {
     const { onProgress, signal } = VERIFY_OPTIONS.of(options)
     const { seals, damage } = this.#parts.history
@@ -270,12 +275,14 @@ export class ArchivedStream {
       throw damage
     }
     const { frames, bytes, erased, last, ...blocks } = tally
+    const { compacted } = this.#newest.descriptor
 
     return {
       stream: this.id,
       from: kept.height,
       to: Math.max(kept.height, this.end),
       ...kept.number === 0 ? {} : { trimmed: { segments: kept.number, to: kept.height } },
+      ...compacted == null ? {} : { survivors: await countSurvivors(compacted, this.#generation(compacted, signal)) },
       genesis: true,
       locked: this.#newest.descriptor.number < seals.length,
       segments: Math.max(0, this.#count - kept.number),
@@ -286,6 +293,22 @@ export class ArchivedStream {
       certificates: seals.length,
       recoveries: seals.flatMap(seal => recoveryOf(seal) ?? []),
       token: last
+    }
+  }
+
+  /** Yields the blocks of a generation. @throws {BrokenChainError} unless they end with its manifest */
+  async *#generation (
+    { companion, planHeight, manifestHeight, manifestHash }: Compacted,
+    signal: AbortSignal | undefined
+  ): AsyncGenerator<VerifiedBatch, void, undefined> {
+    const stream = await this.#parts.open(companion, { signal })
+    let last: Frame | undefined
+    for await (const batch of stream.batches({ from: planHeight, until: manifestHeight + 1, signal })) {
+      last ??= batch.frames.find(({ end }) => end > manifestHeight)
+      yield batch
+    }
+    if (last == null || !bytesEqual(last.lastHash, manifestHash)) {
+      throw new BrokenChainError(`the companion of ${this.name} lacks the generation that it names`, manifestHeight)
     }
   }
 

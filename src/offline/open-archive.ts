@@ -148,6 +148,7 @@ export class Archive implements AsyncDisposable {
       cache: this.#cache,
       verify,
       clock: systemClock,
+      open: async (companion, options) => await this.openStream(companion, options),
       onErased: acceptErased === true ? report : undefined
     })
   }

@@ -111,6 +111,11 @@ describe('a compacted stream', () => {
       expect((await other.verify()).from).to.equal((await other.compaction())!.horizon)
     })
 
+    it('counts its survivors when it is verified', async () => {
+      expect((await stream.verify()).survivors).to.include({ records: 6_025, erased: 0 })
+      expect(await catenary('stream verify large')).to.match(/verified their 6,?025 survivors/)
+    })
+
     it('is read from every kind of position', async () => {
       const heights = async (options: ReadOptions): Promise<number[]> =>
         (await all(stream, options)).map(({ height }) => height)
@@ -214,6 +219,7 @@ describe('a compacted stream', () => {
       await write(stream, 'newer=1')
       await catenary('backup backup')
       await catenary('backup verify backup')
+      expect(await catenary('stream verify large --archive backup')).to.match(/verified their 6,?025 survivors/)
       await catenary('restore backup --stream large --prefix copy/')
       const copy = await client.openStream('copy/large')
       expect(await texts(copy)).to.deep.equal([...survivors.map(textOf), 'newer=1'])

@@ -725,7 +725,7 @@ async function verifyStream<Result extends VerifyResult> (
       progress.stop()
     })
   const seconds = (performance.now() - startedAt) / 1000
-  const { blocks, certificates, recoveries } = result
+  const { blocks, certificates, recoveries, survivors } = result
   const total = blocks.data + blocks.seal + blocks.snapshot + blocks.producers
   const lines = [
     `verified ${name}: ${formatCount(total, 'block')} in ${formatCount(result.segments, 'segment')}, ${
@@ -735,7 +735,14 @@ async function verifyStream<Result extends VerifyResult> (
     ...(result.trimmed == null
       ? []
       : [
-        `the first ${result.trimmed.segments} segments were trimmed: verified their seals, and all blocks since height ${result.trimmed.to}`
+        `the first ${result.trimmed.segments} segments were ${survivors == null ? 'trimmed' : 'compacted'}: verified their seals, and all blocks since height ${result.trimmed.to}`
+      ]),
+    ...(survivors == null
+      ? []
+      : [
+        `verified their ${formatCount(survivors.records, 'survivor')}, ${formatSize(survivors.bytes)}${
+          survivors.erased > 0 ? `, of which ${survivors.erased} erased` : ''
+        }`
       ]),
     result.genesis
       ? 'the genesis matches the id of the stream'

@@ -7,12 +7,14 @@ import { timestampOf } from './place.js'
 import { ANY_HORIZON, StreamReads } from './stream-reads.js'
 import { SurvivorBatch } from './survivor-batch.js'
 import { StreamBlock } from './block.js'
+import { countSurvivors } from './verify.js'
 import type { Run } from '../../chain/heights.js'
 import type { DescribedSegment, Height, SegmentId, Survivor, Timestamp } from '../../chain/index.js'
 import type { From } from '../validators.js'
 import type { ReaderContext } from './read-plan.js'
 import type { FramesPlan, PollPlan, Tail } from './stream-reads.js'
 import type { ReadBatch } from './survivor-batch.js'
+import type { VerifiedSurvivors } from './verify.js'
 
 /** number of seals that the search for a token's segment reads at a time */
 const SEALS_AT_ONCE = 64
@@ -198,6 +200,16 @@ export class RecordReads extends StreamReads {
   /** Returns the stream's generation, as its newest proven descriptor names it; undefined if it has none. */
   async generation (signal: AbortSignal): Promise<GenerationReader | undefined> {
     return this.#generationOf(await this.#context.proven.newest(this.#context, signal))
+  }
+
+  /** Reads the whole generation, which verifies it; undefined if the stream has none. */
+  async verifySurvivors (signal: AbortSignal): Promise<VerifiedSurvivors | undefined> {
+    await this.generation(signal)
+
+    return await this.#inGeneration(
+      async generation => generation && await countSurvivors(generation.compacted, generation.parts(0, Infinity, signal)),
+      signal
+    )
   }
 
   protected override async heightOfEarlier (count: number, below: Height, signal: AbortSignal): Promise<Height> {

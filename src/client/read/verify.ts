@@ -1,10 +1,10 @@
-import { BlockKind, bytesEqual, parseToken } from '../../chain/index.js'
+import { BlockKind, bytesEqual, parseToken, survivorProducerOf } from '../../chain/index.js'
 import { BlockNotFoundError, NotKnownYetError } from '../../base/errors.js'
 import { dataBlocksIn } from './block.js'
 import { resolvePlace } from './place.js'
 import { checkOrder } from './read-options.js'
 import { Reader } from './reader.js'
-import type { Descriptor, Frame, Height, Recovery, StreamId } from '../../chain/index.js'
+import type { Compacted, Descriptor, Frame, Height, Recovery, StreamId } from '../../chain/index.js'
 import type { VERIFY_OPTIONS } from './read-options.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
 
@@ -18,6 +18,8 @@ export interface VerifyResult {
    * verified
    */
   readonly trimmed?: { readonly segments: number, readonly to: Height }
+  /** the survivors of a compacted stream, if the check began at the start: they replace the trimmed part */
+  readonly survivors?: VerifiedSurvivors
   /** true if the check included the genesis, whose hash is the stream's id */
   readonly genesis: boolean
   /** true if the last verified block locks the stream */
@@ -38,6 +40,32 @@ export interface VerifyResult {
   readonly certificates: number
   /** the recoveries in the range and before it, the oldest first. A recovery key vouches for their seals instead */
   readonly recoveries: readonly Recovery[]
+}
+
+export interface VerifiedSurvivors {
+  /** their number, including those whose data was erased */
+  readonly records: number
+  readonly erased: number
+  /** size of their frames */
+  readonly bytes: number
+}
+
+/** Counts the survivors in verified frames of a companion, which may have other blocks too. */
+export async function countSurvivors (
+  { planHash }: Compacted,
+  parts: AsyncIterable<{ readonly frames: readonly Frame[] }>
+): Promise<VerifiedSurvivors> {
+  const { producer } = survivorProducerOf(planHash)
+  let [records, intact, bytes] = [0, 0, 0]
+  for await (const { frames } of parts) {
+    for (const frame of frames.filter(frame => bytesEqual(frame.producer, producer))) {
+      records += dataBlocksIn(frame, frame.height, frame.end, true)
+      intact += dataBlocksIn(frame, frame.height, frame.end)
+      bytes += frame.length
+    }
+  }
+
+  return { records, erased: records - intact, bytes }
 }
 
 /**

@@ -70,13 +70,17 @@ describe('a node with data that must be destroyed', () => {
           quarantined = []
         }
       },
-      segments: { newest: () => undefined, isTrimmed: () => false, get: () => ({ baseHeight: 0 }) },
+      segments: {
+        newest: (stream: string) => stream === 'table' ? { compacted: {}, settings: { name: stream } } : undefined,
+        isTrimmed: (stream: string) => stream === 'table',
+        get: () => ({ baseHeight: 0 })
+      },
       sealedSegments: {
         get records () {
           return [...others, record]
         },
         record: () => record,
-        serves: () => true,
+        serves: (segment: string) => segment !== 'compacted',
         markErased: async (_: ShardRecord, erasedTo: number) => {
           record = { ...record, erasedTo }
         }
@@ -188,6 +192,16 @@ describe('a node with data that must be destroyed', () => {
     } as unknown as QuarantinedFile['header']
     quarantined = [{ name: 'a.data', header }, { name: 'b.data' }]
     expect((await eraser.state()).left).to.deep.equal(['stream/quarantined/a.data', 'quarantined/b.data'])
+    eraser.start()
+    await look()
+    expect(steps).to.deep.equal(['removed a.data'])
+  })
+
+  it('deletes a damaged file of a compacted segment, which may have earlier values of an erased key', async () => {
+    record = { ...record, erasedTo: DUE + 1 }
+    const descriptor = { number: 1, baseHeight: 5, settings: { name: 'table', erasable: true } }
+    quarantined = [{ name: 'a.data', header: { stream: 'table', segment: 'compacted', descriptor } as never }]
+    expect((await eraser.state()).left).to.deep.equal(['table/quarantined/a.data'])
     eraser.start()
     await look()
     expect(steps).to.deep.equal(['removed a.data'])

@@ -298,17 +298,19 @@ export class Eraser extends Job {
     }
   }
 
+  #superseded (): ShardRecord[] {
+    return [...this.#options.sealedSegments.records].filter(({ stream, number }) => this.#isSuperseded(stream, number))
+  }
+
   /**
-   * Returns the trimmed segments of compacted streams with erasures. They may have earlier values of an erased key,
+   * Returns true for a trimmed segment of a compacted stream with erasures. It may have earlier values of an erased key,
    * which no request can name any longer.
    */
-  #superseded (): ShardRecord[] {
-    const { sealedSegments, segments, catalog } = this.#options
+  #isSuperseded (stream: StreamId, number: number): boolean {
+    const { segments, catalog } = this.#options
 
-    return [...sealedSegments.records].filter(({ stream, number }) =>
-      segments.isTrimmed(stream, number) && (segments.newest(stream)?.compacted != null || this.#isCompanion(stream)) &&
-      catalog.dueErasures(stream) != null
-    )
+    return segments.isTrimmed(stream, number) &&
+      (segments.newest(stream)?.compacted != null || this.#isCompanion(stream)) && catalog.dueErasures(stream) != null
   }
 
   #isCompanion (stream: StreamId): boolean {
@@ -319,7 +321,7 @@ export class Eraser extends Job {
     const { storage, sealedSegments, segments, log } = this.#options
     // without a complete copy here or in the archive, it may contain blocks that no other node has
     const isSpare = ({ stream, segment, descriptor }: SegmentHeader): boolean =>
-      sealedSegments.serves(segment) ||
+      sealedSegments.serves(segment) || this.#isSuperseded(stream, descriptor.number) ||
       (sealedSegments.record(segment) == null && segments.isArchived(stream, descriptor.number))
     for (const { name, header } of files) {
       if (header != null && isSpare(header)) {
@@ -392,7 +394,7 @@ export class Eraser extends Job {
     const { catalog, storage } = this.#options
 
     return (await storage.quarantined()).filter(({ header }) =>
-      header == null || (header.descriptor.settings.erasable === true &&
+      header == null || this.#isSuperseded(header.stream, header.descriptor.number) || (header.descriptor.settings.erasable === true &&
         (isCompanionName(header.descriptor.settings.name) ? catalog.dueErasures(header.stream) != null : rangesWithin(
           catalog.dueErasures(header.stream) ?? [],
           header.descriptor.baseHeight,

@@ -37,19 +37,23 @@ export function listedErasures (
   return listed
 }
 
-/** Returns the part of what a node has destroyed that concerns one stream. */
+/** Returns the part of what a node has destroyed that concerns one stream, including the survivors in its companion. */
 export function statedOf (
   stream: StreamId,
   { asOf, left }: ErasureState,
-  catalog: Pick<CatalogActor, 'erasuresOf'>
+  catalog: Pick<CatalogActor, 'erasuresOf' | 'byStream'>
 ): Pick<ErasureStatement, 'stream' | 'asOf' | 'left' | 'erasuresDigest'> {
   const due = catalog.erasuresOf(stream).filter(({ due }) => due != null && due < asOf)
+  // an entry that doesn't begin with a stream's id counts for all streams
+  const isOfStream = (entry: string): boolean => {
+    const [id = stream] = /^b[a-z2-7]{52}(?=\/)/.exec(entry) ?? []
+    return id === stream || catalog.byStream(id)?.genesis.companionOf === stream
+  }
 
   return {
     stream,
     asOf,
-    // an entry that doesn't begin with a stream's id counts for all streams
-    left: left.filter(entry => !/^b[a-z2-7]{52}\//.test(entry) || entry.startsWith(stream)),
+    left: left.filter(isOfStream),
     erasuresDigest: digestOfErasures(due.map(erasure => ({ ...erasure, ranges: erasure.runs })))
   }
 }

@@ -65,6 +65,8 @@ export interface ShardCatalog {
    * @param since - only those that became due at this height in the catalog or later @default 0
    */
   dueErasures(stream: StreamId, since?: Height): readonly HeightRange[] | undefined
+  /** for each stream with erased data: the last height in the catalog at which some became due */
+  readonly lastDue: ReadonlyMap<StreamId, Height>
   /** Returns the number of the stream's first segment that isn't archived. No node has to hold earlier ones. */
   archivedBelow(stream: StreamId): number
 }

@@ -86,7 +86,8 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
     }
     const generation = await generationIn(folder, manifest, stream)
     // a companion with a valid chain may still have other blocks at these heights
-    for await (const _ of generation == null ? [] : survivorsOf(folder, generation)) {
+    const survivors = generation && survivorsOf(folder, generation)
+    while ((await survivors?.next())?.done === false) {
       signal?.throwIfAborted()
     }
     // a stream without blocks still needs its seals

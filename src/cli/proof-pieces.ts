@@ -70,7 +70,7 @@ export class ProofPieces {
 
   /** Creates the proofs, and writes them to the file one after another. */
   async save (stream: Stream, path: string): Promise<void> {
-    // a malicious node could have acknowledged heights of other blocks. A writer's last block implies its earlier ones
+    // a malicious node could have acknowledged heights of other blocks
     for (const { token } of this.#pieces.slice(-1)) {
       await stream.heightOf(token)
     }

@@ -146,7 +146,11 @@ type StreamContext = ClientContext & ReaderContext & AppendContext & {
   /** Signs a command and submits it to the cluster. */
   readonly command: (change: CatalogChange, signal?: AbortSignal) => Promise<void>,
   /** Like `command`. Returns its height in the catalog. */
-  readonly submit: (change: CatalogChange, signal?: AbortSignal, options?: { readonly dryRun: boolean }) => Promise<Height>,
+  readonly submit: (
+    change: CatalogChange,
+    signal?: AbortSignal,
+    options?: { readonly dryRun: boolean }
+  ) => Promise<Height>,
   /** the other streams of the same cluster */
   readonly streams: StreamsOfCluster
 }

@@ -23,6 +23,7 @@ describe('a node with data that must be destroyed', () => {
   let damaged: Set<string>
   let overwriteFailures: number
   let replaceMs: number
+  let lastDue: Map<string, number>
 
   beforeEach(() => {
     clock = new ManualClock()
@@ -34,6 +35,7 @@ describe('a node with data that must be destroyed', () => {
     damaged = new Set()
     overwriteFailures = 0
     replaceMs = 0
+    lastDue = new Map()
     record = {
       stream: 'stream',
       segment: 'segment',
@@ -91,7 +93,11 @@ describe('a node with data that must be destroyed', () => {
         }
       },
       shards: { owner: () => undefined, owners: [], unopened: new Set() },
-      catalog: { end: DUE + 1, dueErasures: (_: string, since = 0) => since > DUE ? undefined : [{ from: 2, to: 3 }] },
+      catalog: {
+        end: DUE + 1,
+        lastDue,
+        dueErasures: (_: string, since = 0) => since > DUE ? undefined : [{ from: 2, to: 3 }]
+      },
       clockCheck: { confirm: async () => isClockGood },
       clock,
       log: memoryLog(),
@@ -205,5 +211,18 @@ describe('a node with data that must be destroyed', () => {
     eraser.start()
     await look()
     expect(steps).to.deep.equal(['removed a.data'])
+  })
+
+  it('names the journal until it is wiped, also if no segment here has the data any longer', async () => {
+    record = { ...record, erasedTo: DUE + 1 }
+    lastDue.set('deleted', DUE)
+    isJournalWiped = false
+    eraser.start()
+    await look()
+    expect((await eraser.state()).left).to.deep.equal(['deleted/journal'])
+
+    isJournalWiped = true
+    await look()
+    expect((await eraser.state()).left).to.deep.equal([])
   })
 })

@@ -35,6 +35,7 @@ export class TestRuntime extends ShardRuntime {
       recoveryKeys: [],
       hasHadRecoveryKeys: () => false,
       end: 0,
+      lastDue: new Map(),
       dueErasures: () => undefined,
       archivedBelow: () => 0,
       ...options.catalog

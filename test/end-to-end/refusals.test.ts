@@ -1,5 +1,11 @@
 import { expect } from 'chai'
-import { BlockNotFoundError, InvalidArgumentError, InvalidDescriptorError, NotErasableError, StreamLockedError } from '../../src/base/errors.js'
+import {
+  BlockNotFoundError,
+  InvalidArgumentError,
+  InvalidDescriptorError,
+  NotErasableError,
+  StreamLockedError
+} from '../../src/base/errors.js'
 import { idToHash } from '../../src/chain/index.js'
 import { encodeRuns } from '../../src/chain/run-codec.js'
 import { KAFKA } from '../../src/kafka/errors.js'
@@ -29,12 +35,17 @@ describe('a refused command', () => {
   const create = async (name: string, settings: StreamSettings = {}): Promise<PartitionedStream> =>
     await client.createStream(name, { content: 'records', segmentBytes: 1 << 20, partitions: 2, ...settings })
   const run = async (line: string): ReturnType<typeof runCommand> => await runCommand(cluster, line.split(' '))
-  /** Returns the error of a call, which must leave the settings, segments and erasures of all partitions as they are. */
+  /** Returns the error of a call, which must not change any partition's settings, segments or erasures. */
   const refusalOf = async <T>({ name }: { readonly name: string }, call: () => Promise<T>): Promise<unknown> => {
     const state = async (): Promise<unknown> =>
       await Promise.all((await (await client.openPartitioned(name)).refresh()).map(async partition => {
         const [{ end }, { settings, segments }] = [await partition.tail(), await partition.info()]
-        return { end, settings, segments: segments.map(({ number }) => number), erasures: await partition.erasures.list() }
+        return {
+          end,
+          settings,
+          segments: segments.map(({ number }) => number),
+          erasures: await partition.erasures.list()
+        }
       }))
     const before = await state()
     const outcome = await call().catch((err: unknown) => err)
@@ -42,7 +53,12 @@ describe('a refused command', () => {
 
     return outcome
   }
-  const alterTopic = async (resourceName: string, name: string, value: string, validateOnly = false): Promise<number> => {
+  const alterTopic = async (
+    resourceName: string,
+    name: string,
+    value: string,
+    validateOnly = false
+  ): Promise<number> => {
     const resources = [{ resourceType: 2, resourceName, configs: [{ name, value }] }]
     return (await kafka.ask('IncrementalAlterConfigs', 1, { resources, validateOnly })).responses![0]!.errorCode!
   }
@@ -107,23 +123,29 @@ describe('a refused command', () => {
     const stream = await create('partly')
     await stream.partitions[0]!.alter({ compact: true })
     await stream.partitions[1]!.alter({ erasable: false })
-    const blocks = await Promise.all([0, 1].map(async partition => stream.append({ key: 'a', value: 'b' }, { partition })))
+    const blocks = await Promise.all(
+      [0, 1].map(async partition => stream.append({ key: 'a', value: 'b' }, { partition }))
+    )
     const group = stream.group('billing', { from: 'start' })
     await group.create()
     const { floor } = await group.info()
 
-    expect(await refusalOf(stream, async () => stream.trim({ before: '0:2,1:99' }))).to.be.instanceOf(BlockNotFoundError)
+    expect(await refusalOf(stream, async () => stream.trim({ before: '0:2,1:99' }))).to.be.instanceOf(
+      BlockNotFoundError
+    )
     expect(await refusalOf(stream, async () => stream.compact())).to.be.instanceOf(InvalidArgumentError)
     expect(await refusalOf(stream, async () => stream.erase(blocks))).to.be.instanceOf(NotErasableError)
     expect(await failureOf(group.moveTo('0:2,1:99'))).to.be.instanceOf(InvalidArgumentError)
     expect((await group.info()).floor).to.equal(floor)
   })
 
-  it('deletes no key whose records can\'t be erased', async () => {
+  it("deletes no key whose records can't be erased", async () => {
     const stream = await create('kept-key', { keyIndex: true, erasable: false })
     await stream.append({ key: 'a', value: 'b' })
 
-    expect(await refusalOf(stream, async () => run('stream erase kept-key --record-key a --yes'))).to.include({ code: 1 })
+    expect(await refusalOf(stream, async () => run('stream erase kept-key --record-key a --yes'))).to.include({
+      code: 1
+    })
   })
 
   it('leaves nothing hidden: stream info shows partitions that differ', async () => {
@@ -134,11 +156,13 @@ describe('a refused command', () => {
       .to.deep.equal(['partition 1 differs: key index yes', 'partition 1 differs: erasable no'])
   })
 
-  it('is one that would compact records that were written while the stream wasn\'t erasable', async () => {
+  it("is one that would compact records that were written while the stream wasn't erasable", async () => {
     const both = { compact: true, erasable: false }
     expect(await failureOf(create('both', both))).to.be.instanceOf(InvalidDescriptorError)
     const table = await create('table', { compact: true })
-    expect(await refusalOf(table, async () => table.alter({ erasable: false }))).to.be.instanceOf(InvalidDescriptorError)
+    expect(await refusalOf(table, async () => table.alter({ erasable: false }))).to.be.instanceOf(
+      InvalidDescriptorError
+    )
 
     const audit = await create('audit', { erasable: false })
     await audit.append({ key: 'a', value: 'b' }, { partition: 1 })

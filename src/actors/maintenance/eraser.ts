@@ -39,7 +39,7 @@ export interface EraserOptions {
   readonly sealedSegments: SealedSegments
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
   readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'unopened'>
-  readonly catalog: Pick<ShardCatalog, 'dueErasures' | 'end'>
+  readonly catalog: Pick<ShardCatalog, 'dueErasures' | 'end' | 'lastDue'>
   readonly clockCheck: Pick<ClockCheck, 'confirm'>
   readonly nodeOptions: { readonly repairBytesPerSecond: number }
   readonly clock: Clock
@@ -93,6 +93,8 @@ export class Eraser extends Job {
   readonly #searched = new WeakMap<SegmentOwner, string>()
   /** segments that were deleted because of an erasure, and whose data the journal may still have */
   readonly #unwiped = new Set<ShardRecord>()
+  /** the journal was wiped after everything below this height in the catalog became due */
+  #wipedBelow = 0
   readonly #copies: Array<() => Promise<readonly string[]>> = []
 
   constructor (options: EraserOptions) {
@@ -134,7 +136,11 @@ export class Eraser extends Job {
   }
 
   protected async run (signal: AbortSignal): Promise<void> {
-    const { catalog, clock, clockCheck } = this.#options
+    const { catalog, clock, clockCheck, storage } = this.#options
+    const asOf = catalog.end
+    if (this.#inJournal().length > 0 && await storage.wipeJournal()) {
+      this.#wipedBelow = asOf
+    }
     const count = (await this.#left()).length
     this.#late = { count, sinceMs: this.#late.count === 0 ? clock.nowMs() : this.#late.sinceMs }
     // in the same turn: what becomes due later isn't destroyed by this run
@@ -176,11 +182,17 @@ export class Eraser extends Job {
       ),
       ...[...this.#replaced].map(({ record: { stream, segment } }) => `${stream}/${segment}`),
       ...this.#open().map(({ stream, segment }) => `${stream}/${segment}`),
+      ...this.#inJournal().map(stream => `${stream}/journal`),
       ...(await Promise.all(this.#copies.map(async left => await left()))).flat(),
       ...(await this.#quarantined()).map(({ name, header }) =>
         `${header == null ? '' : `${header.stream}/`}quarantined/${name}`
       )
     ])]
+  }
+
+  /** Returns the streams whose erased data the journal may have, even if this node has deleted their segments. */
+  #inJournal (): StreamId[] {
+    return [...this.#options.catalog.lastDue].flatMap(([stream, due]) => due >= this.#wipedBelow ? stream : [])
   }
 
   /** Replaces the files of the sealed segments that weren't among `known`, as far as this run has capacity left. */
@@ -303,8 +315,8 @@ export class Eraser extends Job {
   }
 
   /**
-   * Returns true for a trimmed segment of a compacted stream with erasures. It may have earlier values of an erased key,
-   * which no request can name any longer.
+   * Returns true for a trimmed segment of a compacted stream with erasures. It may have earlier values of an erased
+   * key, which no request can name any longer.
    */
   #isSuperseded (stream: StreamId, number: number): boolean {
     const { segments, catalog } = this.#options
@@ -394,7 +406,8 @@ export class Eraser extends Job {
     const { catalog, storage } = this.#options
 
     return (await storage.quarantined()).filter(({ header }) =>
-      header == null || this.#isSuperseded(header.stream, header.descriptor.number) || (header.descriptor.settings.erasable === true &&
+      header == null || this.#isSuperseded(header.stream, header.descriptor.number) ||
+      (header.descriptor.settings.erasable === true &&
         (isCompanionName(header.descriptor.settings.name) ? catalog.dueErasures(header.stream) != null : rangesWithin(
           catalog.dueErasures(header.stream) ?? [],
           header.descriptor.baseHeight,

@@ -159,7 +159,9 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             ? await client.createStream(name, settings, options)
             : await client.createStream(name, { ...settings, partitions }, options)
           await configureArchive(client, stream, { archive, keepLocal }, options.signal).catch((err: unknown) => {
-            output.note(`created ${name}, but without the options for the archive. An admin sets them with: catenary stream alter`)
+            output.note(
+              `created ${name}, but without the options for the archive. An admin sets them with: catenary stream alter`
+            )
             throw err
           })
           const copies = Math.min(
@@ -522,8 +524,14 @@ async function showPartitions (
   output: Output
 ): Promise<void> {
   const listed = await listPartitions(client, whole, signal)
-  const all = await inParallel(listed, ASKED_AT_ONCE, async ({ stream, state }) =>
-    state === 'unavailable' ? undefined : (await (await client.openStream(stream, { signal })).info({ last: 1, signal })).settings)
+  const all = await inParallel(
+    listed,
+    ASKED_AT_ONCE,
+    async ({ stream, state }) =>
+      state === 'unavailable'
+        ? undefined
+        : (await (await client.openStream(stream, { signal })).info({ last: 1, signal })).settings
+  )
   const { name, id: stream } = whole
   const settings = all[0] ?? whole.settings
   const partitions = listed.map((row, index) => ({ ...row, ...differenceOf(all[index] ?? settings, settings) }))
@@ -735,7 +743,9 @@ async function verifyStream<Result extends VerifyResult> (
     ...(result.trimmed == null
       ? []
       : [
-        `the first ${result.trimmed.segments} segments were ${survivors == null ? 'trimmed' : 'compacted'}: verified their seals, and all blocks since height ${result.trimmed.to}`
+        `the first ${result.trimmed.segments} segments were ${
+          survivors == null ? 'trimmed' : 'compacted'
+        }: verified their seals, and all blocks since height ${result.trimmed.to}`
       ]),
     ...(survivors == null
       ? []

@@ -116,7 +116,11 @@ export interface ErasureReport {
 type NodeStatement = ErasureReport['statements'][number]
 
 type ErasureContext = ReaderContext & ClientContext & {
-  readonly submit: (change: CatalogChange, signal?: AbortSignal, options?: { readonly dryRun: boolean }) => Promise<Height>
+  readonly submit: (
+    change: CatalogChange,
+    signal?: AbortSignal,
+    options?: { readonly dryRun: boolean }
+  ) => Promise<Height>
 }
 
 /** The parts of a stream that prove its blocks and segments. @internal */
@@ -185,15 +189,19 @@ export class StreamErasures {
       throw new NotErasableError(last, 'there is no such block')
     }
 
-    return await this.#context.submit({
-      erasureRequested: {
-        streamId: idToHash(this.#context.stream),
-        runs: encodeRuns(runsOf(heights)),
-        delayMs,
-        reference,
-        lastHash
-      }
-    }, signal, { dryRun })
+    return await this.#context.submit(
+      {
+        erasureRequested: {
+          streamId: idToHash(this.#context.stream),
+          runs: encodeRuns(runsOf(heights)),
+          delayMs,
+          reference,
+          lastHash
+        }
+      },
+      signal,
+      { dryRun }
+    )
   }
 
   /**

@@ -324,7 +324,10 @@ export class PartitionedStream {
       await this.#each(
         signal,
         async (stream, signal, partition) =>
-          stream.trimOrCheck({ before: heights == null ? before as 'end' | Date : heights[partition] ?? 0, signal }, dryRun)
+          stream.trimOrCheck(
+            { before: heights == null ? before as 'end' | Date : heights[partition] ?? 0, signal },
+            dryRun
+          )
       )
     await trimAll(true)
 
@@ -352,7 +355,9 @@ export class PartitionedStream {
       byStream.set(stream, byStream.get(stream) ?? []).get(stream)!.push(block)
     }
     await this.#partitions.each(async stream =>
-      byStream.size > 1 && byStream.has(stream) ? await stream.erasures.check(byStream.get(stream)!, options) : undefined
+      byStream.size > 1 && byStream.has(stream)
+        ? await stream.erasures.check(byStream.get(stream)!, options)
+        : undefined
     )
     const erasures = await this.#partitions.each(async (stream, partition) =>
       byStream.has(stream) ? { ...await stream.erase(byStream.get(stream)!, options), partition } : undefined

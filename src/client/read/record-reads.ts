@@ -207,7 +207,8 @@ export class RecordReads extends StreamReads {
     await this.generation(signal)
 
     return await this.#inGeneration(
-      async generation => generation && await countSurvivors(generation.compacted, generation.parts(0, Infinity, signal)),
+      async generation =>
+        generation && await countSurvivors(generation.compacted, generation.parts(0, Infinity, signal)),
       signal
     )
   }

@@ -12,7 +12,14 @@ import {
   signStatement
 } from '../../chain/index.js'
 import { InvalidArgumentError, NotMasterError, StreamLockedError, StreamNotFoundError } from '../../base/errors.js'
-import { changedSettings, changeSettings, checkTrim, confirmedDescriptor, hasData, trimBefore } from './stream-changes.js'
+import {
+  changedSettings,
+  changeSettings,
+  checkTrim,
+  confirmedDescriptor,
+  hasData,
+  trimBefore
+} from './stream-changes.js'
 import { entriesOf } from '../../access/entries.js'
 import { SNAPSHOT_PART_BYTES } from '../../protocols/admin/service.js'
 import { ALL, isMeant } from '../../access/rules.js'
@@ -26,7 +33,16 @@ import { checkNameIsFree } from './name-check.js'
 import { JUDGED_AT_ONCE, judged, NodeStatusReader } from './node-status.js'
 import { nextTurn } from '../../base/clock.js'
 import type { CatenaryError } from '../../base/errors.js'
-import type { CatalogChange, CatalogCommand, Height, ShardSignature, Signer, StreamId, Timestamp, VerifySignature } from '../../chain/index.js'
+import type {
+  CatalogChange,
+  CatalogCommand,
+  Height,
+  ShardSignature,
+  Signer,
+  StreamId,
+  Timestamp,
+  VerifySignature
+} from '../../chain/index.js'
 import type { NamedStream } from '../../cluster/catalog.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Logger } from '../../base/log.js'
@@ -340,7 +356,9 @@ export class NodeAdminService implements AdminService {
   }
 
   /** Checks a command before it is written. `knownAt` is its height if the catalog already has it. */
-  async #checked (bytes: Uint8Array): Promise<Required<Pick<CatalogCommand, 'change' | 'signed'>> & { knownAt?: Height }> {
+  async #checked (
+    bytes: Uint8Array
+  ): Promise<Required<Pick<CatalogCommand, 'change' | 'signed'>> & { knownAt?: Height }> {
     const { catalog, cluster, clock, verify, catalogStream } = this.#options
     const command = await readCommand(bytes, cluster, verify)
     const { change, signed } = command

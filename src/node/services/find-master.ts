@@ -1,3 +1,4 @@
+import { StreamNotFoundError, StreamUnavailableError } from '../../base/errors.js'
 import type { Clock } from '../../base/clock.js'
 import type { StreamId } from '../../chain/index.js'
 import type { Directory } from '../../directory/directory.js'
@@ -23,7 +24,10 @@ export async function findMaster (
     const { master } = await directory.lookup(
       { key: { stream }, limit: 1 },
       { signal: clock.timeout(LOOKUP_TIMEOUT_MS) }
-    )
+    ).catch((err: unknown) => {
+      // only the catalog can deny a stream: a node that has just started may have had no other node to ask
+      throw err instanceof StreamNotFoundError ? new StreamUnavailableError(stream, [], [], { cause: err }) : err
+    })
 
     return master
   })

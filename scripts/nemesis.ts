@@ -41,7 +41,7 @@ const args = scriptArguments('Injects faults into real nodes, and checks the res
       choices: SCENARIOS,
       default: 'faults' as const,
       describe:
-        'faults: faults of five nodes; groups: also of the members of a group and pipelines; bank: also of clients with transactions; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed and stalled'
+        'faults: faults of five nodes, with Kafka producers and transactions; groups: also of the members of a group and pipelines; bank: also of clients with transactions; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed and stalled'
     })
     .option(
       'seed',
@@ -59,6 +59,11 @@ const args = scriptArguments('Injects faults into real nodes, and checks the res
         'Further streams with one slow writer each, for faults, groups and bank'
       ),
       default: 0
+    })
+    .option('keep-going', {
+      type: 'boolean',
+      default: false,
+      describe: 'Continue after the first anomaly, for faults, groups and bank'
     })
     .option('loopback', {
       type: 'boolean',
@@ -95,12 +100,13 @@ async function nemesis (): Promise<number> {
   }
   try {
     await network?.make()
-    const { minutes, json, faults, scenario, streams } = args
+    const { minutes, json, keepGoing, faults, scenario, streams } = args
     const inside: InsideOptions = {
       scenario,
       minutes,
       streams,
       json,
+      keepGoing,
       kinds: faults,
       seed: args.seed ?? randomInt(2 ** 31),
       folder,

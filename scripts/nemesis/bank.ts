@@ -35,6 +35,7 @@ export async function startBank (client: Client, { cluster, peers, folder, seed 
   await runners.start()
 
   return {
+    wrong: runners.wrong,
     kill: () => {
       runners.kill()
     },

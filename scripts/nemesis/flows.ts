@@ -78,6 +78,10 @@ class Flows implements Workload {
     }
   }
 
+  get wrong (): readonly string[] {
+    return this.#runners.wrong
+  }
+
   kill (): void {
     this.#runners.kill()
   }

@@ -14,6 +14,8 @@ export interface InsideOptions {
   readonly streams: number
   readonly seed: number
   readonly json: boolean
+  /** faults continue after an anomaly */
+  readonly keepGoing: boolean
   /** prefixes of the kinds of faults that may happen; all may if the list is empty */
   readonly kinds: readonly string[]
   /** for everything that is made */

@@ -8,11 +8,15 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { startTestnet } from '../../src/cli/testnet.js'
 import { initCluster, nodeFolder } from '../../src/node/cluster-file.js'
+import { freePorts } from '../../src/node/free-ports.js'
 import { connect } from '../../src/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { Alarms } from './alarms.js'
 import { startBank } from './bank.js'
+import { Clocks } from './clocks.js'
 import { Dice } from './dice.js'
 import { startedInside } from './inside-options.js'
+import { startKafkaLoad } from './kafka-load.js'
 import { LoadProcess, slowStreams } from './load-process.js'
 import { Network } from './network.js'
 import { findAll } from './find-all.js'
@@ -20,6 +24,7 @@ import { startFlows } from './flows.js'
 import { faultCounts, readNotes, textOf } from './report.js'
 import { SmallDisk } from './small-disk.js'
 import { torment } from './torment.js'
+import { startTransactionLoad } from './transaction-load.js'
 import { Troubles } from './troubles.js'
 import { victimsOf } from './victims.js'
 import { Watcher } from './watcher.js'
@@ -29,6 +34,7 @@ import type { Scene } from './faults.js'
 import type { Sums } from './find-all.js'
 import type { Scenario } from './inside-options.js'
 import type { Report } from './report.js'
+import type { Workload } from './runners.js'
 import type { PastFault } from './torment.js'
 import type { Victim } from './victims.js'
 
@@ -38,15 +44,26 @@ const STATUS_TIMEOUT_MS = 1_000
 const WHOLE_MS = 120_000
 const LOOK_EVERY_MS = 2_000
 const SEGMENT_BYTES = 256 * 1024
-const WORKLOADS: Partial<Record<Scenario, typeof startFlows>> = { groups: startFlows, bank: startBank }
+const WORKLOADS: Partial<Record<Scenario, ReadonlyArray<typeof startFlows>>> = {
+  faults: [startKafkaLoad, startTransactionLoad],
+  groups: [startFlows],
+  bank: [startBank]
+}
 
 const { options, interrupted } = startedInside()
 const STREAMS = [
+  { name: 'lasting', replication: 3, writers: 1, conditional: false, isSlow: true },
   { name: 'three', replication: 3, writers: 2, conditional: false },
   { name: 'five', replication: 5, writers: 2, conditional: false },
   { name: 'tails', replication: 3, writers: 2, conditional: true },
   ...slowStreams(options.streams).map(stream => ({ ...stream, replication: 3 }))
 ]
+
+const network = options.pid == null ? undefined : Network.of(options.pid, NODES)
+const clocks = new Clocks(options.folder)
+const ports = await freePorts(2 * NODES)
+const servers = ports.map((port, index) => `${network?.address(index % NODES) ?? '127.0.0.1'}:${port}`)
+const [kafkaServers, httpServers] = [servers.slice(0, NODES), servers.slice(NODES)]
 
 const wrong: string[] = []
 process.exitCode = await main()
@@ -63,7 +80,6 @@ function say (text: string): void {
 }
 
 async function run (): Promise<Report> {
-  const network = options.pid == null ? undefined : Network.of(options.pid, NODES)
   const data = join(options.folder, 'testnet')
   await mkdir(data)
   await initCluster(data, {
@@ -75,7 +91,12 @@ async function run (): Promise<Report> {
     await SmallDisk.mount(nodeFolder(data, NODES - 1))
   }
 
-  const testnet = await startTestnet({ data, command: network == null ? undefined : index => network.command(index) })
+  await clocks.set(kafkaServers.keys(), 0)
+  const testnet = await startTestnet({
+    data,
+    command: index => [...network?.command(index) ?? [], ...clocks.command(index)],
+    settings: index => ['--kafka', kafkaServers[index]!, '--http', httpServers[index]!]
+  })
   const victims = victimsOf(testnet)
   try {
     const client = await connect({ cluster: testnet.cluster, peers: testnet.peers })
@@ -83,7 +104,7 @@ async function run (): Promise<Report> {
     const privateKey = await loadKey(join(data, OPERATOR_KEY_FILE))
     const asking = await connect({ peers: testnet.peers, privateKey, requestTimeoutMs: STATUS_TIMEOUT_MS })
     try {
-      return await withClient(testnet, victims, client, asking, network)
+      return await withClient(testnet, victims, client, asking)
     } finally {
       await Promise.all([client.close(), asking.close()])
     }
@@ -99,8 +120,7 @@ async function withClient (
   testnet: Testnet,
   victims: readonly Victim[],
   client: Client,
-  asking: Client,
-  network: Network | undefined
+  asking: Client
 ): Promise<Report> {
   const dice = new Dice(options.seed)
   const file = join(options.folder, 'acknowledged.log')
@@ -118,17 +138,31 @@ async function withClient (
   while (load.failure == null && !interrupted.aborted && STREAMS.some(({ name }) => load.acked(name) === 0)) {
     await delay(LOOK_EVERY_MS / 10)
   }
-  const workload = await WORKLOADS[options.scenario]?.(client, {
-    cluster: testnet.cluster,
-    peers: testnet.peers,
-    folder: options.folder,
-    seed: options.seed
-  })
+  const { cluster, peers } = testnet
+  const workloads: Workload[] = []
+  for (const start of WORKLOADS[options.scenario] ?? []) {
+    workloads.push(await start(client, { cluster, peers, kafkaServers, folder: options.folder, seed: options.seed }))
+  }
+  const alarms = new Alarms(victims, httpServers)
+  const beganMs = Date.now()
+  const anomalies = new Set<string>()
   const looking = new AbortController()
-  const looked = look(watcher, looking.signal)
+  const looked = look(watcher, looking.signal, async () => {
+    await alarms.look()
+    for (const anomaly of [...[alarms, ...workloads].flatMap(({ wrong }) => wrong), load.failure ?? []].flat()) {
+      if (!anomalies.has(anomaly)) {
+        anomalies.add(anomaly)
+        say(`ANOMALY after ${Math.round((Date.now() - beganMs) / 1000)} s: ${anomaly}`)
+      }
+    }
+  })
   const scene: Scene = {
     dice,
     victims,
+    clocks,
+    nodesOf: stream =>
+      watcher.shardsOf(stream).flatMap(shard => victims.filter(({ peerId }) => peerId === shard.peerId)),
+    lasting: streams[0]!,
     scrub: async victim => {
       watcher.noteScrub(await asking.scrub({ nodes: [victim.peerId] }))
     },
@@ -137,11 +171,12 @@ async function withClient (
     disk: network == null ? undefined : new SmallDisk(victims[NODES - 1]!)
   }
 
-  let past: readonly PastFault[] = []
+  const past: PastFault[] = []
   try {
-    past = await torment({
+    await torment({
       scene,
-      endsAtMs: Date.now() + options.minutes * 60_000,
+      alarms,
+      isOver: () => Date.now() >= beganMs + options.minutes * 60_000 || (anomalies.size > 0 && !options.keepGoing),
       streams: STREAMS.map(({ name }) => name),
       acked: stream => {
         if (load.failure != null) {
@@ -152,7 +187,7 @@ async function withClient (
       kinds: options.kinds,
       signal: interrupted,
       say
-    })
+    }, past)
   } catch (err) {
     wrong.push((err as Error).message)
   }
@@ -162,27 +197,32 @@ async function withClient (
     await load.stop()
   } else {
     load.kill()
-    workload?.kill()
+    workloads.forEach(workload => {
+      workload.kill()
+    })
   }
-  looking.abort()
-  await looked
-  if (load.failure != null) {
+  if (load.failure != null && !wrong.includes(load.failure)) {
     wrong.push(load.failure)
   }
 
-  const report = await judge(streams, victims, watcher, file, past)
-  const worked = interrupted.aborted ? undefined : await workload?.finish()
-  if (worked != null) {
+  for (const worked of await Promise.all(interrupted.aborted ? [] : workloads.map(async one => await one.finish()))) {
     say(worked.summary)
-    report.wrong.push(...worked.wrong)
+    wrong.push(...worked.wrong)
   }
+  looking.abort()
+  await looked
 
-  return { ...report, failed: load.failed }
+  const report = await judge(streams, victims, watcher, file, past)
+  await alarms.look()
+  say(`${alarms.explained} errors and alerts are explained by injected faults`)
+
+  return { ...report, wrong: [...report.wrong, ...alarms.wrong], failed: load.failed }
 }
 
 /** Undoes whatever a fault that was interrupted has left. */
 async function heal ({ victims, network, disk }: Scene): Promise<void> {
   say('healing')
+  await clocks.set(victims.keys(), 0)
   await network?.clear()
   await disk?.free()
   await Promise.all(victims.map(async victim => {
@@ -197,7 +237,7 @@ async function judge (
   watcher: Watcher,
   file: string,
   past: readonly PastFault[]
-): Promise<Omit<Report, 'failed' | 'wrong'> & { readonly wrong: string[] }> {
+): Promise<Omit<Report, 'failed'>> {
   say('waiting until all is whole')
   const notWhole = interrupted.aborted ? undefined : await watcher.untilWhole(WHOLE_MS)
   if (notWhole != null) {
@@ -230,8 +270,9 @@ async function judge (
   }
 }
 
-async function look (watcher: Watcher, signal: AbortSignal): Promise<void> {
+async function look (watcher: Watcher, signal: AbortSignal, check: () => Promise<void>): Promise<void> {
   while (!signal.aborted) {
+    await check()
     await watcher.look().catch((err: unknown) => {
       say(`status: ${(err as Error).message}`)
     })

@@ -57,14 +57,19 @@ export class Network {
       await run('ip', ['netns', 'add', name])
       await run('ip', ['-n', hub, 'link', 'add', `port${index}`, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', name])
       await run('ip', ['-n', hub, 'link', 'set', `port${index}`, 'master', 'bridge', 'up'])
-      await run('ip', ['-n', name, 'address', 'add', `${this.#address(index)}/24`, 'dev', 'eth0'])
+      await run('ip', ['-n', name, 'address', 'add', `${this.address(index)}/24`, 'dev', 'eth0'])
       await run('ip', ['-n', name, 'link', 'set', 'eth0', 'up'])
       await run('ip', ['-n', name, 'link', 'set', 'lo', 'up'])
     }
   }
 
+  /** Returns the address of node `index`, or of the clients for `nodes`. */
+  address (index: number): string {
+    return Network.at(index === this.nodes ? CLIENT_HOST : index + 1)
+  }
+
   listen (index: number): string[] {
-    return [`/ip4/${this.#address(index)}/tcp/${PORT}`]
+    return [`/ip4/${this.address(index)}/tcp/${PORT}`]
   }
 
   /** What starts a process there: node `index`, or the clients for `nodes`. */
@@ -88,7 +93,7 @@ export class Network {
 
   /** where the clients are */
   get clients (): string {
-    return this.#address(this.nodes)
+    return this.address(this.nodes)
   }
 
   /** Instead of the trouble before. */
@@ -113,7 +118,7 @@ export class Network {
       cut.has(`${from} ${index}`)
     )
     const rules = [
-      ...(senders.length > 0 ? [`ip saddr { ${senders.map(from => this.#address(from)).join(', ')} } drop`] : []),
+      ...(senders.length > 0 ? [`ip saddr { ${senders.map(from => this.address(from)).join(', ')} } drop`] : []),
       ...(lossPercent > 0 ? [`iifname eth0 numgen random mod 100 < ${lossPercent} drop`] : [])
     ]
     const script = [
@@ -133,9 +138,5 @@ export class Network {
 
   #namespace (index: number): string {
     return index === this.nodes ? `${this.#name}-clients` : `${this.#name}-node${index + 1}`
-  }
-
-  #address (index: number): string {
-    return Network.at(index === this.nodes ? CLIENT_HOST : index + 1)
   }
 }

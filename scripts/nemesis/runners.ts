@@ -20,6 +20,8 @@ const LOOK_EVERY_MS = 500
 
 /** What a scenario runs in addition to the writers. */
 export interface Workload {
+  /** what has gone wrong so far */
+  readonly wrong: readonly string[]
   /** Ends the faults of runners. Resolves when all blocks are completed and checked. */
   finish(): Promise<{ readonly summary: string, readonly wrong: readonly string[] }>
   kill(): void
@@ -28,6 +30,8 @@ export interface Workload {
 export interface WorkloadOptions {
   readonly cluster: string
   readonly peers: readonly string[]
+  /** each node's `HOST:PORT` for Kafka clients */
+  readonly kafkaServers: readonly string[]
   readonly folder: string
   readonly seed: number
 }

@@ -1,7 +1,8 @@
 /** One fault after another, with calm times between, sometimes two at a time, until the time is over. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { FAULTS } from './faults.js'
-import type { Fault, Scene } from './faults.js'
+import type { Alarms } from './alarms.js'
+import type { Fault, FaultMaker, Scene } from './faults.js'
 
 const HOLD_MS_MIN = 500
 const HOLD_MS_MAX = 8_000
@@ -24,7 +25,9 @@ export interface PastFault {
 
 export interface TormentOptions {
   readonly scene: Scene
-  readonly endsAtMs: number
+  readonly alarms: Pick<Alarms, 'expect'>
+  /** Returns true if no further fault is to begin. */
+  readonly isOver: () => boolean
   readonly streams: readonly string[]
   /** lines acknowledged so far */
   readonly acked: (stream: string) => number
@@ -34,20 +37,22 @@ export interface TormentOptions {
   readonly say: (text: string) => void
 }
 
-/** @throws if writes don't go on */
-export async function torment (options: TormentOptions): Promise<PastFault[]> {
-  const { scene, endsAtMs, kinds, signal, say } = options
-  const past: PastFault[] = []
+/** Adds each fault to `past` once it is over. @throws if writes don't go on */
+export async function torment (options: TormentOptions, past: PastFault[]): Promise<void> {
+  const { scene, alarms, isOver, kinds, signal, say } = options
+  // drawn like cards, so that every kind comes up within a few minutes
+  const deck: FaultMaker[] = []
 
   await recovered(options)
-  while (Date.now() < endsAtMs) {
+  while (!isOver()) {
     await delay(scene.dice.between(CALM_MS_MIN, CALM_MS_MAX), undefined, { signal })
-    const faults = choose(scene, kinds)
+    const faults = choose(scene, kinds, deck)
     if (faults.some(({ isDestructive }) => isDestructive)) {
       await whole(scene)
     }
     say(faults.map(({ kind, detail }) => `${kind}: ${detail}`).join(' + '))
     const fromMs = Date.now()
+    const expected = faults.flatMap(({ explains }) => explains == null ? [] : [alarms.expect(explains)])
     for (const fault of faults) {
       await fault.begin()
       await delay(scene.dice.between(HOLD_MS_MIN, HOLD_MS_MAX), undefined, { signal })
@@ -57,29 +62,31 @@ export async function torment (options: TormentOptions): Promise<PastFault[]> {
     }
     const overMs = Date.now()
     await recovered(options)
+    expected.forEach(end => {
+      end()
+    })
     say(`  over after ${overMs - fromMs} ms, writes go on ${Date.now() - overMs} ms later`)
     past.push(...faults.map(({ kind, detail }) => ({ kind, detail, fromMs, toMs: Date.now() })))
   }
-
-  return past
 }
 
-function choose (scene: Scene, kinds: readonly string[]): Fault[] {
-  const first = roll(scene, kinds)
+function choose (scene: Scene, kinds: readonly string[], deck: FaultMaker[]): Fault[] {
+  const first = draw(scene, kinds, deck)
   if (scene.dice.next() >= TWICE) {
     return [first]
   }
 
-  const second = roll(scene, kinds)
+  const second = draw(scene, kinds, [])
   const isApart = second.kind !== first.kind && [...second.victims].every(victim => !first.victims.has(victim)) &&
     !(first.isNetwork && second.isNetwork) && !(first.isDestructive && second.isDestructive)
 
   return isApart ? [first, second] : [first]
 }
 
-function roll (scene: Scene, kinds: readonly string[]): Fault {
+function draw (scene: Scene, kinds: readonly string[], deck: FaultMaker[]): Fault {
   for (let tries = 0; tries < TRIES_MAX; tries++) {
-    const fault = scene.dice.pick(FAULTS)(scene)
+    deck.push(...deck.length === 0 ? scene.dice.shuffled(FAULTS) : [])
+    const fault = deck.pop()!(scene)
     if (fault != null && (kinds.length === 0 || kinds.some(kind => fault.kind.startsWith(kind)))) {
       return fault
     }

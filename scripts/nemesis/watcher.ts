@@ -11,6 +11,7 @@ import type { ShardStatus } from '../../src/protocols/admin/service.js'
 import type { Victim } from './victims.js'
 
 const LOOK_EVERY_MS = 250
+const COPIES_DEFAULT = 3
 
 /** A node, and where its files are. */
 export type Watched = Pick<Victim, 'name' | 'peerId' | 'data'>
@@ -23,6 +24,7 @@ export class Watcher {
   readonly #client: Client
   readonly #victims: readonly Watched[]
   readonly #streams: readonly Stream[]
+  #reports: readonly NodeReport[] = []
 
   constructor (client: Client, victims: readonly Watched[], streams: readonly Stream[]) {
     this.#client = client
@@ -32,7 +34,7 @@ export class Watcher {
 
   /** Asks all nodes, and notes what is quarantined. */
   async look (): Promise<NodeReport[]> {
-    const reports = await this.#client.status()
+    const reports = this.#reports = await this.#client.status()
     for (const { peerId, status } of reports) {
       for (const { state, name, number, reason } of status?.shards ?? []) {
         if (state === 'quarantined') {
@@ -42,6 +44,15 @@ export class Watcher {
     }
 
     return reports
+  }
+
+  /** Returns the shards of a stream's open segment as of the last look, the master first. */
+  shardsOf (name: string): Array<ShardStatus & { readonly peerId: string }> {
+    const shards = openShards(this.#reports).filter(shard => shard.name === name)
+    const { number } = newest(shards)
+
+    return shards.filter(shard => shard.number === number)
+      .sort((a, b) => Number(b.role === 'master') - Number(a.role === 'master'))
   }
 
   /** Records the shards that nodes quarantined when they verified all segments. @throws if a node didn't */
@@ -130,8 +141,12 @@ export class Watcher {
         return why
       }
     }
+    // the streams of workloads and the cluster's own ones, which all have at least the default number of copies
+    const short = openShards(reports).find(({ name }) =>
+      this.shardsOf(name).length < Math.min(COPIES_DEFAULT, this.#victims.length)
+    )
 
-    return undefined
+    return short == null ? undefined : `${short.name} is open on ${this.shardsOf(short.name).length} nodes`
   }
 
   async #whyNotWholeStream (stream: Stream, end: number, reports: readonly NodeReport[]): Promise<string | undefined> {
@@ -200,8 +215,10 @@ export class Watcher {
   }
 }
 
-function openShards (reports: readonly NodeReport[]): ShardStatus[] {
-  return reports.flatMap(({ status }) => status?.shards.filter(({ state }) => state === 'opened') ?? [])
+function openShards (reports: readonly NodeReport[]): Array<ShardStatus & { readonly peerId: string }> {
+  return reports.flatMap(({ peerId, status }) =>
+    status?.shards.filter(({ state }) => state === 'opened').map(shard => ({ ...shard, peerId })) ?? []
+  )
 }
 
 /** What is known of the newest segment. */

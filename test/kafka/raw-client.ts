@@ -38,6 +38,40 @@ export function batchOf (
   return batch
 }
 
+/** Returns the records in the uncompressed batches of a Fetch response, and the offset at which to continue. */
+export function recordsOf (
+  batches: unknown
+): { readonly records: Array<{ offset: number, key: string | undefined, value: string }>, readonly next: number } {
+  const bytes = Buffer.concat([batches ?? []].flat() as Uint8Array[])
+  const records = []
+  let [at, next] = [0, 0]
+  const varint = (): number => {
+    let zigzag = 0
+    for (let factor = 1, byte = 0x80; byte >= 0x80; factor *= 0x80) {
+      byte = bytes[at++]!
+      zigzag += (byte & 0x7f) * factor
+    }
+    return zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2
+  }
+  const text = (length = varint()): string | undefined =>
+    length < 0 ? undefined : bytes.toString('utf8', at, at += length)
+
+  for (let start = 0; start < bytes.length; start += 12 + bytes.readInt32BE(start + 8)) {
+    const baseOffset = Number(bytes.readBigInt64BE(start))
+    const isControl = (bytes.readInt16BE(start + 21) & 0x20) !== 0
+    next = baseOffset + bytes.readInt32BE(start + 23) + 1
+    at = start + 61
+    for (let left = isControl ? 0 : bytes.readInt32BE(start + 57); left > 0; left--) {
+      const end = varint() + at++
+      varint() // the time
+      records.push({ offset: baseOffset + varint(), key: text(), value: text() ?? '' })
+      at = end
+    }
+  }
+
+  return { records, next }
+}
+
 /**
  * Encodes a request, and decodes its response.
  *
@@ -83,8 +117,8 @@ export class RawClient {
     })
   }
 
-  static async connect (port: number): Promise<RawClient> {
-    const socket = connect(port, '127.0.0.1')
+  static async connect (port: number, host = '127.0.0.1'): Promise<RawClient> {
+    const socket = connect(port, host)
     await once(socket, 'connect')
 
     return new RawClient(socket)

@@ -1,0 +1,84 @@
+import { setMaxListeners } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { RecordChecker } from './record-checker.js'
+import type { Workload } from './runners.js'
+
+/** time limit for the writers' last records, and for reading them, in ms */
+const DONE_MS = 60_000
+const LOOK_EVERY_MS = 250
+
+/** Writers and readers in this process, whose records are checked while the faults go on. */
+export class CheckedLoad implements Workload {
+  readonly #checkers: readonly RecordChecker[]
+  readonly #ending = new AbortController()
+  readonly #stopped = new AbortController()
+  readonly #failures = new Set<string>()
+  #writers = 0
+
+  constructor (checkers: readonly RecordChecker[]) {
+    this.#checkers = checkers
+    setMaxListeners(Infinity, this.#stopped.signal)
+  }
+
+  /** aborts when writers must begin nothing new */
+  get ending (): AbortSignal {
+    return this.#ending.signal
+  }
+
+  /** aborts when everything must stop */
+  get stopped (): AbortSignal {
+    return this.#stopped.signal
+  }
+
+  /** number of writers that haven't ended */
+  get writers (): number {
+    return this.#writers
+  }
+
+  get wrong (): string[] {
+    return [...this.#failures, ...this.#checkers.flatMap(({ anomalies }) => anomalies)]
+  }
+
+  fail (reason: string): void {
+    if (!this.stopped.aborted) {
+      this.#failures.add(reason)
+    }
+  }
+
+  /** Adds work whose failure is an anomaly. */
+  add (work: Promise<void>): void {
+    work.catch((err: unknown) => {
+      this.fail((err as Error).message)
+    })
+  }
+
+  /** Adds work that `finish` waits for. */
+  addWriter (work: Promise<void>): void {
+    this.#writers++
+    this.add(work.finally(() => {
+      this.#writers--
+    }))
+  }
+
+  async finish (): Promise<{ readonly summary: string, readonly wrong: readonly string[] }> {
+    this.#ending.abort()
+    const isDone = (): boolean => this.#writers === 0 && this.#checkers.every(({ isComplete }) => isComplete)
+    for (const giveUpAt = performance.now() + DONE_MS; !isDone() && performance.now() < giveUpAt;) {
+      await delay(LOOK_EVERY_MS)
+    }
+    if (this.#writers > 0) {
+      this.fail(`${this.#writers} producers were not done after ${DONE_MS} ms`)
+    }
+    this.kill()
+    this.#checkers.forEach(checker => {
+      checker.finish()
+    })
+
+    return { summary: this.#checkers.map(({ summary }) => summary).join('\n'), wrong: this.wrong }
+  }
+
+  kill (): void {
+    this.#ending.abort()
+    this.#stopped.abort()
+  }
+}

@@ -87,7 +87,7 @@ export async function awaitPartitions (
   return await withDeadline(runtime.clock, CATALOG_WAIT_MS, { late }, async () => await knowing).catch(() => false)
 }
 
-/** Returns the partitions that a request names; partition 0 for a topic without any, and for one that has only an id. */
+/** Returns the partitions that a request names; partition 0 for a topic without any, or with only an id. */
 export function partitionsIn (topics: readonly AskedTopic[] | null): TopicPartition[] {
   return (topics ?? []).flatMap(({ name, topic, partitionIndexes, partitions = partitionIndexes }) =>
     (partitions ?? [0]).map(one => ({

@@ -112,7 +112,7 @@ export class Groups {
     this.#metadata = metadata
     this.#topics = new SubscribedTopics(runtime)
     const { client, clock, catalog, shards } = runtime
-    // a removed stream has no topic, but may be restored. One that is unknown here may be newer than this node's catalog
+    // a removed stream has no topic, but may be restored. An unknown one may be newer than this node's catalog
     const topicName = (stream: StreamId): string | undefined =>
       topicOf(catalog, stream)?.topic ?? catalog.byStream(stream)?.name ?? (this.#isUnknown(stream) ? '' : undefined)
     this.#coordinators = new Coordinators({
@@ -648,7 +648,7 @@ export class Groups {
     return await withDeadline(clock, LOAD_PATIENCE_MS, { late }, async () => await this.#load(named))
   }
 
-  /** Asks a group's coordinator. One that was replaced lacks newer groups and members, so its refusals are confirmed. */
+  /** Asks a group's coordinator, and confirms its refusals: one that was replaced lacks newer groups and members. */
   async #ask<T> (
     group: string,
     session: Session,

@@ -258,6 +258,25 @@ describe('expired data', () => {
     expect(away.log.errors.filter(line => line.includes('quarantined'))).to.deep.equal([])
   })
 
+  it("is not opened again as the successor of a node's last segment", async () => {
+    await begin(3, undefined, { trimDelayMs: 3_600_000 })
+    const node = nodes[2]!
+    await world.fill(stream, 1, nodes)
+    const later = [1, 2].map(number => world.segment(stream, number))
+    await trim(2)
+    await eventually('the trim is known', () => newest(node) === 3)
+    later.push(world.segment(stream, 3))
+    await node.stop()
+    // as if the stream had moved to other nodes after its first segment
+    for (const segment of later) {
+      await node.storage.remove(segment)
+    }
+    await node.start()
+    await eventually('it has copied what is kept', () => node.state(later[1]!) === 'sealed')
+
+    expect(node.log.errors.filter(line => line.includes('TrimmedError'))).to.deep.equal([])
+  })
+
   it('does not include blocks that were appended at the moment of the decision', async () => {
     await begin(1, undefined)
     const [{ runtime }] = nodes as [WorldNode]

@@ -141,7 +141,7 @@ export class Roll {
             isOver: () =>
               manager.isOver(segment, stream, successor.number) ||
               !peers.members().some(member => member.peerId === peerId),
-            isFinal: err => err instanceof StreamRemovedError || err instanceof TrimmedError
+            isFinal: isGone
           })
           if (!isHere && peerId === master) {
             onMoved?.(master)
@@ -150,7 +150,12 @@ export class Roll {
       )
     })())
 
-    await opening
+    await opening?.catch((err: unknown) => {
+      // a node that has been away may know of a later trim, or of the stream's removal
+      if (!isGone(err)) {
+        throw err
+      }
+    })
     if (isSealer) {
       manager.background(this.#notifyHolders(store, successor, request))
     }
@@ -260,4 +265,9 @@ export async function waitUntilPropagated (
   while (owner.role === 'master' && !owner.stopped && !signal.aborted && clock.nowMs() < untilMs && isWaiting()) {
     await clock.delay(POLL_MS, signal)
   }
+}
+
+/** Returns true for the errors of a segment that no longer needs to be opened. */
+function isGone (err: unknown): boolean {
+  return err instanceof StreamRemovedError || err instanceof TrimmedError
 }

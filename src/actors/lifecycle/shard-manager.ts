@@ -685,9 +685,10 @@ export class ShardManager {
 
   /** Completes the steps after a sealed shard, as far as they are missing. */
   async #goOnAfter ({ segment, openProof, certificate }: ShardRecord): Promise<void> {
-    const store = await this.#options.sealedSegments.store(segment)
-    if (certificate != null) {
-      await this.#roll.openNext(store, openProof, certificate, false)
+    const { sealedSegments } = this.#options
+    // it may have been deleted or quarantined before a retry
+    if (certificate != null && sealedSegments.serves(segment)) {
+      await this.#roll.openNext(await sealedSegments.store(segment), openProof, certificate, false)
     }
   }
 

@@ -266,13 +266,18 @@ describe('expired data', () => {
     await trim(2)
     await eventually('the trim is known', () => newest(node) === 3)
     later.push(world.segment(stream, 3))
+    const isWhole = (): boolean => node.state(later[1]!) === 'sealed' && node.state(later[2]!) === 'opened'
+    await eventually(
+      'all are sealed',
+      () => isWhole() && [stream, later[0]!].every(one => node.state(one) === 'sealed')
+    )
     await node.stop()
     // as if the stream had moved to other nodes after its first segment
     for (const segment of later) {
       await node.storage.remove(segment)
     }
     await node.start()
-    await eventually('it has copied what is kept', () => node.state(later[1]!) === 'sealed')
+    await eventually('it has what is kept again', isWhole)
 
     expect(node.log.errors.filter(line => line.includes('TrimmedError'))).to.deep.equal([])
   })

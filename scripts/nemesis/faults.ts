@@ -149,6 +149,11 @@ export const FAULTS: readonly FaultMaker[] = [
   function killAll ({ victims }) {
     return ofProcesses('kill all', victims)
   },
+  function shutDown ({ dice, victims }) {
+    return dice.next() < 0.5
+      ? ofProcesses('shut down', [dice.pick(victims)], 'SIGTERM')
+      : ofProcesses('shut down all', victims, 'SIGTERM')
+  },
   function wipeFolder ({ dice, victims }) {
     const fault = ofProcess('wipe', dice.pick(victims), async victim => {
       await victim.kill()
@@ -243,7 +248,7 @@ function ofProcess (
   }
 }
 
-function ofProcesses (kind: string, victims: readonly Victim[]): Fault {
+function ofProcesses (kind: string, victims: readonly Victim[], signal?: 'SIGTERM'): Fault {
   return {
     kind,
     detail: victims.map(({ name }) => name).join(', '),
@@ -252,7 +257,7 @@ function ofProcesses (kind: string, victims: readonly Victim[]): Fault {
     isDestructive: false,
     begin: async () => {
       await Promise.all(victims.map(async victim => {
-        await victim.kill()
+        await victim.kill(signal)
       }))
     },
     end: async () => {

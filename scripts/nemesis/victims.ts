@@ -32,9 +32,10 @@ export class Victim {
     return this.#node.pid != null
   }
 
-  async kill (): Promise<void> {
+  /** SIGTERM lets it shut down cleanly. */
+  async kill (signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
     this.#expected = true
-    await this.#node.kill('SIGKILL')
+    await this.#node.kill(signal)
   }
 
   async stall (): Promise<void> {

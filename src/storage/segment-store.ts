@@ -123,7 +123,7 @@ export interface SegmentStore {
    * few pieces as possible, at most `maxBytes` but at least one frame. Pieces alias the map (valid as long as they are
    * referenced) or staged frames. Empty if there are no frames.
    *
-   * @throws {CorruptSegmentError} if a frame doesn't match its checksum, or the file has become shorter
+   * @throws {CorruptSegmentError} if a frame doesn't match its checksum or its index, or the file has become shorter
    */
   read(from: Height, to: Height, maxBytes: number): Uint8Array[]
   /** Returns the frame that contains `height`; undefined if there is none. */

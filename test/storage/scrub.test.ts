@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { parseFrame } from '../../src/chain/index.js'
 import { CorruptSegmentError } from '../../src/base/errors.js'
+import { INDEX_HEADER_BYTES } from '../../src/storage/segments/sealed-index.js'
 import { MemoryStorage } from './memory-storage.js'
 import { NEVER_DIRECT } from './contract.js'
 import { append, appendSeal, segmentHeader, texts } from './frames.js'
@@ -104,6 +105,17 @@ describe('verifying a sealed segment', () => {
       file('data')[at]! ^= 1 << (at % 8)
     }
     expect(texts(store)).to.have.length(4)
+  })
+
+  it('refuses to begin a read with another frame than the one asked for, if its index has changed', () => {
+    // the frames begin at heights 0, 2 and 3. The second one moves down, and the third one up
+    for (const { frame, ordinal, from } of [{ frame: 1, ordinal: 0, from: 0 }, { frame: 2, ordinal: 7, from: 3 }]) {
+      file('index').writeUInt32LE(ordinal, INDEX_HEADER_BYTES + 4 * frame)
+      const reason = `it leads to the frame at height 2 for height ${from}`
+
+      expect(() => store.read(from, Infinity, 1)).to.throw(CorruptSegmentError, reason)
+      expect(() => [...store.frames(from)]).to.throw(CorruptSegmentError, reason)
+    }
   })
 
   it('moves damaged files to quarantine with all their bytes, and frees their name', async () => {

@@ -5,7 +5,7 @@
  * until it is written and while the tail has it, and from the map afterwards; the map is never accessed after the last
  * written frame.
  */
-import { bytesEqual, follows, leavesBelow, verifyFrame } from '../../chain/index.js'
+import { bytesEqual, follows, headersOf, leavesBelow, verifyFrame } from '../../chain/index.js'
 import { ClosedError, CorruptSegmentError, invariant } from '../../base/errors.js'
 import { mapped } from '../disk/disk.js'
 import { writeIndex } from './index-file.js'
@@ -192,8 +192,14 @@ export class SegmentFile implements SegmentStore {
       return
     }
     this.#checkReadable(from)
-    for (let frame = frameOfOrdinal(this.#index, Math.max(0, from - this.#base)); frame < this.#index.frames; frame++) {
-      yield this.#frame(this.#index, frame)
+    const height = Math.max(from, this.#base)
+    const first = frameOfOrdinal(this.#index, height - this.#base)
+    for (let number = first; number < this.#index.frames; number++) {
+      const frame = this.#frame(this.#index, number)
+      if (number === first) {
+        this.#checkFound(frame, height)
+      }
+      yield frame
     }
   }
 
@@ -263,7 +269,13 @@ export class SegmentFile implements SegmentStore {
       bytes += length
     }
 
-    return [...runs.map(run => this.#data.piece(index, run)), ...staged]
+    const pieces = runs.map(run => this.#data.piece(index, run))
+    if (this.#open == null && pieces[0] != null) {
+      const [first] = headersOf(pieces[0])
+      this.#checkFound(first!, from)
+    }
+
+    return [...pieces, ...staged]
   }
 
   frameAt (height: Height): FramePlace | undefined {
@@ -481,6 +493,18 @@ export class SegmentFile implements SegmentStore {
     queueMicrotask(() => {
       this.#isWhole = false
     })
+  }
+
+  /**
+   * An index file may change after it was verified, and then lead to an intact frame at another height.
+   *
+   * @throws {CorruptSegmentError} if the frame that was looked up doesn't contain the height
+   */
+  #checkFound (frame: Frame, height: Height): void {
+    if (height < frame.height || height >= frame.end) {
+      const reason = `it leads to the frame at height ${frame.height} for height ${height}`
+      throw new CorruptSegmentError(this.#names.index, reason, 0)
+    }
   }
 
   #checkOpen (): void {

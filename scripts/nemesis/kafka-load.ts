@@ -68,8 +68,7 @@ export async function startKafkaLoad (client: Client, { kafkaServers, seed }: Wo
     const clean = async (): Promise<void> => {
       while (!ending.aborted) {
         await delay(CLEAN_EVERY_MS, undefined, { signal })
-        // a trim of everything would move the start past the seal, and so past the consumer
-        const before = Math.max(0, positions.get(topic)! - 1)
+        const before = positions.get(topic)!
         await (compact ? stream.compact({ signal }) : stream.trim({ before, signal }))
           .catch((err: unknown) => {
             if (!(err instanceof CatenaryError && err.retryable)) {

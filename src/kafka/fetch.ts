@@ -356,15 +356,17 @@ export class Fetch {
     }
   }
 
-  async #partition (served: Served, offset: Height, limits: Limits): Promise<Found> {
+  async #partition (served: Served, asked: Height, limits: Limits): Promise<Found> {
     const { stream, owner } = served
     try {
       // OFFSET_OUT_OF_RANGE makes a consumer skip to the end, or start again
-      if (owner != null && offset > owner.commitEnd && !await isConfirmedLeader(owner)) {
+      if (owner != null && asked > owner.commitEnd && !await isConfirmedLeader(owner)) {
         return nothing({ end: -1, error: KAFKA.notLeader })
       }
       const end = await this.#endOf(stream, owner)
       const start = startOf(this.#runtime, stream)
+      // a consumer that has read every record of the trimmed segments is at their last seal, and has missed nothing
+      const offset = asked === start - 1 && this.#runtime.segments.firstKept(stream)?.height === start ? start : asked
       if (offset < start) {
         return nothing({ end, start, error: KAFKA.offsetOutOfRange })
       }

@@ -114,6 +114,24 @@ describe('the Kafka gateway', () => {
       .to.deep.equal({ partitionIndex: 0, errorCode: KAFKA.notLeader })
   })
 
+  it('lets a consumer continue that has read every record before a trim', async () => {
+    isAllowed = true
+    const master = { role: 'master', dataEnd: 7, commitEnd: 7, endKnown: true, onChange: () => () => {} }
+    Object.assign(runtime, {
+      shards: { isLocked: () => false, tail: () => master },
+      segments: { firstKept: () => ({ height: 7 }), newest: () => undefined }
+    })
+    const codeAt = async (fetchOffset: number): Promise<unknown> => {
+      const topics = [{ topic: 'single', partitions: [{ partition: 0, fetchOffset }] }]
+      return (await ask('Fetch', { sessionEpoch: -1, maxWaitMs: 0, topics })).responses![0]!.partitions![0]!
+        .errorCode ?? KAFKA.none
+    }
+
+    // height 6 is the seal of the last trimmed segment
+    expect([await codeAt(5), await codeAt(6), await codeAt(7)])
+      .to.deep.equal([KAFKA.offsetOutOfRange, KAFKA.none, KAFKA.none])
+  })
+
   it('reports an offset as out of range, or a time as not found, only as a confirmed leader', async () => {
     isAllowed = true
     const codesOf = async (owner: object): Promise<unknown[]> => {

@@ -5,6 +5,7 @@ import { GroupCommit } from '../../src/actors/shard/group-commit.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
 import { ManualClock } from '../manual-clock.js'
 import { frameAfter, segmentHeader, texts, tipOf } from '../storage/frames.js'
+import { LOST_BOOT } from '../../src/storage/segment-store.js'
 import type { Made } from '../../src/actors/shard/group-commit.js'
 import type { Durability } from '../../src/chain/index.js'
 import type { Ready } from '../../src/replication/index.js'
@@ -343,7 +344,7 @@ describe('a sync groupCommit', () => {
     bench.groupCommit.stop()
     await bench.groupCommit.ended()
 
-    expect(written).to.deep.equal(['a sync failed'])
+    expect(written).to.deep.equal([LOST_BOOT])
     for (let turns = 0; turns < 20; turns++) {
       await turn()
     }

@@ -9,7 +9,7 @@ import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
 import type { StreamId } from '../../src/chain/index.js'
 
 /** what a frame with one block takes on three shards */
-const FRAME_BYTES = 3 * (94 + 12)
+const FRAME_BYTES = 3 * (98 + 12)
 const FRAMES = [2, 12, 6]
 
 class OneRun extends IndexBudget {

@@ -45,6 +45,7 @@ describe('the native addon', () => {
     const parts = [
       ...process.platform === 'win32' ? [] : ['maps'],
       ...process.platform === 'linux' ? ['fileSystem'] : [],
+      ...['x64', 'arm64'].includes(process.arch) ? ['checksums'] : [],
       ...process.arch === 'x64' ? ['kafka'] : [],
       'chain',
       'index'

@@ -109,7 +109,7 @@ describe('the options of catenary node', () => {
         ['CATENARY_TRIM_DELAY', '8d', 'invalid value 8d: expected a duration from 0s to 7d'],
         ['CATENARY_REPAIR_RATE', '1KiB', 'invalid size 1KiB: expected at least 1.0 MiB'],
         ['CATENARY_DHT', 'maybe', 'invalid value maybe: expected true or false'],
-        ['CATENARY_LOG_LEVEL', 'loud', 'invalid value loud: expected error, info, debug'],
+        ['CATENARY_LOG_LEVEL', 'loud', 'invalid value loud: expected warn, error, info, debug'],
         ['CATENARY_KAFKA', '99999', 'invalid value 99999: expected [HOST:]PORT, or [HOST:]PORT=HOST:PORT'],
         [
           'CATENARY_HTTP',

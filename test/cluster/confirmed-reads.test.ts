@@ -2,11 +2,14 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { createHash } from 'node:crypto'
 import { NotAllowedError, UnconfirmedError } from '../../src/base/errors.js'
-import { fillFrame, parseFrame } from '../../src/chain/index.js'
+import { fillFrame, framesOf, parseFrame } from '../../src/chain/index.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
+import { crc32c } from '../../src/base/crc32c.js'
+import { takeChecksum } from '../../src/storage/segments/sealed-index.js'
 import type { Client, Stream } from '../../src/client/index.js'
 
 const KIB = 1024
@@ -78,12 +81,27 @@ describe('confirmed reads', () => {
       'the segment is sealed on disk',
       async () => (await readdir(folder)).find(name => name.endsWith('.index'))
     )
+    await cluster.stopNode(cluster.indexOf(liar))
     const path = join(folder, index.replace(/index$/, 'data'))
     const file = await readFile(path)
     const frame = parseFrame(file.subarray(file.readUInt32LE(8)))
+    const checksums = (): Buffer => {
+      let running = 0
+      const frames = framesOf(file.subarray(file.readUInt32LE(8)))
+      return Buffer.from(Uint32Array.from(frames, ({ bytes }) => running = crc32c(bytes, running)).buffer)
+    }
+    const before = checksums()
     file.write('pay 99 to eve', file.indexOf('pay 10 to ada'))
     fillFrame(frame, { height: 0, timestamp: frame.timestamp, prevHash: frame.prevHash })
     await writeFile(path, file, { flag: 'r+' })
+    // otherwise the node would notice it as damage
+    const entries = await readFile(join(folder, index))
+    checksums().copy(entries, entries.indexOf(before))
+    const at = entries.indexOf(takeChecksum(Buffer.from(entries)))
+    takeChecksum(entries)
+    createHash('sha256').update(entries).digest().copy(entries, at)
+    await writeFile(join(folder, index), entries)
+    await cluster.startNode(cluster.indexOf(liar))
 
     const outsider = cluster.node(cluster.file.nodes.findIndex(({ peerId }) => !shards.includes(peerId)))
     await using own = outsider.client()

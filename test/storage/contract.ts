@@ -309,7 +309,7 @@ export function storageContract (make: (clock: Clock) => Promise<Bench>): void {
       const seal = appendSeal(store)
       await store.seal()
       // two pages of data, and the index of three blocks
-      const left = ROOM_BYTES - 8192 - 208
+      const left = ROOM_BYTES - 8192 - 216
       expect(bench.storage.roomBytes).to.equal(left)
       for (const open of [async () => store, reopened]) {
         const sealed = await open()

@@ -159,8 +159,8 @@ export class Faults {
   }
 
   /**
-   * The machine is away while the others acknowledge blocks. Then they are killed, the newest frames of one are damaged,
-   * and the intact ones start last.
+   * The machine is away while the others acknowledge blocks. Then they are killed, the newest frames of one are
+   * damaged, and the intact ones start last.
    */
   damageEnd (away: Machine): void {
     const { machines, timeline, coverage, random: generator } = this.#world

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { createHash } from 'node:crypto'
 import { NotAllowedError, UnconfirmedError } from '../../src/base/errors.js'
-import { fillFrame, framesOf, parseFrame } from '../../src/chain/index.js'
+import { fillFrame, parseFrame } from '../../src/chain/index.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
@@ -86,9 +86,14 @@ describe('confirmed reads', () => {
     const file = await readFile(path)
     const frame = parseFrame(file.subarray(file.readUInt32LE(8)))
     const checksums = (): Buffer => {
-      let running = 0
-      const frames = framesOf(file.subarray(file.readUInt32LE(8)))
-      return Buffer.from(Uint32Array.from(frames, ({ bytes }) => running = crc32c(bytes, running)).buffer)
+      const running: number[] = []
+      // the file ends with zeros
+      for (let at = file.readUInt32LE(8); (file[at] ?? 0) !== 0;) {
+        const { bytes } = parseFrame(file.subarray(at))
+        running.push(crc32c(bytes, running.at(-1)))
+        at += bytes.length
+      }
+      return Buffer.from(Uint32Array.from(running).buffer)
     }
     const before = checksums()
     file.write('pay 99 to eve', file.indexOf('pay 10 to ada'))

@@ -68,7 +68,8 @@ export async function startKafkaLoad (client: Client, { kafkaServers, seed }: Wo
     const clean = async (): Promise<void> => {
       while (!ending.aborted) {
         await delay(CLEAN_EVERY_MS, undefined, { signal })
-        const before = positions.get(topic)!
+        // once the next segment is sealed too, no node knows that a consumer before a trimmed seal has missed nothing
+        const before = Math.max(0, positions.get(topic)! - 1)
         await (compact ? stream.compact({ signal }) : stream.trim({ before, signal }))
           .catch((err: unknown) => {
             if (!(err instanceof CatenaryError && err.retryable)) {

@@ -23,6 +23,7 @@ import { policyOf } from './topic-policy.js'
 import { partitionOf } from './topics.js'
 import { ANY_HORIZON } from '../client/read/stream-reads.js'
 import { SurvivorBatch } from '../client/read/survivor-batch.js'
+import { parseFrame } from '../chain/index.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Counter } from '../base/meter.js'
 import type { Content, Frame, Height, StreamId } from '../chain/index.js'
@@ -365,8 +366,7 @@ export class Fetch {
       }
       const end = await this.#endOf(stream, owner)
       const start = startOf(this.#runtime, stream)
-      // a consumer that has read every record of the trimmed segments is at their last seal, and has missed nothing
-      const offset = asked === start - 1 && this.#runtime.segments.firstKept(stream)?.height === start ? start : asked
+      const offset = asked < start && asked >= this.#endOfTrimmed(served, start) ? start : asked
       if (offset < start) {
         return nothing({ end, start, error: KAFKA.offsetOutOfRange })
       }
@@ -489,6 +489,19 @@ export class Fetch {
     return !isLocked && owner?.role !== 'master'
       ? KAFKA.notLeader
       : { peer, stream, owner: isLocked ? undefined : owner, format: { content, hasAppendTime } }
+  }
+
+  /**
+   * Returns a height from which on the trimmed part has no records: a consumer there has missed nothing. The last segment
+   * ends with its producers and its seal, and only its open successor still has the former.
+   */
+  #endOfTrimmed ({ stream, owner }: Served, start: Height): Height {
+    if (this.#runtime.segments.firstKept(stream)?.height !== start) {
+      return start
+    }
+    const [producers] = owner?.descriptor.baseHeight === start ? owner.openProof.producersFrames : []
+
+    return producers == null ? start - 1 : parseFrame(producers).height
   }
 
   /** Returns the height after the last record. */

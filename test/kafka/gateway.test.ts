@@ -18,6 +18,7 @@ import { memoryLog } from '../actors/fixtures.js'
 import { ManualClock } from '../manual-clock.js'
 import { someId } from '../protocols/world.js'
 import { askHandler } from './ask.js'
+import { BlockKind, fillFrame, FrameBuilder } from '../../src/chain/index.js'
 import type { Socket } from 'node:net'
 import type { ApiName, ResponseOf } from '../../src/kafka/apis.js'
 import type { GatewayRuntime } from '../../src/kafka/runtime.js'
@@ -116,7 +117,19 @@ describe('the Kafka gateway', () => {
 
   it('lets a consumer continue that has read every record before a trim', async () => {
     isAllowed = true
-    const master = { role: 'master', dataEnd: 7, commitEnd: 7, endKnown: true, onChange: () => () => {} }
+    const builder = new FrameBuilder({ kind: BlockKind.producers })
+    builder.add(Uint8Array.of(0))
+    const producers = builder.finish()
+    fillFrame(producers, { height: 5, timestamp: 1, prevHash: new Uint8Array(32) })
+    const master = {
+      role: 'master',
+      dataEnd: 7,
+      commitEnd: 7,
+      endKnown: true,
+      descriptor: { baseHeight: 7 },
+      openProof: { producersFrames: [producers.bytes] },
+      onChange: () => () => {}
+    }
     Object.assign(runtime, {
       shards: { isLocked: () => false, tail: () => master },
       segments: { firstKept: () => ({ height: 7 }), newest: () => undefined }
@@ -127,8 +140,8 @@ describe('the Kafka gateway', () => {
         .errorCode ?? KAFKA.none
     }
 
-    // height 6 is the seal of the last trimmed segment
-    expect([await codeAt(5), await codeAt(6), await codeAt(7)])
+    // the last trimmed segment ends with its producers at height 5, and its seal
+    expect([await codeAt(4), await codeAt(5), await codeAt(6)])
       .to.deep.equal([KAFKA.offsetOutOfRange, KAFKA.none, KAFKA.none])
   })
 

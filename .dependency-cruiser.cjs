@@ -1,8 +1,8 @@
 const { peerDependencies } = require('./package.json')
 
 /**
- * The layers of `src/`. A folder may import only those in the lines after its own. `src/connect.ts`, a client over
- * libp2p, joins `client` and `transport`; `src/index.ts`, the public surface, is above everything but the command line.
+ * The layers of `src/`. A folder may import only those in the lines after its own. `src/api/connect.ts`, a client over
+ * libp2p, joins `client` and `transport`; `src/api/index.ts`, the public surface, is above everything but the command line.
  */
 const folders = [
   ['cli'],
@@ -89,7 +89,7 @@ module.exports = {
     },
     {
       name: 'surface-not-imported',
-      comment: 'src/index.ts is for users: modules import each other directly',
+      comment: 'src/api/index.ts is for users: modules import each other directly',
       severity: 'error',
       from: { path: '^src/' },
       to: { path: '^src/index\\.ts$' }

@@ -4,7 +4,7 @@
  *
  * @module Options
  */
-export type { ConnectOptions } from '../src/connect.js'
+export type { ConnectOptions } from '../src/api/connect.js'
 export type {
   AppendOptions,
   ConsumeBatchOptions,

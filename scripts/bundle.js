@@ -24,33 +24,33 @@ const root = fileURLToPath(new URL('..', import.meta.url))
 const output = join(root, 'dist/src/bin')
 const commonJsOutput = join(root, 'dist/src/commonjs')
 const webOutput = join(root, 'dist/src/web')
-const consolePage = join(root, 'src/console/page')
+const consolePage = join(root, 'src/features/console/page')
 const runbookFile = join(root, 'docs/operations/runbooks.md')
 const entry = join(output, 'catenary.js')
 /** The package's entry points, as package.json names them. */
 const LIBRARY = {
-  index: 'dist/src/index.js',
-  client: 'dist/src/client-over-libp2p.js',
-  node: 'dist/src/node/index.js',
+  index: 'dist/src/api/index.js',
+  client: 'dist/src/api/client-over-libp2p.js',
+  node: 'dist/src/api/node/index.js',
   chain: 'dist/src/chain/index.js',
-  tlog: 'dist/src/tlog/index.js',
-  backup: 'dist/src/backup/index.js',
-  archive: 'dist/src/offline/index.js'
+  tlog: 'dist/src/features/publish/index.js',
+  backup: 'dist/src/features/backup/index.js',
+  archive: 'dist/src/features/backup/offline/index.js'
 }
 /** modules that the console never runs */
 const LEFT_OUT_OF_CONSOLE = [
   'dist/src/client/admin/recover.js',
   'dist/src/protocols/append/dialer.js',
   'dist/src/client/write/append-queue.js',
-  'dist/src/client/groups/dead-letters.js',
-  'dist/src/client/groups/member.js',
-  'dist/src/client/transactions/transactions.js',
-  'dist/src/client/pipelines/erasure-forwarder.js',
-  'dist/src/client/pipelines/copy-writer.js',
-  'dist/src/client/pipelines/pipeline.js',
-  'dist/src/client/write/companion-writer.js',
-  'dist/src/client/tables/key-read.js',
-  'dist/src/client/tables/table.js',
+  'dist/src/features/groups/client/dead-letters.js',
+  'dist/src/features/groups/client/member.js',
+  'dist/src/features/transactions/client/transactions.js',
+  'dist/src/features/pipelines/client/erasure-forwarder.js',
+  'dist/src/features/pipelines/client/copy-writer.js',
+  'dist/src/features/pipelines/client/pipeline.js',
+  'dist/src/features/tables/node/compaction/companion-writer.js',
+  'dist/src/features/tables/client/key-read.js',
+  'dist/src/features/tables/client/table.js',
   'dist/src/client/partitions/partitioned-stream.js'
 ]
 /** packages that load files from their own folders */
@@ -228,7 +228,7 @@ async function writeConsole () {
         // package.json names what replaces these modules in browsers by what the compiler wrote
         build.onResolve({ filter: /^(\.\.\/){2,}/ }, ({ path, resolveDir }) => {
           const module = relative(join(root, 'src'), join(resolveDir, path))
-          return module.startsWith('..') || module.startsWith(join('console', 'page'))
+          return module.startsWith('..') || module.startsWith(join('features', 'console', 'page'))
             ? undefined
             : build.resolve(`./${withSlashes(module)}`, {
               kind: 'import-statement',

@@ -6,11 +6,11 @@
  */
 import { appendFile, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { APIS } from '../src/kafka/apis.js'
-import { encodeResponse } from '../src/kafka/codec.js'
-import { sampleOf } from '../test/kafka/sample-messages.js'
-import type { Api } from '../src/kafka/schema.js'
-import type { Filling } from '../test/kafka/sample-messages.js'
+import { APIS } from '../src/features/kafka/apis.js'
+import { encodeResponse } from '../src/features/kafka/codec.js'
+import { sampleOf } from '../test/features/kafka/sample-messages.js'
+import type { Api } from '../src/features/kafka/schema.js'
+import type { Filling } from '../test/features/kafka/sample-messages.js'
 
 const FILE = join(import.meta.dirname, '../../test/fixtures/kafka-messages.txt')
 const CORRELATION = 5

@@ -5,7 +5,7 @@
  * - `read` prints each block of these streams as a line of JSON.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import type * as Catenary from '../../src/index.js'
+import type * as Catenary from '../../src/api/index.js'
 
 /** The result of an append, or a block that was read. */
 export interface Appended {

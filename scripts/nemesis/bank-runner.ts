@@ -1,5 +1,5 @@
 /** Four tellers, each with its own client: a process that is killed and stalled, and another one after it. */
-import { json } from '../../src/index.js'
+import { json } from '../../src/api/index.js'
 import { ACCOUNTS, TELLERS, TRANSFERS } from './bank-options.js'
 import { again, connectRunner } from './runner.js'
 import type { Entry, Transfer } from './bank-options.js'

@@ -2,7 +2,7 @@
  * Sixteen clients of one group move money between eight accounts, each of which is a stream. A transaction writes the
  * debit and the credit, and acknowledges the transfer. Afterwards each transfer must have exactly these two entries.
  */
-import { json } from '../../src/index.js'
+import { json } from '../../src/api/index.js'
 import { ACCOUNTS, TELLERS, TRANSFERS } from './bank-options.js'
 import { Dice } from './dice.js'
 import { Runners } from './runners.js'

@@ -5,7 +5,7 @@
  */
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { decodeGroupBlock } from '../../src/groups/codec.js'
+import { decodeGroupBlock } from '../../src/features/groups/rules/codec.js'
 import { heightsOf } from '../../src/chain/heights.js'
 import { FLOW_GROUP, FLOW_PIPELINES, FLOW_SOURCE, mapOf } from './flow-options.js'
 import { Runners } from './runners.js'

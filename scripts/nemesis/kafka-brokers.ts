@@ -1,9 +1,9 @@
 /** The nodes as the nemesis's own Kafka clients see them. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { KAFKA } from '../../src/kafka/errors.js'
-import { splitAddress } from '../../src/kafka/listener.js'
-import { RawClient } from '../../test/kafka/raw-client.js'
-import type { ApiName, ResponseOf } from '../../src/kafka/apis.js'
+import { KAFKA } from '../../src/features/kafka/errors.js'
+import { splitAddress } from '../../src/features/kafka/listener.js'
+import { RawClient } from '../../test/features/kafka/raw-client.js'
+import type { ApiName, ResponseOf } from '../../src/features/kafka/apis.js'
 
 /** as `request.timeout.ms`: longer than an election, and shorter than some pauses of a node */
 export const REQUEST_MS = 5_000

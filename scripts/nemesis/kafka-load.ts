@@ -4,8 +4,8 @@
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { CatenaryError } from '../../src/base/errors.js'
-import { KAFKA } from '../../src/kafka/errors.js'
-import { recordsOf } from '../../test/kafka/raw-client.js'
+import { KAFKA } from '../../src/features/kafka/errors.js'
+import { recordsOf } from '../../test/features/kafka/raw-client.js'
 import { CheckedLoad } from './checked-load.js'
 import { Dice } from './dice.js'
 import { BrokerConnections, Leaders } from './kafka-brokers.js'

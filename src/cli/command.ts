@@ -1,7 +1,7 @@
 /** How the commands of the command line are defined. Each has a file in `commands/`. */
 import { Syntax } from './syntax.js'
 import type { Client, Trust } from '../client/index.js'
-import type { ClusterChoice } from '../find-cluster.js'
+import type { ClusterChoice } from '../api/find-cluster.js'
 import type { Backend } from './backend.js'
 import type { SyntaxCommand } from './syntax-command.js'
 import type { Output, Terminal } from './terminal.js'

@@ -1,10 +1,10 @@
 /** Saved contexts: where the nodes of a cluster are, and which key to use. Stored next to the user's key. */
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { contextsFile, readContexts, withPeerId } from '../find-cluster.js'
+import { contextsFile, readContexts, withPeerId } from '../api/find-cluster.js'
 import { renameFile } from '../storage/disk/portable-files.js'
 import type { Client } from '../client/index.js'
-import type { Contexts } from '../find-cluster.js'
+import type { Contexts } from '../api/find-cluster.js'
 import type { ClusterContext } from './command.js'
 import type { Terminal } from './terminal.js'
 

@@ -71,7 +71,7 @@ const backend: Backend = {
       const { lowerPriority } = await import('./priority.js')
       lowerPriority()
     }
-    const { connect } = await import('../connect.js')
+    const { connect } = await import('../api/connect.js')
     return connect({
       peers,
       catalog,

@@ -40,7 +40,7 @@ async function execute (
     return
   }
 
-  const { findCluster, findKey, findPeers, inContext } = await import('../find-cluster.js')
+  const { findCluster, findKey, findPeers, inContext } = await import('../api/find-cluster.js')
   const where = await orUsageError(inContext(options, terminal))
   const { peers, keyFile, credential, catalog } = await orUsageError(findCluster(options, terminal))
   const { isPatient, isBackground, withoutKey } = command.needs

@@ -9,7 +9,7 @@ import { writeFresh } from '../storage/disk/fresh-file.js'
 import { interrupted } from './interrupted.js'
 import { portsFrom } from '../node/free-ports.js'
 import { NodeProcess } from './node-process.js'
-import { operatorKeyOf, TESTNET_FILE, TESTNET_FOLDER } from '../find-cluster.js'
+import { operatorKeyOf, TESTNET_FILE, TESTNET_FOLDER } from '../api/find-cluster.js'
 import { renameFile } from '../storage/disk/portable-files.js'
 import type { Client } from '../client/index.js'
 import type { KafkaDefaultsOptions } from '../client/admin/cluster.js'
@@ -340,7 +340,7 @@ export async function runTestnet (
   let stopConsole = async (): Promise<void> => {}
 
   const connectOperator = async (): Promise<Client> => {
-    const { connect } = await import('../connect.js')
+    const { connect } = await import('../api/connect.js')
 
     return await connect({ peers: testnet.peers, keyFile: await operatorKeyOf(data, terminal.cwd) })
   }
@@ -374,7 +374,7 @@ export async function runTestnet (
     }
     output.note(`cluster ${testnet.cluster} serves clients. To stop it, press Ctrl-C`)
     if (options.console === true) {
-      const { serveConsole } = await import('./serve-console.js')
+      const { serveConsole } = await import('../features/console/commands/serve-console.js')
       const client = await connectOperator()
       stopConsole = async () => {
         await client.close()

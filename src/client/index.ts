@@ -10,21 +10,21 @@ export type { CompactOptions } from './options.js'
 export type { CompactionState } from './stream.js'
 export type { CompactionResult } from '../protocols/admin/service.js'
 export { Client } from './client.js'
-export { ClusterArchive } from './admin/archive.js'
+export { ClusterArchive } from '../features/archive/client/cluster-archive.js'
 export type {
   ArchiveNodeStatus,
   ArchiveStatus,
   ArchiveStatusOptions,
   EnableArchiveOptions,
   StreamArchivingOptions
-} from './admin/archive.js'
+} from '../features/archive/client/cluster-archive.js'
 export type { DamagedObject, StreamArchiveReport } from '../protocols/admin/service.js'
 export { Cluster } from './admin/cluster.js'
-export { Delivery } from './groups/delivery.js'
-export { Group } from './groups/group.js'
-export type { Transaction, TransactionAppendOptions } from './transactions/transaction.js'
-export type { TransactionResult, Transactions } from './transactions/transactions.js'
-export type { TransactionReport } from '../protocols/transaction/transaction.pb.js'
+export { Delivery } from '../features/groups/client/delivery.js'
+export { Group } from '../features/groups/client/group.js'
+export type { Transaction, TransactionAppendOptions } from '../features/transactions/client/transaction.js'
+export type { TransactionResult, Transactions } from '../features/transactions/client/transactions.js'
+export type { TransactionReport } from '../features/transactions/protocol/transaction.pb.js'
 export { ClusterAccess } from './admin/access.js'
 export type {
   AccessListOptions,
@@ -38,13 +38,13 @@ export type {
   PartitionedGroup,
   PartitionedGroupOptions,
   PartitionedGroupReport
-} from './partitions/partitioned-group.js'
+} from '../features/groups/client/partitioned-group.js'
 export type {
   PairReport,
   PartitionedPipelineHandle,
   PartitionedPipeOptions,
   VerifyPairsOptions
-} from './partitions/partitioned-pipeline.js'
+} from '../features/pipelines/client/partitioned-pipeline.js'
 export type { PartitionedRead, PartitionedReadOptions } from './partitions/partitioned-reader.js'
 export { PartitionedStream } from './partitions/partitioned-stream.js'
 export type {
@@ -63,11 +63,11 @@ export type {
 export { partitionOfKey } from './partitions/partitioner.js'
 export type { Position } from './partitions/position.js'
 export { Stream } from './stream.js'
-export { Table } from './tables/table.js'
-export type { ProvenRecord, TableData } from './tables/table.js'
-export type { DeleteOptions, GetOptions, PutOptions, UpdateOptions, WatchOptions } from './tables/table-options.js'
-export type { TableView } from './tables/table-view.js'
-export type { TableChange, TableKey } from './tables/table-watch.js'
+export { Table } from '../features/tables/client/table.js'
+export type { ProvenRecord, TableData } from '../features/tables/client/table.js'
+export type { DeleteOptions, GetOptions, PutOptions, UpdateOptions, WatchOptions } from '../features/tables/client/table-options.js'
+export type { TableView } from '../features/tables/client/table-view.js'
+export type { TableChange, TableKey } from '../features/tables/client/table-watch.js'
 export { StreamErasures } from './admin/erasures.js'
 export type { EraseOptions, ErasureProgress, ErasureReport, GoneOptions } from './admin/erasures.js'
 export { toLines, toRecords } from './read/transforms.js'
@@ -107,7 +107,7 @@ export type {
 } from './options.js'
 export type { From, Trust } from './validators.js'
 export type { Ack } from '../replication/types.js'
-export type { GroupOrder, GroupPause } from '../groups/types.js'
+export type { GroupOrder, GroupPause } from '../features/groups/rules/types.js'
 export type {
   CloseGroupOptions,
   ConsumeBatchOptions,
@@ -115,16 +115,16 @@ export type {
   FetchOptions,
   GroupOptions,
   GroupUpdate
-} from './groups/group-options.js'
-export { PipelineHandle } from './pipelines/pipeline-handle.js'
-export type { PipelineReport, VerifyPipelineOptions } from './pipelines/pipeline-handle.js'
-export type { LineageReport } from './pipelines/lineage.js'
-export type { PipedStream } from './pipelines/streams.js'
-export type { MapBlock } from './pipelines/copied-data.js'
-export type { PipeOptions } from './pipelines/pipeline.js'
-export type { PipelinePlace } from './pipelines/checkpoint.js'
-export type { DeadLetter, GroupLag, GroupMember, GroupReport } from '../protocols/group/service.js'
-export type { NackOptions } from './groups/delivery.js'
+} from '../features/groups/client/group-options.js'
+export { PipelineHandle } from '../features/pipelines/client/pipeline-handle.js'
+export type { PipelineReport, VerifyPipelineOptions } from '../features/pipelines/client/pipeline-handle.js'
+export type { LineageReport } from '../features/pipelines/client/lineage.js'
+export type { PipedStream } from '../features/pipelines/client/streams.js'
+export type { MapBlock } from '../features/pipelines/client/copied-data.js'
+export type { PipeOptions } from '../features/pipelines/client/pipeline.js'
+export type { PipelinePlace } from '../features/pipelines/client/checkpoint.js'
+export type { DeadLetter, GroupLag, GroupMember, GroupReport } from '../features/groups/protocol/service.js'
+export type { NackOptions } from '../features/groups/client/delivery.js'
 export type { NodeConnector } from './ports.js'
 export type { RecoveredStream } from './admin/recover.js'
 export type {

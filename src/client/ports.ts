@@ -3,14 +3,14 @@ import type { Signer, VerifySignature } from '../chain/index.js'
 import type { AdminDialer } from '../protocols/admin/calls.js'
 import type { AppendSession } from '../protocols/append/service.js'
 import type { DirectoryDialer } from '../protocols/directory/calls.js'
-import type { FindDialer } from '../protocols/find/calls.js'
-import type { GroupDialer } from '../protocols/group/calls.js'
-import type { SubscriptionEvent, SubscriberMessage, CreditRequest } from '../protocols/group/service.js'
+import type { FindDialer } from '../features/tables/protocol/calls.js'
+import type { GroupDialer } from '../features/groups/protocol/calls.js'
+import type { SubscriptionEvent, SubscriberMessage, CreditRequest } from '../features/groups/protocol/service.js'
 import type { ObserveDialer } from '../protocols/observe/calls.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { ReadEvent, ReadRequest } from '../protocols/read/service.js'
 import type { RecoverDialer } from '../protocols/recover/calls.js'
-import type { TransactionDialer } from '../protocols/transaction/calls.js'
+import type { TransactionDialer } from '../features/transactions/protocol/calls.js'
 
 /**
  * Connects a client to nodes: the calls of `directory/1` and `admin/1`, appends and reads. A node that is its own

@@ -1,5 +1,5 @@
 /** Registers a node's metrics. They are read on demand from values that the node has anyway. */
-import { missedDeletes } from './services/group-source.js'
+import { missedDeletes } from '../features/groups/node/group-source.js'
 import type { NodeRuntime } from './runtime.js'
 
 const DAY_MICROS = 24 * 3_600_000_000

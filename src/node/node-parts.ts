@@ -1,6 +1,6 @@
 /** The environment of a node: real components, or the simulator's. */
 import type { MaintenanceOptions } from '../actors/ports.js'
-import type { ObjectStore } from '../archive/object-store.js'
+import type { ObjectStore } from '../features/archive/store/object-store.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Meter } from '../base/meter.js'
@@ -16,8 +16,8 @@ import type { RecentLines } from '../observe/recent-lines.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { ClusterFile } from './cluster-file.js'
 import type { IdleMemoryOptions } from './idle-memory.js'
-import type { NodeConsoleRuntime } from '../console/node-console.js'
-import type { GatewayRuntime } from '../kafka/runtime.js'
+import type { NodeConsoleRuntime } from '../features/console/node-console.js'
+import type { GatewayRuntime } from '../features/kafka/runtime.js'
 import type { RuntimeOptions } from './options.js'
 import type { Service } from './service-list.js'
 

@@ -1,5 +1,5 @@
 /** A node on this machine: the core with a data directory and libp2p. */
-import { openStore } from '../archive/open-store.js'
+import { openStore } from '../features/archive/store/open-store.js'
 import { systemClock } from '../base/clock.js'
 import { openTelemetry } from '../base/open-telemetry.js'
 import { Options } from '../base/options.js'
@@ -86,8 +86,8 @@ export async function createNode (options: NodeOptions): Promise<Node> {
     const announcedAt = announce.length > 0 ? announce.map(text => dialable(text)!) : announcedAddresses(self, listenOn)
     const gateway = kafka.length === 0
       ? undefined
-      : (await import('../kafka/gateway.js')).kafkaGateway(kafka, kafkaCertificate, announcedAt[0])
-    const webConsole = consoleAt == null ? undefined : (await import('../console/node-console.js')).NodeConsole
+      : (await import('../features/kafka/gateway.js')).kafkaGateway(kafka, kafkaCertificate, announcedAt[0])
+    const webConsole = consoleAt == null ? undefined : (await import('../features/console/node-console.js')).NodeConsole
     const host = await createHost({
       privateKey,
       listen: listenOn,

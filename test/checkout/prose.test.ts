@@ -96,7 +96,7 @@ describe('the comments', () => {
     const names = tracked(...SCRIPTS)
 
     expect([`  /** ${long} */`, `// ${long}`, `'${long}'`].map(isLong)).to.deep.equal([true, true, false])
-    expect(names).to.include('src/index.ts')
+    expect(names).to.include('src/api/index.ts')
     expect(names.filter(name => read(name).split('\n').some(isLong))).to.deep.equal([])
   })
 
@@ -115,7 +115,7 @@ describe('the comments', () => {
       0
     ])
     expect(stumbles(proseOf('f()\n// not any\n// more'))).to.deep.equal(['2: "any more", better: no longer'])
-    expect(names).to.include.members(['src/index.ts', 'native/chain.c'])
+    expect(names).to.include.members(['src/api/index.ts', 'native/chain.c'])
     expect(names.flatMap(name => stumbles(proseOf(read(name))).map(found => `${name}:${found}`))).to.deep.equal([])
   })
 })

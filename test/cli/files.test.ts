@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { clusterFileOf, keyOf } from '../../src/cli/files.js'
-import { initCluster } from '../../src/node/index.js'
+import { initCluster } from '../../src/api/node/index.js'
 import { makeKey, peerIdOf } from '../../src/transport/keys.js'
 import { needs } from '../needs.js'
 

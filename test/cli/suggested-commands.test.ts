@@ -94,7 +94,7 @@ async function faultsOf (commands: ReadonlyMap<string, string>, check: typeof fa
 
 describe('suggested commands', () => {
   it('are complete in the console, where a click copies them', async () => {
-    expect(await faultsOf(await commandsIn('src/console/page'), faultOf)).to.deep.equal([])
+    expect(await faultsOf(await commandsIn('src/features/console/page'), faultOf)).to.deep.equal([])
   })
 
   it('exist in all messages', async () => {

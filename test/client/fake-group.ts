@@ -2,8 +2,8 @@ import { unlessAborted } from '../../src/base/abort.js'
 import { groupStreamName } from '../../src/chain/index.js'
 import type { NodeConnector } from '../../src/client/ports.js'
 import type { Run } from '../../src/chain/heights.js'
-import type { SettledLease } from '../../src/groups/types.js'
-import type { GroupReport } from '../../src/protocols/group/service.js'
+import type { SettledLease } from '../../src/features/groups/rules/types.js'
+import type { GroupReport } from '../../src/features/groups/protocol/service.js'
 import type { Setup } from './support.js'
 
 /**

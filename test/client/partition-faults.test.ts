@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { StreamUnavailableError, UnreachableError } from '../../src/base/errors.js'
 import { Calls } from '../../src/client/calls.js'
-import { MemberPool } from '../../src/client/partitions/member-pool.js'
+import { MemberPool } from '../../src/features/groups/client/member-pool.js'
 import { Partitions } from '../../src/client/partitions/partitions.js'
 import { PartitionedWriter } from '../../src/client/partitions/partitioned-writer.js'
 import { failureOf } from '../cluster/eventually.js'

@@ -3,12 +3,12 @@ import { systemClock } from '../../src/base/clock.js'
 import { BusyError, NotAllowedError, NotErasableError } from '../../src/base/errors.js'
 import { toText } from '../../src/chain/index.js'
 import { commonStart, DELAY_MS } from '../../src/client/admin/erasures.js'
-import { ErasureForwarder } from '../../src/client/pipelines/erasure-forwarder.js'
+import { ErasureForwarder } from '../../src/features/pipelines/client/erasure-forwarder.js'
 import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
 import type { HeightRange } from '../../src/chain/index.js'
 import type { Client, Stream } from '../../src/client/index.js'
-import type { ForwardedErasures } from '../../src/client/pipelines/erasure-forwarder.js'
+import type { ForwardedErasures } from '../../src/features/pipelines/client/erasure-forwarder.js'
 
 const NAMES = ['ada', 'alan', 'grace']
 const { signal } = new AbortController()

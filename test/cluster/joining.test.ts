@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { connect } from '../../src/connect.js'
+import { connect } from '../../src/api/connect.js'
 import {
   InvalidArgumentError,
   NodeLossError,

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { StreamLockedError, TailMismatchError } from '../../src/base/errors.js'
-import { verifyProof, verifySignature } from '../../src/index.js'
+import { verifyProof, verifySignature } from '../../src/api/index.js'
 import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
 import type { Client, Stream, StreamBlock } from '../../src/client/index.js'

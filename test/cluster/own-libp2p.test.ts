@@ -4,7 +4,7 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { expect } from 'chai'
 import { createLibp2p } from 'libp2p'
-import { Client, overLibp2p } from '../../src/client-over-libp2p.js'
+import { Client, overLibp2p } from '../../src/api/client-over-libp2p.js'
 import { InvalidArgumentError } from '../../src/base/errors.js'
 import { LocalCluster } from './local-cluster.js'
 

@@ -11,7 +11,7 @@ import { filesWith } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
-import { brokersAt, TransactionalClient } from '../kafka/transactional-client.js'
+import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
 import type { Client, Group, Stream } from '../../src/client/index.js'
 
 const MARKER = 'ada@example.org'

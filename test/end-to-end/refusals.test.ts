@@ -8,12 +8,12 @@ import {
 } from '../../src/base/errors.js'
 import { idToHash } from '../../src/chain/index.js'
 import { encodeRuns } from '../../src/chain/run-codec.js'
-import { KAFKA } from '../../src/kafka/errors.js'
+import { KAFKA } from '../../src/features/kafka/errors.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
-import { RawClient } from '../kafka/raw-client.js'
+import { RawClient } from '../features/kafka/raw-client.js'
 import type { Client, PartitionedStream, StreamSettings } from '../../src/client/index.js'
 
 describe('a refused command', () => {

@@ -29,7 +29,7 @@ import type {
   StreamSettings,
   TableChange
 } from '../../src/client/index.js'
-import type { FindAnswer } from '../../src/protocols/find/service.js'
+import type { FindAnswer } from '../../src/features/tables/protocol/service.js'
 
 const SEGMENT_BYTES = 64 * 1024
 const SMALL = { keyIndex: true, segmentBytes: SEGMENT_BYTES }

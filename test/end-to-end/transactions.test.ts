@@ -14,14 +14,14 @@ import {
   TooLargeError
 } from '../../src/base/errors.js'
 import { isCoordinatorProducer, toHex } from '../../src/chain/index.js'
-import { KAFKA } from '../../src/kafka/errors.js'
+import { KAFKA } from '../../src/features/kafka/errors.js'
 import { freePorts } from '../../src/node/free-ports.js'
-import { RECORD_BYTES_MAX } from '../../src/transactions/limits.js'
+import { RECORD_BYTES_MAX } from '../../src/features/transactions/rules/limits.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
-import { brokersAt, TransactionalClient } from '../kafka/transactional-client.js'
+import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
 import type { Client, Delivery, Stream, StreamSettings, Transaction } from '../../src/client/index.js'
 
 describe('transactions', () => {

@@ -3,7 +3,7 @@
  * exit without being killed. Reports the outcome of each call to its parent over the IPC channel.
  */
 import { once } from 'node:events'
-import { connect } from '../../src/index.js'
+import { connect } from '../../src/api/index.js'
 
 const warnings: string[] = []
 process.on('warning', ({ name, message }) => {

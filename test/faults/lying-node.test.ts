@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { expect } from 'chai'
-import { backup, verifyBackup } from '../../src/backup/index.js'
+import { backup, verifyBackup } from '../../src/features/backup/index.js'
 import {
   BusyError,
   StreamNotFoundError,
@@ -14,8 +14,8 @@ import {
 } from '../../src/base/errors.js'
 import { decodeGenesis, encodeGenesis, streamIdOf, verifyProof } from '../../src/chain/index.js'
 import { Client } from '../../src/client/index.js'
-import { overLibp2p } from '../../src/client-over-libp2p.js'
-import { folder, publish, verifyLog } from '../../src/tlog/index.js'
+import { overLibp2p } from '../../src/api/client-over-libp2p.js'
+import { folder, publish, verifyLog } from '../../src/features/publish/index.js'
 import { createClientHost } from '../../src/transport/client-host.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { collect } from '../client/support.js'

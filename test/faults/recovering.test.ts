@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
-import { backup, restore, verifyBackup } from '../../src/backup/index.js'
+import { backup, restore, verifyBackup } from '../../src/features/backup/index.js'
 import { systemClock } from '../../src/base/clock.js'
 import {
   InvalidArgumentError,
@@ -16,7 +16,7 @@ import {
 import { decodeCertificate, readCommand, verifyProof } from '../../src/chain/index.js'
 import { describeRecovery } from '../../src/cli/recoveries.js'
 import { recoveredSource } from '../../src/client/admin/recover.js'
-import { Client, overLibp2p } from '../../src/client-over-libp2p.js'
+import { Client, overLibp2p } from '../../src/api/client-over-libp2p.js'
 import { createClientHost } from '../../src/transport/client-host.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'

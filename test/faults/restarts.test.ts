@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { CatenaryError, ClosedError } from '../../src/index.js'
+import { CatenaryError, ClosedError } from '../../src/api/index.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
 import type { Client, Stream } from '../../src/client/index.js'

@@ -2,9 +2,9 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { connect } from '../../src/connect.js'
-import { createNode, initCluster, readClusterFile } from '../../src/node/index.js'
-import type { ClusterFile } from '../../src/node/index.js'
+import { connect } from '../../src/api/connect.js'
+import { createNode, initCluster, readClusterFile } from '../../src/api/node/index.js'
+import type { ClusterFile } from '../../src/api/node/index.js'
 
 const NUMBERS = [Number.NaN, 1.5, -1, '1', null]
 const FLAGS = ['true', 1, null]

@@ -1,4 +1,4 @@
-import { connect } from '../../../src/connect.js'
+import { connect } from '../../../src/api/connect.js'
 import { SELF } from '../harness/figure.js'
 import type { PartitionedStream, Stream } from '../../../src/client/index.js'
 import type { BenchCase } from '../harness/case.js'

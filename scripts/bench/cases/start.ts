@@ -4,7 +4,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { connect } from '../../../src/connect.js'
+import { connect } from '../../../src/api/connect.js'
 import { startTestnet } from '../../../src/cli/testnet.js'
 import { cpuMsOf, MAIN } from '../harness/command.js'
 import { SELF } from '../harness/figure.js'

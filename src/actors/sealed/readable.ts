@@ -1,6 +1,6 @@
 import { endOfFrames, isCompanionName, withoutData } from '../../chain/index.js'
 import { CorruptSegmentError } from '../../base/errors.js'
-import type { ArchivedStore } from '../../archive/archived-store.js'
+import type { ArchivedStore } from '../../features/archive/store/archived-store.js'
 import type { Certificate, Height, SegmentId } from '../../chain/index.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ReadableStore, SegmentStore } from '../../storage/segment-store.js'

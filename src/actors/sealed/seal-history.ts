@@ -6,14 +6,14 @@
  */
 import { firstSegment, namedBySeal, verifySeal } from '../../chain/index.js'
 import { StreamUnavailableError } from '../../base/errors.js'
-import { readSealPages } from '../../archive/seal-pages.js'
+import { readSealPages } from '../../features/archive/store/seal-pages.js'
 import { withTimeout } from '../../base/deadline.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { SEALS_PER_TURN, SealWalk } from '../../protocols/directory/seal-walk.js'
 import { nextTurn } from '../../base/clock.js'
 import { listedOf } from './segment-list.js'
-import type { SealedSegment } from '../../archive/archive-cache.js'
-import type { ObjectStore } from '../../archive/object-store.js'
+import type { SealedSegment } from '../../features/archive/store/archive-cache.js'
+import type { ObjectStore } from '../../features/archive/store/object-store.js'
 import type { Clock } from '../../base/clock.js'
 import type {
   CertifiedSeal,

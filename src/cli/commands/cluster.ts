@@ -1,5 +1,5 @@
 import { relative, resolve } from 'node:path'
-import { resolveLocation } from '../../archive/open-store.js'
+import { resolveLocation } from '../../features/archive/store/open-store.js'
 import { PEERS_MAX } from '../../chain/index.js'
 import { CLUSTER_FILE, initCluster, nodeFolder } from '../../node/cluster-file.js'
 import { OPERATOR_KEY_FILE, signerOf } from '../../transport/keys.js'
@@ -216,7 +216,7 @@ async function restored (
   { terminal: { cwd, interrupt: signal }, keyFile }: { readonly terminal: Terminal, readonly keyFile: string }
 ): Promise<{ readonly cluster: ClusterFile, readonly notes: string[], readonly json: object }> {
   const [{ restoreCluster }, { JoinSecret }, { keyOf }] = await Promise.all([
-    import('../../node/restore-cluster.js'),
+    import('../../features/backup/node/restore-cluster.js'),
     import('../../bootstrap/join-secret.js'),
     import('../files.js')
   ])

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path'
-import { findPeers, noContext, operatorKeyOf, readContexts } from '../../find-cluster.js'
+import { findPeers, noContext, operatorKeyOf, readContexts } from '../../api/find-cluster.js'
 import { defineCommand } from '../command.js'
 import { writeContexts } from '../contexts.js'
 import { makeTable } from '../table.js'
 import { orUsageError, UsageError } from '../usage-error.js'
-import type { Context, Contexts } from '../../find-cluster.js'
+import type { Context, Contexts } from '../../api/find-cluster.js'
 import type { Terminal } from '../terminal.js'
 import type { Syntax } from '../syntax.js'
 

@@ -1,11 +1,11 @@
 import { named } from '../arguments.js'
 import { defineCommand } from '../command.js'
-import { archiveOptions, withArchive } from '../from-archive.js'
+import { archiveOptions, withArchive } from '../../features/backup/commands/from-archive.js'
 import { checkToken } from '../place.js'
 import { valueOf } from '../records.js'
 import { blockAsObject } from './read.js'
 import type { Client } from '../../client/index.js'
-import type { Archive } from '../../offline/index.js'
+import type { Archive } from '../../features/backup/offline/index.js'
 import type { LocalContext } from '../command.js'
 
 export const command = defineCommand('fetch <token>', 'print one block', {

@@ -1,7 +1,7 @@
 import { mkdir } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { InvalidArgumentError, WrongDirectoryError } from '../../base/errors.js'
-import { ownKeyFile } from '../../find-cluster.js'
+import { ownKeyFile } from '../../api/find-cluster.js'
 import { loadKey, makeKey, peerIdOf } from '../../transport/keys.js'
 import { defineCommand } from '../command.js'
 import { formatCount } from '../sizes.js'

@@ -5,7 +5,7 @@ import { InvalidArgumentError } from '../../base/errors.js'
 import { PartitionedStream } from '../../client/index.js'
 import { named, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
-import { archiveOptions, withArchive } from '../from-archive.js'
+import { archiveOptions, withArchive } from '../../features/backup/commands/from-archive.js'
 import { onePartition, openAny } from '../open-stream.js'
 import { checkToken, logPlace } from '../place.js'
 import type { Proof } from '../../chain/index.js'
@@ -57,7 +57,7 @@ export const command = defineCommand(
           ? await whole.partitionOf(wanted, { signal })
           : onePartition(whole, 'A height')
         if (log != null && out != null) {
-          const { proveInLog } = await import('../../tlog/index.js')
+          const { proveInLog } = await import('../../features/publish/index.js')
           const { height, data, proof } = await proveInLog(
             stream,
             typeof wanted === 'string' ? wanted : wanted.height,

@@ -20,9 +20,9 @@ import { parseHeights } from '../../client/partitions/position.js'
 import { durationOption, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
 import { nodeInTable } from '../addresses.js'
 import { defineCommand } from '../command.js'
-import { archiveOptions, withArchive } from '../from-archive.js'
+import { archiveOptions, withArchive } from '../../features/backup/commands/from-archive.js'
 import { isConfirmed } from '../confirm.js'
-import { placeWords } from '../group-arguments.js'
+import { placeWords } from '../../features/groups/commands/group-arguments.js'
 import { checkWhole, nameOf, onePartition, openAny, openOne, partitionsOf } from '../open-stream.js'
 import { logPlace } from '../place.js'
 import { Progress } from '../progress.js'
@@ -32,11 +32,11 @@ import { formatRetention, parseRetention } from '../retention.js'
 import { formatCount, formatDuration, formatSize, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
 import { UsageError } from '../usage-error.js'
-import { STREAM_ARCHIVE_OPTIONS } from './archive.js'
+import { STREAM_ARCHIVE_OPTIONS } from '../../features/archive/commands/archive.js'
 import { eraseCommand } from './erase.js'
 import { erasuresCommand } from './erasures.js'
-import { verifyPipelines } from './pipeline.js'
-import { compactCommand, compactOf, describeCompact, describeCompaction, withCompact } from './compact.js'
+import { verifyPipelines } from '../../features/pipelines/commands/pipeline.js'
+import { compactCommand, compactOf, describeCompact, describeCompaction, withCompact } from '../../features/tables/commands/compact.js'
 import type { Client, From, Position, VerifyOptions, VerifyResult } from '../../client/index.js'
 import type { Settings } from '../../chain/index.js'
 import type { AnyStream } from '../open-stream.js'
@@ -775,7 +775,7 @@ async function verifyPublished (
   { cwd, interrupt: signal }: Terminal,
   output: Output
 ): Promise<void> {
-  const { verifyLog } = await import('../../tlog/index.js')
+  const { verifyLog } = await import('../../features/publish/index.js')
   const stream = await openOne(client, name, 'A transparency log', signal)
   const result = await verifyLog(stream, { log: logPlace(cwd, log), signal })
   await output.result(

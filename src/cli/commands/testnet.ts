@@ -2,7 +2,7 @@ import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { NODES_MAX } from '../layout.js'
 import { UsageError } from '../usage-error.js'
-import { KAFKA_DEFAULTS_OPTIONS } from './kafka.js'
+import { KAFKA_DEFAULTS_OPTIONS } from '../../features/kafka/commands/kafka.js'
 
 export const command = defineCommand('testnet', 'run a cluster on this machine until Ctrl-C', {
   options: cli =>

@@ -1,7 +1,7 @@
 /** Operations on the cluster's nodes, for operators: membership, tickets, and removal without data loss. */
 import { InvalidArgumentError, NodeLossError, NodeNeededError, NodeNotFoundError } from '../../base/errors.js'
 import { isPeerId, majority, NONCE_BYTES, readStatement, whyNotRecoveryKeys } from '../../chain/index.js'
-import { ClusterArchive } from './archive.js'
+import { ClusterArchive } from '../../features/archive/client/cluster-archive.js'
 import { makeTicket, readTicket, SEED_BYTES } from './ticket.js'
 import { CLUSTER_OPTIONS } from '../options.js'
 import { STATED_MAX } from '../../chain/pb/options.pb.js'

@@ -32,7 +32,7 @@ import type { AppendAck, AppendRequest, AppendService, StoredFrame } from '../..
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { RepeatedAppendsOptions } from './repeated-appends.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
-import type { KeyConditions } from '../keys/key-conditions.js'
+import type { KeyConditions } from '../../features/tables/node/keys/key-conditions.js'
 import type { CatalogStream } from '../catalog-stream.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 

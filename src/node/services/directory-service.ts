@@ -10,7 +10,7 @@ import type { StreamExistenceCache } from '../../directory/stream-existence-cach
 import { anchorPathOf, SHARDS_MAX } from '../../chain/index.js'
 import { successorOf } from '../../actors/lifecycle/open-proof.js'
 import { listedOf } from '../../actors/sealed/segment-list.js'
-import { ArchivedStore } from '../../archive/archived-store.js'
+import { ArchivedStore } from '../../features/archive/store/archived-store.js'
 import { holdersOf } from '../../placement/holders.js'
 import { recoveryInSeal } from '../../actors/shard/recovery-in-seal.js'
 import type { Access } from '../../access/access.js'

@@ -20,7 +20,7 @@ import {
   StreamNotFoundError,
   UnknownSegmentError
 } from '../../base/errors.js'
-import { ArchivedStore } from '../../archive/archived-store.js'
+import { ArchivedStore } from '../../features/archive/store/archived-store.js'
 import { NO_METER } from '../../base/meter.js'
 import { TAIL_EVERY_MS, UNANCHORED_BYTES_MAX } from '../../protocols/read/service.js'
 import type { QuotaError } from '../../base/errors.js'
@@ -33,7 +33,7 @@ import type { Readable } from '../../actors/sealed/readable.js'
 import type { ReadEvent, ReadRequest, ReadService } from '../../protocols/read/service.js'
 import type { Scrubber } from '../../actors/sealed/scrubber.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
-import type { ArchiveReader } from '../../archive/archived-store.js'
+import type { ArchiveReader } from '../../features/archive/store/archived-store.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { CatalogStream } from '../catalog-stream.js'

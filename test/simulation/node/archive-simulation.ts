@@ -3,7 +3,7 @@
  * their disks. No deletion may take the last copy of a block, erased data must be gone once all nodes state so, and in
  * the end the store has exactly one object of each segment.
  */
-import { listSealPages } from '../../../src/archive/layout.js'
+import { listSealPages } from '../../../src/features/archive/store/layout.js'
 import { isRetryable } from '../../../src/client/routing/attempts.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { ArchivingCluster, SEGMENT_BYTES } from './archiving-cluster.js'
@@ -12,7 +12,7 @@ import { misarchive } from './misarchive.js'
 import { must, Violation } from './violation.js'
 import type { StreamId } from '../../../src/chain/index.js'
 import type { Stream } from '../../../src/client/index.js'
-import type { MemoryStore } from '../../archive/memory-store.js'
+import type { MemoryStore } from '../../features/archive/memory-store.js'
 import type { RequestFault } from './sim-store.js'
 import type { BrokenNode, NodeOutcome, SimMachine } from './world.js'
 

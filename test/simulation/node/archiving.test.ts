@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { SealHistory } from '../../../src/actors/sealed/seal-history.js'
-import { createMarker } from '../../../src/archive/layout.js'
+import { createMarker } from '../../../src/features/archive/store/layout.js'
 import { CATALOG_SEGMENT_BYTES } from '../../../src/node/cluster-file.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { ArchivingCluster, SEGMENT_BYTES } from './archiving-cluster.js'

@@ -5,7 +5,7 @@
 import { CompactionError, MissedDeletesError, TrimmedError } from '../../../src/base/errors.js'
 import { toText } from '../../../src/chain/index.js'
 import { isRetryable } from '../../../src/client/routing/attempts.js'
-import { CompactionJob } from '../../../src/node/compaction/compaction-job.js'
+import { CompactionJob } from '../../../src/features/tables/node/compaction/compaction-job.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { CalmCluster } from './calm-cluster.js'
 import { peerIdOf } from './keys.js'

@@ -4,8 +4,8 @@
  */
 import { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
 import { CatalogActor } from '../../../src/cluster/catalog.js'
-import { KeyTable } from '../../../src/compaction/key-table.js'
-import { Marks } from '../../../src/compaction/marks.js'
+import { KeyTable } from '../../../src/features/tables/rules/key-table.js'
+import { Marks } from '../../../src/features/tables/rules/marks.js'
 import type { BrokenNode } from './world.js'
 
 export const COMPACTION_MISTAKES: readonly BrokenNode[] = [

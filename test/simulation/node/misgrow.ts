@@ -6,7 +6,7 @@
 import { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
 import { PartitionedReader } from '../../../src/client/partitions/partitioned-reader.js'
 import { Partitions } from '../../../src/client/partitions/partitions.js'
-import { GroupBarrier } from '../../../src/node/services/group-barrier.js'
+import { GroupBarrier } from '../../../src/features/groups/node/group-barrier.js'
 import type { BrokenNode } from './world.js'
 
 export const GROWTH_MISTAKES: readonly BrokenNode[] = ['open-fence', 'hasty-writer', 'hasty-reader', 'hasty-group']

@@ -3,8 +3,8 @@
  * from before its target's recovery, a group that keeps its fences, nodes that don't ask their catalog, and a backup
  * that cuts the catalog first.
  */
-import { GroupCoordinator } from '../../../src/actors/groups/coordinator.js'
-import { inCutOrder } from '../../../src/backup/cut-order.js'
+import { GroupCoordinator } from '../../../src/features/groups/node/coordinator.js'
+import { inCutOrder } from '../../../src/features/backup/cut-order.js'
 import {
   BlockKind,
   decodeSeal,
@@ -15,7 +15,7 @@ import {
 } from '../../../src/chain/index.js'
 import { logOf } from '../../../src/client/admin/choose-cut.js'
 import { Recoverer } from '../../../src/client/admin/recover.js'
-import { PipelineLock } from '../../../src/client/pipelines/pipeline-lock.js'
+import { PipelineLock } from '../../../src/features/pipelines/client/pipeline-lock.js'
 import { CatalogActor } from '../../../src/cluster/catalog.js'
 import { Remains } from '../../../src/replication/recovery.js'
 import { controlFrame } from '../../../src/replication/sealing.js'

@@ -3,10 +3,10 @@
  * has lost its majority is recovered, by operators that die and compete, while nodes crash. A writer, a group and a
  * pipeline work before and after, and the streams of all three are cut at different times.
  */
-import { inCutOrder } from '../../../src/backup/cut-order.js'
+import { inCutOrder } from '../../../src/features/backup/cut-order.js'
 import { CatenaryError, TrimmedError } from '../../../src/base/errors.js'
 import { recoveredSource } from '../../../src/client/admin/recover.js'
-import { CHECKPOINT_EVERY_MS } from '../../../src/client/pipelines/pipeline-lock.js'
+import { CHECKPOINT_EVERY_MS } from '../../../src/features/pipelines/client/pipeline-lock.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { CalmCluster } from './calm-cluster.js'
 import { OPERATOR, peerIdOf } from './keys.js'

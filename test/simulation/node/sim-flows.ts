@@ -5,7 +5,7 @@
 import { Client } from '../../../src/client/index.js'
 import { CatenaryError } from '../../../src/base/errors.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'
-import { decodeGroupBlock } from '../../../src/groups/codec.js'
+import { decodeGroupBlock } from '../../../src/features/groups/rules/codec.js'
 import { heightsOf } from '../../../src/chain/heights.js'
 import { random } from '../../../src/replication/random.js'
 import { judgeOptions } from './blame.js'

@@ -1,19 +1,19 @@
 /** A bucket on the virtual clock. Its requests take effect even if their process has died meanwhile. */
 import { ArchiveUnavailableError } from '../../../src/base/errors.js'
-import { parseSegmentObject } from '../../../src/archive/layout.js'
+import { parseSegmentObject } from '../../../src/features/archive/store/layout.js'
 import { random } from '../../../src/replication/random.js'
-import { MemoryStore } from '../../archive/memory-store.js'
+import { MemoryStore } from '../../features/archive/memory-store.js'
 import { SimProcess } from './sim-process.js'
-import type { SegmentObject } from '../../../src/archive/layout.js'
+import type { SegmentObject } from '../../../src/features/archive/store/layout.js'
 import type {
   GetOptions,
   ListedObject,
   ListOptions,
   ObjectBody,
   ObjectStore
-} from '../../../src/archive/object-store.js'
+} from '../../../src/features/archive/store/object-store.js'
 import type { StreamId } from '../../../src/chain/index.js'
-import type { Operation } from '../../archive/memory-store.js'
+import type { Operation } from '../../features/archive/memory-store.js'
 import type { World } from './world.js'
 
 const LATENCY_MS = 20

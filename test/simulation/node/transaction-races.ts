@@ -3,14 +3,14 @@
  * rarely hit, so each is brought about on purpose. The seed still chooses the placement and all latencies.
  */
 import { DeadlineError, StreamLockedError } from '../../../src/base/errors.js'
-import { KAFKA } from '../../../src/kafka/errors.js'
-import { coordinatorOf, TRANSACTION_STREAMS } from '../../../src/transactions/coordinator-streams.js'
+import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { coordinatorOf, TRANSACTION_STREAMS } from '../../../src/features/transactions/rules/coordinator-streams.js'
 import { peerIdOf } from './keys.js'
 import { miscommit } from './miscommit.js'
 import { GROUP, ID, RaceCluster } from './race-cluster.js'
 import { must } from './violation.js'
 import type { Client } from '../../../src/client/index.js'
-import type { TransactionalClient } from '../../kafka/transactional-client.js'
+import type { TransactionalClient } from '../../features/kafka/transactional-client.js'
 import type { TransactionMistake } from './miscommit.js'
 import type { NodeOutcome } from './world.js'
 

@@ -5,7 +5,7 @@
  * which continue as zombies.
  */
 import { DeadlineError, LeaseLostError, StreamLockedError } from '../../../src/base/errors.js'
-import { KAFKA } from '../../../src/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/errors.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { CalmCluster } from './calm-cluster.js'
 import { OPERATOR, peerIdOf } from './keys.js'
@@ -13,7 +13,7 @@ import { oneOf } from './machine.js'
 import { gatewayOf, GATEWAYS } from './sim-gateway.js'
 import { must } from './violation.js'
 import type { Stream } from '../../../src/client/index.js'
-import type { Session } from '../../../src/kafka/session.js'
+import type { Session } from '../../../src/features/kafka/session.js'
 import type { SimGateway } from './sim-gateway.js'
 import type { Life, NodeOutcome } from './world.js'
 

@@ -1,6 +1,6 @@
 /** What the parts of a simulation of whole nodes know of one another. */
 import type { MaintenanceOptions } from '../../../src/actors/ports.js'
-import type { ObjectStore } from '../../../src/archive/object-store.js'
+import type { ObjectStore } from '../../../src/features/archive/store/object-store.js'
 import type { DescribedSegment, SegmentId, StreamId } from '../../../src/chain/index.js'
 import type { MemberList } from '../../../src/cluster/member-list.js'
 import type { NodeCore } from '../../../src/node/node-core.js'

@@ -1,0 +1,64 @@
+/** The public surface: a client of a cluster, what it works with, and every error it may throw. */
+import '../base/polyfill.js'
+
+export * from '../client/index.js'
+export * from '../base/errors.js'
+export {
+  BlockKind,
+  decodeProof,
+  encodeErasureFile,
+  encodeProof,
+  formatToken,
+  parseToken,
+  verifyErasureFile,
+  verifyProof,
+  verifyProofFile,
+  verifyProofFiles
+} from '../chain/index.js'
+export { connect } from './connect.js'
+export type { ConnectOptions } from './connect.js'
+export { verifySignature } from '../transport/signatures.js'
+export type {
+  Block,
+  Certificate,
+  Content,
+  Descriptor,
+  Durability,
+  Frame,
+  ErasureEvidence,
+  ErasureStatement,
+  ProvenErasures,
+  StatedErasure,
+  Height,
+  HeightRange,
+  Proof,
+  Proven,
+  ProvenBlock,
+  Receipt,
+  RecordHeader,
+  Recovery,
+  SegmentId,
+  Sequence,
+  Settings,
+  Shard,
+  StreamId,
+  StreamRecord,
+  Timestamp,
+  Token,
+  VerifyProofOptions
+} from '../chain/index.js'
+export type {
+  AccessEntry,
+  CopyingPipeline,
+  Erasure,
+  StreamCopies,
+  NodeSeen,
+  NodeStatus,
+  RemovedStream,
+  ScrubProgress,
+  ShardStatus,
+  KafkaDefaults,
+  StreamSummary,
+  TicketSeen
+} from '../protocols/admin/service.js'
+export type { PeerAddresses, SegmentInfo } from '../protocols/directory/service.js'

@@ -1,0 +1,281 @@
+/** Enables and inspects a cluster's archive. Only nodes use its store, so a client needs no access to it. */
+import { InvalidArgumentError, NotAllowedError } from '../../../base/errors.js'
+import { groupBy } from '../../../base/group-by.js'
+import { isHashId } from '../../../chain/index.js'
+import { ARCHIVE_OPTIONS } from '../../../client/options.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { ArchiveReport, ArchiveReportRequest, StreamArchiveReport } from '../../../protocols/admin/service.js'
+import type { PeerAddresses } from '../../../protocols/directory/service.js'
+import type { ClientContext } from '../../../client/client-context.js'
+import type { CallOptions } from '../../../client/options.js'
+import type { CatalogClient } from '../../../client/admin/catalog-client.js'
+import type { NodeReports } from '../../../client/admin/node-reports.js'
+
+/** limit for a node's answer, in ms: it waits for the store twice */
+const ANSWER_TIMEOUT_MS = 50_000
+
+export interface EnableArchiveOptions extends CallOptions {
+  /** how long nodes keep an archived segment after its last block, in ms @default unchanged, at first one day */
+  readonly keepLocalMs?: number | undefined
+  /**
+   * Take the archive from another history of this cluster, as after a restore. That cluster can only read it then.
+   *
+   * @default false
+   */
+  readonly takeOver?: boolean | undefined
+}
+
+export interface ArchiveStatusOptions extends CallOptions {
+  /**
+   * Make the nodes list the objects of all streams now. Otherwise they report what their last sweeps found.
+   *
+   * @default true
+   */
+  readonly inspect?: boolean | undefined
+}
+
+/** How a stream and its partitions are archived. Options that are left out stay as they are. */
+export interface StreamArchivingOptions extends CallOptions {
+  /** false stops its uploads, and the deletion of its local copies. At first it is true */
+  readonly archive?: boolean | undefined
+  /** how long nodes keep an archived segment after its last block, in ms, or `'cluster'` for the cluster's value */
+  readonly keepLocalMs?: number | 'cluster' | undefined
+}
+
+/** The archive as one node sees it. */
+export interface ArchiveNodeStatus {
+  readonly peerId: string
+  readonly name: string
+  /** its `--archive`; undefined if it has none, or doesn't answer */
+  readonly location: string | undefined
+  /** why it can't write to the archive; undefined if it reaches the store, and the claim is valid */
+  readonly problem: string | undefined
+}
+
+export interface ArchiveStatus {
+  readonly enabled: boolean
+  /** the cluster's value, in ms */
+  readonly keepLocalMs: number
+  readonly nodes: readonly ArchiveNodeStatus[]
+  /** each stream and partition except the internal ones, by name. `localCopies` is the sum over all nodes */
+  readonly streams: readonly StreamArchiveReport[]
+  /** the bucket's lifecycle rules that would destroy objects. They stop the deletion of local copies */
+  readonly harmfulRules: readonly string[]
+  /** what needs an operator, in sentences; empty if all is well */
+  readonly problems: readonly string[]
+  /** what may be intended, in sentences */
+  readonly warnings: readonly string[]
+}
+
+/** A node's answer, or the error that prevented it. */
+interface Answer extends PeerAddresses {
+  readonly name: string
+  readonly report?: ArchiveReport
+  readonly error?: Error
+}
+
+/** The archive of a cluster: an object store or a directory, to which nodes move sealed segments. */
+export class ClusterArchive {
+  readonly #context: ClientContext
+  readonly #reports: NodeReports
+  readonly #catalog: CatalogClient
+
+  /** @internal */
+  constructor (context: ClientContext, reports: NodeReports, catalog: CatalogClient) {
+    this.#context = context
+    this.#reports = reports
+    this.#catalog = catalog
+  }
+
+  /**
+   * Starts uploads, and the deletion of archived segments from the nodes. Call it again to change `keepLocalMs`.
+   *
+   * @returns the status afterwards, without streams
+   * @throws {InvalidArgumentError} unless every node is up and reaches the same archive, which is empty or belongs to
+   * this cluster
+   * @throws {NotAllowedError} if the client's key may not operate the cluster
+   */
+  async enable (options: EnableArchiveOptions = {}): Promise<ArchiveStatus> {
+    const { keepLocalMs, takeOver, signal } = ARCHIVE_OPTIONS.enable.of(options)
+    const request = { inspect: true, withoutStreams: true }
+    const before = await this.#askAll(request, signal)
+    checkAll(before, ({ location, problem }) => location == null ? problem : undefined)
+    const claim = await this.#ask(
+      before[0]!,
+      async (peer, signal) => await this.#context.connector.claimArchive(peer, takeOver, signal),
+      signal
+    )
+    const after = await this.#askAll(request, signal)
+    checkAll(after, ({ claims, location, problem }) =>
+      claims.includes(claim)
+        ? problem
+        : `it doesn't find what ${before[0]!.name} has written to ${before[0]!.report!.location}. It uses ${location}${
+          problem == null ? '' : `: ${problem}`
+        }`)
+    await this.#catalog.command({ archiveConfigured: { enabled: true, keepLocalMs } }, signal)
+
+    return statusOf(after, { enabled: true, keepLocalMs: keepLocalMs ?? after[0]!.report!.keepLocalMs })
+  }
+
+  /**
+   * Stops uploads and all deletions. Nodes still read archived segments from the archive, so they need it as before.
+   *
+   * @throws {NotAllowedError} if the client's key may not operate the cluster
+   */
+  async disable (options: CallOptions = {}): Promise<void> {
+    await this.#catalog.command({ archiveConfigured: { enabled: false } }, ARCHIVE_OPTIONS.disable.of(options).signal)
+  }
+
+  /**
+   * Collects the reports of all nodes. A node that doesn't answer is among the problems.
+   *
+   * @throws {NotAllowedError} if the client's key may not observe the cluster; {@link ClusterUnavailableError}
+   */
+  async status (options: ArchiveStatusOptions = {}): Promise<ArchiveStatus> {
+    const { inspect, signal } = ARCHIVE_OPTIONS.status.of(options)
+    const answers = await this.#askAll({ inspect, withoutStreams: false }, signal)
+
+    return statusOf(answers, answers.find(({ report }) => report != null)!.report!)
+  }
+
+  /**
+   * Changes how a stream and its partitions are archived. It also works for a locked stream.
+   *
+   * @param stream - the id of the stream
+   * @throws {NotAllowedError} unless the client's key is an admin of the stream; {@link StreamNotFoundError}
+   * @throws {InvalidArgumentError} for a single partition, and for an internal stream
+   */
+  async configureStream (stream: StreamId, options: StreamArchivingOptions): Promise<void> {
+    const { archive, keepLocalMs, signal } = ARCHIVE_OPTIONS.configureStream.of(options)
+    if (typeof stream !== 'string' || !isHashId(stream)) {
+      throw new InvalidArgumentError('cluster.archive.configureStream expects the id of a stream, such as stream.id')
+    }
+    await this.#catalog.command({
+      streamArchiving: {
+        streamId: stream,
+        isOff: archive == null ? undefined : !archive,
+        keepLocalMs: keepLocalMs === 'cluster' ? undefined : keepLocalMs,
+        resetsKeepLocal: keepLocalMs === 'cluster'
+      }
+    }, signal)
+  }
+
+  /** Asks all members for all pages of their reports. @throws the first error if none answers */
+  async #askAll (request: ArchiveReportRequest, signal: AbortSignal | undefined): Promise<Answer[]> {
+    const statuses = (await this.#reports.once(signal)).flatMap(({ status }) => status ?? [])
+    const { nodes } = statuses.sort((a, b) => (b.catalogEnd ?? 0) - (a.catalogEnd ?? 0))[0]!
+    const answers = await Promise.all(nodes.map(async ({ peerId, addresses, name = peerId }): Promise<Answer> => {
+      const node = { peerId, name, addresses: statuses.find(own => own.peerId === peerId)?.addresses ?? addresses }
+      const page = async (after?: StreamId): Promise<ArchiveReport> =>
+        await this.#ask(
+          node,
+          async (peer, signal) => await this.#context.connector.archiveReport(peer, { ...request, after }, signal),
+          signal
+        )
+      try {
+        const report = await page()
+        const streams: StreamArchiveReport[] = []
+        for (let more = report.streams; more.length > 0; more = (await page(more.at(-1)!.stream)).streams) {
+          streams.push(...more)
+        }
+        return { ...node, report: { ...report, streams } }
+      } catch (err) {
+        signal?.throwIfAborted()
+        return { ...node, error: err as Error }
+      }
+    }))
+    if (answers.every(({ report }) => report == null)) {
+      throw (answers.find(({ error }) => error instanceof NotAllowedError) ?? answers[0]!).error!
+    }
+
+    return answers.sort((a, b) => a.name < b.name ? -1 : 1)
+  }
+
+  async #ask<T> (
+    peer: PeerAddresses,
+    request: (peer: PeerAddresses, signal: AbortSignal) => Promise<T>,
+    signal: AbortSignal | undefined
+  ): Promise<T> {
+    const { calls, router } = this.#context
+
+    return await calls.run(signal, async signal => await router.ask(peer, request, signal, ANSWER_TIMEOUT_MS))
+  }
+}
+
+/** @throws {InvalidArgumentError} naming the first node that hasn't answered, or has a problem */
+function checkAll (answers: readonly Answer[], problemOf: (report: ArchiveReport) => string | undefined): void {
+  for (const { name, report, error } of answers) {
+    const problem = report == null ? `it doesn't answer: ${error!.message}` : problemOf(report)
+    if (problem != null) {
+      throw new InvalidArgumentError(
+        `The archive can't be enabled, because every node must reach it, and ${name} doesn't: ${problem}`,
+        { cause: error }
+      )
+    }
+  }
+}
+
+function statusOf (
+  answers: readonly Answer[],
+  { enabled, keepLocalMs }: Pick<ArchiveStatus, 'enabled' | 'keepLocalMs'>
+): ArchiveStatus {
+  const reports = answers.flatMap(({ report }) => report ?? [])
+  const nodes = answers.map(({ peerId, name, report, error }) => ({
+    peerId,
+    name,
+    location: report?.location,
+    problem: report == null ? `it doesn't answer: ${error!.message}` : report.problem
+  }))
+  const streams = [...groupBy(reports.flatMap(({ streams }) => streams), ({ stream }) => stream).values()].map(merged)
+    .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
+  const harmfulRules = [...new Set(reports.flatMap(({ harmfulRules }) => harmfulRules))]
+  const isUsed = enabled || streams.some(({ archived }) => archived > 0)
+
+  return {
+    enabled,
+    keepLocalMs,
+    nodes,
+    streams,
+    harmfulRules,
+    problems: !isUsed ? [] : [
+      ...nodes.flatMap(({ name, problem }) => problem == null ? [] : [`${name} can't use the archive: ${problem}`]),
+      ...harmfulRules.map(rule =>
+        `A lifecycle rule would destroy objects, so the nodes keep their copies. Remove it from the bucket: ${rule}`
+      ),
+      ...streams.filter(({ damagedCount }) => damagedCount > 0).map(({ name, damagedCount, damaged }) =>
+        `${name} has ${damagedCount} missing or damaged ${damagedCount === 1 ? 'segment' : 'segments'} (number ${
+          damaged[0]!.number
+        }: ${
+          damaged[0]!.reason
+        }). A node with a copy uploads it again. Otherwise, copy the object from a backup, or trim the stream`
+      )
+    ],
+    warnings: !isUsed ? [] : [
+      ...reports.some(({ problem, areRulesKnown }) => problem == null && !areRulesKnown)
+        ? ["The nodes may not read the bucket's lifecycle rules. Make sure that none expires or moves its objects"]
+        : [],
+      ...streams.filter(({ foreignObjects }) => foreignObjects > 0).map(({ name, foreignObjects }) =>
+        `${name} has objects of a history that a recovery or a restore has cut off: ${foreignObjects}. They are only deleted with the stream`
+      ),
+      ...streams.filter(({ unknownNames }) => unknownNames > 0).map(({ name, unknownNames }) =>
+        `${name} has objects with unknown names, which are never deleted: ${unknownNames}`
+      )
+    ]
+  }
+}
+
+/** Combines the nodes' reports of a stream. The node that knows the most segments is the most current one. */
+function merged (reports: readonly StreamArchiveReport[]): StreamArchiveReport {
+  const most = (of: (report: StreamArchiveReport) => number): StreamArchiveReport =>
+    reports.reduce((best, report) => of(report) > of(best) ? report : best)
+  const { damagedCount, damaged } = most(report => report.damagedCount)
+
+  return {
+    ...most(report => report.sealedBelow + report.archivedBelow),
+    localCopies: reports.reduce((sum, { localCopies }) => sum + localCopies, 0),
+    damagedCount,
+    damaged,
+    foreignObjects: most(report => report.foreignObjects).foreignObjects,
+    unknownNames: most(report => report.unknownNames).unknownNames
+  }
+}

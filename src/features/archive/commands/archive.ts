@@ -1,0 +1,102 @@
+import { durationOption } from '../../../cli/arguments.js'
+import { defineCommand } from '../../../cli/command.js'
+import { formatDuration } from '../../../cli/sizes.js'
+import { makeTable } from '../../../cli/table.js'
+import type { ArchiveStatus } from '../../../client/index.js'
+import type { Output } from '../../../cli/terminal.js'
+
+const KEEP_LOCAL = { min: '0s', max: '36500d', unit: 'd' }
+const keepLocalOption = durationOption(KEEP_LOCAL, 'how long nodes keep archived segments, unless they need the room')
+
+/** the options of `stream create` and `stream alter` */
+export const STREAM_ARCHIVE_OPTIONS = {
+  archive: {
+    choices: ['on', 'off'] as const,
+    describe: "off: don't move this stream to the cluster's archive"
+  },
+  keepLocal: {
+    ...keepLocalOption,
+    describe: `${keepLocalOption.describe}; cluster: as set by archive enable`,
+    coerce: (text: string) => text === 'cluster' ? 'cluster' as const : keepLocalOption.coerce(text)
+  }
+}
+
+export const command = defineCommand('archive', 'move sealed segments to an object store or a shared directory', {
+  commands: [
+    defineCommand('enable', 'start archiving to the location that every node was given with --archive', {
+      options: cli =>
+        cli
+          .option('keep-local', { ...keepLocalOption, describe: `${keepLocalOption.describe} [at first: 1d]` })
+          .option('take-over', {
+            type: 'boolean',
+            default: false,
+            describe: 'take the archive from another history of this cluster, as after restoring all its volumes'
+          })
+          .example('$0 archive enable --keep-local 7d', 'keep the last week on the nodes too'),
+      run: ({ keepLocal: keepLocalMs, takeOver }) => async ({ client, terminal, output }) => {
+        const status = await client.cluster.archive.enable({ keepLocalMs, takeOver, signal: terminal.interrupt })
+        const { location } = status.nodes[0]!
+        await output.summary(status, [
+          `enabled the archive ${location}. Nodes keep archived segments for ${formatDuration(status.keepLocalMs)}`
+        ])
+        noteAll([...status.problems, ...status.warnings], output)
+        if (location?.startsWith('s3://') === true) {
+          output.note('if the bucket keeps versions or has an object lock, erasures wait until these can be deleted')
+        }
+      }
+    }),
+    defineCommand('status', 'show what is archived, waiting or missing; exits with 1 if there is a problem', {
+      options: cli =>
+        cli.option('inspect', {
+          type: 'boolean',
+          default: true,
+          describe: 'list the objects of all streams now, instead of reporting what the daily sweeps have found'
+        }),
+      run: ({ inspect }) => async ({ client, terminal, output }) => {
+        const status = await client.cluster.archive.status({ inspect, signal: terminal.interrupt })
+        await output.result(status, describe(status))
+        noteAll([...status.warnings, ...status.problems.slice(1)], output)
+        if (status.problems.length > 0) {
+          throw new Error(status.problems[0])
+        }
+      }
+    }),
+    defineCommand('disable', 'stop uploads and deletions; archived segments are still read from the archive', {
+      run: () => async ({ client, terminal, output }) => {
+        await client.cluster.archive.disable({ signal: terminal.interrupt })
+        await output.summary({ enabled: false }, [
+          'disabled the archive. The nodes still need it for the segments that it already has'
+        ])
+      }
+    })
+  ]
+})
+
+function noteAll (notes: readonly string[], output: Output): void {
+  for (const note of notes) {
+    output.note(note)
+  }
+}
+
+function describe ({ enabled, keepLocalMs, nodes, streams }: ArchiveStatus): string {
+  const facts = makeTable()
+  facts.push(
+    { archive: [...new Set(nodes.flatMap(({ location }) => location ?? []))].join(', ') || 'none' },
+    { state: enabled ? 'enabled' : 'disabled' },
+    { 'keep local': formatDuration(keepLocalMs) }
+  )
+  const table = makeTable(['stream', 'archive', 'keep local', 'archived', 'local copies', 'waiting', 'missing'])
+  for (const { name, mode, keepLocalMs, archived, localCopies, waiting, oldestWaitingMs, damagedCount } of streams) {
+    table.push([
+      name,
+      mode,
+      formatDuration(keepLocalMs),
+      archived,
+      localCopies,
+      waiting === 0 ? 0 : `${waiting}, for ${formatDuration(oldestWaitingMs)}`,
+      damagedCount
+    ])
+  }
+
+  return streams.length === 0 ? facts.toString() : `${facts.toString()}\n\n${table.toString()}`
+}

@@ -1,0 +1,168 @@
+/**
+ * The claim shows which history of a cluster owns the archive. Without a valid one a node only reads, so a mistyped
+ * bucket, an empty mount or a copy of the cluster can't cause a loss.
+ */
+import { checkMarker, createMarker, readMarker } from '../store/layout.js'
+import { isTemporary } from '../store/object-store.js'
+import { unlessAborted } from '../../../base/abort.js'
+import { ArchiveUnavailableError, InvalidArgumentError } from '../../../base/errors.js'
+import type { ObjectStore } from '../store/object-store.js'
+import type { ArchiveRuntime } from './archive-runtime.js'
+
+const CLAIMS = 'claims/'
+const RENEW_EVERY_MS = 60 * 60_000
+/** how long a listing of the claims is used, in ms */
+const LISTED_FOR_MS = 10_000
+/** how long the bucket's lifecycle rules are used, in ms. A bucket applies new ones only after hours */
+const RULES_FOR_MS = 10 * 60_000
+/** A cluster leaves one or two claims, so more than this are someone else's files. */
+const LISTED_MAX = 256
+
+/** What a node has found under `claims/`. */
+export interface ClaimCheck {
+  readonly ids: readonly string[]
+  /** why the claim is invalid; undefined if it is valid */
+  readonly problem: string | undefined
+}
+
+export class ArchiveClaim {
+  readonly #runtime: ArchiveRuntime
+  readonly #store: ObjectStore
+  #last: (ClaimCheck & { readonly atMs: number }) | undefined
+  #rules: { readonly harmful: readonly string[] | undefined, readonly atMs: number } | undefined
+
+  constructor (runtime: ArchiveRuntime, store: ObjectStore) {
+    this.#runtime = runtime
+    this.#store = store
+  }
+
+  /** why the claim was invalid when it was last listed; undefined if it was valid, or wasn't listed yet */
+  get problem (): string | undefined {
+    return this.#last?.problem
+  }
+
+  /** Lists the claims now, and compares them with the current catalog. */
+  async check (signal: AbortSignal): Promise<ClaimCheck> {
+    const { catalog, catalogStream, clock, log } = this.#runtime
+    const atMs = clock.nowMs()
+    const ids = await this.#list(signal)
+    // afterwards, because a claim is in the catalog before it is in the store
+    await unlessAborted(catalogStream.catchUp(), signal)
+    const unknown = ids.find(id => !catalog.archive.claims.includes(id))
+    const problem = ids.length === 0
+      ? 'it has no claim of this cluster. Check the location, and that all nodes share it'
+      : unknown == null
+      ? undefined
+      : `another cluster, or a copy of this one, has claimed it (${CLAIMS}${unknown}). If that one is gone, run: catenary archive enable --take-over`
+    if (problem != null && problem !== this.problem && catalog.archive.enabled) {
+      log.error('could not use the archive %s: %s', this.#store.location, problem)
+    }
+    this.#last = { ids, problem, atMs }
+
+    return this.#last
+  }
+
+  /**
+   * Reads the catalog to its end, and resolves if the claim is valid.
+   *
+   * @throws {ArchiveUnavailableError} if it isn't, or the store fails
+   */
+  async confirm (signal: AbortSignal): Promise<void> {
+    const { catalogStream, clock } = this.#runtime
+    await unlessAborted(catalogStream.catchUp(), signal)
+    const isRecent = this.#last != null && this.problem == null && clock.nowMs() - this.#last.atMs < LISTED_FOR_MS
+    const { problem } = isRecent ? this.#last! : await this.check(signal)
+    if (problem != null) {
+      throw new ArchiveUnavailableError(this.#store.location, problem)
+    }
+  }
+
+  /** Like `confirm`, before something is written or deleted: the archive must also be enabled. */
+  async confirmWritable (signal: AbortSignal): Promise<void> {
+    await this.confirm(signal)
+    if (!this.#runtime.catalog.archive.enabled) {
+      throw new ArchiveUnavailableError(this.#store.location, 'it is disabled. Run: catenary archive enable')
+    }
+  }
+
+  /** Returns the lifecycle rules that would destroy objects; undefined if the bucket's rules can't be read. */
+  async harmfulRules (signal: AbortSignal, maxAgeMs = RULES_FOR_MS): Promise<readonly string[] | undefined> {
+    const atMs = this.#runtime.clock.nowMs()
+    if (this.#rules == null || atMs - this.#rules.atMs >= maxAgeMs) {
+      this.#rules = { harmful: await this.#store.harmfulRules({ signal }), atMs }
+    }
+
+    return this.#rules.harmful
+  }
+
+  /**
+   * Prepares the location, and claims it. Returns the claim's id.
+   *
+   * @param takeOver - replace unknown claims, and accept a location that lacks the archive
+   * @throws {InvalidArgumentError} if the location contains something else, or must be taken over
+   */
+  async take (takeOver: boolean, signal: AbortSignal): Promise<string> {
+    const { cluster, catalog, clock } = this.#runtime
+    const { location } = this.#store
+    const { ids, problem } = await this.check(signal)
+    if (await readMarker(this.#store, { signal }) != null) {
+      await checkMarker(this.#store, { format: 'archive', cluster, signal })
+    } else if (!takeOver && [...catalog.allStreams.byId.keys()].some(stream => catalog.archivedBelow(stream) > 0)) {
+      throw new InvalidArgumentError(
+        `${location} has no archive, but this cluster has archived segments. Check the location, or copy the archive there. If it is lost, add --take-over`
+      )
+    } else {
+      await createMarker(this.#store, { format: 'archive', cluster, signal })
+    }
+    if (ids.length > 0 && problem != null && !takeOver) {
+      throw new InvalidArgumentError(`The archive ${location} can't be enabled: ${problem}`)
+    }
+
+    return await this.#replace(ids, clock.randomHex(16), signal)
+  }
+
+  /** Replaces a valid claim once it is an hour old, so that an older copy of the cluster no longer knows it. */
+  async renew (signal: AbortSignal): Promise<void> {
+    const { catalog, clock } = this.#runtime
+    const { ids, problem } = await this.check(signal)
+    const { enabled, claims, claimedAt } = catalog.archive
+    if (!enabled || problem != null) {
+      return
+    }
+    if (ids.length > 1 || ids[0] !== claims.at(-1)) {
+      // A renewal was interrupted. New ids would push the store's claim out of the catalog while writes fail.
+      await this.#replace(ids, claims.at(-1)!, signal)
+    } else if (Math.abs(clock.nowMicros() - claimedAt) >= RENEW_EVERY_MS * 1000) {
+      await this.#replace(ids, clock.randomHex(16), signal)
+    }
+  }
+
+  async #replace (listed: readonly string[], id: string, signal: AbortSignal): Promise<string> {
+    const { catalog, catalogStream } = this.#runtime
+    if (!catalog.archive.claims.includes(id)) {
+      await unlessAborted(catalogStream.submit({ archiveClaimed: { id } }), signal)
+    }
+    if (!listed.includes(id)) {
+      await this.#store.put(CLAIMS + id, new Uint8Array(0), { signal })
+    }
+    if (!(await this.#list(signal)).includes(id)) {
+      throw new ArchiveUnavailableError(this.#store.location, `it doesn't list ${CLAIMS}${id}, which it has accepted`)
+    }
+    for (const other of listed.filter(other => other !== id)) {
+      await this.#store.remove(CLAIMS + other, { signal })
+    }
+
+    return id
+  }
+
+  async #list (signal: AbortSignal): Promise<string[]> {
+    const ids: string[] = []
+    for await (const { key } of this.#store.list(CLAIMS, { signal })) {
+      if (!isTemporary(key) && ids.push(key.slice(CLAIMS.length)) === LISTED_MAX) {
+        break
+      }
+    }
+
+    return ids
+  }
+}

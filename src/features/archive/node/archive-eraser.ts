@@ -1,0 +1,274 @@
+/**
+ * Applies erasures to the archive. One node rewrites the objects, but each node checks them itself before it states
+ * that the data is gone, because any node may have uploaded it.
+ */
+import { listSegment, listStream, sealNameOf } from '../store/layout.js'
+import { Job } from '../../../actors/runtime/job.js'
+import { ArchiveDamagedError } from '../../../base/errors.js'
+import { fromText, toText } from '../../../chain/index.js'
+import { isNeverArchived, rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
+import { Retries } from './retries.js'
+import { LATE_MS } from './segment-objects.js'
+import type { SegmentObject } from '../store/layout.js'
+import type { ObjectStore } from '../store/object-store.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { ArchiveClaim } from './archive-claim.js'
+import type { ArchiveRuntime } from './archive-runtime.js'
+import type { ArchiveSweeper } from './archive-sweeper.js'
+import type { CertifiedSegment, SegmentObjects } from './segment-objects.js'
+
+const LOOK_EVERY_MS = 1_000
+/** number of streams that a node checks concurrently */
+const STREAMS_MAX = 4
+/** An object lock can keep data for years, and each attempt reads a whole object. */
+const RETRY = { firstMs: 500, maxMs: 60 * 60_000 }
+/** maximum pause while the store fails, or other nodes have their turn, in ms */
+const WAIT_MAX_MS = 15_000
+/** number of a stream's objects that a statement names */
+const NAMED_MAX = 16
+
+/** An unfinished check of a stream. */
+interface Check {
+  /** the height in the catalog at which the stream's last erasure became due */
+  readonly lastDue: Height
+  /** the segments whose objects are known to lack the data */
+  readonly clean: Set<number>
+  /** the keys that still had data in the last attempt */
+  left: readonly string[]
+  /** when a segment was last found clean */
+  progressMs: number
+}
+
+export class ArchiveEraser extends Job {
+  readonly #runtime: ArchiveRuntime
+  readonly #store: ObjectStore
+  readonly #claim: ArchiveClaim
+  readonly #objects: SegmentObjects
+  readonly #sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>
+  /** for each stream: the height in the catalog below which this node has checked all erasures */
+  readonly #checkedTo = new Map<StreamId, Height>()
+  readonly #checks = new Map<StreamId, Check>()
+  readonly #active = new Set<StreamId>()
+  readonly #retries: Retries<StreamId>
+  /** until then, the store may still complete an upload of this node's previous process */
+  #quietUntilMs: number
+
+  constructor (
+    runtime: ArchiveRuntime,
+    store: ObjectStore,
+    claim: ArchiveClaim,
+    objects: SegmentObjects,
+    sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>
+  ) {
+    super('erasures in the archive', LOOK_EVERY_MS, runtime)
+    this.#runtime = runtime
+    this.#store = store
+    this.#claim = claim
+    this.#objects = objects
+    this.#sweeper = sweeper
+    this.#retries = new Retries(runtime.clock, RETRY)
+    this.#quietUntilMs = runtime.clock.nowMs() + LATE_MS
+    runtime.events.on('catalog:read', () => {
+      if (runtime.catalog.archive.claims.length === 0) {
+        this.#quietUntilMs = 0
+      }
+    })
+    runtime.events.on('erasure:due', () => {
+      this.wake()
+    })
+  }
+
+  /** Names the objects that may still have data that is due, each after the id of its stream and a slash. */
+  async left (): Promise<string[]> {
+    return (await this.#unchecked()).flatMap(([stream]) => {
+      const left = this.#checks.get(stream)?.left ?? []
+      return (left.length === 0 ? ['archive'] : left.map(key => `archive/${key.split('/').at(-1)}`))
+        .map(name => `${stream}/${name}`)
+    })
+  }
+
+  protected async run (): Promise<void> {
+    const { clock } = this.#runtime
+    if (clock.nowMs() < this.#quietUntilMs) {
+      return
+    }
+    for (const [stream, lastDue] of await this.#unchecked()) {
+      if (this.#active.has(stream) || this.#active.size >= STREAMS_MAX) {
+        continue
+      }
+      if (this.#checks.get(stream)?.lastDue !== lastDue) {
+        this.#checks.set(stream, { lastDue, clean: new Set(), left: [], progressMs: clock.nowMs() })
+        this.#retries.reset(stream)
+      }
+      if (this.#retries.isDue(stream)) {
+        this.#active.add(stream)
+        this.beside(this.#check(stream, this.#checks.get(stream)!))
+      }
+    }
+  }
+
+  /** Returns the streams with erasures that this node has yet to check, and the height at which the last became due. */
+  async #unchecked (): Promise<Array<[StreamId, Height]>> {
+    const { catalog, segments, storage } = this.#runtime
+    const unchecked: Array<[StreamId, Height]> = []
+    for (const [stream, lastDue] of catalog.archive.claims.length === 0 ? [] : [...catalog.lastDue]) {
+      if (catalog.isPurged(stream) || (segments.has(stream) && !isNeverArchived(catalog.nameOf(stream) ?? ''))) {
+        if (!this.#checkedTo.has(stream)) {
+          const value = await storage.getValue(valueNameOf(stream))
+          this.#checkedTo.set(stream, this.#checkedTo.get(stream) ?? (value == null ? 0 : Number(toText(value))))
+        }
+        if (lastDue >= this.#checkedTo.get(stream)!) {
+          unchecked.push([stream, lastDue])
+        }
+      }
+    }
+
+    return unchecked
+  }
+
+  async #check (stream: StreamId, check: Check): Promise<void> {
+    const { catalog, storage, log } = this.#runtime
+    const { signal } = this
+    let waitMaxMs: number | undefined = WAIT_MAX_MS
+    try {
+      await this.#objects.uploadsEnded(stream)
+      await this.#claim.confirm(signal)
+      const left = catalog.isPurged(stream)
+        ? (await listStream(this.#store, stream, { versions: true, signal })).objects.map(({ key }) => key)
+        : await this.#checkSegments(stream, check, () => {
+          waitMaxMs = undefined
+        })
+      check.left = left.slice(0, NAMED_MAX)
+      // the journal may still have data of segments whose files this node has deleted
+      if (left.length === 0 && !this.#isOpenHere(stream, check) && await storage.wipeJournal()) {
+        await storage.putValue(valueNameOf(stream), fromText(String(check.lastDue + 1)))
+        this.#checkedTo.set(stream, check.lastDue + 1)
+        this.#checks.delete(stream)
+        this.#retries.reset(stream)
+        return
+      }
+    } catch (err) {
+      if (!signal.aborted) {
+        log('could not erase data of stream %s in the archive, will retry: %e', stream, err)
+      }
+    } finally {
+      this.#active.delete(stream)
+    }
+    this.#retries.fail(stream, waitMaxMs)
+  }
+
+  /** Returns true if an affected segment is still open here. It may be sealed and uploaded elsewhere already. */
+  #isOpenHere (stream: StreamId, { clean }: Check): boolean {
+    const { catalog, shards } = this.#runtime
+    const { descriptor } = shards.tail(stream) ?? {}
+
+    return descriptor != null && !clean.has(descriptor.number) &&
+      (catalog.dueErasures(stream)?.at(-1)?.to ?? 0) > descriptor.baseHeight
+  }
+
+  /**
+   * Checks the affected segments, and rewrites their objects if it is this node's turn. Returns the keys that still
+   * have data.
+   *
+   * @param onStuck - is called if data is left although this node has done what it can
+   */
+  async #checkSegments (stream: StreamId, check: Check, onStuck: () => void): Promise<string[]> {
+    const { catalog, segments, clock, clockCheck } = this.#runtime
+    const left: string[] = []
+    let isTurn = false
+    for await (const number of this.#affected(stream)) {
+      if (check.clean.has(number)) {
+        continue
+      }
+      const segment = await this.#objects.certified(stream, number)
+      let keys = await this.leftOf(segment)
+      isTurn ||= rankOf(this.#runtime, segments.of(stream).at(-1)!) * takeoverMsOf(this.#runtime) <=
+        clock.nowMs() - check.progressMs
+      if (keys.length > 0 && isTurn && catalog.archive.enabled && await clockCheck.confirm()) {
+        await this.#rewrite(segment)
+        keys = await this.leftOf(segment)
+        if (keys.length > 0) {
+          onStuck()
+        }
+      }
+      if (keys.length === 0) {
+        check.clean.add(number)
+        check.progressMs = isTurn ? check.progressMs : clock.nowMs()
+      }
+      left.push(...keys)
+    }
+
+    return left
+  }
+
+  async #rewrite (segment: CertifiedSegment): Promise<void> {
+    const { others } = await listSegment(this.#store, segment.stream, segment.number, { signal: this.signal })
+    await this.#sweeper.removeAbandoned(others)
+    await this.#objects.settle(segment, true).catch((err: unknown) => {
+      // a damaged object is reported, and must not keep the data of the other segments
+      if (!(err instanceof ArchiveDamagedError)) {
+        throw err
+      }
+    })
+  }
+
+  /** Returns the keys under a segment's prefix that may have data that is due, including those of earlier versions. */
+  async leftOf (segment: CertifiedSegment): Promise<string[]> {
+    const { stream, number, certificate } = segment
+    const { objects, others } = await listSegment(this.#store, stream, number, { versions: true, signal: this.signal })
+    const own = objects.filter(({ seal }) => seal === sealNameOf(certificate.hash))
+    const clean: SegmentObject[] = []
+    for (const object of own.filter(({ version }) => version == null)) {
+      try {
+        const archived = await this.#objects.open(segment, object)
+        if (archived.notErased(this.#runtime.catalog.dueErasures(stream) ?? []).length === 0) {
+          clean.push(object)
+        }
+      } catch (err) {
+        if (!(err instanceof ArchiveDamagedError)) {
+          throw err
+        }
+      }
+    }
+    // Versions can't be read. Erasures only add up, so objects of the same form lack the same data.
+    const isClean = (object: SegmentObject): boolean =>
+      clean.includes(object) ||
+      (object.version != null && own.includes(object) && clean.some(({ form }) => form === object.form))
+
+    return [...objects.filter(object => !isClean(object)), ...others].map(({ key }) => key)
+  }
+
+  /** Yields the numbers of the sealed segments with data that became due since the last complete check. */
+  async *#affected (stream: StreamId): AsyncGenerator<number, void, undefined> {
+    const { catalog, sealHistory } = this.#runtime
+    const end = sealedBelow(this.#runtime, stream)
+    let checkedBelow = 0
+    for (const range of catalog.dueErasures(stream, this.#checkedTo.get(stream)) ?? []) {
+      for (let height = Math.max(range.from, checkedBelow); height < range.to; height = checkedBelow) {
+        let [number, high] = [0, end]
+        while (high - number > 1) {
+          const middle = (number + high) >>> 1
+          if ((await sealHistory.segment(stream, middle, this.signal)).descriptor.baseHeight <= height) {
+            number = middle
+          } else {
+            high = middle
+          }
+        }
+        checkedBelow = end === 0 ? 0 : (await this.#objects.certified(stream, number)).certificate.end
+        if (height < checkedBelow) {
+          yield number
+        } else if (number + 1 < end) {
+          // a recovery has skipped this height
+          checkedBelow = (await sealHistory.segment(stream, number + 1, this.signal)).descriptor.baseHeight
+          yield number
+        } else {
+          return
+        }
+      }
+    }
+  }
+}
+
+function valueNameOf (stream: StreamId): string {
+  return `archive-erased/${stream}`
+}

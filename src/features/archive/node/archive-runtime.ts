@@ -1,0 +1,110 @@
+/** What the archive's components use of a node, and the rules that they share. */
+import { CATALOG_NAME, isInternalStreamName } from '../../../chain/index.js'
+import { holdersOf } from '../../../placement/holders.js'
+import { tieOf } from '../../../placement/rank.js'
+import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
+import type { ClockCheck } from '../../../actors/maintenance/clock-check.js'
+import type { Eraser } from '../../../actors/maintenance/eraser.js'
+import type { MaintenanceOptions, ShardPeers } from '../../../actors/ports.js'
+import type { Scrubber } from '../../../actors/sealed/scrubber.js'
+import type { SealHistory } from '../../../actors/sealed/seal-history.js'
+import type { SealedSegments } from '../../../actors/sealed/sealed-segments.js'
+import type { ListedSegment, SegmentList } from '../../../actors/sealed/segment-list.js'
+import type { ObjectStore } from '../store/object-store.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Events } from '../../../base/events.js'
+import type { Logger } from '../../../base/log.js'
+import type { Meter } from '../../../base/meter.js'
+import type { StreamId, VerifySignature } from '../../../chain/index.js'
+import type { CatalogActor } from '../../../cluster/catalog.js'
+import type { Storage } from '../../../storage/segment-store.js'
+import type { CatalogStream } from '../../../node/catalog-stream.js'
+import type { NodeEvents } from '../../../node/events.js'
+
+/** A node is short of room if less than this share of its capacity is free. */
+const ROOM_SHARE_MIN = 1 / 5
+const TAKEOVER_MS = 5 * 60_000
+
+export interface ArchiveRuntime {
+  /** peer id of this node */
+  readonly self: string
+  readonly cluster: StreamId
+  readonly archiveStore: ObjectStore | undefined
+  readonly catalog: CatalogActor
+  readonly catalogStream: Pick<CatalogStream, 'catchUp' | 'submit'>
+  readonly storage: Storage
+  readonly segments: SegmentList
+  readonly sealedSegments: SealedSegments
+  readonly sealHistory: SealHistory
+  readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'tail' | 'retire' | 'isLocked' | 'unopened'>
+  readonly scrubber: Pick<Scrubber, 'reportDamage'>
+  readonly eraser: Pick<Eraser, 'addCopies'>
+  readonly peers: Pick<ShardPeers, 'members' | 'isUp'>
+  readonly clockCheck: Pick<ClockCheck, 'confirm'>
+  readonly verify: VerifySignature
+  readonly events: Events<NodeEvents>
+  readonly nodeOptions: { readonly archiveBytesPerSecond: number, readonly trimDelayMs: number }
+  readonly maintenance: Pick<MaintenanceOptions, 'archiveTakeoverMs' | 'archiveSweepEveryMs'>
+  readonly clock: Clock
+  readonly log: Logger
+  readonly meter: Meter
+}
+
+/** How a stream is archived. */
+export interface StreamPolicy {
+  /** `off`: by the stream's option. `excluded`: internal streams, and those with a key index or a compaction */
+  readonly mode: 'on' | 'off' | 'excluded'
+  readonly keepLocalMs: number
+}
+
+export function policyOf ({ catalog, segments }: ArchiveRuntime, stream: StreamId): StreamPolicy {
+  const named = catalog.byStream(stream)
+  const options = catalog.byStream(named?.genesis.partitionOf ?? stream)?.archiving
+  const newest = segments.newest(stream)
+  const isExcluded = named == null || isNeverArchived(named.name) || newest?.settings.keyIndex === true ||
+    newest?.compacted != null
+
+  return {
+    mode: isExcluded ? 'excluded' : options?.isOff === true ? 'off' : 'on',
+    keepLocalMs: options?.keepLocalMs ?? catalog.archive.keepLocalMs
+  }
+}
+
+export function isNeverArchived (name: string): boolean {
+  return name === CATALOG_NAME || isInternalStreamName(name)
+}
+
+/** Returns the number of the stream's first segment that this node doesn't know to be sealed. */
+export function sealedBelow ({ segments, sealedSegments }: ArchiveRuntime, stream: StreamId): number {
+  const newest = segments.of(stream).at(-1)
+
+  return newest == null ? 0 : newest.number + (sealedSegments.serves(newest.segment) ? 1 : 0)
+}
+
+/** Returns the holders of a segment that are up, in the order in which they take on work for its stream. */
+export function rankedHolders ({ self, peers }: ArchiveRuntime, listed: ListedSegment): string[] {
+  return holdersOf(listed, peers.members()).filter(({ peerId }) => peerId === self || peers.isUp(peerId))
+    .map(({ peerId }) => ({ peerId, tie: tieOf(listed.stream, peerId) }))
+    .sort((a, b) => a.tie < b.tie ? 1 : -1)
+    .map(({ peerId }) => peerId)
+}
+
+/** Returns this node's position in `rankedHolders`, from 0. A node that isn't a holder comes last. */
+export function rankOf (runtime: ArchiveRuntime, listed: ListedSegment): number {
+  const holders = rankedHolders(runtime, listed)
+
+  return holders.includes(runtime.self) ? holders.indexOf(runtime.self) : holders.length
+}
+
+/** Returns how long each rank waits for the one before it, in ms. */
+export function takeoverMsOf ({ maintenance }: ArchiveRuntime): number {
+  return maintenance.archiveTakeoverMs ?? TAKEOVER_MS
+}
+
+/** Returns true if little of the node's capacity is free, or too little for the next segment of one of its streams. */
+export function isShortOfRoom ({ storage, shards }: ArchiveRuntime): boolean {
+  const { roomBytes, capacityBytes } = storage
+
+  return roomBytes < capacityBytes * ROOM_SHARE_MIN ||
+    [...shards.owners].some(({ descriptor }) => descriptor.settings.segmentBytes > roomBytes)
+}

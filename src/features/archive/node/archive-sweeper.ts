@@ -1,0 +1,340 @@
+/**
+ * Deletes the objects that are no longer needed, and finds missing ones. The holders of a stream's newest segment take
+ * turns, and the catalog's master renews the claim and deletes purged streams.
+ */
+import { listSegment, listStream, sealNameOf } from '../store/layout.js'
+import { isTemporary } from '../store/object-store.js'
+import { Job } from '../../../actors/runtime/job.js'
+import { ArchiveDamagedError } from '../../../base/errors.js'
+import { groupBy } from '../../../base/group-by.js'
+import { isHashId } from '../../../chain/index.js'
+import { tieOf } from '../../../placement/rank.js'
+import { isNeverArchived, policyOf, rankedHolders, sealedBelow } from './archive-runtime.js'
+import { Retries } from './retries.js'
+import type { SegmentObject } from '../store/layout.js'
+import type { ListedObject, ObjectStore } from '../store/object-store.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { ArchiveClaim } from './archive-claim.js'
+import type { ArchiveRuntime } from './archive-runtime.js'
+import type { SegmentObjects } from './segment-objects.js'
+
+const LOOK_EVERY_MS = 5_000
+const SWEEP_EVERY_MS = 24 * 60 * 60_000
+/** interval between checks of the claim, so that an idle node reports an invalid one too, in ms */
+const CLAIM_EVERY_MS = 60_000
+/** age at which a temporary file no longer belongs to an upload in progress, in ms */
+const ABANDONED_MS = 60 * 60_000
+/** Up to this many segments or purged streams are listed one by one. For more, one long listing is cheaper. */
+const LISTINGS_MAX = 32
+const RETRY = { firstMs: 1_000, maxMs: 60 * 60_000 }
+/** maximum pause after the store has failed, in ms */
+const STORE_RETRY_MAX_MS = 60_000
+/** number of seals that are read together */
+const PAGE_SEALS = 256
+
+/** What a listing of a stream has shown. */
+export interface Inspection {
+  /** the objects of the sealed segments in the stream's chain, by their numbers */
+  readonly own: ReadonlyMap<number, readonly SegmentObject[]>
+  /** the number of objects with another seal, which belong to a history that was cut off */
+  readonly foreign: number
+  readonly others: readonly ListedObject[]
+}
+
+/** What this node knows of a stream's objects. */
+interface Swept {
+  /** the number of the period in which it last looked at whose turn it is */
+  period: number
+  /** the numbers before which the stream was trimmed, and when this was noticed; the first entry is due next */
+  readonly trims: Array<{ readonly number: number, readonly atMs: number }>
+  /** this node has deleted the objects of the segments before this number */
+  deletedBelow: number
+  foreign: number
+  unknown: number
+}
+
+export class ArchiveSweeper extends Job {
+  readonly #runtime: ArchiveRuntime
+  readonly #store: ObjectStore
+  readonly #claim: ArchiveClaim
+  readonly #objects: SegmentObjects
+  readonly #everyMs: number
+  readonly #streams = new Map<StreamId, Swept>()
+  /** the purged streams whose objects this node hasn't deleted since it started */
+  readonly #purged = new Set<StreamId>()
+  #purgedPeriod: number | undefined
+  readonly #retries: Retries<string>
+  #claimAtMs = 0
+
+  constructor (runtime: ArchiveRuntime, store: ObjectStore, claim: ArchiveClaim, objects: SegmentObjects) {
+    super('sweep of the archive', LOOK_EVERY_MS, runtime)
+    this.#runtime = runtime
+    this.#store = store
+    this.#claim = claim
+    this.#objects = objects
+    this.#everyMs = runtime.maintenance.archiveSweepEveryMs ?? SWEEP_EVERY_MS
+    this.#retries = new Retries(runtime.clock, { ...RETRY, maxMs: Math.min(RETRY.maxMs, this.#everyMs) })
+    runtime.events.on('stream:purged', stream => {
+      this.#streams.delete(stream)
+      this.#purged.add(stream)
+    })
+  }
+
+  /** Returns how many objects with another seal, and with unknown names, this node last found in a stream. */
+  strangersOf (stream: StreamId): { readonly foreign: number, readonly unknown: number } {
+    return this.#streams.get(stream) ?? { foreign: 0, unknown: 0 }
+  }
+
+  protected async run (signal: AbortSignal): Promise<void> {
+    const { cluster, catalog, segments, shards, clock } = this.#runtime
+    if (!catalog.archive.enabled) {
+      return
+    }
+    const isMaster = shards.tail(cluster)?.role === 'master'
+    if (clock.nowMs() >= this.#claimAtMs) {
+      this.#claimAtMs = clock.nowMs() + CLAIM_EVERY_MS
+      await this.#attempt('the claim', async () => {
+        await (isMaster ? this.#claim.renew(signal) : this.#claim.check(signal))
+      })
+    }
+    if (isMaster) {
+      await this.#attempt('purged streams', async () => {
+        await this.#removePurged()
+      })
+    }
+    for (const stream of [...segments.streams].filter(stream => !isNeverArchived(catalog.nameOf(stream) ?? ''))) {
+      await this.#attempt(`stream ${stream}`, async () => {
+        await this.#tend(stream)
+      })
+    }
+    for (const { stream, number } of this.#objects.damaged) {
+      await this.#attempt(`segment ${number} of ${stream}`, async () => {
+        await this.#objects.settle(await this.#objects.certified(stream, number))
+      })
+    }
+  }
+
+  async #attempt (what: string, work: () => Promise<void>): Promise<void> {
+    if (this.signal.aborted || !this.#retries.isDue(what)) {
+      return
+    }
+    try {
+      await work()
+      this.#retries.reset(what)
+    } catch (err) {
+      this.#retries.fail(what, err instanceof ArchiveDamagedError ? undefined : STORE_RETRY_MAX_MS)
+      if (!this.signal.aborted) {
+        this.#runtime.log('could not check %s in the archive, will retry: %e', what, err)
+      }
+    }
+  }
+
+  /** Returns the number of the current period. Each stream's periods begin at a time of their own. */
+  #periodOf (stream: StreamId): number {
+    const share = parseInt(tieOf(stream, '').slice(0, 8), 16) / 2 ** 32
+
+    return Math.floor(this.#runtime.clock.nowMicros() / 1000 / this.#everyMs + share)
+  }
+
+  #sweptOf (stream: StreamId): Swept {
+    const swept = this.#streams.get(stream) ??
+      { period: this.#periodOf(stream), trims: [], deletedBelow: 0, foreign: 0, unknown: 0 }
+    this.#streams.set(stream, swept)
+
+    return swept
+  }
+
+  /** Returns the number before which a certified seal trimmed the stream at least `trimDelayMs` ago. */
+  trimmedBelow (stream: StreamId): number {
+    const { segments, clock } = this.#runtime
+    const { trims } = this.#sweptOf(stream)
+    const number = segments.firstKept(stream)?.number ?? 0
+    if (number < (trims.at(-1)?.number ?? 0)) {
+      trims.length = 0 // a recovery has cut off the seal that trimmed it
+    }
+    if (number > (trims.at(-1)?.number ?? 0)) {
+      trims.push({ number, atMs: clock.nowMs() })
+    }
+    const due = trims.findLastIndex(({ atMs }) => this.isTrimDue(atMs))
+    trims.splice(0, Math.max(0, due))
+
+    return due === -1 ? 0 : trims[0]!.number
+  }
+
+  /** Returns true if the objects of a trim that this node noticed at this time may be deleted. */
+  isTrimDue (noticedMs: number): boolean {
+    const { clock, nodeOptions } = this.#runtime
+
+    return clock.nowMs() - noticedMs >= nodeOptions.trimDelayMs
+  }
+
+  async #tend (stream: StreamId): Promise<void> {
+    const { self, catalog, segments } = this.#runtime
+    const newest = segments.of(stream).at(-1)
+    if (newest == null || catalog.byStream(stream) == null) {
+      return
+    }
+    const swept = this.#sweptOf(stream)
+    const trimmedBelow = this.trimmedBelow(stream)
+    const period = this.#periodOf(stream)
+    if (period === swept.period && trimmedBelow <= swept.deletedBelow) {
+      return
+    }
+    const holders = rankedHolders(this.#runtime, newest)
+    if (period !== swept.period && holders[period % holders.length] === self) {
+      await this.#sweep(stream, trimmedBelow)
+    } else if (trimmedBelow > swept.deletedBelow && holders[0] === self) {
+      await this.#removeTrimmed(stream, swept.deletedBelow, trimmedBelow)
+    }
+    swept.period = period
+    // what another node fails to delete is found by the next sweep
+    swept.deletedBelow = trimmedBelow
+  }
+
+  async #removeTrimmed (stream: StreamId, from: number, before: number): Promise<void> {
+    const { signal } = this
+    await this.#claim.confirm(signal)
+    const listed = before - from > LISTINGS_MAX ? (await listStream(this.#store, stream, { signal })).objects : []
+    for (let number = from; number < before && before - from <= LISTINGS_MAX; number++) {
+      listed.push(...(await listSegment(this.#store, stream, number, { signal })).objects)
+    }
+    for (const { key } of await this.#own(stream, listed.filter(({ number }) => number < before))) {
+      await this.#objects.remove(key)
+    }
+  }
+
+  /** Lists a stream, and reports the archived segments without an object. */
+  async inspect (stream: StreamId, signal: AbortSignal): Promise<Inspection> {
+    const { catalog, segments, shards } = this.#runtime
+    await this.#claim.confirm(signal)
+    // before the listing, which then has the objects of all these segments
+    const sealed = sealedBelow(this.#runtime, stream)
+    const archivedBelow = Math.min(sealed, catalog.archivedBelow(stream))
+    const { objects, others } = await listStream(this.#store, stream, { signal })
+    const known = objects.filter(({ number }) => number < sealed)
+    const ownObjects = await this.#own(stream, known)
+    const own = groupBy(ownObjects, ({ number }) => number)
+    // a node that the stream has left doesn't learn of trims
+    const isCurrent = shards.tail(stream) != null || shards.isLocked(stream)
+    let rechecks = LISTINGS_MAX
+    for (let number = segments.firstKept(stream)?.number ?? 0; number < archivedBelow && isCurrent; number++) {
+      // a long listing can miss an object that is being replaced
+      const again = own.has(number) || rechecks-- <= 0
+        ? []
+        : await this.#own(stream, (await listSegment(this.#store, stream, number, { signal })).objects)
+      if (!own.has(number) && again.length === 0) {
+        this.#objects.noteMissing(stream, number)
+      }
+    }
+    const foreign = known.length - ownObjects.length
+    Object.assign(this.#sweptOf(stream), { foreign, unknown: others.filter(({ key }) => !isTemporary(key)).length })
+
+    return { own, foreign, others }
+  }
+
+  /** Checks a stream's damaged segments again without the usual pause. */
+  retry (stream: StreamId): void {
+    for (const { number } of this.#objects.damaged.filter(damaged => damaged.stream === stream)) {
+      this.#retries.reset(`segment ${number} of ${stream}`)
+      this.wake()
+    }
+  }
+
+  /** Deletes what a stream no longer needs, and verifies one of its objects. */
+  async #sweep (stream: StreamId, trimmedBelow: number): Promise<void> {
+    const { catalog, segments, sealedSegments, clock } = this.#runtime
+    const { own, others } = await this.inspect(stream, this.signal)
+    await this.removeAbandoned(others)
+    for (const { key } of [...own.values()].flat().filter(({ number }) => number < trimmedBelow)) {
+      await this.#objects.remove(key)
+    }
+    // this also replaces pages that were lost, and deletes those that two nodes have both written
+    await this.#objects.writeSeals(stream, Math.min(catalog.archivedBelow(stream), segments.newest(stream)!.number))
+    // the newest sealed segment can stay unrecorded for a long time
+    const last = segments.numbered(stream, sealedBelow(this.#runtime, stream) - 1)
+    if (
+      last != null && !own.has(last.number) && sealedSegments.serves(last.segment) &&
+      policyOf(this.#runtime, stream).mode === 'on'
+    ) {
+      await this.#objects.ensureUploaded(await this.#objects.certified(stream, last.number))
+    }
+    const kept = [...own.keys()].filter(number => !segments.isTrimmed(stream, number))
+    const chosen = kept[Math.floor(clock.random() * kept.length)]
+    // a node that has left the cluster may have uploaded erased data, which only a record would have noticed
+    const isUnchecked = (number: number): boolean =>
+      number >= catalog.archivedBelow(stream) && catalog.lastDue.has(stream)
+    for (
+      const number of kept.filter(number => number === chosen || own.get(number)!.length > 1 || isUnchecked(number))
+    ) {
+      await this.#objects.settle(await this.#objects.certified(stream, number)).catch((err: unknown) => {
+        // it is reported, and tried again on its own
+        if (!(err instanceof ArchiveDamagedError)) {
+          throw err
+        }
+      })
+    }
+  }
+
+  /** Deletes the temporary files that crashed uploads have left. Other names are never deleted. */
+  async removeAbandoned (listed: readonly ListedObject[]): Promise<void> {
+    const beforeMs = this.#runtime.clock.nowMicros() / 1000 - ABANDONED_MS
+    for (const { key } of listed.filter(({ key, modifiedMs }) => isTemporary(key) && modifiedMs < beforeMs)) {
+      await this.#objects.remove(key)
+    }
+  }
+
+  /** Returns the objects whose seals are in the stream's chain. @param listed - ordered by number */
+  async #own (stream: StreamId, listed: readonly SegmentObject[]): Promise<SegmentObject[]> {
+    const names = new Map<number, string>()
+    const last = listed.at(-1)?.number
+    if (last != null) {
+      // this also makes sure that the node has the seals before it, and has followed the stream's last recovery
+      names.set(last, sealNameOf((await this.#objects.certified(stream, last)).certificate.hash))
+    }
+    for (const { number } of listed) {
+      if (!names.has(number)) {
+        const seals = await this.#runtime.sealHistory.list(stream, number, Math.min(PAGE_SEALS, last! - number))
+        seals.forEach(({ certificate }, index) => names.set(number + index, sealNameOf(certificate.hash)))
+      }
+    }
+
+    return listed.filter(({ number, seal }) => names.get(number) === seal)
+  }
+
+  /** Returns true if all objects of a stream may be deleted. */
+  isPurged (stream: StreamId): boolean {
+    return this.#runtime.catalog.isPurged(stream)
+  }
+
+  /** Deletes the objects of newly purged streams, and once a period those that have arrived late. */
+  async #removePurged (): Promise<void> {
+    const { cluster, catalog } = this.#runtime
+    const { signal } = this
+    const period = this.#periodOf(cluster)
+    const fresh = [...this.#purged]
+    this.#purgedPeriod ??= period
+    const streams = new Set(fresh.length > LISTINGS_MAX ? [] : fresh)
+    if (fresh.length > LISTINGS_MAX || (period !== this.#purgedPeriod && catalog.allStreams.purged.size > 0)) {
+      for await (const listed of this.#store.list('streams/', { signal })) {
+        const stream = listed.key.split('/')[1] ?? ''
+        if (isHashId(stream) && this.isPurged(stream)) {
+          streams.add(stream)
+        }
+      }
+    }
+    for (const stream of streams) {
+      await this.#claim.confirm(signal)
+      const { objects, pages, others } = await listStream(this.#store, stream, { versions: true, signal })
+      const listed = [...objects, ...pages, ...others.filter(({ key }) => isTemporary(key))]
+      for (const key of new Set(listed.map(({ key }) => key))) {
+        await this.#claim.confirmWritable(signal)
+        // it may have returned from a backup
+        if (this.isPurged(stream)) {
+          await this.#store.remove(key, { signal })
+        }
+      }
+    }
+    fresh.forEach(stream => this.#purged.delete(stream))
+    this.#purgedPeriod = period
+  }
+}

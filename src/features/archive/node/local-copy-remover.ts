@@ -1,0 +1,198 @@
+/**
+ * Deletes this node's copies of archived segments: once they are older than the stream keeps them, or the oldest first
+ * while the node is short of room. It checks each object again, so a store that has lost one gets it back.
+ */
+import { Job } from '../../../actors/runtime/job.js'
+import { ArchiveUnavailableError } from '../../../base/errors.js'
+import { groupBy } from '../../../base/group-by.js'
+import { bytesEqual } from '../../../chain/index.js'
+import { isShortOfRoom, policyOf } from './archive-runtime.js'
+import { Retries } from './retries.js'
+import type { SegmentId, StreamId, Timestamp } from '../../../chain/index.js'
+import type { ShardRecord } from '../../../storage/segment-store.js'
+import type { ArchiveClaim } from './archive-claim.js'
+import type { ArchiveRuntime } from './archive-runtime.js'
+import type { SegmentObjects } from './segment-objects.js'
+
+const LOOK_EVERY_MS = 1_000
+/** interval between searches through all copies if nothing was archived and there is room, in ms */
+const SEARCH_EVERY_MS = 10_000
+const RETRY = { firstMs: 500, maxMs: 10 * 60_000 }
+/** maximum pause after the store has failed, in ms */
+const STORE_RETRY_MAX_MS = 30_000
+/** the same on a node that is short of room */
+const SHORT_RETRY_MAX_MS = 2_000
+/** maximum time from the check of an object to the deletion of the copy, in ms: the process may have been suspended */
+const CHECKED_FOR_MS = 60_000
+/** time in which a shard may still complete a segment that is archived, in ms */
+const COMPLETE_MS = 5_000
+
+interface Copy {
+  readonly record: ShardRecord
+  /** the time of its last block */
+  readonly endedAt: Timestamp
+  /** it is old or useless, so it is deleted even if there is room */
+  readonly isDue: boolean
+}
+
+export class LocalCopyRemover extends Job {
+  readonly #runtime: ArchiveRuntime
+  readonly #claim: ArchiveClaim
+  readonly #objects: SegmentObjects
+  readonly #retries: Retries<SegmentId | 'store'>
+  readonly #endedAt = new WeakMap<ShardRecord, Timestamp>()
+  /** since when each open shard is known to be of an archived segment */
+  readonly #behindMs = new WeakMap<object, number>()
+  #searchAtMs = 0
+
+  constructor (runtime: ArchiveRuntime, claim: ArchiveClaim, objects: SegmentObjects) {
+    super('deletion of archived segments', LOOK_EVERY_MS, runtime)
+    this.#runtime = runtime
+    this.#claim = claim
+    this.#objects = objects
+    this.#retries = new Retries(runtime.clock, RETRY)
+    runtime.events.on('archive:changed', () => {
+      this.#searchAtMs = 0
+      this.wake()
+    })
+  }
+
+  protected async run (signal: AbortSignal): Promise<void> {
+    const { catalog, clock, log } = this.#runtime
+    if (
+      !catalog.archive.enabled || !this.#retries.isDue('store') ||
+      (clock.nowMs() < this.#searchAtMs && !isShortOfRoom(this.#runtime))
+    ) {
+      return
+    }
+    this.#searchAtMs = clock.nowMs() + SEARCH_EVERY_MS
+    for (const { record, isDue } of await this.#copies(signal)) {
+      if (signal.aborted || !(isDue || isShortOfRoom(this.#runtime))) {
+        continue
+      }
+      try {
+        await this.#remove(record, signal)
+        this.#retries.reset(record.segment)
+        this.#retries.reset('store')
+      } catch (err) {
+        if (!signal.aborted) {
+          log('could not delete archived segment %d of %s, will retry: %e', record.number, record.stream, err)
+        }
+        if (err instanceof ArchiveUnavailableError) {
+          this.#retries.fail('store', isShortOfRoom(this.#runtime) ? SHORT_RETRY_MAX_MS : STORE_RETRY_MAX_MS)
+          this.#searchAtMs = 0
+        }
+        // the others come first next time, in case that only this object is unreadable
+        this.#retries.fail(record.segment, err instanceof ArchiveUnavailableError ? 2 * STORE_RETRY_MAX_MS : undefined)
+        if (!this.#retries.isDue('store')) {
+          return
+        }
+      }
+    }
+    await this.#shortenLists(signal)
+  }
+
+  /** Returns true if the catalog allows this node to delete a shard. */
+  isArchived ({ stream, number, isLastCopy }: ShardRecord): boolean {
+    const { segments } = this.#runtime
+
+    return segments.isArchived(stream, number) && !segments.isTrimmed(stream, number) && isLastCopy !== true &&
+      policyOf(this.#runtime, stream).mode === 'on'
+  }
+
+  /** Returns how long after its last block a copy stays, if there is room. */
+  keepLocalMsOf (stream: StreamId): number {
+    return policyOf(this.#runtime, stream).keepLocalMs
+  }
+
+  /** Returns this node's copies of archived segments, the oldest first. */
+  async #copies (signal: AbortSignal): Promise<Copy[]> {
+    const { sealedSegments, sealHistory, shards, clock, log } = this.#runtime
+    const copies: Copy[] = []
+    for (const owner of shards.owners) {
+      if (this.isArchived(owner.record)) {
+        // it has missed its seal, and no other node may be left to send it the rest
+        const sinceMs = this.#behindMs.get(owner) ?? clock.nowMs()
+        this.#behindMs.set(owner, sinceMs)
+        if (clock.nowMs() - sinceMs >= COMPLETE_MS && owner.certificate?.end !== owner.store.end) {
+          copies.push({ record: owner.record, endedAt: 0, isDue: true })
+        }
+      }
+    }
+    const records = [...sealedSegments.records].filter(record => this.isArchived(record))
+    for (const [stream, ofStream] of groupBy(records, ({ stream }) => stream)) {
+      const keptFrom = clock.nowMicros() - this.keepLocalMsOf(stream) * 1000
+      try {
+        for (const record of ofStream) {
+          const endedAt = this.#endedAt.get(record) ??
+            (await sealHistory.segment(stream, record.number + 1, signal)).descriptor.baseTimestamp
+          this.#endedAt.set(record, endedAt)
+          copies.push({ record, endedAt, isDue: endedAt <= keptFrom || record.state !== 'sealed' })
+        }
+      } catch (err) {
+        signal.aborted || log('could not find the seals of the archived segments of %s: %e', stream, err)
+      }
+    }
+
+    return copies.filter(({ record }) => this.#retries.isDue(record.segment)).sort((a, b) => a.endedAt - b.endedAt)
+  }
+
+  async #remove (record: ShardRecord, signal: AbortSignal): Promise<void> {
+    const { sealedSegments, sealHistory, shards, archiveStore, clock, log } = this.#runtime
+    const { stream, number } = record
+    const [rule] = await this.#claim.harmfulRules(signal) ?? []
+    if (rule != null) {
+      throw new ArchiveUnavailableError(archiveStore!.location, `a lifecycle rule would destroy its objects: ${rule}`)
+    }
+    // until the next segment is sealed, this one may be needed to open it
+    const next = await sealHistory.segment(stream, number + 1, signal)
+    if (!sealedSegments.serves(next.segment)) {
+      await sealHistory.fill(stream, number + 2, signal)
+    }
+    const segment = await this.#objects.certified(stream, number)
+    const { hash } = record.certificate ?? segment.certificate
+    if (segment.segment !== record.segment || !bytesEqual(hash, segment.certificate.hash)) {
+      return // a recovery has cut it off
+    }
+
+    await this.#objects.confirmArchived(segment)
+    const checkedMs = clock.nowMs()
+    const owner = shards.owner(record.segment)
+    if (owner != null && owner.record === record && this.isArchived(record)) {
+      await shards.retire(owner)
+      sealedSegments.hold({ ...record, state: 'copying' }) // it is incomplete, so it must not be read
+    }
+    const current = sealedSegments.record(record.segment)
+    if (current != null && this.isArchived(current) && clock.nowMs() - checkedMs < CHECKED_FOR_MS) {
+      log('deleting segment %d of %s, which is archived', number, stream)
+      await sealedSegments.remove(record.segment)
+    }
+  }
+
+  /** Lets the list of segments begin at each stream's oldest copy, so that it doesn't grow with the archive. */
+  async #shortenLists (signal: AbortSignal): Promise<void> {
+    const { catalog, segments, sealedSegments, sealHistory, shards, log } = this.#runtime
+    const oldest = new Map<StreamId, number>()
+    for (
+      const { stream, number, isLastCopy } of [...sealedSegments.records, ...[...shards.owners].map(o => o.record)]
+    ) {
+      if (isLastCopy !== true) {
+        oldest.set(stream, Math.min(number, oldest.get(stream) ?? Infinity))
+      }
+    }
+    for (const stream of shards.unopened.size > 0 ? [] : [...segments.streams]) {
+      const list = segments.of(stream)
+      // the segment before a copy has the descriptor that verifies it
+      const before = Math.min(catalog.archivedBelow(stream), oldest.get(stream) ?? Infinity, list.at(-1)?.number ?? 0) -
+        1
+      if (before > (list[0]?.number ?? Infinity) && !signal.aborted) {
+        try {
+          await sealHistory.fill(stream, before + 1, signal)
+          await segments.forgetArchived(stream, before)
+        } catch (err) {
+          signal.aborted || log('could not shorten the list of segments of %s, will retry: %e', stream, err)
+        }
+      }
+    }
+  }
+}

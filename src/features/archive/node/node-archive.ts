@@ -1,0 +1,217 @@
+/** A node's part in the archive: its jobs, and its answers to operators. */
+import { setMaxListeners } from 'node:events'
+import { ArchiveUnavailableError, CatenaryError, InvalidArgumentError } from '../../../base/errors.js'
+import { ARCHIVE_DAMAGED_MAX, ARCHIVE_PAGE } from '../../../chain/pb/options.pb.js'
+import { groupBy } from '../../../base/group-by.js'
+import { withDeadline } from '../../../base/deadline.js'
+import { ArchiveClaim } from './archive-claim.js'
+import { ArchiveEraser } from './archive-eraser.js'
+import { isNeverArchived, policyOf, sealedBelow } from './archive-runtime.js'
+import { ArchiveSweeper } from './archive-sweeper.js'
+import { Archiver } from './archiver.js'
+import { LocalCopyRemover } from './local-copy-remover.js'
+import { SegmentObjects } from './segment-objects.js'
+import type { Job } from '../../../actors/runtime/job.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { ArchiveReport, ArchiveReportRequest, StreamArchiveReport } from '../../../protocols/admin/service.js'
+import type { ArchiveRuntime } from './archive-runtime.js'
+
+/** limit for the requests to the store that one call of an operator causes, in ms */
+const STORE_TIMEOUT_MS = 20_000
+/** A page of a report ends after this time, in ms. */
+const PAGE_MS = 3_000
+
+/** The figures for a node's metrics. They cost no request. */
+export interface ArchiveFigures {
+  /** number of segments that could be archived and aren't, and how long the oldest one has waited, in ms */
+  readonly waiting: number
+  readonly oldestWaitingMs: number
+  /** number of segments that this node has found missing or damaged */
+  readonly damaged: number
+  /** the archive is enabled, and this node has no store, or found its claim invalid when it last listed it */
+  readonly hasInvalidClaim: boolean
+}
+
+export class NodeArchive {
+  readonly name = 'archive'
+  readonly #runtime: ArchiveRuntime
+  readonly #stop = new AbortController()
+  readonly #parts: { claim: ArchiveClaim, objects: SegmentObjects, sweeper: ArchiveSweeper } | undefined
+  readonly #jobs: readonly Job[] = []
+
+  constructor (runtime: ArchiveRuntime) {
+    this.#runtime = runtime
+    const { archiveStore: store, meter } = runtime
+    for (
+      const [name, help, read] of [
+        ['waiting_segments', 'Segments that wait to be archived', () => this.figures.waiting],
+        ['oldest_waiting_seconds', 'How long the oldest one has waited', () => this.figures.oldestWaitingMs / 1000],
+        ['damaged_segments', 'Archived segments without a valid object', () => this.figures.damaged],
+        ['invalid_claim', '1 if this node may not write to the archive', () => Number(this.figures.hasInvalidClaim)]
+      ] as const
+    ) {
+      meter.gauge(`catenary_archive_${name}`, help, read)
+    }
+    if (store == null) {
+      runtime.eraser.addCopies(async () => this.#unreachable())
+      return
+    }
+    setMaxListeners(Infinity, this.#stop.signal) // each request adds a listener
+    const claim = new ArchiveClaim(runtime, store)
+    const objects = new SegmentObjects(runtime, store, claim, this.#stop.signal)
+    const sweeper = new ArchiveSweeper(runtime, store, claim, objects)
+    const eraser = new ArchiveEraser(runtime, store, claim, objects, sweeper)
+    runtime.eraser.addCopies(async () => await eraser.left())
+    this.#parts = { claim, objects, sweeper }
+    this.#jobs = [
+      new Archiver(runtime, objects),
+      new LocalCopyRemover(runtime, claim, objects),
+      sweeper,
+      eraser
+    ]
+  }
+
+  start (): void {
+    this.#jobs.forEach(job => {
+      job.start()
+    })
+  }
+
+  async stop (): Promise<void> {
+    this.#stop.abort()
+    await Promise.all(this.#jobs.map(async job => {
+      await job.stop()
+    }))
+  }
+
+  get figures (): ArchiveFigures {
+    const { catalog, segments } = this.#runtime
+    const { enabled } = catalog.archive
+    const waiting = (enabled ? [...segments.streams] : []).map(stream => this.#waitingOf(stream))
+
+    return {
+      waiting: waiting.reduce((sum, { waiting }) => sum + waiting, 0),
+      oldestWaitingMs: waiting.reduce((most, { oldestWaitingMs }) => Math.max(most, oldestWaitingMs), 0),
+      damaged: this.#parts?.objects.damaged.length ?? 0,
+      hasInvalidClaim: enabled && (this.#parts == null || this.#parts.claim.problem != null)
+    }
+  }
+
+  /** Claims the archive for this cluster, and returns the claim's id. @throws {InvalidArgumentError} */
+  async claim (takeOver: boolean): Promise<string> {
+    const claim = this.#parts?.claim
+    if (claim == null) {
+      throw new InvalidArgumentError('This node has no archive. Start every node with --archive')
+    }
+
+    return await this.#limited(async signal => await claim.take(takeOver, signal))
+  }
+
+  /** Returns one page of this node's view of the archive. */
+  async report ({ after, inspect, withoutStreams }: ArchiveReportRequest): Promise<ArchiveReport> {
+    const { archiveStore, catalog, catalogStream, sealedSegments, segments, clock } = this.#runtime
+    await catalogStream.catchUp()
+    const { enabled, keepLocalMs } = catalog.archive
+    const store = await this.#storeReport(after == null && inspect)
+    const streams: StreamArchiveReport[] = []
+    const damaged = (stream: StreamId): StreamArchiveReport['damaged'] =>
+      (this.#parts?.objects.damaged ?? []).filter(segment => segment.stream === stream).sort((a, b) =>
+        a.number - b.number
+      )
+    const local = groupBy(sealedSegments.records, ({ stream }) => stream)
+    const untilMs = clock.nowMs() + PAGE_MS
+    for (const stream of withoutStreams ? [] : [...segments.streams].filter(id => id > (after ?? '')).sort()) {
+      const name = catalog.nameOf(stream)
+      if (name == null || isNeverArchived(name)) {
+        continue
+      }
+      const sweeper = this.#parts?.sweeper
+      if (inspect && sweeper != null && store.problem == null && catalog.archive.claims.length > 0) {
+        await this.#limited(
+          async signal => await sweeper.inspect(stream, signal),
+          `listing the objects of ${name} took more than ${
+            STORE_TIMEOUT_MS / 1000
+          } s. If it has very many, run: catenary archive status --no-inspect`
+        )
+        sweeper.retry(stream)
+      }
+      const all = damaged(stream)
+      const { foreign = 0, unknown = 0 } = sweeper?.strangersOf(stream) ?? {}
+      streams.push({
+        stream,
+        name,
+        ...policyOf(this.#runtime, stream),
+        sealedBelow: sealedBelow(this.#runtime, stream),
+        archivedBelow: catalog.archivedBelow(stream),
+        archived: segments.firstNeeded(stream) - (segments.firstKept(stream)?.number ?? 0),
+        localCopies: local.get(stream)?.filter(({ number }) => segments.isArchived(stream, number)).length ?? 0,
+        ...this.#waitingOf(stream),
+        damagedCount: all.length,
+        damaged: all.slice(0, ARCHIVE_DAMAGED_MAX).map(({ number, reason }) => ({ number, reason })),
+        foreignObjects: foreign,
+        unknownNames: unknown
+      })
+      if (streams.length === ARCHIVE_PAGE || clock.nowMs() >= untilMs) {
+        break
+      }
+    }
+
+    return { enabled, keepLocalMs, location: archiveStore?.location, ...store, streams }
+  }
+
+  async #storeReport (
+    isFresh: boolean
+  ): Promise<Pick<ArchiveReport, 'problem' | 'claims' | 'harmfulRules' | 'areRulesKnown'>> {
+    const unknown = { claims: [], harmfulRules: [], areRulesKnown: false }
+    const claim = this.#parts?.claim
+    if (claim == null) {
+      return { ...unknown, problem: 'it was started without --archive' }
+    }
+    try {
+      return await this.#limited(async signal => {
+        const { ids, problem } = await claim.check(signal)
+        const rules = await claim.harmfulRules(signal, isFresh ? 0 : undefined)
+        return { problem, claims: ids, harmfulRules: rules ?? [], areRulesKnown: rules != null }
+      })
+    } catch (err) {
+      if (!(err instanceof CatenaryError)) {
+        throw err
+      }
+      return { ...unknown, problem: err.message }
+    }
+  }
+
+  /** A segment can be archived from the time at which the next one is sealed. */
+  #waitingOf (stream: StreamId): Pick<ArchiveFigures, 'waiting' | 'oldestWaitingMs'> {
+    const { catalog, segments, clock } = this.#runtime
+    const first = segments.firstNeeded(stream)
+    const waiting = catalog.archive.enabled && policyOf(this.#runtime, stream).mode === 'on'
+      ? Math.max(0, sealedBelow(this.#runtime, stream) - 1 - first)
+      : 0
+    const since = waiting === 0 ? undefined : segments.numbered(stream, first + 2) ?? segments.of(stream).at(-1)
+
+    return {
+      waiting,
+      oldestWaitingMs: since == null ? 0 : Math.max(0, Math.floor((clock.nowMicros() - since.baseTimestamp) / 1000))
+    }
+  }
+
+  /** Names the streams whose erased data may be in an archive that this node can't check. */
+  #unreachable (): string[] {
+    const { catalog } = this.#runtime
+
+    return [...catalog.lastDue.keys()].filter(stream => catalog.archive.enabled || catalog.archivedBelow(stream) > 0)
+      .map(stream => `${stream}/archive, for which this node needs --archive`)
+  }
+
+  /** @param reason - that of the `ArchiveUnavailableError` if the work takes too long */
+  async #limited<T> (
+    work: (signal: AbortSignal) => Promise<T>,
+    reason = `it hasn't answered within ${STORE_TIMEOUT_MS / 1000} s`
+  ): Promise<T> {
+    const { archiveStore, clock } = this.#runtime
+    const late = (): Error => new ArchiveUnavailableError(archiveStore!.location, reason)
+
+    return await withDeadline(clock, STORE_TIMEOUT_MS, { signal: this.#stop.signal, late }, work)
+  }
+}

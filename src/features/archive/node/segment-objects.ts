@@ -1,0 +1,325 @@
+/**
+ * The operations on the objects of one segment. No key is written twice, and only an object that was just verified
+ * allows the deletion of those that it supersedes. So any nodes may run them concurrently, and crash at any point.
+ */
+import { ArchivedSegment, ObjectGoneError } from '../store/archived-segment.js'
+import { listSegment, sealNameOf, segmentPrefix, supersedes } from '../store/layout.js'
+import { writeSealPages } from '../store/seal-pages.js'
+import { framesOfStore, writeSegmentObject } from '../store/write-segment-object.js'
+import { paceBetweenAppends } from '../../../actors/maintenance/pace.js'
+import { ArchiveDamagedError, BusyError, CatenaryError } from '../../../base/errors.js'
+import { bytesEqual } from '../../../chain/index.js'
+import type { SegmentObject } from '../store/layout.js'
+import type { ObjectStore } from '../store/object-store.js'
+import type { Certificate, DescribedSegment, HeightRange, StreamId } from '../../../chain/index.js'
+import type { ArchiveClaim } from './archive-claim.js'
+import type { ArchiveRuntime } from './archive-runtime.js'
+
+/** With this many invalid objects of a segment, the store damages what it gets, and further uploads only fill it. */
+const INVALID_MAX = 3
+/** how long after a failed request the store may still complete it, in ms */
+export const LATE_MS = 60_000
+
+/** A sealed segment in its stream's current chain. */
+export interface CertifiedSegment extends DescribedSegment {
+  readonly number: number
+  readonly certificate: Certificate
+}
+
+/** A segment without a valid object, or with an invalid one that can't be replaced. */
+export interface DamagedSegment {
+  readonly stream: StreamId
+  readonly number: number
+  readonly reason: string
+}
+
+export class SegmentObjects {
+  readonly #runtime: ArchiveRuntime
+  readonly #store: ObjectStore
+  readonly #claim: ArchiveClaim
+  readonly #signal: AbortSignal
+  readonly #paceCheck: (bytes: number) => Promise<void>
+  readonly #paceUpload: (bytes: number) => Promise<void>
+  readonly #paceRead: (bytes: number) => Promise<void>
+  /** by the prefix of their objects */
+  readonly #damaged = new Map<string, DamagedSegment>()
+  readonly #settling = new Map<string, Promise<void>>()
+  readonly #uploads = new Set<{ readonly stream: StreamId, readonly done: Promise<unknown> }>()
+  /** when an upload of each stream last failed */
+  readonly #failedMs = new Map<StreamId, number>()
+
+  constructor (runtime: ArchiveRuntime, store: ObjectStore, claim: ArchiveClaim, signal: AbortSignal) {
+    this.#runtime = runtime
+    this.#store = store
+    this.#claim = claim
+    this.#signal = signal
+    const { storage, clock, nodeOptions: { archiveBytesPerSecond: bytesPerSecond } } = runtime
+    this.#paceCheck = paceBetweenAppends({ bytesPerSecond: 2 * bytesPerSecond, storage, clock, signal })
+    this.#paceUpload = paceBetweenAppends({ bytesPerSecond, storage, clock, signal })
+    this.#paceRead = paceBetweenAppends({ bytesPerSecond, storage, clock, signal })
+    runtime.events.on('archive:damaged', damaged => {
+      this.#damaged.set(segmentPrefix(damaged.stream, damaged.number), damaged)
+    })
+  }
+
+  /** the segments that this node has found damaged or missing, and that are still kept */
+  get damaged (): DamagedSegment[] {
+    const { segments } = this.#runtime
+    for (const [prefix, { stream, number }] of this.#damaged) {
+      if (!segments.has(stream) || segments.isTrimmed(stream, number)) {
+        this.#damaged.delete(prefix)
+      }
+    }
+
+    return [...this.#damaged.values()]
+  }
+
+  /** Records that a listing lacks an archived segment. */
+  noteMissing (stream: StreamId, number: number): void {
+    this.#damaged.set(segmentPrefix(stream, number), { stream, number, reason: 'it has no object' })
+  }
+
+  /**
+   * Returns a sealed segment with its certificate.
+   *
+   * @throws {BusyError} if this node doesn't know its seal, or still has a history that a recovery has cut off
+   */
+  async certified (stream: StreamId, number: number): Promise<CertifiedSegment> {
+    const { catalog, sealHistory, sealedSegments, segments } = this.#runtime
+    const isLast = number >= Math.max(segments.newest(stream)?.number ?? 0, catalog.archivedBelow(stream))
+    await sealHistory.fill(stream, isLast ? number : number + 1, this.#signal)
+    const segment = await sealHistory.segment(stream, number, this.#signal)
+    const certificate = isLast
+      ? sealedSegments.record(segment.segment)?.certificate
+      : (await sealHistory.list(stream, number, 1))[0]?.certificate
+    const { recovery, seal } = catalog.lastRecoveryOf(stream) ?? {}
+    const isCurrent = (hash: Uint8Array): boolean =>
+      recovery == null || number < recovery.number ||
+      (number === recovery.number
+        ? bytesEqual(hash, seal!.certificate.hash)
+        : segment.descriptor.baseHeight >= recovery.resumeAt)
+    if (certificate == null || !isCurrent(certificate.hash)) {
+      throw new BusyError(`The seal of segment ${number} of stream ${stream} isn't known on this node yet`)
+    }
+
+    return { ...segment, number, certificate }
+  }
+
+  /** Uploads this node's copy, unless the segment has an object. */
+  async ensureUploaded (segment: CertifiedSegment): Promise<void> {
+    await this.#claim.confirmWritable(this.#signal)
+    if ((await this.#list(segment, false)).length === 0) {
+      await this.#upload(segment, undefined)
+    }
+  }
+
+  /**
+   * Makes sure that a segment has a valid object without data that is due for erasure, and deletes the objects that
+   * this one supersedes. It reads the whole object, and uploads a new one if necessary.
+   *
+   * @param versions - also delete the earlier versions that the bucket keeps
+   * @throws {ArchiveDamagedError} if there is no valid object, and this node can't upload one
+   */
+  async settle (segment: CertifiedSegment, versions = false): Promise<void> {
+    const { stream, number } = segment
+    // one at a time, so that this node's jobs don't repeat each other's uploads
+    const prefix = segmentPrefix(stream, number)
+    while (this.#settling.has(prefix)) {
+      await this.#settling.get(prefix)
+    }
+    const done = this.#settle(segment, versions).finally(() => this.#settling.delete(prefix))
+    this.#settling.set(prefix, done.catch(() => {}))
+    try {
+      await done
+      this.#damaged.delete(prefix)
+    } catch (err) {
+      const isWaiting = err instanceof NoObjectError && number >= this.#runtime.catalog.archivedBelow(stream)
+      if (err instanceof ArchiveDamagedError && !(err instanceof ObjectGoneError) && !isWaiting) {
+        if (!this.#damaged.has(prefix)) {
+          this.#runtime.log.error('could not verify segment %d of %s in the archive: %e', number, stream, err)
+        }
+        this.#damaged.set(prefix, { stream, number, reason: err.reason })
+      }
+      throw err
+    }
+  }
+
+  async #settle (segment: CertifiedSegment, versions: boolean): Promise<void> {
+    await this.#claim.confirmWritable(this.#signal)
+    const listed = await this.#list(segment, versions)
+    const invalid: Array<{ readonly object: SegmentObject, readonly err: ArchiveDamagedError }> = []
+    let best: ArchivedSegment | undefined
+    for (const object of listed.filter(({ version }) => version == null)) {
+      try {
+        best = await this.verified(segment, object)
+        break
+      } catch (err) {
+        if (!(err instanceof ArchiveDamagedError) || err instanceof ObjectGoneError) {
+          throw err
+        }
+        invalid.push({ object, err })
+      }
+    }
+
+    // Readers try the greatest object first, and an invalid one may have erased data, so it is superseded if possible.
+    if (
+      best == null || best.notErased(this.#due(segment)).length > 0 ||
+      invalid.some(({ object }) => object.form === best!.object.form)
+    ) {
+      const hasSource = best != null || this.#runtime.sealedSegments.serves(segment.segment)
+      if (!hasSource || invalid.length >= INVALID_MAX) {
+        throw invalid[0]?.err ?? noObjectError(segment)
+      }
+      best = await this.verified(segment, await this.#upload(segment, best))
+    }
+    await this.removeSuperseded(best.object, listed)
+  }
+
+  /** Reads a whole object. @throws {ArchiveDamagedError} unless it is valid */
+  async verified (segment: CertifiedSegment, object: SegmentObject): Promise<ArchivedSegment> {
+    const archived = await this.open(segment, object)
+    const { clock } = this.#runtime
+    await archived.verify({ due: this.#due(segment), pace: this.#paceRead, clock, signal: this.#signal })
+
+    return archived
+  }
+
+  /** Reads an object's footer. Afterwards, the catalog here has every erasure that the object's uploader knew. */
+  async open (segment: CertifiedSegment, object: SegmentObject): Promise<ArchivedSegment> {
+    const archived = await ArchivedSegment.open(this.#store, object, segment, this.#runtime.verify, {
+      signal: this.#signal
+    })
+    if (archived.notDue(this.#due(segment)).length > 0) {
+      await this.#claim.confirm(this.#signal)
+    }
+
+    return archived
+  }
+
+  /** Deletes those of the listed objects that a valid one supersedes. */
+  async removeSuperseded (valid: SegmentObject, listed: readonly SegmentObject[]): Promise<void> {
+    for (const key of new Set(listed.filter(object => supersedes(valid, object)).map(({ key }) => key))) {
+      await this.remove(key)
+    }
+  }
+
+  async remove (key: string): Promise<void> {
+    await this.#claim.confirmWritable(this.#signal)
+    await this.#store.remove(key, { signal: this.#signal })
+  }
+
+  /**
+   * Checks the footer and one random chunk of a segment's object, before this node deletes its copy. Anything unusual
+   * leads to `settle`.
+   */
+  async confirmArchived (segment: CertifiedSegment): Promise<void> {
+    await this.#claim.confirmWritable(this.#signal)
+    const [object, other] = await this.#list(segment, false)
+    if (object != null && other == null && !this.#damaged.has(segmentPrefix(segment.stream, segment.number))) {
+      try {
+        const archived = await this.open(segment, object)
+        await archived.verifySample(this.#runtime.clock, { due: this.#due(segment), signal: this.#signal })
+        return
+      } catch (err) {
+        if (!(err instanceof ArchiveDamagedError)) {
+          throw err
+        }
+      }
+    }
+    await this.settle(segment)
+  }
+
+  /** Makes the pages of seals cover the stream's segments before a number. */
+  async writeSeals (stream: StreamId, before: number): Promise<void> {
+    const { sealHistory, clock } = this.#runtime
+    if (before > 0) {
+      await this.#claim.confirmWritable(this.#signal)
+      await this.certified(stream, before - 1)
+      await writeSealPages(this.#store, {
+        stream,
+        before,
+        seals: async (from, limit) => await sealHistory.list(stream, from, limit),
+        clock,
+        signal: this.#signal
+      })
+    }
+  }
+
+  /** Resolves once the uploads of a stream that have begun can no longer add an object. */
+  async uploadsEnded (stream: StreamId): Promise<void> {
+    const { clock } = this.#runtime
+    await Promise.allSettled(
+      [...this.#uploads].filter(upload => upload.stream === stream).map(async ({ done }) => {
+        await done
+      })
+    )
+    const waitMs = (this.#failedMs.get(stream) ?? -Infinity) + LATE_MS - clock.nowMs()
+    if (waitMs > 0) {
+      await clock.delay(waitMs, this.#signal)
+    }
+  }
+
+  /** Uploads this node's copy, or else that in a valid object, without the data that is due for erasure. */
+  async #upload (segment: CertifiedSegment, valid: ArchivedSegment | undefined): Promise<SegmentObject> {
+    const { catalog, sealedSegments, scrubber, clock } = this.#runtime
+    const { stream, certificate } = segment
+    const signal = this.#signal
+    await this.#claim.confirmWritable(signal)
+    const isLocal = valid == null || sealedSegments.serves(segment.segment)
+    let isSending = false
+    const done = writeSegmentObject(this.#store, {
+      segment,
+      genesisBytes: catalog.genesisOf(stream) ?? new Uint8Array(0),
+      certificate,
+      frames: () =>
+        isLocal
+          ? framesOfStore(async () => await sealedSegments.store(segment.segment))
+          : valid.frames({ clock, signal }),
+      due: this.#due(segment),
+      paceCheck: this.#paceCheck,
+      pace: async bytes => {
+        isSending = true
+        await this.#paceUpload(bytes)
+      },
+      clock,
+      signal
+    })
+    const upload = { stream, done }
+    this.#uploads.add(upload)
+    try {
+      return await done
+    } catch (err) {
+      if (isSending) {
+        this.#failedMs.set(stream, clock.nowMs())
+      }
+      if (isLocal && err instanceof CatenaryError && !err.retryable) {
+        scrubber.reportDamage(segment.segment)
+      }
+      throw err
+    } finally {
+      this.#uploads.delete(upload)
+    }
+  }
+
+  /** Lists a segment's objects, the greatest first. Those with another seal belong to a history that was cut off. */
+  async #list ({ stream, number, certificate }: CertifiedSegment, versions: boolean): Promise<SegmentObject[]> {
+    const { objects } = await listSegment(this.#store, stream, number, { versions, signal: this.#signal })
+
+    return objects.filter(({ seal }) => seal === sealNameOf(certificate.hash))
+  }
+
+  #due ({ stream, descriptor }: CertifiedSegment): readonly HeightRange[] {
+    return descriptor.settings.erasable === true ? this.#runtime.catalog.dueErasures(stream) ?? [] : []
+  }
+}
+
+class NoObjectError extends ArchiveDamagedError {}
+
+function noObjectError ({ stream, number, descriptor, certificate }: CertifiedSegment): NoObjectError {
+  return new NoObjectError(
+    `${segmentPrefix(stream, number)}*`,
+    'it has no object',
+    descriptor.baseHeight,
+    certificate.end
+  )
+}

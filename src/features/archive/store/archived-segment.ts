@@ -1,0 +1,531 @@
+import { ArchiveDamagedError, CatenaryError, InvalidProofError } from '../../../base/errors.js'
+import { nextTurn, systemClock } from '../../../base/clock.js'
+import { countOf, joined, without } from '../../../chain/heights.js'
+import { chainOf, PROVEN } from '../../../chain/proof-blocks.js'
+import {
+  allocate,
+  anchorEndOf,
+  BlockKind,
+  bytesEqual,
+  concat,
+  decodeCertificate,
+  erasedRanges,
+  follows,
+  FRAME_BYTES_MAX,
+  HASH_BYTES,
+  headersOf,
+  isCompanionName,
+  isErasedIn,
+  LEAF_EVERY,
+  leavesBelow,
+  PartialTree,
+  rangesWithin,
+  rootOfPath,
+  sha256,
+  streamIdOf,
+  verifyAnchor,
+  verifySeal
+} from '../../../chain/index.js'
+import { encodeSegmentHeader } from '../../../storage/segments/segment-header.js'
+import { SegmentFooter } from './footer.pb.js'
+import { sealNameOf } from './layout.js'
+import {
+  decodeFooter,
+  FOOTER_BYTES_MAX,
+  footerLengthOf,
+  ObjectEnding,
+  TRAILER_BYTES,
+  verifiedFramesOf
+} from './object-format.js'
+import { chunksIn, digestsOfPages, pagesWith, TOKEN_PAGE_BYTES } from './token-table.js'
+import type { Clock } from '../../../base/clock.js'
+import type {
+  Certificate,
+  CertifiedSeal,
+  DescribedSegment,
+  Frame,
+  Height,
+  HeightRange,
+  SegmentId,
+  Timestamp,
+  VerifySignature
+} from '../../../chain/index.js'
+import type { SegmentObject } from './layout.js'
+import type { ChunkPlace, Footer } from './object-format.js'
+import type { ByteRange, GetOptions, ObjectStore, StoreOptions } from './object-store.js'
+
+/** Sequential reads request this many chunks at a time. */
+export const REQUEST_CHUNKS_MAX = 8
+export const REQUEST_BYTES_MAX = REQUEST_CHUNKS_MAX * FRAME_BYTES_MAX
+/** The first request for a footer has this size, plus a share of the object that covers its chunks' anchors. */
+const FOOTER_GUESS_BYTES = 16 * 1024
+const OBJECT_BYTES_PER_FOOTER_BYTE = 400
+/** Few blocks of a segment share the first 4 bytes of their hashes, so a table with more of them lies. */
+const CANDIDATE_CHUNKS_MAX = 8
+
+/** A listed object is gone. Another one has probably superseded it. */
+export class ObjectGoneError extends ArchiveDamagedError {}
+
+/** A chunk whose frames lead to the segment's certificate. */
+export interface ProvenChunk {
+  readonly index: number
+  readonly bytes: Uint8Array
+  /** the leaves of the segment's tree among its blocks, side by side */
+  readonly leaves: Uint8Array
+}
+
+export interface VerifiedChunk extends ProvenChunk {
+  readonly frames: readonly Frame[]
+}
+
+export interface VerifyObjectOptions extends StoreOptions {
+  /** the stream's blocks that may lack their data, ascending @default any that the footer names */
+  readonly due?: readonly HeightRange[] | undefined
+  /** is called with the size in bytes of each chunk; the next one waits for it */
+  readonly pace?: ((bytes: number) => Promise<void>) | undefined
+  /** @default the system's clock */
+  readonly clock?: Clock | undefined
+  /** memory that each request may overwrite, for a caller that keeps no chunks @default new memory */
+  readonly scratch?: Uint8Array | undefined
+}
+
+/**
+ * One object of a sealed segment. It keeps only the footer in memory, and verifies everything that it returns against
+ * the segment's certificate. Its methods throw `ArchiveDamagedError` if that fails, `ObjectGoneError` if the object no
+ * longer exists, and `ArchiveUnavailableError` if the store fails.
+ */
+export class ArchivedSegment {
+  readonly object: SegmentObject
+  readonly segment: DescribedSegment
+  /** the segment that its seal names; undefined if the stream ends */
+  readonly next: DescribedSegment | undefined
+  readonly #store: ObjectStore
+  readonly #footer: Footer
+  readonly #footerDigest: Uint8Array
+  /** those of the token table's pages, once `verify` has computed the table from the blocks */
+  #pageDigests: Uint8Array | undefined
+
+  private constructor (
+    store: ObjectStore,
+    object: SegmentObject,
+    segment: DescribedSegment,
+    footer: Footer,
+    footerDigest: Uint8Array,
+    next: DescribedSegment | undefined
+  ) {
+    this.#store = store
+    this.object = object
+    this.segment = segment
+    this.#footer = footer
+    this.#footerDigest = footerDigest
+    this.next = next
+  }
+
+  /**
+   * Reads an object's footer, usually with one request, and verifies its seal and its name.
+   *
+   * @param segment - from a source that the caller trusts, such as the previous seal
+   */
+  static async open (
+    store: ObjectStore,
+    object: SegmentObject,
+    segment: DescribedSegment,
+    verify: VerifySignature,
+    { signal }: StoreOptions = {}
+  ): Promise<ArchivedSegment> {
+    return await blaming(object, undefined, signal, async () => {
+      const { bytes, footer } = await readFooter(store, object, signal)
+      const decoded = decodeFooter(footer, segment)
+      const { seal, genesisBytes, erased, offset } = decoded
+      if (offset + bytes !== object.bytes) {
+        throw new InvalidProofError(`it has ${object.bytes} bytes, and its footer describes ${offset + bytes}`)
+      }
+      if (streamIdOf(genesisBytes) !== segment.stream) {
+        throw new InvalidProofError('its footer has the genesis of another stream')
+      }
+      const next = await verifySeal(segment, seal, verify)
+      if (
+        object.number !== segment.descriptor.number || object.seal !== sealNameOf(seal.certificate.hash) ||
+        object.form !== countOf(erased)
+      ) {
+        throw new InvalidProofError("its name doesn't match its footer")
+      }
+      if (erased.length > 0 && segment.descriptor.settings.erasable !== true) {
+        throw new InvalidProofError("data was erased, which the stream's settings don't allow")
+      }
+
+      return new ArchivedSegment(store, object, segment, decoded, sha256(footer), next)
+    })
+  }
+
+  /** Returns the genesis in an object's footer, which must be that of the stream in its key. */
+  static async genesisIn (
+    store: ObjectStore,
+    object: SegmentObject,
+    { signal }: StoreOptions = {}
+  ): Promise<Uint8Array> {
+    return await blaming(object, undefined, signal, async () => {
+      const { genesisBytes } = SegmentFooter.decode((await readFooter(store, object, signal)).footer)
+      if (streamIdOf(genesisBytes) !== object.stream) {
+        throw new InvalidProofError('its footer has the genesis of another stream')
+      }
+      return genesisBytes
+    })
+  }
+
+  /** Returns the segment and the first height that an object's footer names, which aren't verified. */
+  static async placeIn (
+    store: ObjectStore,
+    object: SegmentObject,
+    { signal }: StoreOptions = {}
+  ): Promise<{ readonly segment: SegmentId, readonly height: Height }> {
+    return await blaming(object, undefined, signal, async () => {
+      const { certificateBytes, chunks } = SegmentFooter.decode((await readFooter(store, object, signal)).footer)
+      return { segment: decodeCertificate(certificateBytes).segment, height: chunks[0]?.height ?? 0 }
+    })
+  }
+
+  get genesisBytes (): Uint8Array {
+    return this.#footer.genesisBytes
+  }
+
+  get seal (): CertifiedSeal {
+    return this.#footer.seal
+  }
+
+  /** the id in its key */
+  get id (): string {
+    return this.object.id
+  }
+
+  /** the height after the seal */
+  get end (): Height {
+    return this.seal.certificate.end
+  }
+
+  get chunks (): readonly ChunkPlace[] {
+    return this.#footer.chunks
+  }
+
+  get footerBytes (): number {
+    return this.object.bytes - this.#footer.offset
+  }
+
+  /** the size of its frames in bytes */
+  get usedBytes (): number {
+    const last = this.chunks.at(-1)!
+
+    return last.offset + last.length - this.chunks[0]!.offset
+  }
+
+  /** the heights of its blocks without data, ascending */
+  get erased (): readonly HeightRange[] {
+    return this.#footer.erased
+  }
+
+  /** Returns the blocks that lack their data although its erasure isn't due. It doesn't apply to companions. */
+  notDue (due: readonly HeightRange[]): HeightRange[] {
+    return without(this.erased, due)
+  }
+
+  /** Returns the blocks that still have their data although its erasure is due. It doesn't apply to companions. */
+  notErased (due: readonly HeightRange[]): HeightRange[] {
+    return without(clipped(due, this.segment.descriptor.baseHeight, this.#footer.dataEnd), this.erased)
+  }
+
+  /** Returns the index of the chunk with a height of this segment. */
+  chunkAt (height: Height): number {
+    return Math.max(0, this.chunks.findLastIndex(chunk => chunk.height <= height))
+  }
+
+  /** Returns the index of the last chunk that begins before a time. The first block at that time may begin the next. */
+  chunkBefore (time: Timestamp): number {
+    return Math.max(0, this.chunks.findLastIndex(chunk => chunk.timestamp < time))
+  }
+
+  /** true once `verify` has succeeded. From then on, `chunksWith` omits no chunk, whatever the store returns */
+  get isVerified (): boolean {
+    return this.#pageDigests != null
+  }
+
+  /** Returns the indexes of the chunks that the token table names for a block. It may lie unless `isVerified`. */
+  async chunksWith (hash: Uint8Array, { signal }: StoreOptions = {}): Promise<number[]> {
+    const { pageStarts, tableOffset, offset } = this.#footer
+    const pages = pagesWith(pageStarts, hash)
+    const at = (page: number): number => Math.min(offset, tableOffset + page * TOKEN_PAGE_BYTES)
+
+    return await this.#blaming(signal, async () => {
+      const bytes = await this.#get({ from: at(pages.from), to: at(pages.to) }, signal)
+      const digests = this.#pageDigests?.subarray(pages.from * HASH_BYTES, pages.to * HASH_BYTES)
+      if (digests != null && !bytesEqual(digestsOfPages(bytes), digests)) {
+        throw new InvalidProofError('its token table has changed since it was verified')
+      }
+      const indexes = chunksIn(bytes, hash)
+      if (indexes.length > CANDIDATE_CHUNKS_MAX || indexes.some(index => index >= this.chunks.length)) {
+        throw new InvalidProofError("its token table doesn't match its chunks")
+      }
+      return indexes
+    })
+  }
+
+  /** Reads the chunks `[from, to)` with one request, and verifies them. They share their memory. */
+  async readChunks (from: number, to: number, options: VerifyObjectOptions = {}): Promise<VerifiedChunk[]> {
+    const places = this.chunks.slice(from, to)
+    const { offset } = places[0]!
+    const range = { from: offset, to: places.at(-1)!.offset + places.at(-1)!.length }
+
+    return await this.#blaming(options.signal, async () => {
+      const into = options.scratch?.subarray(0, range.to - range.from)
+      const all = await readRange(this.#store, this.object, { range, into, signal: options.signal })
+      const chunks: VerifiedChunk[] = []
+      for (const place of places) {
+        const bytes = all.subarray(place.offset - offset, place.offset - offset + place.length)
+        const frames = await verifiedFramesOf(bytes)
+        this.#checkChunk(place, frames, options.due)
+        chunks.push({ index: from + chunks.length, bytes, frames, leaves: concat(frames.map(({ leaves }) => leaves!)) })
+        await nextTurn(options.clock ?? systemClock)
+      }
+      return chunks
+    })
+  }
+
+  #checkChunk (place: ChunkPlace, frames: readonly Frame[], due: readonly HeightRange[] | undefined): void {
+    const { descriptor: { baseHeight, settings } } = this.segment
+    const wrong = (reason: string): Error => new InvalidProofError(`its chunk at height ${place.height} ${reason}`)
+    const last = frames.at(-1)!
+    if (frames[0]!.height !== place.height || frames[0]!.timestamp !== place.timestamp || last.end !== place.end) {
+      throw wrong('has other heights or times than its footer says')
+    }
+    frames.forEach((frame, index) => {
+      const before = frames[index - 1]
+      if (before != null && follows(frame, before.end, before.lastHash, before.timestamp) != null) {
+        throw wrong(`has a frame at height ${frame.height} that doesn't follow on the one before`)
+      }
+      if (frame.kind === BlockKind.data && frame.end > this.#footer.dataEnd) {
+        throw wrong('has data after the end in its footer')
+      }
+      if (frame.hasErased && due != null && !isErasedIn(frame, due, isCompanionName(settings.name))) {
+        throw wrong('lacks data whose erasure is not due')
+      }
+    })
+    const erased = joined(frames.flatMap(frame => frame.hasErased ? erasedRanges(frame) : []))
+    const named = clipped(this.erased, place.height, place.end)
+    if (without(erased, named).length > 0 || without(named, erased).length > 0) {
+      throw wrong('lacks other data than its footer says')
+    }
+    const anchorBlocks = anchorEndOf(place.end, this.seal.certificate) - place.end
+    if (place.anchor.blocksBytes.length !== anchorBlocks * (PROVEN.body + HASH_BYTES)) {
+      throw wrong("has an anchor that doesn't end at the next leaf")
+    }
+    verifyAnchor(
+      { from: place.end, to: place.end, prevHash: last.lastHash },
+      place.anchor,
+      this.seal.certificate,
+      baseHeight
+    )
+  }
+
+  /** Returns the indexes of the chunks from which `pathOf` computes a path. */
+  chunksForPath (end: Height, receipt: Certificate): number[] {
+    const indexes = anchorEndOf(end, receipt) === receipt.end
+      ? []
+      : [this.chunkAt(end - 1), ...receipt.end === this.end ? [] : [this.chunkAt(receipt.end - 1)]]
+
+    return [...new Set(indexes)]
+  }
+
+  /**
+   * Returns the path of the anchor of the block below `end`. It follows from the leaves of that block's chunk, and from
+   * the anchors on both sides of the chunk.
+   *
+   * @param receipt - the seal's certificate, or an earlier receipt of the segment
+   * @param chunks - those that `chunksForPath` names
+   */
+  pathOf (end: Height, receipt: Certificate, chunks: readonly ProvenChunk[]): Uint8Array[] {
+    const { segment, descriptor: { baseHeight } } = this.segment
+    const { certificate } = this.seal
+    const leafEnd = anchorEndOf(end, receipt)
+    if (leafEnd === receipt.end) {
+      return []
+    }
+    const leaves = (end: Height): number => leavesBelow(end, baseHeight)
+    const tree = new PartialTree()
+    let leaf: Uint8Array | undefined
+    const addLeaves = (from: number, hashes: Uint8Array): void => {
+      const at = (leaves(leafEnd) - 1 - from) * HASH_BYTES
+      leaf ??= at >= 0 && at < hashes.length ? hashes.subarray(at, at + HASH_BYTES) : undefined
+      tree.addLeaves(from, hashes)
+    }
+    for (const { index, bytes, leaves: own } of chunks) {
+      const frames = [...headersOf(bytes)]
+      const place = this.chunks[index]!
+      if (place.height > baseHeight && place.height % LEAF_EVERY === 0) {
+        addLeaves(leaves(place.height) - 1, frames[0]!.prevHash)
+      }
+      addLeaves(leaves(place.height), own)
+      const range = { from: place.end, to: place.end, prevHash: frames.at(-1)!.lastHash }
+      const anchored = chainOf(range, place.anchor.blocksBytes, segment)
+      if (anchored.end % LEAF_EVERY === 0) {
+        addLeaves(leaves(anchored.end) - 1, anchored.hash)
+      }
+      for (const { end, anchor } of this.chunks.slice(Math.max(0, index - 1), index + 1)) {
+        tree.addPath(leaves(anchorEndOf(end, certificate)) - 1, leaves(certificate.end), anchor.path)
+      }
+    }
+
+    const path = tree.path(leaves(leafEnd) - 1, leaves(receipt.end))
+    const root = path && leaf && rootOfPath(leaf, leaves(leafEnd) - 1, leaves(receipt.end), path)
+    if (path == null || root == null || !bytesEqual(root, receipt.root)) {
+      throw this.damaged(`the anchors in its footer don't prove the block at height ${end - 1}`)
+    }
+
+    return path
+  }
+
+  /** Yields the verified chunks in order, starting with the one that contains a height. */
+  async *verifiedChunks (
+    options: VerifyObjectOptions & { readonly from?: Height | undefined } = {}
+  ): AsyncGenerator<VerifiedChunk, void, undefined> {
+    for (let index = this.chunkAt(options.from ?? 0); index < this.chunks.length; index += REQUEST_CHUNKS_MAX) {
+      for (const chunk of await this.readChunks(index, index + REQUEST_CHUNKS_MAX, options)) {
+        yield chunk
+        await options.pace?.(chunk.bytes.length)
+      }
+    }
+  }
+
+  /** Like `verifiedChunks`, but yields their bytes, which are whole frames. */
+  async *frames (
+    options?: VerifyObjectOptions & { readonly from?: Height | undefined }
+  ): AsyncGenerator<Uint8Array, void, undefined> {
+    for await (const { bytes } of this.verifiedChunks(options)) {
+      yield bytes
+    }
+  }
+
+  /** Verifies one chunk that is chosen at random. With `due`, the footer must not name other missing data. */
+  async verifySample (clock: Clock, options: VerifyObjectOptions = {}): Promise<void> {
+    const { due } = options
+    if (due != null && !isCompanionName(this.segment.descriptor.settings.name) && this.notDue(due).length > 0) {
+      throw this.damaged('it lacks data whose erasure is not due')
+    }
+    const index = Math.floor(clock.random() * this.chunks.length)
+    await this.readChunks(index, index + 1, { ...options, clock })
+  }
+
+  /**
+   * Reads the whole object, and verifies that each byte is what an upload of this segment would write. `onFrames` must
+   * not keep the frames' memory.
+   */
+  async verify (
+    options: VerifyObjectOptions & { readonly onFrames?: (frames: readonly Frame[]) => void } = {}
+  ): Promise<void> {
+    const { clock = systemClock, signal } = options
+    const ending = new ObjectEnding(this.segment, this.seal.certificate)
+    const compare = async (expected: Uint8Array, offset: number, part: string): Promise<void> => {
+      for (let at = 0; at < expected.length; at += REQUEST_BYTES_MAX) {
+        const piece = expected.subarray(at, at + REQUEST_BYTES_MAX)
+        if (!bytesEqual(await this.#get({ from: offset + at, to: offset + at + piece.length }, signal), piece)) {
+          throw new InvalidProofError(`its ${part} doesn't match its blocks`)
+        }
+      }
+    }
+
+    await this.#blaming(signal, async () => {
+      await compare(encodeSegmentHeader(this.segment), 0, 'header')
+      const scratch = allocate(Math.min(this.usedBytes, REQUEST_BYTES_MAX))
+      for await (const { frames } of this.verifiedChunks({ ...options, scratch })) {
+        ending.add(frames)
+        options.onFrames?.(frames)
+      }
+      const rest = concat(await ending.finish(this.genesisBytes, clock))
+      const offset = this.chunks[0]!.offset + this.usedBytes
+      const { tableOffset, offset: footerOffset } = this.#footer
+      if (
+        offset + rest.length !== this.object.bytes ||
+        // the store may have returned another footer when the object was opened
+        !bytesEqual(sha256(rest.subarray(footerOffset - offset, -TRAILER_BYTES)), this.#footerDigest)
+      ) {
+        throw new InvalidProofError("its footer doesn't match its blocks")
+      }
+      await compare(rest, offset, 'token table or footer')
+      this.#pageDigests = digestsOfPages(rest.subarray(tableOffset - offset, footerOffset - offset))
+    })
+  }
+
+  /** Returns the error that names this object and its heights. */
+  damaged (reason: string): ArchiveDamagedError {
+    return new ArchiveDamagedError(this.object.key, reason, this.segment.descriptor.baseHeight, this.end)
+  }
+
+  async #get (range: ByteRange, signal: AbortSignal | undefined): Promise<Uint8Array> {
+    return await readRange(this.#store, this.object, { range, signal })
+  }
+
+  async #blaming<T> (signal: AbortSignal | undefined, read: () => Promise<T>): Promise<T> {
+    return await blaming(this.object, { from: this.segment.descriptor.baseHeight, to: this.end }, signal, read)
+  }
+}
+
+/** Returns the parts of ascending ranges within `[from, to)`. */
+function clipped (ranges: readonly HeightRange[], from: Height, to: Height): HeightRange[] {
+  return rangesWithin(ranges, from, to).map(range => ({ from: Math.max(from, range.from), to: Math.min(to, range.to) }))
+    .filter(range => range.from < range.to)
+}
+
+/** Returns a copy of an object's footer, and its size in bytes together with the trailer. */
+async function readFooter (
+  store: ObjectStore,
+  object: SegmentObject,
+  signal: AbortSignal | undefined
+): Promise<{ readonly footer: Uint8Array, readonly bytes: number }> {
+  const last = async (bytes: number): Promise<Uint8Array> =>
+    bytes === 0
+      ? new Uint8Array(0)
+      : await readRange(store, object, { range: { from: object.bytes - bytes, to: object.bytes }, signal })
+  const guess = FOOTER_GUESS_BYTES + Math.floor(object.bytes / OBJECT_BYTES_PER_FOOTER_BYTE)
+  const ending = await last(Math.min(object.bytes, guess, FOOTER_BYTES_MAX))
+  const bytes = footerLengthOf(ending, object.bytes) + TRAILER_BYTES
+
+  return {
+    footer: new Uint8Array((bytes > ending.length ? await last(bytes) : ending).subarray(-bytes, -TRAILER_BYTES)),
+    bytes
+  }
+}
+
+async function readRange (
+  store: ObjectStore,
+  { key }: SegmentObject,
+  options: GetOptions & { readonly range: ByteRange }
+): Promise<Uint8Array> {
+  const { range } = options
+  const bytes = await store.get(key, options)
+  if (bytes == null) {
+    throw new ObjectGoneError(key, 'it no longer exists')
+  }
+  if (bytes.length !== range.to - range.from) {
+    throw new InvalidProofError(`it is shorter than ${range.to} bytes`)
+  }
+
+  return bytes
+}
+
+/** Turns all errors about an object's contents into `ArchiveDamagedError`. */
+async function blaming<T> (
+  { key }: SegmentObject,
+  heights: HeightRange | undefined,
+  signal: AbortSignal | undefined,
+  read: () => Promise<T>
+): Promise<T> {
+  try {
+    return await read()
+  } catch (err) {
+    if (
+      signal?.aborted === true || !(err instanceof CatenaryError) || err.retryable || err instanceof ArchiveDamagedError
+    ) {
+      throw err
+    }
+    const reason = err instanceof InvalidProofError ? err.reason : err.message
+    throw new ArchiveDamagedError(key, reason, heights?.from, heights?.to, { cause: err })
+  }
+}

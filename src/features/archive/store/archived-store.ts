@@ -1,0 +1,191 @@
+import { BusyError } from '../../../base/errors.js'
+import { anchorBlocksOf, anchorEndOf, concat, Frame, headersOf } from '../../../chain/index.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Anchor, Certificate, Height, Timestamp } from '../../../chain/index.js'
+import type { FramePlace, ReadableStore } from '../../../storage/segment-store.js'
+import type { ArchiveCache, ColdReader, SealedSegment } from './archive-cache.js'
+import type { ArchivedSegment } from './archived-segment.js'
+
+/** Clients treat a node that is silent for much longer as stalled. */
+const WAIT_MS = 2_000
+
+/** A reader has waited long enough for the archive. The load continues, and `loading` settles when it has ended. */
+export class ArchiveSlowError extends BusyError {
+  constructor (number: number, readonly loading: Promise<unknown>) {
+    super(`Segment ${number} is still being loaded from the archive`)
+  }
+}
+
+export interface ArchiveReader extends ColdReader {
+  /** how long it waits for a load, in ms @default 2_000 */
+  readonly waitMs?: number | undefined
+}
+
+/**
+ * One reader's view of an archived segment, with the reading half of a `SegmentStore`. Its end and its seal are known
+ * without the archive. Loads throw `ArchiveSlowError`, `ArchiveUnavailableError` and `ArchiveDamagedError`.
+ */
+export class ArchivedStore implements ReadableStore {
+  readonly header: SealedSegment
+  readonly #cache: ArchiveCache
+  readonly #reader: ArchiveReader
+  readonly #clock: Clock
+
+  constructor (cache: ArchiveCache, sealed: SealedSegment, reader: ArchiveReader, clock: Clock) {
+    this.header = sealed
+    this.#cache = cache
+    this.#reader = reader
+    this.#clock = clock
+  }
+
+  get end (): Height {
+    return this.header.seal.certificate.end
+  }
+
+  load (from: Height, to: Height): Promise<void> | undefined {
+    if (from < this.header.descriptor.baseHeight || from >= Math.min(to, this.end - 1)) {
+      return undefined
+    }
+    const found = this.#cache.chunkAt(this.header, from)
+    if (found != null) {
+      this.#cache.readAhead(found.archived, found.chunk.index, this.#reader)
+      return undefined
+    }
+
+    return this.#withObject(async archived => {
+      this.#cache.readAhead(archived, archived.chunkAt(from), this.#reader)
+      await this.#cache.chunk(archived, archived.chunkAt(from), this.#reader)
+    })
+  }
+
+  /** Returns frames of one chunk only. */
+  read (from: Height, to: Height, maxBytes: number): Uint8Array[] {
+    const { bytes } = this.#framesWith(from)
+    let [start, length] = [0, 0]
+    for (const frame of headersOf(bytes)) {
+      if (frame.end <= from) {
+        start += frame.length
+      } else if (frame.end > to || (length > 0 && length + frame.length > maxBytes)) {
+        break
+      } else {
+        length += frame.length
+      }
+    }
+
+    return length === 0 ? [] : [bytes.subarray(start, start + length)]
+  }
+
+  /** Returns undefined also if the frame's chunk isn't loaded. */
+  frameAt (height: Height): Omit<FramePlace, 'offset'> | undefined {
+    const bytes = height === this.end - 1
+      ? this.header.seal.frameBytes
+      : this.#cache.chunkAt(this.header, height)?.chunk.bytes
+    for (const frame of headersOf(bytes ?? new Uint8Array(0))) {
+      if (frame.height <= height && height < frame.end) {
+        const { end, length, timestamp, kind } = frame
+        return { height: frame.height, end, length, timestamp, kind }
+      }
+    }
+
+    return undefined
+  }
+
+  loadBlock (hash: Uint8Array): Promise<void> | undefined {
+    return this.#cache.knownHeightOf(this.header, hash) == null
+      ? this.#patiently(this.#cache.findBlock(this.header, hash, this.#reader))
+      : undefined
+  }
+
+  heightOf (hash: Uint8Array): Height | undefined {
+    const height = this.#cache.knownHeightOf(this.header, hash) ?? this.#notLoaded()
+
+    return height === -1 ? undefined : height
+  }
+
+  /**
+   * Returns the height of the first block at or after a time; undefined if there is none. It verifies the blocks on
+   * both sides of that height, because the footer's times may be false.
+   */
+  async findTime (time: Timestamp): Promise<Height | undefined> {
+    if (time > new Frame(this.header.seal.frameBytes).timestamp) {
+      return undefined
+    }
+
+    return await this.#withObject(async archived => {
+      for (let index = archived.chunkBefore(time); index < archived.chunks.length; index++) {
+        for (const frame of headersOf((await this.#cache.chunk(archived, index, this.#reader)).bytes)) {
+          if (frame.timestamp >= time) {
+            return frame.height
+          }
+        }
+      }
+      return undefined
+    })
+  }
+
+  /** Returns the path of the anchor of the block below `end`, to the seal's certificate or an earlier receipt. */
+  async pathOf (end: Height, receipt: Certificate): Promise<Uint8Array[]> {
+    return anchorEndOf(end, receipt) === receipt.end
+      ? []
+      : await this.#withObject(async archived => await this.#pathIn(archived, end, receipt))
+  }
+
+  /** Returns the anchor of the frame that ends at a height. It needs no other chunk than that frame's. */
+  async anchorOf (end: Height): Promise<Anchor> {
+    if (end === this.end) {
+      return { blocksBytes: new Uint8Array(0), path: [] }
+    }
+    const { certificate } = this.header.seal
+    const until = anchorEndOf(end, certificate)
+
+    return await this.#withObject(async archived => {
+      const { index, bytes } = await this.#cache.chunk(archived, archived.chunkAt(end - 1), this.#reader)
+      const place = archived.chunks[index]!
+      const blocks = anchorBlocksOf(
+        [...headersOf(bytes)].filter(({ height }) => height >= end && height < until),
+        until
+      )
+
+      return until >= place.end
+        ? { blocksBytes: concat([blocks, place.anchor.blocksBytes]), path: place.anchor.path }
+        : { blocksBytes: blocks, path: await this.#pathIn(archived, end, certificate) }
+    })
+  }
+
+  async #pathIn (archived: ArchivedSegment, end: Height, receipt: Certificate): Promise<Uint8Array[]> {
+    const chunks = await Promise.all(
+      archived.chunksForPath(end, receipt).map(async index => await this.#cache.chunk(archived, index, this.#reader))
+    )
+
+    return archived.pathOf(end, receipt, chunks)
+  }
+
+  #framesWith (height: Height): { readonly bytes: Uint8Array } {
+    if (height < this.header.descriptor.baseHeight || height >= this.end) {
+      return { bytes: new Uint8Array(0) }
+    }
+
+    return height === this.end - 1
+      ? { bytes: this.header.seal.frameBytes }
+      : this.#cache.chunkAt(this.header, height)?.chunk ?? this.#notLoaded()
+  }
+
+  /** Other readers have evicted what was loaded, which they can only do while this one awaits something. */
+  #notLoaded (): never {
+    throw new BusyError(`Segment ${this.header.descriptor.number} has to be loaded from the archive again`)
+  }
+
+  async #withObject<T> (use: (archived: ArchivedSegment) => Promise<T>): Promise<T> {
+    return await this.#patiently(this.#cache.withObject(this.header, this.#reader, use))
+  }
+
+  async #patiently<T> (loading: Promise<T>): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    const cancel = this.#clock.after(this.#reader.waitMs ?? WAIT_MS, () => {
+      reject(new ArchiveSlowError(this.header.descriptor.number, loading))
+    })
+    loading.then(resolve, reject)
+
+    return await promise.finally(cancel)
+  }
+}

@@ -1,0 +1,144 @@
+/** Reads and lists the objects of an S3-compatible bucket, also in browsers. */
+import { toText } from '../../../chain/index.js'
+import { checkKey } from './object-store.js'
+import { elementsOf, textOf } from './s3-xml.js'
+import type { BucketClient } from './bucket-client.js'
+import type { GetOptions, ListedObject, StoreOptions } from './object-store.js'
+
+/** an object that is read without a range has to fit into memory */
+const OBJECT_BYTES_MAX = 2 ** 31 - 1
+
+/** A version of an object, or the marker that says that the object is deleted. */
+export interface ListedVersion extends ListedObject {
+  readonly version: string
+  readonly isLatest: boolean
+  readonly isMarker: boolean
+}
+
+export class BucketReader {
+  readonly #client: BucketClient
+  readonly #url: string
+  /** empty, or ends with a slash */
+  readonly prefix: string
+
+  /**
+   * @param url - the bucket's, without a slash at its end
+   * @param path - the location within the bucket, as in a URL: empty, or beginning with a slash
+   */
+  constructor (client: BucketClient, url: string, path: string) {
+    this.#client = client
+    this.#url = url
+    this.prefix = path === '' ? '' : `${decodeURIComponent(path.slice(1))}/`
+  }
+
+  /** Returns the URL of an object, or without a key that of the bucket. */
+  urlOf (key: string | undefined, query: Readonly<Record<string, string>> = {}): string {
+    if (key != null) {
+      checkKey(key)
+    }
+    const path = key == null ? '' : `/${(this.prefix + key).split('/').map(encoded).join('/')}`
+    const search = Object.entries(query).map(([name, value]) => `${name}=${encoded(value)}`).join('&')
+
+    return `${this.#url}${path}${search === '' ? '' : `?${search}`}`
+  }
+
+  async get (key: string, { range, into, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
+    const [purpose, url] = [`read ${key}`, this.urlOf(key)]
+    if (range != null && range.from === range.to) {
+      return new Uint8Array(0)
+    }
+    const answer = await this.#client.send({
+      purpose,
+      method: 'GET',
+      url,
+      range,
+      into,
+      bytesMax: OBJECT_BYTES_MAX,
+      signal
+    })
+    if (!answer.isOk && answer.code !== 'NoSuchKey') {
+      throw this.#client.refused(purpose, answer)
+    }
+
+    return answer.isOk ? answer.body : undefined
+  }
+
+  async *list (prefix: string, { signal }: StoreOptions = {}): AsyncIterable<ListedObject> {
+    for await (const page of this.#pages(prefix, 'ListBucketResult', { 'list-type': '2' }, signal)) {
+      yield* this.#entriesOf(page, 'Contents', prefix).map(({ object }) => object)
+    }
+  }
+
+  /** Yields nothing if the server doesn't implement versions. */
+  async *versions (prefix: string, { signal }: StoreOptions = {}): AsyncIterable<ListedVersion> {
+    for await (const page of this.#pages(prefix, 'ListVersionsResult', { versions: '' }, signal)) {
+      for (const name of ['Version', 'DeleteMarker']) {
+        yield* this.#entriesOf(page, name, prefix).map(({ object, xml }) => ({
+          ...object,
+          version: textOf(xml, 'VersionId') ?? 'null',
+          isLatest: textOf(xml, 'IsLatest') === 'true',
+          isMarker: name === 'DeleteMarker'
+        }))
+      }
+    }
+  }
+
+  async *#pages (
+    prefix: string,
+    root: 'ListBucketResult' | 'ListVersionsResult',
+    query: Readonly<Record<string, string>>,
+    signal: AbortSignal | undefined
+  ): AsyncIterable<string> {
+    const isOfVersions = root === 'ListVersionsResult'
+    const purpose = `list the ${isOfVersions ? 'versions' : 'objects'}${prefix === '' ? '' : ` of ${prefix}`}`
+    const requested = new Set<string>()
+    for (let next: Record<string, string> = {};;) {
+      const url = this.urlOf(undefined, { ...query, prefix: this.prefix + prefix, ...next })
+      if (requested.has(url)) {
+        throw this.#client.failed(purpose, 'the server repeats a page of the listing')
+      }
+      requested.add(url)
+      const answer = await this.#client.send({ purpose, method: 'GET', url, signal })
+      if (isOfVersions && answer.status === 501) {
+        return
+      }
+      if (!answer.isOk) {
+        throw this.#client.refused(purpose, answer)
+      }
+      const page = toText(answer.body)
+      if (!page.includes(`</${root}>`)) {
+        throw this.#client.failed(purpose, 'the answer is not a listing. Check the URL of the server')
+      }
+      yield page
+      if (textOf(page, 'IsTruncated') !== 'true') {
+        return
+      }
+      const markers = isOfVersions
+        ? { 'key-marker': textOf(page, 'NextKeyMarker'), 'version-id-marker': textOf(page, 'NextVersionIdMarker') }
+        : { 'continuation-token': textOf(page, 'NextContinuationToken') }
+      next = Object.fromEntries(
+        Object.entries(markers).flatMap(([name, value = '']) => value === '' ? [] : [[name, value]])
+      )
+    }
+  }
+
+  #entriesOf (page: string, name: string, prefix: string): Array<{ object: ListedObject, xml: string }> {
+    return elementsOf(page, name).flatMap(xml => {
+      const key = textOf(xml, 'Key') ?? ''
+      const [bytes, modifiedMs] = [Number(textOf(xml, 'Size') ?? 0), Date.parse(textOf(xml, 'LastModified') ?? '')]
+      if (!Number.isSafeInteger(bytes) || bytes < 0 || Number.isNaN(modifiedMs)) {
+        throw this.#client.failed(`list the objects of ${prefix}`, 'the listing has an invalid size or time')
+      }
+
+      // some programs and servers represent a folder by an empty object
+      return key.startsWith(this.prefix + prefix) && !key.endsWith('/')
+        ? [{ object: { key: key.slice(this.prefix.length), bytes, modifiedMs }, xml }]
+        : []
+    })
+  }
+}
+
+/** Encodes everything that a signature encodes. */
+function encoded (text: string): string {
+  return encodeURIComponent(text).replace(/[!'()*]/g, mark => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`)
+}

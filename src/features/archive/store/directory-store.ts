@@ -1,0 +1,216 @@
+/** Objects as files in a directory, which several machines may share. */
+import { randomBytes } from 'node:crypto'
+import { mkdir, open, opendir, rm, rmdir, stat } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+import { systemClock } from '../../../base/clock.js'
+import { ArchiveUnavailableError } from '../../../base/errors.js'
+import { renameFile, syncPath } from '../../../storage/disk/portable-files.js'
+import { checkKey } from './object-store.js'
+import type { FileHandle } from 'node:fs/promises'
+import type { ByteRange, GetOptions, ListedObject, ObjectBody, ObjectStore, StoreOptions } from './object-store.js'
+
+const FILE_MODE = 0o600
+const FOLDER_MODE = 0o700
+const SYNC_BYTES = 256 * 1024
+const QUICK_SYNC_MS = 50
+const NAMES_PER_READ = 1024
+/** how often a write creates its folder again, which a concurrent `remove` has found empty */
+const FOLDER_RETRIES = 5
+const REMEDIES: ReadonlyArray<readonly [codes: readonly string[], remedy: string]> = [
+  [['ENOSPC', 'EDQUOT'], '. Free some disk space'],
+  [['EACCES', 'EPERM', 'EROFS'], '. Allow this user to access it, or choose another directory'],
+  [['ENOENT', 'ENOTDIR'], '. Check the path']
+]
+
+/**
+ * An object is written to a temporary file `<key>.<random>.tmp`, and then renamed. Listings include these files, so
+ * that those of a crashed process can be found and removed. A directory that doesn't exist is empty.
+ */
+export class DirectoryStore implements ObjectStore {
+  readonly location: string
+
+  constructor (path: string) {
+    this.location = resolve(path)
+  }
+
+  async put (key: string, body: Uint8Array | ObjectBody, { signal }: StoreOptions = {}): Promise<void> {
+    const path = this.#pathOf(key)
+    const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
+    const io = async <T>(call: Promise<T>): Promise<T> => await this.#checked('write', key, call)
+    signal?.throwIfAborted()
+
+    const file = await io(this.#create(temporary))
+    try {
+      try {
+        let [bytes, untilSyncBytes] = [0, SYNC_BYTES]
+        for await (const chunk of body instanceof Uint8Array ? [body] : body.chunks) {
+          signal?.throwIfAborted()
+          for (let at = 0; at < chunk.length;) {
+            const part = chunk.subarray(at, at + untilSyncBytes)
+            await io(file.writeFile(part))
+            at += part.length
+            untilSyncBytes = untilSyncBytes - part.length || await io(syncIfQuick(file))
+          }
+          bytes += chunk.length
+        }
+        if (!(body instanceof Uint8Array) && bytes !== body.bytes) {
+          throw new ArchiveUnavailableError(this.location, `${key} has ${bytes} bytes instead of ${body.bytes}`)
+        }
+        await io(file.sync())
+      } finally {
+        await io(file.close())
+      }
+      await io(renameFile(temporary, path))
+    } catch (err) {
+      await io(rm(temporary, { force: true }))
+      throw err
+    }
+    await io(syncPath(dirname(path)))
+  }
+
+  async get (key: string, { range, into, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
+    const path = this.#pathOf(key)
+    signal?.throwIfAborted()
+    const file = await this.#checked('read', key, unlessMissing(open(path, 'r')))
+    if (file == null) {
+      return undefined
+    }
+
+    try {
+      return await this.#checked('read', key, range == null ? file.readFile() : readRange(file, range, into))
+    } finally {
+      await file.close()
+    }
+  }
+
+  async *list (prefix: string, options: StoreOptions = {}): AsyncIterable<ListedObject> {
+    options.signal?.throwIfAborted()
+    const folder = prefix.slice(0, prefix.lastIndexOf('/') + 1)
+    const path = folder === '' ? this.location : this.#pathOf(folder.slice(0, -1))
+    const names = await this.#checked('list', prefix, unlessMissing(namesIn(path, prefix.slice(folder.length)))) ?? []
+
+    for (const key of names.map(name => folder + name)) {
+      const found = await this.#checked('list', prefix, unlessMissing(stat(join(this.location, key))))
+      if (found?.isDirectory() === true) {
+        // the root of a file system has this folder, which only root can read
+        yield* key === 'lost+found' ? [] : this.list(`${key}/`, options)
+      } else if (found != null) {
+        yield { key, bytes: found.size, modifiedMs: Math.floor(found.mtimeMs) }
+      }
+    }
+  }
+
+  async remove (key: string, { signal }: StoreOptions = {}): Promise<void> {
+    const path = this.#pathOf(key)
+    signal?.throwIfAborted()
+    await this.#checked('delete', key, rm(path, { force: true }))
+    // erased data must not return after a power cut
+    await this.#checked('delete', key, unlessMissing(syncPath(dirname(path))))
+
+    let folder = dirname(path)
+    while (folder !== this.location && await rmdir(folder).then(() => true, () => false)) {
+      folder = dirname(folder)
+    }
+  }
+
+  async harmfulRules (): Promise<string[]> {
+    return []
+  }
+
+  close (): void {}
+
+  /** Creates a file, and its folders durably. */
+  async #create (path: string): Promise<FileHandle> {
+    for (let retries = FOLDER_RETRIES;; retries--) {
+      try {
+        await makeFolder(dirname(path))
+        return await open(path, 'wx', FILE_MODE)
+      } catch (err) {
+        if (retries === 0 || !isMissing(err)) {
+          throw err
+        }
+      }
+    }
+  }
+
+  #pathOf (key: string): string {
+    checkKey(key)
+    return join(this.location, key)
+  }
+
+  async #checked<T> (verb: string, key: string, call: Promise<T>): Promise<T> {
+    try {
+      return await call
+    } catch (err) {
+      const what = key === '' ? 'it' : key
+      const { code = '', message } = err as NodeJS.ErrnoException
+      const remedy = REMEDIES.find(([codes]) => codes.includes(code))?.[1] ?? ''
+      throw new ArchiveUnavailableError(this.location, `could not ${verb} ${what}: ${message}${remedy}`, { cause: err })
+    }
+  }
+}
+
+/**
+ * Syncs a file in small parts, because a node on the same disk would wait for the sync of a whole segment. Returns the
+ * bytes until the next sync, which never comes if this one was slow: a mounted bucket uploads the whole file each time.
+ */
+async function syncIfQuick (file: FileHandle): Promise<number> {
+  const startedMs = systemClock.nowMs()
+  await file.datasync()
+
+  return systemClock.nowMs() - startedMs > QUICK_SYNC_MS ? Infinity : SYNC_BYTES
+}
+
+/** With `recursive`, mkdir never returns where the system can't create directories, such as in /proc. */
+async function makeFolder (path: string): Promise<void> {
+  if (await unlessMissing(stat(path)) != null || dirname(path) === path) {
+    return
+  }
+  await makeFolder(dirname(path))
+  await mkdir(path, { mode: FOLDER_MODE }).catch((err: NodeJS.ErrnoException) => {
+    if (err.code !== 'EEXIST') {
+      throw err
+    }
+  })
+  await syncPath(dirname(path))
+}
+
+/** Reads a folder in parts, because one with 100,000 objects would take 50 MiB and delay other work. */
+async function namesIn (path: string, prefix: string): Promise<string[]> {
+  const names: string[] = []
+  for await (const { name } of await opendir(path, { bufferSize: NAMES_PER_READ })) {
+    if (name.startsWith(prefix)) {
+      names.push(name)
+    }
+  }
+
+  return names.sort()
+}
+
+async function readRange (file: FileHandle, { from, to }: ByteRange, into?: Uint8Array): Promise<Uint8Array> {
+  const bytes = into ?? new Uint8Array(to - from)
+  for (let at = 0; at < bytes.length;) {
+    const { bytesRead } = await file.read(bytes, at, bytes.length - at, from + at)
+    if (bytesRead === 0) {
+      throw new Error(`the file ends before byte ${to}`)
+    }
+    at += bytesRead
+  }
+
+  return bytes
+}
+
+async function unlessMissing<T> (call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call
+  } catch (err) {
+    if (isMissing(err)) {
+      return undefined
+    }
+    throw err
+  }
+}
+
+function isMissing (err: unknown): boolean {
+  return (err as NodeJS.ErrnoException).code === 'ENOENT'
+}

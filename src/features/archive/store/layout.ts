@@ -1,0 +1,257 @@
+/** The keys of an archive or a backup (`docs/formats.md`). No key is written twice, and names tell what is needed. */
+import { ArchiveDamagedError, InvalidArgumentError } from '../../../base/errors.js'
+import { fromText, idToHash, isHashId, toHex, toText } from '../../../chain/index.js'
+import type { Clock } from '../../../base/clock.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { ListedObject, ListOptions, ObjectStore, StoreOptions } from './object-store.js'
+
+export const MARKER_KEY = 'catenary.json'
+const LAYOUT_VERSION = 1
+/** Each attempt to upload leaves one object at most, and nodes stop after a few, so more than this is an attack. */
+const SEGMENT_OBJECTS_MAX = 64
+const SEGMENT_KEY = /^streams\/(\w+)\/(\d{10})-([0-9a-f]{16})-(0|[1-9]\d{0,9})-([0-9a-f]{30})\.segment$/
+const PAGE_KEY = /^streams\/(\w+)\/seals\/(\d{10})-([1-9]\d{0,2})-([0-9a-f]{30})\.json$/
+
+/** The contents of `catenary.json`. */
+export interface Marker {
+  readonly format: 'archive' | 'backup'
+  readonly version: number
+  readonly cluster: StreamId
+}
+
+/** The object of a sealed segment. */
+export interface SegmentObject extends ListedObject {
+  readonly stream: StreamId
+  readonly number: number
+  /** the first 16 hex digits of its seal's hash */
+  readonly seal: string
+  /** the number of its blocks without data */
+  readonly form: number
+  readonly id: string
+}
+
+/** An object with the seals of `count` consecutive segments. */
+export interface SealPage extends ListedObject {
+  readonly stream: StreamId
+  /** the number of the first segment */
+  readonly first: number
+  readonly count: number
+  readonly id: string
+}
+
+/** The objects under a prefix, by their kinds. */
+export interface Listing {
+  /** ordered by their numbers, and for each number the greatest first. Their seals may differ */
+  readonly objects: SegmentObject[]
+  /** ordered by their first numbers, and for each number the longest first */
+  readonly pages: SealPage[]
+  /** objects with other names, such as temporary files */
+  readonly others: ListedObject[]
+}
+
+/**
+ * Returns the contents of `catenary.json`; undefined if there is none.
+ *
+ * @throws {InvalidArgumentError} if it is damaged, or has a later version
+ */
+export async function readMarker (store: ObjectStore, options?: StoreOptions): Promise<Marker | undefined> {
+  const bytes = await store.get(MARKER_KEY, options)
+
+  return bytes == null ? undefined : decodeMarker(bytes, store.location)
+}
+
+/** @throws {InvalidArgumentError} if the bytes aren't a `catenary.json` of this version */
+export function decodeMarker (bytes: Uint8Array, location: string): Marker {
+  const { format, version, cluster } = fieldsOf(bytes)
+  if (typeof version === 'number' && version > LAYOUT_VERSION) {
+    throw new InvalidArgumentError(
+      `${location} has version ${version} of the layout, and this program only knows version ${LAYOUT_VERSION}. Upgrade Catenary`
+    )
+  }
+  if (
+    (format !== 'archive' && format !== 'backup') || version !== LAYOUT_VERSION || typeof cluster !== 'string' ||
+    !isHashId(cluster)
+  ) {
+    throw new InvalidArgumentError(`The file ${MARKER_KEY} in ${location} is damaged. Restore it from a copy`)
+  }
+
+  return { format, version, cluster }
+}
+
+function fieldsOf (bytes: Uint8Array): Readonly<Record<string, unknown>> {
+  try {
+    return JSON.parse(toText(bytes)) as Readonly<Record<string, unknown>> | null ?? {}
+  } catch {
+    return {}
+  }
+}
+
+/**
+ * Returns the contents of `catenary.json`, which must have the given values.
+ *
+ * @throws {InvalidArgumentError} naming what was found instead
+ */
+export async function checkMarker (
+  store: ObjectStore,
+  { format, cluster, signal }: Partial<Pick<Marker, 'format' | 'cluster'>> & StoreOptions = {}
+): Promise<Marker> {
+  const marker = await readMarker(store, { signal })
+  const wanted = format == null ? 'an archive or a backup' : withArticle(format)
+  if (marker == null) {
+    throw new InvalidArgumentError(`${store.location} is not ${wanted}: it has no ${MARKER_KEY}. Check the location`)
+  }
+  if (format != null && marker.format !== format) {
+    throw new InvalidArgumentError(
+      `${store.location} contains ${withArticle(marker.format)}, not ${wanted}. Choose another location`
+    )
+  }
+  if (cluster != null && marker.cluster !== cluster) {
+    throw new InvalidArgumentError(
+      `${store.location} contains the ${marker.format} of cluster ${marker.cluster}, and this is ${cluster}. Choose another location`
+    )
+  }
+
+  return marker
+}
+
+/**
+ * Writes `catenary.json` into an empty location, or checks the existing one.
+ *
+ * @throws {InvalidArgumentError} if the location contains anything else
+ */
+export async function createMarker (
+  store: ObjectStore,
+  { format, cluster, signal }: Pick<Marker, 'format' | 'cluster'> & StoreOptions
+): Promise<void> {
+  if (await readMarker(store, { signal }) == null) {
+    for await (const { key } of store.list('', { signal })) {
+      // another process may be creating the same location
+      if (
+        !key.startsWith(MARKER_KEY) && !key.startsWith('lost+found/') && await readMarker(store, { signal }) == null
+      ) {
+        throw new InvalidArgumentError(
+          `${store.location} contains other files, such as ${key}, and no ${format}. Choose an empty location`
+        )
+      }
+    }
+    if (await readMarker(store, { signal }) == null) {
+      const marker: Marker = { format, version: LAYOUT_VERSION, cluster }
+      await store.put(MARKER_KEY, fromText(`${JSON.stringify(marker, undefined, 2)}\n`), { signal })
+    }
+  }
+  await checkMarker(store, { format, cluster, signal })
+}
+
+function withArticle (format: Marker['format']): string {
+  return format === 'archive' ? 'an archive' : 'a backup'
+}
+
+/** @throws {InvalidTokenError} if this isn't an id, which could otherwise lead out of a directory */
+export function streamPrefix (stream: StreamId): string {
+  idToHash(stream)
+
+  return `streams/${stream}/`
+}
+
+/** Returns the prefix of all objects of a segment, and of their temporary files. */
+export function segmentPrefix (stream: StreamId, number: number): string {
+  return `${streamPrefix(stream)}${digitsOf(number)}-`
+}
+
+/** Returns the part of a name that identifies the seal with this hash. */
+export function sealNameOf (hash: Uint8Array): string {
+  return toHex(hash.subarray(0, 8))
+}
+
+/** Returns 30 hex digits that no other object has: the time in microseconds, and 8 random bytes. */
+export function newObjectId (clock: Pick<Clock, 'nowMicros' | 'randomHex'>): string {
+  return clock.nowMicros().toString(16).padStart(14, '0') + clock.randomHex(8)
+}
+
+export function segmentKeyOf ({ stream, number, seal, form, id }: Omit<SegmentObject, keyof ListedObject>): string {
+  return `${segmentPrefix(stream, number)}${seal}-${form}-${id}.segment`
+}
+
+export function sealPageKeyOf ({ stream, first, count, id }: Omit<SealPage, keyof ListedObject>): string {
+  return `${streamPrefix(stream)}seals/${digitsOf(first)}-${count}-${id}.json`
+}
+
+function digitsOf (number: number): string {
+  return String(number).padStart(10, '0')
+}
+
+/** Returns undefined if the key isn't that of a sealed segment. */
+export function parseSegmentObject (listed: ListedObject): SegmentObject | undefined {
+  const [, stream, number, seal, form, id] = SEGMENT_KEY.exec(listed.key) ?? []
+
+  return stream == null || !isHashId(stream)
+    ? undefined
+    : { ...listed, stream, number: Number(number), seal: seal!, form: Number(form), id: id! }
+}
+
+function parseSealPage (listed: ListedObject): SealPage | undefined {
+  const [, stream, first, count, id] = PAGE_KEY.exec(listed.key) ?? []
+
+  return stream == null || !isHashId(stream)
+    ? undefined
+    : { ...listed, stream, first: Number(first), count: Number(count), id: id! }
+}
+
+/** Returns true if both objects have the same segment, and the first one, if it is valid, replaces the other. */
+export function supersedes (object: SegmentObject, other: SegmentObject): boolean {
+  return object.stream === other.stream && object.number === other.number && object.seal === other.seal &&
+    greatestFirst(object, other) < 0
+}
+
+function greatestFirst (a: SegmentObject, b: SegmentObject): number {
+  return b.form - a.form || newestFirst(a, b)
+}
+
+/** Compares objects or pages by the times in their ids. */
+export function newestFirst (a: { readonly id: string }, b: { readonly id: string }): number {
+  return a.id === b.id ? 0 : a.id > b.id ? -1 : 1
+}
+
+/** Lists the objects of one segment. @throws {ArchiveDamagedError} if there are more than 64 */
+export async function listSegment (
+  store: ObjectStore,
+  stream: StreamId,
+  number: number,
+  options?: ListOptions
+): Promise<Listing> {
+  return await listingOf(store, segmentPrefix(stream, number), SEGMENT_OBJECTS_MAX, options)
+}
+
+/** Lists all objects of a stream. */
+export async function listStream (store: ObjectStore, stream: StreamId, options?: ListOptions): Promise<Listing> {
+  return await listingOf(store, streamPrefix(stream), Infinity, options)
+}
+
+/** Lists the pages of a stream's seals by their first numbers, and for each number the longest first. */
+export async function listSealPages (store: ObjectStore, stream: StreamId, options?: ListOptions): Promise<SealPage[]> {
+  return (await listingOf(store, `${streamPrefix(stream)}seals/`, Infinity, options)).pages
+}
+
+async function listingOf (store: ObjectStore, prefix: string, max: number, options?: ListOptions): Promise<Listing> {
+  const { objects, pages, others }: Listing = { objects: [], pages: [], others: [] }
+  for await (const listed of store.list(prefix, options)) {
+    const object = parseSegmentObject(listed)
+    const page = object == null ? parseSealPage(listed) : undefined
+    if (object != null) {
+      objects.push(object)
+    } else if (page != null) {
+      pages.push(page)
+    } else {
+      others.push(listed)
+    }
+    if (objects.length + others.length > max) {
+      throw new ArchiveDamagedError(`${prefix}*`, `more than ${max} objects have this prefix`)
+    }
+  }
+
+  return {
+    objects: objects.sort((a, b) => a.number - b.number || greatestFirst(a, b)),
+    pages: pages.sort((a, b) => a.first - b.first || b.count - a.count || newestFirst(a, b)),
+    others
+  }
+}

@@ -1,0 +1,274 @@
+/**
+ * The object of a sealed segment (`docs/formats.md`): its data file, the token table, the footer, the footer's length
+ * and `CTNA`. Everything after the frames follows from them, so an object is checked by computing that part again.
+ */
+import { BrokenChainError, InvalidProofError, TooLargeError } from '../../../base/errors.js'
+import { countOf, joined } from '../../../chain/heights.js'
+import { decodeRuns, encodeRuns } from '../../../chain/run-codec.js'
+import {
+  anchorEndOf,
+  anchorPathOf,
+  BlockCursor,
+  BlockKind,
+  bytesEqual,
+  concat,
+  decodeCertificate,
+  encodeCertificate,
+  encodeProofBlock,
+  erasedRanges,
+  follows,
+  FRAME_BYTES_MAX,
+  FRAME_HEADER_BYTES,
+  framesOf,
+  HASH_BYTES,
+  HashTree,
+  idToHash,
+  VERIFY_AHEAD_BYTES_MIN,
+  verifyAhead,
+  verifyFrame
+} from '../../../chain/index.js'
+import { segmentHeaderBytes, wholePages } from '../../../storage/segments/segment-header.js'
+import { SegmentFooter } from './footer.pb.js'
+import { PAGE_START_BYTES, TOKEN_ENTRY_BYTES, tokenPagesOf, TokenTableBuilder } from './token-table.js'
+import type { Clock } from '../../../base/clock.js'
+import type {
+  Anchor,
+  Certificate,
+  CertifiedSeal,
+  DescribedSegment,
+  Frame,
+  Height,
+  HeightRange,
+  Timestamp
+} from '../../../chain/index.js'
+
+/** A chunk has at least one frame. */
+const CHUNK_BYTES_MAX = FRAME_BYTES_MAX
+/** The chunks of the largest segment take at most 3.5 MiB. */
+export const FOOTER_BYTES_MAX = 4 * 1024 * 1024
+export const TRAILER_BYTES = 8
+/** `CTNA` */
+const MAGIC = 0x414e5443
+
+/** Consecutive frames of an object, which are loaded and verified together. */
+export interface ChunkPlace {
+  readonly offset: number
+  readonly length: number
+  /** its blocks have the heights `[height, end)` */
+  readonly height: Height
+  readonly end: Height
+  /** the time of its first block */
+  readonly timestamp: Timestamp
+  /** leads from its last block to the certificate */
+  readonly anchor: Anchor
+}
+
+/** A footer that is consistent, but not verified. */
+export interface Footer {
+  readonly genesisBytes: Uint8Array
+  readonly seal: CertifiedSeal
+  /** the heights of the blocks without data */
+  readonly erased: readonly HeightRange[]
+  /** the height after the last block of kind data */
+  readonly dataEnd: Height
+  readonly pageStarts: Uint8Array
+  readonly chunks: readonly ChunkPlace[]
+  /** the offsets of the token table and of the footer */
+  readonly tableOffset: number
+  readonly offset: number
+}
+
+/** Returns the length of the footer of an object with these last bytes. @throws {InvalidProofError} */
+export function footerLengthOf (ending: Uint8Array, objectBytes: number): number {
+  const view = new DataView(ending.buffer, ending.byteOffset, ending.length)
+  if (ending.length < TRAILER_BYTES || view.getUint32(ending.length - 4, true) !== MAGIC) {
+    throw new InvalidProofError("it doesn't end with CTNA")
+  }
+  const length = view.getUint32(ending.length - TRAILER_BYTES, true)
+  if (length > Math.min(FOOTER_BYTES_MAX, objectBytes - TRAILER_BYTES)) {
+    throw new InvalidProofError(`its footer can't have ${length} bytes`)
+  }
+
+  return length
+}
+
+/** Decodes the footer of a segment's object. @throws {CatenaryError} if it is malformed, or exceeds a limit */
+export function decodeFooter (bytes: Uint8Array, { descriptor, descriptorBytes }: DescribedSegment): Footer {
+  const footer = SegmentFooter.decode(bytes)
+  const certificate = decodeCertificate(footer.certificateBytes)
+  let offset = segmentHeaderBytes(descriptorBytes.length)
+  const chunks = footer.chunks.map(({ length, height, timestamp, blocksBytes, path }, index): ChunkPlace => {
+    const next = footer.chunks[index + 1]
+    const end = next?.height ?? certificate.end
+    if (
+      length < FRAME_HEADER_BYTES || length > CHUNK_BYTES_MAX || offset + length > descriptor.capacity ||
+      end <= height || timestamp > (next?.timestamp ?? timestamp) || path.length % HASH_BYTES !== 0
+    ) {
+      throw new InvalidProofError(`its footer describes an impossible chunk of ${length} bytes at height ${height}`)
+    }
+    offset += length
+
+    return { offset: offset - length, length, height, end, timestamp, anchor: { blocksBytes, path: hashesIn(path) } }
+  })
+  const blocks = certificate.end - descriptor.baseHeight
+  const erased = decodeRuns(footer.erased)
+  if (
+    chunks[0]?.height !== descriptor.baseHeight || footer.dataEnd >= certificate.end ||
+    footer.pageStarts.length !== tokenPagesOf(blocks) * PAGE_START_BYTES ||
+    (erased.length > 0 && (erased[0]!.from < descriptor.baseHeight || erased.at(-1)!.to > footer.dataEnd))
+  ) {
+    throw new InvalidProofError(`its footer doesn't describe the heights of segment ${descriptor.number}`)
+  }
+  const tableOffset = wholePages(offset)
+
+  return {
+    genesisBytes: footer.genesisBytes,
+    seal: { frameBytes: footer.sealFrame, certificate },
+    erased,
+    dataEnd: footer.dataEnd,
+    pageStarts: footer.pageStarts,
+    chunks,
+    tableOffset,
+    offset: tableOffset + blocks * TOKEN_ENTRY_BYTES
+  }
+}
+
+function hashesIn (bytes: Uint8Array): Uint8Array[] {
+  return Array.from(
+    { length: bytes.length / HASH_BYTES },
+    (_, at) => bytes.subarray(at * HASH_BYTES, (at + 1) * HASH_BYTES)
+  )
+}
+
+/**
+ * Parses frames and verifies the hashes of each, those of large ones in other threads.
+ *
+ * @throws {InvalidFrameError} {@link BrokenChainError}
+ */
+export async function verifiedFramesOf (bytes: Uint8Array): Promise<Frame[]> {
+  const frames = [...framesOf(bytes)]
+  for (const frame of frames) {
+    if (frame.length >= VERIFY_AHEAD_BYTES_MIN) {
+      await verifyAhead(frame)
+    }
+    if (!verifyFrame(frame)) {
+      throw new BrokenChainError("the hashes don't match the blocks", frame.height)
+    }
+  }
+
+  return frames
+}
+
+/** Takes all frames of a segment in order, checks them against its certificate, and computes the rest of its object. */
+export class ObjectEnding {
+  readonly #segment: DescribedSegment
+  readonly #certificate: Certificate
+  readonly #tree = new HashTree()
+  readonly #table = new TokenTableBuilder()
+  readonly #chunks: Array<{ length: number, height: Height, timestamp: Timestamp, end: Height }> = []
+  /** the encoded blocks of the anchors, by their heights: the anchors of large blocks overlap */
+  readonly #anchorBlocks = new Map<Height, Uint8Array>()
+  #anchorEnd = 0
+  readonly #erased: HeightRange[] = []
+  #dataEnd: Height
+  #last: { readonly end: Height, readonly hash: Uint8Array, readonly timestamp: Timestamp }
+  #sealFrame: Uint8Array | undefined
+
+  constructor (segment: DescribedSegment, certificate: Certificate) {
+    const { baseHeight, baseTimestamp } = segment.descriptor
+    this.#segment = segment
+    this.#certificate = certificate
+    this.#dataEnd = baseHeight
+    this.#last = { end: baseHeight, hash: idToHash(segment.segment), timestamp: baseTimestamp }
+  }
+
+  /** the number of blocks without data so far */
+  get form (): number {
+    return countOf(this.#erased)
+  }
+
+  /** Adds verified frames, and keeps none of their memory. @throws {BrokenChainError} */
+  add (frames: readonly Frame[]): void {
+    for (const frame of frames) {
+      const fault = follows(frame, this.#last.end, this.#last.hash, this.#last.timestamp)
+      if (fault != null) {
+        throw new BrokenChainError(fault, frame.height)
+      }
+      if (frame.hasErased && this.#segment.descriptor.settings.erasable !== true) {
+        throw new BrokenChainError("data was erased, which the stream's settings don't allow", frame.height)
+      }
+      this.#addToChunk(frame)
+      this.#tree.append(frame.leaves!)
+      this.#table.add(frame.prefixes!, this.#chunks.length - 1)
+      for (const range of frame.hasErased ? erasedRanges(frame) : []) {
+        this.#erased.push(range)
+      }
+      this.#dataEnd = frame.kind === BlockKind.data ? frame.end : this.#dataEnd
+      this.#sealFrame = frame.kind === BlockKind.seal ? Uint8Array.from(frame.bytes) : undefined
+      this.#last = { end: frame.end, hash: frame.lastHash, timestamp: frame.timestamp }
+    }
+    this.#last = { ...this.#last, hash: Uint8Array.from(this.#last.hash) }
+  }
+
+  #addToChunk (frame: Frame): void {
+    const { length, height, timestamp, end } = frame
+    const chunk = this.#chunks.at(-1)
+    if (chunk != null && chunk.length + length <= CHUNK_BYTES_MAX) {
+      chunk.length += length
+      chunk.end = end
+    } else {
+      this.#anchorEnd = chunk == null ? 0 : anchorEndOf(height, this.#certificate)
+      this.#chunks.push({ length, height, timestamp, end })
+    }
+    if (height < this.#anchorEnd) {
+      for (const cursor = new BlockCursor(frame); cursor.next() && cursor.height < this.#anchorEnd;) {
+        this.#anchorBlocks.set(cursor.height, encodeProofBlock(cursor, false))
+      }
+    }
+  }
+
+  /**
+   * Returns the parts of the object that follow the last frame.
+   *
+   * @throws {BrokenChainError} unless the frames end with the seal that the certificate covers
+   * @throws {TooLargeError} if the erased ranges don't fit the footer
+   */
+  async finish (genesisBytes: Uint8Array, clock: Pick<Clock, 'defer'>): Promise<Uint8Array[]> {
+    const certificate = this.#certificate
+    const { descriptor: { baseHeight }, descriptorBytes } = this.#segment
+    if (
+      this.#sealFrame == null || this.#last.end !== certificate.end || !bytesEqual(this.#last.hash, certificate.hash) ||
+      !bytesEqual(this.#tree.root(), certificate.root)
+    ) {
+      throw new BrokenChainError(`the frames don't end with the seal at height ${certificate.end - 1}`, this.#last.end)
+    }
+    const { table, pageStarts } = await this.#table.finish(clock)
+    const footer = SegmentFooter.encode({
+      genesisBytes,
+      sealFrame: this.#sealFrame,
+      certificateBytes: encodeCertificate(certificate),
+      erased: encodeRuns(joined(this.#erased)),
+      dataEnd: this.#dataEnd,
+      pageStarts,
+      chunks: this.#chunks.map(({ length, height, timestamp, end }) => ({
+        length,
+        height,
+        timestamp,
+        blocksBytes: concat(
+          Array.from({ length: anchorEndOf(end, certificate) - end }, (_, at) => this.#anchorBlocks.get(end + at)!)
+        ),
+        path: concat(anchorPathOf(end, certificate, this.#tree, baseHeight))
+      }))
+    })
+    if (footer.length > FOOTER_BYTES_MAX) {
+      throw new TooLargeError("The footer of a segment's object", footer.length, FOOTER_BYTES_MAX)
+    }
+    const trailer = new Uint8Array(TRAILER_BYTES)
+    const view = new DataView(trailer.buffer)
+    view.setUint32(0, footer.length, true)
+    view.setUint32(4, MAGIC, true)
+    const end = this.#chunks.reduce((sum, { length }) => sum + length, segmentHeaderBytes(descriptorBytes.length))
+
+    return [new Uint8Array(wholePages(end) - end), table, footer, trailer].filter(({ length }) => length > 0)
+  }
+}

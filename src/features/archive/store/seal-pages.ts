@@ -1,0 +1,190 @@
+/**
+ * The pages of a stream's seals, which prove its segments without a cluster, also after earlier ones were trimmed. A
+ * page begins at a multiple of 256, and is replaced by a longer one until it is full.
+ */
+import { ArchiveDamagedError, CatenaryError, InvariantError } from '../../../base/errors.js'
+import { groupBy } from '../../../base/group-by.js'
+import { bytesEqual, decodeSeals, encodeSeals, hashToId, namedBySeal } from '../../../chain/index.js'
+import { listSealPages, newestFirst, newObjectId, sealPageKeyOf } from './layout.js'
+import type { Clock } from '../../../base/clock.js'
+import type { CertifiedSeal, SegmentId, StreamId } from '../../../chain/index.js'
+import type { SealPage } from './layout.js'
+import type { ObjectStore, StoreOptions } from './object-store.js'
+
+export const PAGE_SEALS = 256
+/** A seal with the largest descriptor and certificate takes less than 96 KiB as text. */
+const PAGE_BYTES_MAX = PAGE_SEALS * 96 * 1024
+
+/** A seal, and the id of the page or the object that has it. */
+export interface StoredSeal {
+  readonly seal: CertifiedSeal
+  readonly id: string
+}
+
+export interface ForkOptions extends StoreOptions {
+  /** is called with the number of a segment that has different seals in two histories, possibly more than once */
+  readonly onFork?: ((number: number) => void) | undefined
+}
+
+export interface WriteSealPagesOptions extends StoreOptions {
+  readonly stream: StreamId
+  /** the number of the first segment whose seal isn't needed */
+  readonly before: number
+  /** returns the seals of `limit` consecutive segments */
+  readonly seals: (from: number, limit: number) => Promise<readonly CertifiedSeal[]> | readonly CertifiedSeal[]
+  /** also reads the older full pages, and replaces those that are damaged or of another history @default false */
+  readonly readsAll?: boolean
+  readonly clock: Clock
+}
+
+/**
+ * Returns the seals of a page, each of which ends the segment that the one before it names. It doesn't verify their
+ * signatures. Returns undefined if the page is gone or damaged.
+ */
+export async function readSealPage (
+  store: ObjectStore,
+  page: Pick<SealPage, 'key' | 'bytes' | 'stream' | 'count'>,
+  options?: StoreOptions
+): Promise<CertifiedSeal[] | undefined> {
+  const bytes = page.bytes > PAGE_BYTES_MAX ? undefined : await store.get(page.key, options)
+  try {
+    const seals = bytes == null ? [] : decodeSeals(bytes)
+    const isLinked = seals.every(({ certificate }, index) =>
+      certificate.stream === page.stream && (index === 0 || certificate.segment === successorOf(seals[index - 1]!))
+    )
+
+    if (seals.length !== page.count || !isLinked) {
+      return undefined
+    }
+    namedBySeal(page.stream, seals.at(-1)!.frameBytes) // it throws if readers couldn't continue after the page
+
+    return seals
+  } catch (err) {
+    if (err instanceof CatenaryError) {
+      return undefined
+    }
+    throw err
+  }
+}
+
+/**
+ * Yields the seals of a segment and of those after it, page by page, as far as the pages reach. The caller verifies
+ * them. Where pages diverge, `prevails` chooses among them.
+ */
+export async function* readSealPages (
+  store: ObjectStore,
+  from: { readonly stream: StreamId, readonly segment: SegmentId, readonly number: number },
+  options: ForkOptions = {}
+): AsyncGenerator<CertifiedSeal[], void, undefined> {
+  const listed = async (): Promise<Map<number, SealPage[]>> =>
+    groupBy(await listSealPages(store, from.stream, options), ({ first }) => first)
+  let pages = await listed()
+  let { segment, number } = from
+  const choose = async (): Promise<{ seals: CertifiedSeal[], isComplete: boolean }> => {
+    const index = number % PAGE_SEALS
+    const found = { seals: [] as CertifiedSeal[], id: '', isComplete: true }
+    // the newest first, so that a history counts as written when its newest page was
+    for (const page of pages.get(number - index)?.toSorted(newestFirst) ?? []) {
+      const seals = page.count > index ? (await readSealPage(store, page, options))?.slice(index) : []
+      found.isComplete &&= seals != null
+      if (seals?.[0]?.certificate.segment !== segment) {
+        continue
+      }
+      const fork = found.seals.findIndex((seal, at) => at < seals.length && !isSameSeal(seal, seals[at]!))
+      if (fork !== -1) {
+        options.onFork?.(number + fork)
+      }
+      if (
+        fork === -1
+          ? seals.length > found.seals.length
+          : prevails({ seal: seals[fork]!, id: page.id }, { seal: found.seals[fork]!, id: found.id })
+      ) {
+        Object.assign(found, { seals, id: found.id || page.id })
+      }
+    }
+    return found
+  }
+
+  while (true) {
+    let found = await choose()
+    if (!found.isComplete) {
+      pages = await listed() // a longer page may have replaced it
+      found = await choose()
+    }
+    if (found.seals.length === 0) {
+      return
+    }
+    yield found.seals
+    segment = successorOf(found.seals.at(-1)!)
+    number += found.seals.length
+  }
+}
+
+/**
+ * Makes the pages contain the seals of all segments before a number. It writes the missing pages, reads them back, and
+ * deletes those that they supersede. Full pages are only read if they are among the last two.
+ *
+ * @throws {ArchiveDamagedError} if the store doesn't return a page that it has accepted
+ */
+export async function writeSealPages (store: ObjectStore, options: WriteSealPagesOptions): Promise<void> {
+  const { stream, before, clock, signal } = options
+  const pages = groupBy(await listSealPages(store, stream, { signal }), ({ first }) => first)
+
+  for (let first = 0; first < before; first += PAGE_SEALS) {
+    const count = Math.min(PAGE_SEALS, before - first)
+    const listed = pages.get(first) ?? []
+    if (
+      options.readsAll !== true && first + 2 * PAGE_SEALS < before && listed.length === 1 &&
+      listed[0]!.count === PAGE_SEALS
+    ) {
+      continue
+    }
+    const seals = await options.seals(first, count)
+    if (seals.length !== count) {
+      throw new InvariantError(`only ${seals.length} of ${count} seals of ${stream} from number ${first} were given`)
+    }
+
+    const existing: Array<{ readonly key: string, readonly seals: readonly CertifiedSeal[] }> = []
+    for (const page of listed) {
+      const found = await readSealPage(store, page, { signal })
+      existing.push(...found == null ? [] : [{ key: page.key, seals: found }])
+    }
+    let kept = existing.find(page => beginsWith(page.seals, seals))
+    if (kept == null) {
+      kept = { key: sealPageKeyOf({ stream, first, count, id: newObjectId(clock) }), seals }
+      const bytes = encodeSeals(stream, seals)
+      await store.put(kept.key, bytes, { signal })
+      if (!bytesEqual(await store.get(kept.key, { signal }) ?? new Uint8Array(0), bytes)) {
+        throw new ArchiveDamagedError(kept.key, 'the store has not returned what was written')
+      }
+    }
+    for (const page of existing) {
+      if (page !== kept && beginsWith(kept.seals, page.seals)) {
+        await store.remove(page.key, { signal })
+      }
+    }
+  }
+}
+
+/**
+ * Returns true if the first of two seals of a segment counts: that of a recovery, and otherwise the one that was
+ * written later. A cluster that was set back to a snapshot has a shorter history than the one that it has left.
+ */
+export function prevails (a: StoredSeal, b: StoredSeal): boolean {
+  const [isRecovery, isOtherRecovery] = [a, b].map(({ seal }) => seal.certificate.recovered === true)
+
+  return isRecovery === isOtherRecovery ? newestFirst(a, b) < 0 : isRecovery!
+}
+
+function beginsWith (seals: readonly CertifiedSeal[], start: readonly CertifiedSeal[]): boolean {
+  return seals.length >= start.length && start.every((seal, index) => isSameSeal(seal, seals[index]!))
+}
+
+/** Compares hashes only, because nodes may have different certificates of a seal. */
+function isSameSeal (a: CertifiedSeal, b: CertifiedSeal): boolean {
+  return bytesEqual(a.certificate.hash, b.certificate.hash)
+}
+
+function successorOf ({ certificate }: CertifiedSeal): SegmentId {
+  return hashToId(certificate.hash)
+}

@@ -1,0 +1,115 @@
+/** Reads the survivors of a compacted stream from its companion in a backup. */
+import { InvalidBackupError } from '../../base/errors.js'
+import {
+  BlockKind,
+  bytesEqual,
+  decodeGenesis,
+  fromBase64,
+  isCompanionName,
+  namedBySeal,
+  survivorProducerOf
+} from '../../chain/index.js'
+import { survivorsIn } from '../../client/read/generation-reader.js'
+import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
+import { backupSource } from './backup-source.js'
+import type { Compacted, Frame, Height, StreamId, Survivor } from '../../chain/index.js'
+import type { BackupFolder } from './backup-folder.js'
+import type { BackedUpStream, Manifest } from './manifest.js'
+
+/** The generation of a stream in one run. */
+export interface BackedUpGeneration {
+  readonly horizon: Height
+  readonly compacted: Compacted
+  readonly companion: BackedUpStream
+}
+
+/** Returns the id of the stream that a companion belongs to; undefined for other streams. */
+export function companionOf ({ name, genesis }: BackedUpStream): StreamId | undefined {
+  return isCompanionName(name) ? decodeGenesis(fromBase64(genesis)).companionOf : undefined
+}
+
+/** Returns true if the copy of a companion has all heights of a generation. */
+export function hasGeneration (
+  companion: BackedUpStream | undefined,
+  { planHeight, manifestHeight }: Compacted
+): boolean {
+  return companion != null && companion.from <= planHeight && manifestHeight < companion.end &&
+    (companion.holes ?? []).every(([from, to]) => to <= planHeight || manifestHeight < from)
+}
+
+/**
+ * Returns the generation that a stream's last descriptor in a run names; undefined if it names none.
+ *
+ * @throws {InvalidBackupError} if the run lacks it
+ */
+export async function generationIn (
+  folder: BackupFolder,
+  { streams }: Manifest,
+  stream: BackedUpStream
+): Promise<BackedUpGeneration | undefined> {
+  const sealFrame = stream.settings.content === 'records' && stream.firstSegment > 0
+    ? (await backupSource(folder, stream)).newest?.sealFrame
+    : undefined
+  const { compacted, firstKept } = (sealFrame && namedBySeal(stream.id, sealFrame))?.descriptor ?? {}
+  const companion = streams.find(({ id }) => id === compacted?.companion)
+  if (compacted != null && !hasGeneration(companion, compacted)) {
+    throw new InvalidBackupError(
+      `the records of ${stream.name} below height ${
+        firstKept!.height
+      } are missing in streams/${compacted.companion}. Run catenary backup again, or restore an earlier run`
+    )
+  }
+
+  return compacted && { horizon: firstKept!.height, compacted, companion: companion! }
+}
+
+/** Yields the survivors of a generation, those of one frame at a time. @throws {InvalidBackupError} */
+export async function* survivorsOf (
+  folder: BackupFolder,
+  { compacted: { planHeight, manifestHeight, manifestHash }, companion }: BackedUpGeneration
+): AsyncGenerator<Survivor[], void, undefined> {
+  let producer: Uint8Array | undefined
+  for await (const frame of framesFrom(folder, companion, planHeight)) {
+    producer ??= survivorProducerOf(frame.hashOf(0)).producer
+    if (frame.end > manifestHeight) {
+      if (bytesEqual(frame.hashOf(manifestHeight - frame.height), manifestHash)) {
+        return
+      }
+      break
+    }
+    if (bytesEqual(frame.producer, producer)) {
+      yield survivorsIn([frame], 0, Infinity)
+    }
+  }
+
+  throw new InvalidBackupError(`${companion.name} doesn't have the generation that its stream names`)
+}
+
+/** Yields all survivors that a run has of a stream, also those of unfinished and replaced generations. */
+export async function* allSurvivors (
+  folder: BackupFolder,
+  { streams }: Manifest,
+  stream: StreamId
+): AsyncGenerator<Survivor[], void, undefined> {
+  for (const companion of streams.filter(other => companionOf(other) === stream)) {
+    for await (const frame of framesFrom(folder, companion, 0)) {
+      yield survivorsIn([frame], 0, Infinity)
+    }
+  }
+}
+
+/** Yields the frames of data of the segments that begin at a height or later. */
+async function* framesFrom (
+  folder: BackupFolder,
+  companion: BackedUpStream,
+  from: Height
+): AsyncGenerator<Frame, void, undefined> {
+  const files = await folder.files(companion.id)
+  for (const segment of (await segmentsOf(folder, companion)).filter(({ end, isLost }) => end > from && !isLost)) {
+    for await (const frame of framesOfSegment(folder, files, segment, companion)) {
+      if (frame.kind === BlockKind.data) {
+        yield frame
+      }
+    }
+  }
+}

@@ -1,0 +1,145 @@
+/** Computes the catalog's state, from a running cluster or from a backup. */
+import {
+  InvalidDescriptorError,
+  StreamNotFoundError,
+  StreamRemovedError,
+  StreamUnavailableError
+} from '../../base/errors.js'
+import { BlockKind, isTransactionStreamName } from '../../chain/index.js'
+import { commandOf } from '../../cluster/catalog-store.js'
+import {
+  applyBlock,
+  applySeal,
+  decodeState,
+  encodeState,
+  foundCatalog,
+  partOf
+} from '../../cluster/state/catalog-state.js'
+import { streams } from '../../cluster/state/streams.js'
+import { verifySignature } from '../../transport/signatures.js'
+import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
+import type { CatalogCommand, Frame, StreamId } from '../../chain/index.js'
+import type { Client, Stream } from '../../client/index.js'
+import type { CatalogState } from '../../cluster/state/catalog-state.js'
+import type { NamedStream } from '../../cluster/state/streams.js'
+import type { BackupFolder } from './backup-folder.js'
+import type { BackedUpStream } from './manifest.js'
+
+/** gets each valid command after it was applied */
+type OnApplied = (command: CatalogCommand) => void
+
+/**
+ * Applies the blocks of a backed-up catalog that follow a state to it.
+ *
+ * @throws {InvalidBackupError} naming a damaged file
+ */
+export async function replayCatalog (
+  folder: BackupFolder,
+  catalog: BackedUpStream,
+  state: CatalogState,
+  signal: AbortSignal,
+  onApplied?: OnApplied
+): Promise<void> {
+  const files = await folder.files(catalog.id)
+  for (const segment of await segmentsOf(folder, catalog)) {
+    for await (const frame of segment.end > state.end ? framesOfSegment(folder, files, segment, catalog) : []) {
+      signal.throwIfAborted()
+      await applyFrame(state, frame, onApplied)
+    }
+  }
+}
+
+/**
+ * Applies the blocks of a running cluster's catalog that follow a state to it.
+ *
+ * @throws {StreamUnavailableError} if a node ends the read before an end that a majority reports
+ */
+export async function applyNew (
+  catalog: Stream,
+  state: CatalogState,
+  signal: AbortSignal,
+  onApplied?: OnApplied
+): Promise<void> {
+  const witnessed = await catalog.witnessedEnd(signal)
+  let end = state.end
+  for await (const batch of catalog.frames({ from: end, fresh: true, signal })) {
+    for (const frame of batch.frames) {
+      await applyFrame(state, frame, onApplied)
+    }
+    end = batch.to
+  }
+  if (end < witnessed) {
+    throw new StreamUnavailableError(
+      catalog.id,
+      [],
+      [`a node ended the catalog at height ${end}, but most of its shards have ${witnessed} blocks`]
+    )
+  }
+}
+
+/** Returns the present state of a running cluster's catalog. */
+export async function currentCatalog (client: Client, cluster: StreamId, signal: AbortSignal): Promise<CatalogState> {
+  const catalog = await client.openStream(cluster, { signal })
+  const state = foundCatalog(catalog.genesis!)
+  await applyNew(catalog, state, signal)
+
+  return state
+}
+
+async function applyFrame (state: CatalogState, frame: Frame, onApplied: OnApplied | undefined): Promise<void> {
+  applySeal(state, frame)
+  for (const cursor = frame.cursor(); frame.kind === BlockKind.data && cursor.next();) {
+    const { height, data } = cursor
+    if (height >= state.end) {
+      const read = await commandOf(Uint8Array.from(data), state, verifySignature)
+      const command = read instanceof InvalidDescriptorError ? undefined : read
+      if (applyBlock(state, { height, timestamp: frame.timestamp, command }) == null && command != null) {
+        onApplied?.(command)
+      }
+    }
+  }
+}
+
+/**
+ * Returns true if the catalog has removed a stream since this state. A node's error alone doesn't show that: a
+ * malicious one could keep a stream out of the backup while the stream's own nodes are away.
+ */
+export async function wasRemoved (
+  catalog: Stream,
+  since: CatalogState,
+  stream: StreamId,
+  signal: AbortSignal
+): Promise<boolean> {
+  const state = copyOf(since)
+  let isRemoved = false
+  await applyNew(catalog, state, signal, () => {
+    const named = partOf(state, streams).byId.get(stream)
+    isRemoved ||= named == null || named.purgeAt != null
+  })
+
+  return isRemoved
+}
+
+export function copyOf (state: CatalogState): CatalogState {
+  return decodeState(encodeState(state))
+}
+
+/** Returns the streams that exist, without the catalog. */
+export function namedStreams (state: CatalogState): NamedStream[] {
+  return [...partOf(state, streams).byName.values()].filter(({ stream }) => stream !== state.cluster)
+}
+
+/** Returns the number before which a stream's segments are archived. */
+export function archivedBelowIn (state: CatalogState, stream: StreamId): number {
+  return partOf(state, streams).byId.get(stream)?.archiving?.archivedBelow ?? 0
+}
+
+/** Returns the streams that a backup copies. Those of transactions would keep records that were aborted or erased. */
+export function streamsToBackUp (state: CatalogState): NamedStream[] {
+  return namedStreams(state).filter(({ name }) => !isTransactionStreamName(name))
+}
+
+/** Returns true for the errors of a stream that was removed meanwhile. */
+export function isGone (err: unknown): boolean {
+  return err instanceof StreamRemovedError || err instanceof StreamNotFoundError
+}

@@ -1,0 +1,29 @@
+import { ALL, INCLUDED_IN } from '../../access/rules.js'
+import { NotAllowedError } from '../../base/errors.js'
+import type { GrantedRight } from '../../access/rules.js'
+import type { StreamId } from '../../chain/index.js'
+import type { Client } from '../../client/index.js'
+
+/**
+ * Returns the id of the client's cluster.
+ *
+ * @throws {NotAllowedError} naming the first of the rights that the client's key doesn't have on all streams
+ */
+export async function clusterWithRights (
+  client: Client,
+  rights: readonly GrantedRight[],
+  action: string,
+  signal: AbortSignal
+): Promise<StreamId> {
+  const { peerId } = client
+  const { cluster } = await client.cluster.catalog({ signal }).catch((err: unknown) => {
+    throw err instanceof NotAllowedError ? new NotAllowedError(peerId, action, err.stream, rights[0]) : err
+  })
+  const granted = (await client.access.list({ peer: peerId, signal })).filter(({ pattern }) => pattern === ALL)
+  const missing = rights.find(needed => !granted.some(({ right }) => INCLUDED_IN[needed].some(one => one === right)))
+  if (missing != null) {
+    throw new NotAllowedError(peerId, action, `cluster ${cluster}`, missing)
+  }
+
+  return cluster
+}

@@ -1,0 +1,86 @@
+/**
+ * Destroys erased data in a backup, but only what is due in the backup's own catalog: nodes reject a restored segment
+ * that lacks any other data.
+ */
+import { without } from '../../chain/heights.js'
+import { decodeState, encodeState, foundCatalog, partOf } from '../../cluster/state/catalog-state.js'
+import { erasures } from '../../cluster/state/erasures.js'
+import { copyOf, namedStreams, replayCatalog } from './catalog-replay.js'
+import { eraseInFiles } from './erase-files.js'
+import { newestStreams } from './newest-streams.js'
+import { companionOf } from './backed-up-survivors.js'
+import { streams } from '../../cluster/state/streams.js'
+import type { Height, HeightRange, StreamId } from '../../chain/index.js'
+import type { CatalogState } from '../../cluster/state/catalog-state.js'
+import type { BackupFolder } from './backup-folder.js'
+import type { BackedUpStream } from './manifest.js'
+
+export interface DueErasures {
+  /** the state at the end of the backed-up catalog */
+  readonly state: CatalogState
+  /** includes the streams that were purged after the saved state */
+  readonly due: ReadonlyMap<StreamId, readonly HeightRange[]>
+}
+
+/**
+ * Returns the catalog's state whose erasures were applied to the files last, so that a run reads only what follows.
+ * Without a usable one, it returns the catalog's first state.
+ *
+ * @param end - that of the backed-up catalog
+ */
+export async function savedState (folder: BackupFolder, genesisBytes: Uint8Array, end: Height): Promise<CatalogState> {
+  const bytes = await folder.catalog()
+  try {
+    const state = bytes == null ? undefined : decodeState(bytes)
+    if (state?.cluster === folder.cluster && state.end <= end) {
+      return state
+    }
+  } catch {
+    // the catalog is read from its beginning
+  }
+
+  return foundCatalog(genesisBytes)
+}
+
+/** Returns the erasures that are due in a backed-up catalog. */
+export async function dueErasures (
+  folder: BackupFolder,
+  catalog: BackedUpStream,
+  saved: CatalogState,
+  signal: AbortSignal
+): Promise<DueErasures> {
+  const state = copyOf(saved)
+  // kept separately from the state, which may forget the erasures of a purged stream
+  const due = new Map(partOf(state, erasures).due)
+  await replayCatalog(folder, catalog, state, signal, ({ change }) => {
+    if (change.erasureRequested != null || change.erasuresDue != null) {
+      partOf(state, erasures).due.forEach((runs, stream) => due.set(stream, runs))
+    }
+  })
+
+  return { state, due }
+}
+
+/**
+ * Destroys the data that became due after the saved state, also of streams that only earlier runs have. Then saves the
+ * new state.
+ *
+ * @throws {InvalidBackupError} naming a damaged file of a stream that exists
+ */
+export async function eraseDue (folder: BackupFolder, { state, due }: DueErasures, saved: CatalogState): Promise<void> {
+  const done = partOf(saved, erasures).due
+  const existing = new Set(namedStreams(state).map(({ stream }) => stream))
+  const fresh = new Map([...due].map(([stream, runs]) => [stream, without(runs, done.get(stream) ?? [])]))
+  const companions = new Map(
+    [...fresh.values()].every(({ length }) => length === 0) ? [] : [
+      ...[...(await newestStreams(folder)).values()].map(stream => [stream.id, companionOf(stream)] as const),
+      ...[...partOf(state, streams).byId.values()].map(({ stream, genesis }) => [stream, genesis.companionOf] as const)
+    ]
+  )
+  for (const [source, runs] of fresh) {
+    for (const stream of [source, ...[...companions].flatMap(([id, of]) => of === source ? id : [])]) {
+      await eraseInFiles(folder, stream, runs, existing.has(stream) ? 'report' : 'delete', stream !== source)
+    }
+  }
+  await folder.writeCatalog(encodeState(state))
+}

@@ -1,0 +1,130 @@
+/**
+ * Lets one process at a time write to a backup, also across hosts, and without conditional writes. A process writes a
+ * file of its own, and holds the lock once it has listed no other live one. Of two that see each other, the one with
+ * the greater name withdraws. The holder keeps rewriting its file.
+ */
+import { hostname } from 'node:os'
+import { Backoff } from '../../base/backoff.js'
+import { systemClock } from '../../base/clock.js'
+import { InvalidArgumentError } from '../../base/errors.js'
+import { isRunning, thisProcess } from '../../base/process-mark.js'
+import { fromText, toText } from '../../chain/index.js'
+import type { ObjectStore } from '../archive/store/object-store.js'
+import type { ProcessMark } from '../../base/process-mark.js'
+
+const PREFIX = 'in-use-'
+const RENEW_MS = 10_000
+const EXPIRY_MS = 45_000
+
+type Holder = Partial<ProcessMark> & { readonly host?: string, readonly isHeld?: boolean }
+type Other = Holder & { readonly key: string, readonly isLive: boolean }
+
+export interface FolderLock {
+  /** aborts if the lock has expired, for example while this process was suspended, and another one has taken it */
+  readonly lost: AbortSignal
+  /** Extends the lock. @throws {InvalidArgumentError} if it is lost */
+  renew(): Promise<void>
+  release(): Promise<void>
+}
+
+/**
+ * Locks a backup. @throws {InvalidArgumentError} if another process is writing to it; {@link ArchiveUnavailableError}
+ */
+export async function lockFolder (store: ObjectStore): Promise<FolderLock> {
+  const key = `${PREFIX}${systemClock.randomHex(8)}.json`
+  const own = { host: hostname(), ...await thisProcess() }
+  const write = async (isHeld: boolean): Promise<void> => {
+    await store.put(key, fromText(`${JSON.stringify({ ...own, isHeld })}\n`))
+  }
+  const lost = new AbortController()
+  const extend = async (): Promise<void> => {
+    lost.signal.throwIfAborted()
+    const exists = await store.get(key) != null
+    if (exists) {
+      await write(true)
+    }
+    // another process may have deleted the file just before it was rewritten
+    if (!exists || (await othersOf(store, key)).some(({ isLive, isHeld }) => isLive && isHeld === true)) {
+      lost.abort(
+        new InvalidArgumentError(`another process has taken over ${store.location}. Run the backup again after it`)
+      )
+    }
+    lost.signal.throwIfAborted()
+  }
+
+  try {
+    await write(false)
+    await waitUntilAlone(store, key)
+    await extend()
+  } catch (err) {
+    await store.remove(key).catch(() => {/* it expires */})
+    throw err
+  }
+
+  // one at a time, so that none writes the file after its release
+  let renewing = Promise.resolve()
+  const renew = async (): Promise<void> => {
+    const extended = renewing.then(extend)
+    renewing = extended.catch(() => {/* the caller gets it */})
+    await extended
+  }
+  const stopRenewing = systemClock.every(RENEW_MS, () => {
+    renew().catch(() => {/* `lost` reports it, and the next one may reach the store */})
+  })
+
+  return {
+    lost: lost.signal,
+    renew,
+    release: async () => {
+      stopRenewing()
+      await renewing
+      await store.remove(key).catch(() => {/* it expires, and the run's own result matters more */})
+    }
+  }
+}
+
+/** Deletes the abandoned locks in the end. @throws {InvalidArgumentError} if another process comes first */
+async function waitUntilAlone (store: ObjectStore, key: string): Promise<void> {
+  for (const backoff = new Backoff();; await systemClock.delay(backoff.next())) {
+    const others = await othersOf(store, key)
+    const first = others.find(other => other.isLive && (other.isHeld !== false || other.key < key))
+    if (first != null) {
+      const holder = first.pid == null ? 'another process' : `process ${first.pid} on ${String(first.host)}`
+      throw new InvalidArgumentError(
+        `${holder} is writing to ${store.location}. Wait for it. If it was killed, its lock expires within ${
+          EXPIRY_MS / 1000
+        } s`
+      )
+    }
+    if (others.every(({ isLive }) => !isLive)) {
+      for (const other of others) {
+        await store.remove(other.key)
+      }
+      return
+    }
+  }
+}
+
+async function othersOf (store: ObjectStore, own: string): Promise<Other[]> {
+  const others: Other[] = []
+  for await (const { key, modifiedMs } of store.list(PREFIX)) {
+    const bytes = key === own || !key.endsWith('.json') ? undefined : await store.get(key)
+    if (bytes != null) {
+      const holder = holderIn(bytes)
+      const isLive = holder.host === hostname()
+        ? await isRunning(holder as ProcessMark)
+        : systemClock.nowMicros() / 1000 - modifiedMs < EXPIRY_MS
+      others.push({ ...holder, key, isLive })
+    }
+  }
+
+  return others
+}
+
+function holderIn (bytes: Uint8Array): Holder {
+  try {
+    return { ...JSON.parse(toText(bytes)) as Holder }
+  } catch {
+    return {} // it counts until it expires
+  }
+}

@@ -1,0 +1,235 @@
+/** Adds a run to a backup from the files of stopped nodes, for a cluster whose catalog has lost its majority. */
+import { AnySignal } from '../../base/abort.js'
+import { systemClock } from '../../base/clock.js'
+import {
+  ArchiveUnavailableError,
+  CatenaryError,
+  InvalidArgumentError,
+  StorageError,
+  WrongDirectoryError
+} from '../../base/errors.js'
+import { fromBase64, toText } from '../../chain/index.js'
+import { CatalogStore } from '../../cluster/catalog-store.js'
+import { access } from '../../cluster/state/access.js'
+import { foundCatalog, partOf } from '../../cluster/state/catalog-state.js'
+import { decodeOpenProof } from '../../protocols/open/codec.js'
+import { CLUSTER_VALUE, isInitialised, openFileStorage } from '../../storage/index.js'
+import { verifySignature } from '../../transport/signatures.js'
+import { segmentsOf, verifySegment } from './backed-up-frames.js'
+import { BackupFolder } from './backup-folder.js'
+import { archivedBelowIn, streamsToBackUp } from './catalog-replay.js'
+import { dataSource } from './data-source.js'
+import { dueErasures, eraseDue } from './due-erasures.js'
+import { lockFolder } from './folder-lock.js'
+import { BACKUP_VERSION, countsOf, holesOf } from './manifest.js'
+import { newestStreams } from './newest-streams.js'
+import { salvageStream } from './salvage-stream.js'
+import type { StreamId } from '../../chain/index.js'
+import type { ShardRecord } from '../../storage/segment-store.js'
+import type { CopiedStream } from './copy-stream.js'
+import type { DataDirectory, DataSource } from './data-source.js'
+import type { BackedUpStream, BackupHole, Manifest } from './manifest.js'
+import type { SalvageContext } from './salvage-stream.js'
+
+export interface FromDataOptions {
+  /** as for a client: the new keys with which the cluster was restored @default none */
+  readonly trustKeys?: readonly string[] | undefined
+  readonly signal: AbortSignal
+}
+
+export interface FromDataReport {
+  readonly run: number
+  /** the time of the newest block that it has added; without one, that of the previous run */
+  readonly moment: Date
+  readonly streams: number
+  readonly groups: number
+  /** bytes that were added to the backup */
+  readonly bytes: number
+  /** the streams that the run doesn't have, and why. Earlier runs may have them */
+  readonly missing: ReadonlyArray<{ readonly name: string, readonly reason: string }>
+  /** the blocks of older segments that neither these nodes nor the backup have */
+  readonly holes: readonly BackupHole[]
+  /** names of the streams with such blocks that have archived segments, which a restore can take from the archive */
+  readonly archived: readonly string[]
+  /** true if a node had followed the catalog further than any of the directories, or the backup, has it */
+  readonly isCatalogBehind: boolean
+}
+
+/**
+ * Adds a run with the newest blocks that the backup or any of the nodes has. Their last blocks have no receipt, so a
+ * restore rests on these nodes and the recovery key for them. It deletes no earlier run. Opening a data directory
+ * changes it as the start of its node does.
+ *
+ * @param data - data directories of one cluster's nodes, at least one
+ * @throws {DirectoryLockedError} if one of the nodes runs
+ * @throws {WrongDirectoryError} if one isn't a data directory of this cluster
+ * @throws {InvalidBackupError} if the nodes have another history of the catalog than the backup, or only a part of it
+ */
+export async function backupFromData (
+  directory: string,
+  data: readonly string[],
+  { trustKeys, signal }: FromDataOptions
+): Promise<FromDataReport> {
+  const nodes: DataDirectory[] = []
+  try {
+    let cluster: StreamId | undefined
+    for (const path of data) {
+      nodes.push(await openData(path, cluster))
+      cluster ??= toText(await nodes[0]!.storage.getValue(CLUSTER_VALUE) ?? new Uint8Array(0))
+      if (cluster === '') {
+        throw new WrongDirectoryError(path, 'belongs to no cluster yet')
+      }
+    }
+    const folder = await BackupFolder.claim(directory, cluster!, trustKeys)
+    const lock = await lockFolder(folder.store)
+    const stop = new AnySignal(signal, lock.lost)
+    try {
+      return await addRun(folder, nodes, stop.signal, async () => await lock.renew())
+    } finally {
+      stop.release()
+      await lock.release()
+    }
+  } finally {
+    await Promise.all(nodes.map(async ({ storage }) => await storage.close()))
+  }
+}
+
+async function openData (path: string, clusterId: StreamId | undefined): Promise<DataDirectory> {
+  if (!await isInitialised(path)) {
+    throw new WrongDirectoryError(path, "is not a node's data directory")
+  }
+  const storage = await openFileStorage(path, { clusterId })
+  const shards = new Map<StreamId, ShardRecord[]>()
+  for (const record of (await storage.shards()).filter(({ state }) => state === 'opened' || state === 'sealed')) {
+    shards.set(record.stream, shards.get(record.stream) ?? []).get(record.stream)!.push(record)
+  }
+
+  return { path, storage, shards }
+}
+
+async function addRun (
+  folder: BackupFolder,
+  nodes: readonly DataDirectory[],
+  signal: AbortSignal,
+  renewLock: () => Promise<void>
+): Promise<FromDataReport> {
+  const { cluster } = folder
+  const last = (await folder.runs()).at(-1)
+  const known = await newestStreams(folder)
+  let momentMs = last == null ? 0 : Date.parse((await folder.manifest(last)).moment)
+  let bytes = 0
+  const context: SalvageContext = {
+    folder,
+    signal,
+    onCopied: (length, timestamp) => {
+      bytes += length
+      momentMs = Math.max(momentMs, Math.floor(timestamp / 1000))
+    }
+  }
+  const salvage = async (id: StreamId, genesisBytes: Uint8Array): Promise<CopiedStream> => {
+    const sources: DataSource[] = []
+    try {
+      for (const node of nodes) {
+        sources.push(await dataSource(node, id))
+      }
+      return await salvageStream(genesisBytes, sources, known.get(id), context)
+    } finally {
+      await Promise.all(sources.map(async source => await source.close()))
+    }
+  }
+
+  const genesisBytes = genesisOfCatalog(cluster, known.get(cluster), nodes)
+  const first = foundCatalog(genesisBytes)
+  const salvaged = await salvage(cluster, genesisBytes)
+  if (salvaged.holes != null) {
+    throw noCatalog(`its block at height ${salvaged.holes[0]![0]}`)
+  }
+  const { name, ...lists } = first.genesis.descriptor.settings
+  const catalog = { name, ...salvaged, settings: { ...lists, ...salvaged.settings }, erased: [] }
+  // from the first state, because a node may not have destroyed data whose erasure was due at an earlier run
+  const erasures = await dueErasures(folder, catalog, first, signal)
+
+  const streams: BackedUpStream[] = []
+  const missing: Array<FromDataReport['missing'][number]> = []
+  for (const { stream: id, name, genesisBytes } of streamsToBackUp(erasures.state)) {
+    if (!nodes.some(({ shards }) => shards.has(id))) {
+      missing.push({ name, reason: 'these nodes have nothing of it' })
+      continue
+    }
+    try {
+      const stream = await salvage(id, genesisBytes)
+      const { writers, readers, admins } = partOf(erasures.state, access).lists.get(id)!
+      const erased = (erasures.due.get(id) ?? []).map(({ from, to }) => [from, to] as const)
+      const backedUp = { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased }
+      await verifyEnd(folder, backedUp)
+      streams.push(backedUp)
+    } catch (err) {
+      // one damaged stream must not keep the others out of the backup
+      if (
+        signal.aborted || !(err instanceof CatenaryError) || err instanceof StorageError ||
+        err instanceof ArchiveUnavailableError
+      ) {
+        throw err
+      }
+      missing.push({ name, reason: err.message })
+    }
+  }
+
+  const manifest: Manifest = {
+    version: BACKUP_VERSION,
+    run: (last ?? 0) + 1,
+    cluster,
+    moment: new Date(momentMs).toISOString(),
+    finished: new Date(systemClock.nowMicros() / 1000).toISOString(),
+    streams,
+    catalog,
+    ...missing.length === 0 ? {} : { missing: missing.map(({ name }) => name).sort() }
+  }
+  await renewLock()
+  await folder.writeManifest(manifest)
+  await eraseDue(folder, erasures, first)
+  const followed = await Promise.all(
+    nodes.map(async ({ storage }) => (await CatalogStore.load(storage, genesisBytes, verifySignature)).state.end)
+  )
+
+  return {
+    run: manifest.run,
+    moment: new Date(momentMs),
+    ...countsOf(manifest),
+    bytes,
+    missing,
+    holes: holesOf(streams),
+    archived: streams.filter(({ id, holes }) => holes != null && archivedBelowIn(erasures.state, id) > 0).map((
+      { name }
+    ) => name),
+    isCatalogBehind: Math.max(...followed) > erasures.state.end
+  }
+}
+
+/** @throws {InvalidArgumentError} if neither the backup nor a node has the catalog's first segment */
+function genesisOfCatalog (
+  cluster: StreamId,
+  before: BackedUpStream | undefined,
+  nodes: readonly DataDirectory[]
+): Uint8Array {
+  const record = nodes.flatMap(({ shards }) => shards.get(cluster) ?? []).find(({ number }) => number === 0)
+  if (before == null && record == null) {
+    throw noCatalog('its segment 0')
+  }
+
+  return before == null ? decodeOpenProof(record!.openProof).genesisBytes! : fromBase64(before.genesis)
+}
+
+function noCatalog (part: string): InvalidArgumentError {
+  return new InvalidArgumentError(
+    `A run needs the whole catalog, and neither the backup nor these nodes have ${part}. Add the data directory of another node`
+  )
+}
+
+/** Verifies that the last file leads to the stream's end, in case it existed before. @throws {InvalidBackupError} */
+async function verifyEnd (folder: BackupFolder, stream: BackedUpStream): Promise<void> {
+  const files = await folder.files(stream.id)
+  for (const segment of (await segmentsOf(folder, stream)).slice(-1)) {
+    await verifySegment(folder, files, segment, stream, () => {})
+  }
+}

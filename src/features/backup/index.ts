@@ -1,0 +1,20 @@
+/** Backups of whole clusters. */
+import '../../base/polyfill.js'
+
+export { backup } from './backup.js'
+export type { BackupOptions, BackupProgress, BackupReport } from './backup.js'
+export { listBackupRuns } from './list-runs.js'
+export type { BackupRun } from './list-runs.js'
+export type { BackupHole } from './manifest.js'
+export { verifyBackup } from './verify-backup.js'
+export type { VerifiedBackup, VerifyBackupOptions } from './verify-backup.js'
+export { restore } from './restore/restore.js'
+export type {
+  PlannedStream,
+  RestoredStream,
+  RestoreOptions,
+  RestorePlan,
+  RestoreProgress,
+  RestoreReport,
+  SkippedStream
+} from './restore/types.js'

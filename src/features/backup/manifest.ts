@@ -1,0 +1,156 @@
+/** The manifest of a run of `backup`: everything that a reader needs besides the frames (`docs/formats.md`). */
+import {
+  decodeCertificate,
+  fromBase64,
+  fromText,
+  hashToId,
+  idToHash,
+  isGroupStreamName,
+  isInternalStreamName,
+  sha256,
+  toHex,
+  toText
+} from '../../chain/index.js'
+import { InvalidBackupError } from '../../base/errors.js'
+import { joined } from '../../chain/heights.js'
+import { decodeOpenProof } from '../../protocols/open/codec.js'
+import type { HashId, Height, HeightRange, Recovery, SegmentId, Settings, StreamId } from '../../chain/index.js'
+
+/** version of manifests */
+export const BACKUP_VERSION = 2
+
+export interface BackedUpStream {
+  readonly name: string
+  readonly id: StreamId
+  readonly settings: Omit<Settings, 'name'>
+  readonly isLocked: boolean
+  /** number and first height of the first segment that wasn't trimmed */
+  readonly firstSegment: number
+  readonly from: Height
+  /** height after the last block */
+  readonly end: Height
+  /** the encoded genesis, in base64 */
+  readonly genesis: string
+  /** the encoded receipt of its last segment, in base64. It is for `end`, unless `unsigned` is set */
+  readonly receipt?: string
+  /** the last block's segment and hash if no receipt covers it, because it is from the files of a stopped node */
+  readonly unsigned?: { readonly segment: SegmentId, readonly hash: HashId }
+  /**
+   * the encoded open proof of the first segment, in base64; absent if the genesis opens it, or it is lost or archived
+   */
+  readonly openProof?: string
+  /** the recoveries in its chain, the oldest first; absent if there are none */
+  readonly recoveries?: ReadonlyArray<Pick<Recovery, 'id' | 'number'>>
+  /** heights `[from, to)` of the sealed segments that neither the nodes nor the backup had; absent if there are none */
+  readonly holes?: ReadonlyArray<readonly [from: Height, to: Height]>
+  /** heights `[from, to)` whose data was erased */
+  readonly erased: ReadonlyArray<readonly [from: Height, to: Height]>
+}
+
+export interface Manifest {
+  readonly version: number
+  /** number of the run, starting at 1 */
+  readonly run: number
+  readonly cluster: StreamId
+  /** everything that was acknowledged before this time is included, ISO 8601 */
+  readonly moment: string
+  readonly finished: string
+  /** includes those of groups and pipelines */
+  readonly streams: readonly BackedUpStream[]
+  /** it was cut after all other streams were copied */
+  readonly catalog: BackedUpStream
+  /** names of the streams that were unavailable; absent if there were none */
+  readonly missing?: readonly string[]
+}
+
+/**
+ * Returns the id of the recovery whose folder has a segment's parts and open proof, by default the newest one's;
+ * undefined for the stream's own folder. A recovery gives its segment another end, and the numbers after it are used
+ * again.
+ */
+export function timelineOf ({ recoveries }: Pick<BackedUpStream, 'recoveries'>, number = Infinity): string | undefined {
+  return recoveries?.findLast(recovery => recovery.number <= number)?.id
+}
+
+/** Returns the segment and the hash of a stream's last block in a run; undefined if the run has none. */
+export function lastBlockOf (
+  { receipt, unsigned }: BackedUpStream
+): { readonly segment: SegmentId, readonly hash: Uint8Array } | undefined {
+  if (unsigned != null) {
+    return { segment: unsigned.segment, hash: idToHash(unsigned.hash) }
+  }
+
+  return receipt == null ? undefined : decodeCertificate(fromBase64(receipt))
+}
+
+/** Returns the segment of a stream's last block in a run, or the empty one with which it begins. */
+export function lastSegmentOf (stream: BackedUpStream): SegmentId | undefined {
+  const { id, firstSegment, openProof } = stream
+  const { certificate } = openProof == null ? {} : decodeOpenProof(fromBase64(openProof))
+
+  return lastBlockOf(stream)?.segment ?? (firstSegment === 0 ? id : certificate && hashToId(certificate.hash))
+}
+
+/** Blocks that a run lacks, because no node had their segments. */
+export interface BackupHole extends HeightRange {
+  /** name of the stream */
+  readonly name: string
+}
+
+export function holesOf (streams: readonly BackedUpStream[]): BackupHole[] {
+  return streams.flatMap(({ name, holes = [] }) => holes.map(([from, to]) => ({ name, from, to })))
+}
+
+/** Returns the field `holes` for the heights of lost segments. */
+export function holesField (lost: readonly HeightRange[]): Pick<BackedUpStream, 'holes'> {
+  return lost.length === 0 ? {} : { holes: joined(lost).map(({ from, to }) => [from, to]) }
+}
+
+export function isInHole ({ holes = [] }: Pick<BackedUpStream, 'holes'>, height: Height): boolean {
+  return holes.some(([from, to]) => from <= height && height < to)
+}
+
+/** Counts a run's streams without the internal ones, and its groups. */
+export function countsOf ({ streams }: Manifest): { readonly streams: number, readonly groups: number } {
+  return {
+    streams: streams.filter(({ name }) => !isInternalStreamName(name)).length,
+    groups: streams.filter(({ name }) => isGroupStreamName(name)).length
+  }
+}
+
+const CHECKSUM = '\n  "sha256": "'
+
+/** Encodes a manifest as JSON whose last field is the SHA-256 of everything before that field's line. */
+export function encodeManifest (manifest: Manifest): Uint8Array {
+  const text = JSON.stringify({ ...manifest, sha256: '' }, undefined, 2)
+  const content = text.slice(0, text.lastIndexOf(CHECKSUM))
+
+  return fromText(`${content}${CHECKSUM}${toHex(sha256(fromText(content)))}"\n}\n`)
+}
+
+/** @throws {InvalidBackupError} if the file is damaged or of a newer version */
+export function decodeManifest (bytes: Uint8Array, path: string): Manifest {
+  const text = toText(bytes)
+  const at = text.lastIndexOf(CHECKSUM)
+  const content = text.slice(0, Math.max(0, at))
+  if (at === -1 || text !== `${content}${CHECKSUM}${toHex(sha256(fromText(content)))}"\n}\n`) {
+    throw new InvalidBackupError(
+      `${path} is damaged: its checksum is wrong. Delete the file: an earlier run can be restored, and the next backup copies only what has changed`
+    )
+  }
+  const { sha256: _, ...manifest } = JSON.parse(text) as Manifest & { readonly sha256: string }
+  checkVersion(manifest.version, path)
+
+  return manifest
+}
+
+/** @throws {InvalidBackupError} */
+function checkVersion (version: unknown, path: string): void {
+  if (version !== BACKUP_VERSION) {
+    throw new InvalidBackupError(
+      `${path} has the format ${
+        String(version)
+      }, and this version of Catenary reads format ${BACKUP_VERSION}. Use the version that wrote it, or a newer one`
+    )
+  }
+}

@@ -1,0 +1,207 @@
+/**
+ * Creates the nodes of a cluster that continues a backup's catalog, and so keeps its id. This is the recovery of the
+ * catalog, which needs no running node. The other streams follow with `restore`.
+ */
+import { join } from 'node:path'
+import { multiaddr } from '@multiformats/multiaddr'
+import { backedUpCatalog, backupSource } from '../backup-source.js'
+import { BackupFolder } from '../backup-folder.js'
+import { systemClock } from '../../../base/clock.js'
+import { TimeLimit } from '../../../base/deadline.js'
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { firstSegment, namedBySeal } from '../../../chain/index.js'
+import { chooseCut, logOf } from '../../../client/admin/choose-cut.js'
+import { recoveredSource } from '../../../client/admin/recover.js'
+import { CatalogStore } from '../../../cluster/catalog-store.js'
+import { archive } from '../../../cluster/state/archive.js'
+import { applySeal, encodeState, partOf } from '../../../cluster/state/catalog-state.js'
+import { members } from '../../../cluster/state/members.js'
+import { recoveryKeys } from '../../../cluster/state/recovery-keys.js'
+import { encodeOpenProof } from '../../../protocols/open/codec.js'
+import { checkSigner, sealByRecovery } from '../../../replication/recovery.js'
+import { openFileStorage } from '../../../storage/index.js'
+import { createClientHost } from '../../../transport/client-host.js'
+import { makeKey, OPERATOR_KEY_FILE, signerOf } from '../../../transport/keys.js'
+import { CATALOG_SHARDS_MAX, initNodes, nodeFolder } from '../../../node/cluster-file.js'
+import type { CertifiedSeal, Recovery, Signer } from '../../../chain/index.js'
+import type { RecoverySource } from '../../../client/admin/recovery-source.js'
+import type { CatalogState } from '../../../cluster/state/catalog-state.js'
+import type { MemberRecord } from '../../../cluster/state/members.js'
+import type { Storage } from '../../../storage/segment-store.js'
+import type { ClusterFile, NodeLayout } from '../../../node/cluster-file.js'
+
+/** how long a former node may take to answer, in ms */
+const ANSWER_TIMEOUT_MS = 5_000
+
+export interface RestoreClusterOptions extends NodeLayout {
+  /** directory or URL of the backup */
+  readonly backup: string
+  /**
+   * One of the catalog's recovery keys, which becomes an operator. `new` creates a key in `operator.key` that only
+   * these nodes trust, and doesn't look for the former nodes: for a drill, or if all recovery keys are lost.
+   */
+  readonly recoveryKey: Signer | 'new'
+  /** peer id of the key of a join secret, with which further nodes may join @default only tickets admit them */
+  readonly joinKey?: string | undefined
+  /** the new keys of earlier restores in this backup's history @default none */
+  readonly trustKeys?: readonly string[] | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface RestoredCluster {
+  readonly cluster: ClusterFile
+  /** that of the catalog */
+  readonly recovery: Recovery
+  /** the run whose catalog was restored, which is always the newest one, and when it began */
+  readonly run: number
+  readonly moment: Date
+  /** the nodes that count as removed from now on */
+  readonly former: ReadonlyArray<Pick<MemberRecord, 'peerId' | 'name'>>
+  /** true if the cluster has used an archive, which a restore can continue */
+  readonly hadArchive: boolean
+}
+
+/**
+ * Like `initCluster`, for the cluster of a backup. The first node gets the catalog's segments, and is the only shard of
+ * the next one until the others have started.
+ *
+ * @throws {InvalidArgumentError} if the key isn't a recovery key, a former node answers, or the clock is before the
+ *   catalog's last block
+ * @throws {InvalidBackupError} naming a damaged file; and as `initCluster`
+ */
+export async function restoreCluster (dir: string, options: RestoreClusterOptions): Promise<RestoredCluster> {
+  const { backup, recoveryKey, joinKey, trustKeys = [], signal = new AbortController().signal, ...layout } = options
+  const folder = await BackupFolder.open(backup, trustKeys)
+  const manifest = await folder.manifest()
+  const state = await backedUpCatalog(folder, signal, manifest)
+  const { genesis, genesisBytes } = state
+  const source = await backupSource(folder, manifest.catalog)
+  const cut = await chooseCut({ genesisBytes, sources: [source], verify: folder.verify, clock: systemClock }, signal)
+  const former = [...partOf(state, members).members.values()]
+  // the recovery's seal detaches the archive
+  const hadArchive = partOf(state, archive).claims.length > 0
+  const isNewKey = recoveryKey === 'new'
+  if (!isNewKey) {
+    checkSigner({ segment: cut.segment, signer: recoveryKey })
+    await checkSilent(former, signal)
+  }
+
+  let recovery: Recovery | undefined
+  const cluster = await initNodes(dir, { ...layout, hasOperatorKey: isNewKey }, async nodes => {
+    const signer = isNewKey ? signerOf(await makeKey(join(dir, OPERATOR_KEY_FILE))) : recoveryKey
+    const { settings } = cut.segment.descriptor
+    const signed = await sealByRecovery({
+      ...logOf(cut, signal),
+      createdAt: genesis.createdAt,
+      receipt: cut.receipt,
+      successor: {
+        shards: nodes.slice(0, 1).map(({ peerId, incarnation, zone }) => ({ peerId, incarnation, zone })),
+        master: 0,
+        capacity: settings.segmentBytes,
+        settings: {
+          ...settings,
+          replication: Math.max(settings.replication, Math.min(nodes.length, CATALOG_SHARDS_MAX)),
+          writers: nodes.map(({ peerId }) => peerId)
+        },
+        recoveryKeys: isNewKey ? [signer.peerId] : partOf(state, recoveryKeys).current
+      },
+      joinKey,
+      now: systemClock.nowMicros(),
+      signer,
+      isNewKey
+    })
+    recovery = signed.recovery
+    applySeal(state, signed.frames.at(-1)!)
+    const seals = [...await source.seals(0, recovery.number, signal), signed.seal]
+    for (const index of nodes.keys()) {
+      const storage = await openFileStorage(nodeFolder(dir, index))
+      try {
+        await CatalogStore.inherit(storage, encodeState(state), state.cluster)
+        if (index === 0) {
+          await storeCatalog(storage, state, seals, [recoveredSource(cut, signed), source], signal)
+        }
+      } finally {
+        await storage.close()
+      }
+    }
+    const trusted = [...trustKeys, ...isNewKey ? [signer.peerId] : []]
+
+    return {
+      cluster: state.cluster,
+      genesisBytes,
+      genesis,
+      nodes,
+      isJoined: true,
+      checkpoint: { number: recovery.number + 1, segment: recovery.next },
+      ...joinKey == null ? {} : { joinKey },
+      ...trusted.length === 0 ? {} : { trustKeys: trusted }
+    }
+  })
+
+  return {
+    cluster,
+    recovery: recovery!,
+    run: manifest.run,
+    moment: new Date(manifest.moment),
+    former: former.map(({ peerId, name }) => ({ peerId, name })),
+    hadArchive
+  }
+}
+
+/** @throws {InvalidArgumentError} if one of the nodes accepts a connection, and proves that it has its key */
+async function checkSilent (nodes: readonly MemberRecord[], signal: AbortSignal): Promise<void> {
+  const host = await createClientHost({})
+  await host.start()
+  const limit = new TimeLimit(systemClock, ANSWER_TIMEOUT_MS, signal)
+  try {
+    const answering = (await Promise.all(nodes.map(async ({ peerId, name, addresses }) => {
+      const connection = await host.libp2p.dial(addresses.map(address => multiaddr(address)), { signal: limit.signal })
+        .catch(() => undefined)
+      return connection?.remotePeer.toString() === peerId ? [`${name} (${peerId})`] : []
+    }))).flat()
+    signal.throwIfAborted()
+    if (answering.length > 0) {
+      throw new InvalidArgumentError(
+        `The cluster can't be restored while its former nodes answer: ${
+          answering.join(', ')
+        }. Stop them permanently. If the cluster still has a majority, restore its streams with catenary restore instead, and for a drill pass --new-key`
+      )
+    }
+  } finally {
+    limit.release()
+    await host.stop()
+  }
+}
+
+/** Stores the sealed segments of the catalog as a repair does. The node opens the next one when it starts. */
+async function storeCatalog (
+  storage: Storage,
+  { cluster: stream, genesisBytes }: CatalogState,
+  seals: readonly CertifiedSeal[],
+  [recovered, backedUp]: readonly [Pick<RecoverySource, 'segment'>, RecoverySource],
+  signal: AbortSignal
+): Promise<void> {
+  for (const [number, { certificate }] of seals.entries()) {
+    const header = number === 0 ? firstSegment(genesisBytes) : namedBySeal(stream, seals[number - 1]!.frameBytes)!
+    const { segment, descriptor, descriptorBytes } = header
+    const copy = await recovered.segment(segment, signal) ?? await backedUp.segment(segment, signal)
+    const store = await storage.create(header)
+    for await (const frame of copy!.frames(descriptor.baseHeight, signal)) {
+      store.append(frame)
+    }
+    await store.sync()
+    await store.seal()
+    await store.close()
+    await storage.putSegmentEntries([{ stream, segment, number, descriptorBytes }])
+    await storage.putShard({
+      stream,
+      segment,
+      number,
+      hardState: { epoch: certificate.epoch, logEpoch: certificate.epoch },
+      state: 'sealed',
+      openProof: encodeOpenProof(copy!.openProof),
+      certificate
+    })
+  }
+  await storage.keepSeals(stream, 0, seals)
+}

@@ -1,0 +1,555 @@
+import { streamPrefix } from '../../archive/store/layout.js'
+import { unlessAborted } from '../../../base/abort.js'
+import {
+  ArchiveDamagedError,
+  BlockNotFoundError,
+  BrokenChainError,
+  ErasedError,
+  InvalidArgumentError,
+  StreamUnavailableError,
+  TrimmedError
+} from '../../../base/errors.js'
+import { abortSignal, callback, Options, whole } from '../../../base/options.js'
+import { countOf, joined } from '../../../chain/heights.js'
+import {
+  anchorEndOf,
+  BlockKind,
+  bytesEqual,
+  erasedRanges,
+  firstKeptBy,
+  firstSegment,
+  hashToId,
+  namedBySeal,
+  parseToken,
+  recoveryOf,
+  verifyProof
+} from '../../../chain/index.js'
+import { toBlocks, VerifiedBatch } from '../../../client/read/block.js'
+import { timestampOf } from '../../../client/read/place.js'
+import { proofBlocksOf } from '../../../client/read/proof-blocks-of.js'
+import { checkedRange, checkOrder, checkStart } from '../../../client/read/read-options.js'
+import { countSurvivors } from '../../../client/read/verify.js'
+import { height, pastTime, place, token } from '../../../client/validators.js'
+import { SealWalk } from '../../../protocols/directory/seal-walk.js'
+import { openSegment, sealedSegment } from './stored-segment.js'
+import type { ArchiveCache } from '../../archive/store/archive-cache.js'
+import type { Clock } from '../../../base/clock.js'
+import type { OptionTable } from '../../../base/options.js'
+import type {
+  CertifiedSeal,
+  Compacted,
+  DescribedSegment,
+  Descriptor,
+  FirstKept,
+  Frame,
+  Height,
+  HeightRange,
+  Proof,
+  Settings,
+  StreamId,
+  Timestamp,
+  VerifySignature
+} from '../../../chain/index.js'
+import type { CallOptions } from '../../../client/options.js'
+import type { StreamBlock } from '../../../client/read/block.js'
+import type { ProveOptions, ReadOptions, VerifyOptions } from '../../../client/read/read-options.js'
+import type { VerifyResult } from '../../../client/read/verify.js'
+import type { From } from '../../../client/validators.js'
+import type { CheckedSeal } from '../../../protocols/directory/seal-walk.js'
+import type { StoredHistory } from './stored-history.js'
+import type { StoredSegment } from './stored-segment.js'
+
+export type ArchivedReadOptions = Pick<ReadOptions, 'from' | 'after' | 'until' | 'limit' | 'signal'>
+export type ArchivedProveOptions = Pick<ProveOptions, 'height' | 'count' | 'signal'>
+export type ArchivedVerifyOptions = Pick<VerifyOptions, 'onProgress' | 'signal'>
+
+export interface ArchivedVerifyResult extends VerifyResult {
+  /**
+   * the token of the last data block; undefined if there is none. Nothing shows whether a bucket withholds its newest
+   * objects, so compare this with a token from elsewhere
+   */
+  readonly token: string | undefined
+}
+
+const READ_OPTIONS = new Options(
+  'stream',
+  { from: place, after: token, until: place, limit: whole(0).or(0), signal: abortSignal } satisfies OptionTable<
+    ArchivedReadOptions
+  >
+)
+const PROVE_OPTIONS = new Options(
+  'prove',
+  { height: height.needed, count: whole(1).or(1), signal: abortSignal } satisfies OptionTable<ArchivedProveOptions>
+)
+const VERIFY_OPTIONS = new Options(
+  'verify',
+  { onProgress: callback(), signal: abortSignal } satisfies OptionTable<ArchivedVerifyOptions>
+)
+const NEVER = new AbortController().signal
+
+/** @internal */
+export interface ArchivedStreamParts {
+  readonly history: StoredHistory
+  readonly cache: ArchiveCache
+  readonly verify: VerifySignature
+  readonly clock: Clock
+  /** opens the companion of a compacted stream */
+  readonly open: (stream: StreamId, options: CallOptions) => Promise<ArchivedStream>
+  /** is called with blocks that lack their data; undefined if these aren't accepted */
+  readonly onErased: ((heights: HeightRange) => void) | undefined
+}
+
+/**
+ * A stream in an archive or a backup, as far as it was stored there when it was opened. Everything that it returns is
+ * verified from the stream's id.
+ *
+ * All calls throw `ArchiveUnavailableError` if the store fails, and `ArchiveDamagedError` if an object is missing or
+ * damaged: they never skip blocks. They throw `TrimmedError` for a trimmed position, and `BrokenChainError` for a block
+ * without data, unless the archive was opened with `acceptErased`.
+ */
+export class ArchivedStream {
+  readonly id: StreamId
+  /** the name in its genesis, which doesn't prove which stream it is */
+  readonly name: string
+  readonly #parts: ArchivedStreamParts
+  readonly #first: DescribedSegment
+  readonly #walk: SealWalk
+  /** the segment that the last seal names, or the one that it locks */
+  #newest: DescribedSegment
+  /** the segment that was proven last, from which a walk to a later one begins */
+  #proven: DescribedSegment
+  #open: Promise<StoredSegment> | undefined
+
+  private constructor (parts: ArchivedStreamParts) {
+    const { history: { genesisBytes, seals }, verify, clock } = this.#parts = parts
+    this.#first = this.#newest = this.#proven = firstSegment(genesisBytes)
+    this.id = this.#first.stream
+    this.name = this.#first.descriptor.settings.name
+    this.#walk = new SealWalk({
+      peers: () => ['the pages of seals'],
+      ask: async (_, { from, limit }) => seals.slice(from, from + limit),
+      verify,
+      clock
+    })
+  }
+
+  /** @internal */
+  static async open (parts: ArchivedStreamParts): Promise<ArchivedStream> {
+    const stream = new ArchivedStream(parts)
+    const { length } = parts.history.seals
+    if (length > 0) {
+      const last = await stream.#described(length - 1)
+      stream.#newest = (await stream.#sealOf(last)).next ?? last
+    }
+
+    return stream
+  }
+
+  /** the settings in the newest stored descriptor */
+  get settings (): Settings {
+    return this.#newest.descriptor.settings
+  }
+
+  /** the height after the last stored block of any kind */
+  get end (): Height {
+    const { seals, last } = this.#parts.history
+
+    return last?.receipt.end ?? seals.at(-1)?.certificate.end ?? 0
+  }
+
+  /** Returns the verified seals of all sealed segments, for a file of seals. @internal */
+  async seals (signal: AbortSignal): Promise<readonly CertifiedSeal[]> {
+    const { seals } = this.#parts.history
+    for (let number = 0; number < seals.length; number++) {
+      signal.throwIfAborted()
+      await this.#sealOf(await this.#described(number))
+    }
+
+    return seals
+  }
+
+  /** Yields the data blocks in order, up to the last stored one. */
+  stream (options?: ArchivedReadOptions): AsyncGenerator<StreamBlock, void, undefined> {
+    return toBlocks(this.batches(options))
+  }
+
+  /** Like `stream`, but yields the blocks of up to 1 MiB of frames at a time. */
+  batches (options: ArchivedReadOptions = {}): AsyncGenerator<VerifiedBatch, void, undefined> {
+    const checked = checkedRange(READ_OPTIONS.of(options), 'until')
+    checkStart(checked)
+
+    return this.#read(checked)
+  }
+
+  /** Returns the block with a token. @throws {BlockNotFoundError} {@link ErasedError} if its data was erased */
+  async fetch (blockToken: string, { signal }: CallOptions = {}): Promise<StreamBlock> {
+    const at = await unlessAborted(this.#heightOf(token.needed.check(blockToken, 'fetch: token')), signal)
+    for await (const batch of this.#batches(at, at + 1, signal)) {
+      const [block] = new VerifiedBatch({ ...batch, withErased: true }).blocks()
+      if (block?.isErased === true) {
+        throw new ErasedError(at)
+      }
+      if (block != null) {
+        return block
+      }
+    }
+
+    throw new BlockNotFoundError(blockToken)
+  }
+
+  /**
+   * Returns the height of the first block that isn't older than `time`; the end if there is none.
+   *
+   * @param time - a Date, microseconds since 1970, or text: a date, a time or an age
+   */
+  async heightAt (time: Date | Timestamp | string, { signal }: CallOptions = {}): Promise<Height> {
+    return await unlessAborted(this.#heightAt(timestampOf(pastTime.needed.check(time, 'heightAt: time'))), signal)
+  }
+
+  /**
+   * Creates a proof of the block with a token, or of blocks at heights, like `prove` of a cluster's stream. It contains
+   * at most the blocks of one segment, and is verified before it is returned.
+   *
+   * @throws {BlockNotFoundError} {@link TooLargeError}
+   */
+  async prove (blocks: string | ArchivedProveOptions): Promise<Proof> {
+    const { height: from, count, signal } = PROVE_OPTIONS.of(
+      typeof blocks === 'string' ? { height: (await this.fetch(blocks)).height } : blocks
+    )
+    const { history: { genesisBytes }, verify } = this.#parts
+    const stored = from < this.end ? await this.#stored(this.#numberAt(from)) : undefined
+    if (stored == null || from >= stored.receipt.end) {
+      throw this.#notFound(`height ${from}`)
+    }
+    // a proof with the shards' own receipt is valid without accepting the recovery
+    const ofShards = stored.seal && recoveryOf(stored.seal)?.receipt
+    const receipt = ofShards != null && from < ofShards.end ? ofShards : stored.receipt
+    const to = Math.min(from + count, receipt.end)
+    const until = anchorEndOf(to, receipt)
+    const seals: CertifiedSeal[] = []
+    for await (const step of this.#walk.toward(this.#first, stored.described.descriptor.number, signal ?? NEVER)) {
+      seals.push(...step.seals)
+    }
+    const proof: Proof = {
+      genesisBytes,
+      seals,
+      receipt,
+      from,
+      to,
+      ...(await proofBlocksOf(this.#batches(from, until, signal, to), { from, to, until }))!,
+      path: await stored.pathOf(to, receipt),
+      ...receipt.recovered === true ? { recoveryFrame: stored.seal!.frameBytes } : {}
+    }
+    await verifyProof(proof, verify, { recoveries: 'any' })
+
+    return proof
+  }
+
+  /** Verifies every seal from the genesis on, every stored byte of the kept segments, and the survivors. */
+  async verify (options: ArchivedVerifyOptions = {}): Promise<ArchivedVerifyResult> {
+    const { onProgress, signal } = VERIFY_OPTIONS.of(options)
+    const { seals, damage } = this.#parts.history
+    const kept = this.#kept
+    let tally: Tally = { data: 0, seal: 0, snapshot: 0, producers: 0, frames: 0, bytes: 0, erased: 0, last: undefined }
+    for (let number = 0; number < this.#count; number++) {
+      signal?.throwIfAborted()
+      if (number < kept.number) {
+        await this.#sealOf(await this.#described(number))
+        continue
+      }
+      const stored = await this.#stored(number)
+      const before = tally
+      let erased: HeightRange[] = []
+      await stored.verify(() => {
+        ;[tally, erased] = [{ ...before }, []]
+        return frames => {
+          addTo(tally, frames, stored.described)
+          erased = erased.concat(frames.flatMap(frame => erasedRanges(frame)))
+          onProgress?.({ height: frames.at(-1)!.end, end: this.end, bytes: tally.bytes })
+        }
+      }, signal)
+      this.#checkErased(joined(erased))
+      tally.erased += countOf(erased)
+    }
+    if (damage != null) {
+      throw damage
+    }
+    const { frames, bytes, erased, last, ...blocks } = tally
+    const { compacted } = this.#newest.descriptor
+
+    return {
+      stream: this.id,
+      from: kept.height,
+      to: Math.max(kept.height, this.end),
+      ...kept.number === 0 ? {} : { trimmed: { segments: kept.number, to: kept.height } },
+      ...compacted == null ? {} : { survivors: await countSurvivors(compacted, this.#generation(compacted, signal)) },
+      genesis: true,
+      locked: this.#newest.descriptor.number < seals.length,
+      segments: Math.max(0, this.#count - kept.number),
+      frames,
+      bytes,
+      blocks,
+      erased,
+      certificates: seals.length,
+      recoveries: seals.flatMap(seal => recoveryOf(seal) ?? []),
+      token: last
+    }
+  }
+
+  /** Yields the blocks of a generation. @throws {BrokenChainError} unless they end with its manifest */
+  async *#generation (
+    { companion, planHeight, manifestHeight, manifestHash }: Compacted,
+    signal: AbortSignal | undefined
+  ): AsyncGenerator<VerifiedBatch, void, undefined> {
+    const stream = await this.#parts.open(companion, { signal })
+    let last: Frame | undefined
+    for await (const batch of stream.batches({ from: planHeight, until: manifestHeight + 1, signal })) {
+      last ??= batch.frames.find(({ end }) => end > manifestHeight)
+      yield batch
+    }
+    if (last == null || !bytesEqual(last.lastHash, manifestHash)) {
+      throw new BrokenChainError(`the companion of ${this.name} lacks the generation that it names`, manifestHeight)
+    }
+  }
+
+  /** Returns true if a segment is one of the stream's. @internal */
+  hasSegment (segment: string): boolean {
+    return this.#numberOf(segment) !== -1
+  }
+
+  /** the number of stored segments, including trimmed ones */
+  get #count (): number {
+    const { seals, last } = this.#parts.history
+
+    return seals.length + Number(last != null)
+  }
+
+  get #kept (): FirstKept {
+    return firstKeptBy(this.#newest.descriptor, this.#newest.segment) ?? { number: 0, id: this.id, height: 0 }
+  }
+
+  async *#read (
+    { from = 'start', after, until, limit, signal }: ReturnType<typeof READ_OPTIONS.of>
+  ): AsyncGenerator<VerifiedBatch, void, undefined> {
+    const start = await unlessAborted(this.#heightOf(after ?? from), signal) + Number(after != null)
+    const end = until == null ? Infinity : await unlessAborted(this.#heightOf(until), signal)
+    checkOrder(start - Number(after != null), end, 'until')
+    let left = limit === 0 ? Infinity : limit
+    for await (const whole of this.#batches(start, end, signal, 0)) {
+      const batch = whole.first(left)
+      const [erased] = this.#parts.onErased == null ? erasedIn(batch) : []
+      yield erased == null ? batch : new VerifiedBatch({ ...batch, to: erased.from })
+      this.#checkErased(erasedIn(batch))
+      left -= batch.count
+      if (left === 0) {
+        return
+      }
+    }
+    if (end > this.end && this.#parts.history.damage != null) {
+      throw this.#parts.history.damage
+    }
+  }
+
+  /**
+   * Yields the stored blocks with the heights `[from, until)`.
+   *
+   * @param checkedTo - missing data below this height must be accepted @default all
+   */
+  async *#batches (
+    from: Height,
+    until: Height,
+    signal: AbortSignal | undefined,
+    checkedTo = until
+  ): AsyncGenerator<VerifiedBatch, void, undefined> {
+    for (let number = this.#numberAt(from); number < this.#count; number++) {
+      if (this.#claimed(number).baseHeight >= until) {
+        return
+      }
+      const stored = await unlessAborted(this.#stored(number), signal)
+      const { described: { segment, descriptor: { baseHeight, shards }, descriptorBytes }, receipt } = stored
+      const place = { segment, number, descriptorBytes, shards, commitEnd: receipt.end, node: '', withErased: false }
+      for (let next = Math.max(from, baseHeight); next < Math.min(until, receipt.end);) {
+        const frames = await unlessAborted(stored.framesAt(next), signal)
+        const to = Math.min(until, frames.at(-1)!.end)
+        const batch = new VerifiedBatch({ ...place, frames, from: next, to, confirmedBy: receipt.signatures.length })
+        this.#checkErased(erasedIn(batch, checkedTo))
+        yield batch
+        next = to
+      }
+    }
+  }
+
+  #checkErased (ranges: readonly HeightRange[]): void {
+    const { onErased } = this.#parts
+    for (const { from, to } of ranges) {
+      if (onErased == null) {
+        throw new BrokenChainError(
+          `the blocks from there to height ${
+            to - 1
+          } lack their data, and only the cluster knows whether it was erased or stripped. If it was erased, pass --accept-erased, or the option acceptErased`,
+          from
+        )
+      }
+      onErased({ from, to })
+    }
+  }
+
+  async #heightOf (position: From): Promise<Height> {
+    if (typeof position === 'number' || position === 'end') {
+      return position === 'end' ? this.end : position
+    }
+    if (position === 'start') {
+      return this.#newest.descriptor.compacted == null ? this.#kept.height : 0
+    }
+    if (position instanceof Date) {
+      return await this.#heightAt(timestampOf(position))
+    }
+    const number = this.#numberOf(position.slice(0, position.indexOf('.')))
+    if (number !== -1 && number < this.#kept.number) {
+      throw this.#trimmed()
+    }
+    const found = number === -1 ? undefined : await (await this.#stored(number)).heightOf(parseToken(position).block)
+    if (found == null) {
+      throw this.#notFound(position)
+    }
+
+    return found
+  }
+
+  async #heightAt (time: Timestamp): Promise<Height> {
+    const first = this.#lastWhere(({ baseTimestamp }) => baseTimestamp < time)
+    if (first > 0 && this.#claimed(first).baseTimestamp >= time) {
+      throw this.#trimmed() // earlier segments may contain the time
+    }
+    for (let number = first; number < this.#count; number++) {
+      const found = await (await this.#stored(number)).heightAt(time)
+      if (found != null) {
+        return found
+      }
+    }
+
+    return this.end
+  }
+
+  /** Returns the number of the segment with a height, or of the one before its gap. @throws {TrimmedError} */
+  #numberAt (height: Height): number {
+    if (height < this.#kept.height) {
+      throw this.#trimmed()
+    }
+
+    return this.#lastWhere(({ baseHeight }) => baseHeight <= height)
+  }
+
+  /** Returns -1 unless the segment is stored, or was trimmed. */
+  #numberOf (segment: string): number {
+    const { seals, last } = this.#parts.history
+
+    return last?.receipt.segment === segment
+      ? seals.length
+      : seals.findIndex(({ certificate }) => certificate.segment === segment)
+  }
+
+  /** Returns the last kept segment with a property, or the first one. `#stored` then proves what was compared. */
+  #lastWhere (holds: (descriptor: Descriptor) => boolean): number {
+    let low = this.#kept.number
+    for (let high = this.#count - 1; low < high;) {
+      const middle = Math.ceil((low + high) / 2)
+      ;[low, high] = holds(this.#claimed(middle)) ? [middle, high] : [low, middle - 1]
+    }
+
+    return low
+  }
+
+  /** Returns a segment's descriptor without verifying it. */
+  #claimed (number: number): Descriptor {
+    const named = number === 0 ? this.#first : namedBySeal(this.id, this.#parts.history.seals[number - 1]!.frameBytes)
+    if (named == null) {
+      throw this.#damagedSeals(`the seal of segment ${number - 1} ends the stream, but more follow`)
+    }
+
+    return named.descriptor
+  }
+
+  async #stored (number: number): Promise<StoredSegment> {
+    const { history: { seals, last }, cache, clock } = this.#parts
+    const described = await this.#described(number)
+    if (number > 0 && described.segment !== hashToId(seals[number - 1]!.certificate.hash)) {
+      throw this.#damagedSeals(`they don't lead to segment ${number}`)
+    }
+    if (number < seals.length) {
+      return sealedSegment(cache, { ...described, seal: (await this.#sealOf(described)).seal }, clock)
+    }
+    this.#open ??= openSegment(described, last!.receipt, last!.frames())
+
+    return await this.#open.catch((err: unknown) => {
+      this.#open = undefined
+      throw err
+    })
+  }
+
+  /** Returns a segment as the seals prove it. */
+  async #described (number: number): Promise<DescribedSegment> {
+    let segment = this.#proven.descriptor.number <= number ? this.#proven : this.#first
+    await this.#verifying(async () => {
+      for await (const { next } of this.#walk.toward(segment, number, NEVER)) {
+        segment = next
+      }
+    })
+
+    return segment
+  }
+
+  async #sealOf (segment: DescribedSegment): Promise<CheckedSeal> {
+    const [checked] = await this.#verifying(async () => await this.#walk.next(segment, NEVER, 1))
+    this.#proven = checked!.next ?? segment
+
+    return checked!
+  }
+
+  async #verifying<T> (walk: () => Promise<T>): Promise<T> {
+    return await walk().catch((err: unknown) => {
+      throw err instanceof StreamUnavailableError ? this.#damagedSeals(err.reasons.join('; '), err) : err
+    })
+  }
+
+  #damagedSeals (reason: string, cause?: Error): ArchiveDamagedError {
+    return new ArchiveDamagedError(`${streamPrefix(this.id)}seals/*`, reason, undefined, undefined, { cause })
+  }
+
+  #trimmed (): Error {
+    const { height, id } = this.#kept
+
+    return this.#newest.descriptor.compacted == null
+      ? new TrimmedError(this.id, height, id)
+      : new InvalidArgumentError(
+        `${this.name} is compacted below height ${height}, and only a cluster can read its survivors. Read from that height, or restore the backup`
+      )
+  }
+
+  /** A block may be in the segment whose objects are damaged. */
+  #notFound (what: string): Error {
+    return this.#parts.history.damage ?? new BlockNotFoundError(what)
+  }
+}
+
+interface Tally extends Record<keyof typeof BlockKind | 'frames' | 'bytes' | 'erased', number> {
+  /** the token of the last data block */
+  last: string | undefined
+}
+
+function addTo (tally: Tally, frames: readonly Frame[], { segment }: DescribedSegment): void {
+  for (const frame of frames) {
+    tally[BlockKind[frame.kind] as keyof typeof BlockKind] += frame.count
+    tally.frames++
+    tally.bytes += frame.length
+  }
+  const data = frames.findLast(({ kind }) => kind === BlockKind.data)
+  tally.last = data == null ? tally.last : `${segment}.${hashToId(data.lastHash)}`
+}
+
+/** Returns the heights of a batch's blocks that lack their data, below a height. */
+function erasedIn ({ frames, from, to }: VerifiedBatch, below = to): HeightRange[] {
+  return joined(frames.flatMap(frame => erasedRanges(frame)))
+    .map(range => ({ from: Math.max(range.from, from), to: Math.min(range.to, to, below) }))
+    .filter(range => range.from < range.to)
+}

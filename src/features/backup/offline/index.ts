@@ -1,0 +1,13 @@
+/** Reading an archive or a backup without a cluster. */
+import '../../../base/polyfill.js'
+
+export { openArchive } from './open-archive.js'
+export type { Archive, ArchivedStreamSummary, OpenArchiveOptions } from './open-archive.js'
+export type { ArchiveFork } from './stored-history.js'
+export type {
+  ArchivedProveOptions,
+  ArchivedReadOptions,
+  ArchivedStream,
+  ArchivedVerifyOptions,
+  ArchivedVerifyResult
+} from './archived-stream.js'

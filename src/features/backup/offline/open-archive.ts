@@ -1,0 +1,222 @@
+import { ArchiveCache } from '../../archive/store/archive-cache.js'
+import { ArchivedSegment } from '../../archive/store/archived-segment.js'
+import { checkMarker, listStream } from '../../archive/store/layout.js'
+import { openStore } from '../../archive/store/open-store.js'
+import { systemClock } from '../../../base/clock.js'
+import { BlockNotFoundError, InvalidArgumentError } from '../../../base/errors.js'
+import { abortSignal, callback, flag, listOf, objectWith, Options } from '../../../base/options.js'
+import { firstSegment, isHashId, ownNameOf, trusting } from '../../../chain/index.js'
+import { peer, token } from '../../../client/validators.js'
+import { verifySignature } from '../../../transport/signatures.js'
+import { ArchivedStream } from './archived-stream.js'
+import { backedUpStreams } from './backed-up-streams.js'
+import { archivedStreams } from './stored-history.js'
+import type { Marker } from '../../archive/store/layout.js'
+import type { ObjectStore } from '../../archive/store/object-store.js'
+import type { OptionTable } from '../../../base/options.js'
+import type { DescribedSegment, HeightRange, StreamId, VerifySignature } from '../../../chain/index.js'
+import type { CallOptions } from '../../../client/options.js'
+import type { ArchiveFork, StoredStreams } from './stored-history.js'
+
+export interface OpenArchiveOptions {
+  /**
+   * Skips blocks without data, instead of failing at them. Only the cluster knows whether such data was erased, or
+   * stripped by the bucket @default false
+   */
+  readonly acceptErased?: boolean | undefined
+  /** with `acceptErased`: is called with the heights `[from, to)` of the blocks without data that a call meets */
+  readonly onErased?: ((heights: HeightRange & { readonly stream: StreamId }) => void) | undefined
+  /**
+   * Is called when a stream is opened of which the archive also has another history, from this segment on. The stream
+   * has the history of a recovery, or else the one that was written later.
+   */
+  readonly onFork?: ((fork: ArchiveFork) => void) | undefined
+  /** peer ids that may sign recoveries although the stream doesn't name them, as in a drill @default none */
+  readonly trustKeys?: readonly string[] | undefined
+  /** has the `AWS_…` variables for the endpoint, the region and the keys @default process.env */
+  readonly env?: Readonly<Record<string, string | undefined>> | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface ArchivedStreamSummary {
+  readonly stream: StreamId
+  /** the name in its genesis, such as `orders`, or `orders/3` for a partition. Removed streams may share it */
+  readonly name: string
+}
+
+const OPTIONS = new Options(
+  'openArchive',
+  {
+    acceptErased: flag.or(false),
+    onErased: callback(),
+    onFork: callback(),
+    trustKeys: listOf(peer),
+    env: objectWith<NonNullable<OpenArchiveOptions['env']>>('an object'),
+    signal: abortSignal
+  } satisfies OptionTable<OpenArchiveOptions>
+)
+
+/**
+ * Opens an archive or a backup for reading, without a cluster. Close it after use. A backup is read as of its newest
+ * run.
+ *
+ * @param location - `s3://BUCKET/PREFIX`, a directory, or the `https://` URL of a bucket that anyone may read and list.
+ *   Browsers can only open the last kind, and no backups
+ * @throws {InvalidArgumentError} if the location is neither an archive nor a backup
+ * @throws {ArchiveUnavailableError}
+ */
+export async function openArchive (location: string, options: OpenArchiveOptions = {}): Promise<Archive> {
+  const checked = OPTIONS.of(options)
+  if (typeof location !== 'string' || location === '') {
+    throw new InvalidArgumentError('openArchive: location must be a URL or the path of a directory')
+  }
+  const store = openStore(location, { env: checked.env })
+  try {
+    const marker = await checkMarker(store, { signal: checked.signal })
+    const verify = trusting(verifySignature, checked.trustKeys)
+    const streams = marker.format === 'backup'
+      ? await backedUpStreams(store, checked.trustKeys)
+      : archivedStreams(store, verify, checked.onFork)
+
+    return new Archive({ ...checked, store, marker, streams, verify })
+  } catch (err) {
+    store.close()
+    throw err
+  }
+}
+
+interface ArchiveParts extends Pick<OpenArchiveOptions, 'acceptErased' | 'onErased'> {
+  readonly store: ObjectStore
+  readonly marker: Marker
+  readonly streams: StoredStreams
+  readonly verify: VerifySignature
+}
+
+/** An archive or a backup, opened for reading. Returned by `openArchive`. */
+export class Archive implements AsyncDisposable {
+  readonly format: 'archive' | 'backup'
+  /** the id of its cluster, according to `catenary.json` */
+  readonly cluster: StreamId
+  readonly #parts: ArchiveParts
+  readonly #cache: ArchiveCache
+
+  /** @internal */
+  constructor (parts: ArchiveParts) {
+    const { store, marker, verify } = this.#parts = parts
+    this.format = marker.format
+    this.cluster = marker.cluster
+    this.#cache = new ArchiveCache({
+      store,
+      verify,
+      clock: systemClock,
+      notDue: () => [],
+      explainMissing: async (segment, signal) => await explainTrimmed(store, segment, signal)
+    })
+  }
+
+  /** Lists the stored streams by their names. In an archive, this lists all objects. */
+  async listStreams ({ signal }: CallOptions = {}): Promise<ArchivedStreamSummary[]> {
+    return (await this.#parts.streams.geneses(signal)).map(bytes => {
+      const { stream, descriptor: { settings } } = firstSegment(bytes)
+      return { stream, name: ownNameOf(settings) }
+    }).sort((a, b) => a.name === b.name ? 0 : a.name < b.name ? -1 : 1)
+  }
+
+  /**
+   * Opens a stream, or one partition. Only an id proves which stream it is: a bucket can make up one of any name.
+   *
+   * @throws {InvalidArgumentError} if no stream or several have the name or the id
+   * @throws {ArchiveDamagedError} {@link ArchiveUnavailableError}
+   */
+  async openStream (nameOrId: string, { signal }: CallOptions = {}): Promise<ArchivedStream> {
+    const { store, streams, verify, acceptErased, onErased } = this.#parts
+    const stream = isHashId(nameOrId) ? nameOrId : await this.#idOf(nameOrId, signal)
+    const history = stream == null ? undefined : await streams.history(stream, signal)
+    if (stream == null || history == null) {
+      throw new InvalidArgumentError(
+        `${store.location} has no stream ${nameOrId}. ${
+          this.format === 'archive'
+            ? 'An archive only has sealed segments, so a small stream may be missing'
+            : 'Check the name'
+        }`
+      )
+    }
+    const report = (heights: HeightRange): void => onErased?.({ stream, ...heights })
+
+    return await ArchivedStream.open({
+      history,
+      cache: this.#cache,
+      verify,
+      clock: systemClock,
+      open: async (companion, options) => await this.openStream(companion, options),
+      onErased: acceptErased === true ? report : undefined
+    })
+  }
+
+  /** Opens the stream that has a token's segment. It may have to open all streams. @throws {BlockNotFoundError} */
+  async openStreamOf (blockToken: string, { signal }: CallOptions = {}): Promise<ArchivedStream> {
+    const [segment] = token.needed.check(blockToken, 'openStreamOf: token').split('.') as [string]
+    let failure: Error | undefined
+    for (const { stream } of await this.listStreams({ signal })) {
+      try {
+        const opened = await this.openStream(stream, { signal })
+        if (opened.hasSegment(segment)) {
+          return opened
+        }
+      } catch (err) {
+        signal?.throwIfAborted()
+        failure ??= err as Error // the block may be in another stream
+      }
+    }
+
+    throw failure ?? new BlockNotFoundError(blockToken)
+  }
+
+  /** Ends all reads, and closes the connections. */
+  close (): void {
+    this.#cache.close()
+    this.#parts.store.close()
+  }
+
+  async [Symbol.asyncDispose] (): Promise<void> {
+    this.close()
+  }
+
+  async #idOf (name: string, signal: AbortSignal | undefined): Promise<StreamId | undefined> {
+    const all = await this.listStreams({ signal })
+    const named = all.filter(summary => summary.name === name)
+    const partitions = all.filter(summary =>
+      summary.name.startsWith(`${name}/`) && /^\d+$/.test(summary.name.slice(name.length + 1))
+    )
+    if (partitions.length > 0) {
+      throw new InvalidArgumentError(
+        `${name} has partitions, which are read one at a time. Name one of them, such as ${partitions.at(-1)!.name}`
+      )
+    }
+    const found = named.length > 0 ? named : all.filter(summary => `${summary.name}/0` === name)
+    if (found.length > 1) {
+      throw new InvalidArgumentError(
+        `${found.length} streams have had the name ${name}. Name one by its id: ${
+          found.map(({ stream }) => stream).join(', ')
+        }`
+      )
+    }
+
+    return found[0]?.stream
+  }
+}
+
+/** Nodes delete trimmed objects even if they can't upload the seal that proves the trim, or not yet. */
+async function explainTrimmed (
+  store: ObjectStore,
+  { stream, descriptor }: DescribedSegment,
+  signal: AbortSignal
+): Promise<string | undefined> {
+  const [first] = (await listStream(store, stream, { signal })).objects
+  if (first == null || first.number <= descriptor.number) {
+    return undefined
+  }
+  const { height } = await ArchivedSegment.placeIn(store, first, { signal })
+
+  return `${store.location} has no objects below height ${height}. If the stream was trimmed after its last upload, read from that height. Otherwise the objects are lost`
+}

@@ -1,0 +1,121 @@
+/** Reads and writes the parts of an open segment in a backup: frames without a header. */
+import { createHash } from 'node:crypto'
+import { newObjectId } from '../archive/store/layout.js'
+import { systemClock } from '../../base/clock.js'
+import { CatenaryError } from '../../base/errors.js'
+import { follows, FRAME_BYTES_MAX, frameLengthAt, parseFrame, verifyFrame } from '../../chain/index.js'
+import { placePrefix } from './stream-files.js'
+import type { Frame, Height, StreamId } from '../../chain/index.js'
+import type { BackupFolder } from './backup-folder.js'
+import type { OpenPart } from './stream-files.js'
+
+const READ_BYTES = 4 * FRAME_BYTES_MAX
+
+/** Consecutive frames, and the memory that they share. */
+export interface FramePiece {
+  readonly bytes: Uint8Array
+  readonly frames: readonly Frame[]
+}
+
+type ChainEnd = Pick<Frame, 'end' | 'lastHash' | 'timestamp'>
+
+/**
+ * Yields the frames of consecutive parts, and verifies each of them and its link to the previous one.
+ *
+ * @param prevHash - what the first frame follows @default anything
+ * @throws {InvalidBackupError} naming a part that is damaged or missing
+ */
+export async function* readParts (
+  folder: BackupFolder,
+  parts: readonly OpenPart[],
+  prevHash?: Uint8Array
+): AsyncGenerator<FramePiece, void, undefined> {
+  let last: ChainEnd | undefined = prevHash && { end: parts[0]?.from ?? 0, lastHash: prevHash, timestamp: 0 }
+  for (const { key, bytes: size, from, end } of parts) {
+    for (let offset = 0; offset < size;) {
+      const bytes = await folder.store.get(key, { range: { from: offset, to: Math.min(size, offset + READ_BYTES) } })
+      if (bytes == null) {
+        throw folder.damaged(key, 'the file is missing')
+      }
+      const frames: Frame[] = []
+      let at = 0
+      for (
+        let length = frameLengthAt(bytes);
+        length > 0 && at + length <= bytes.length;
+        length = frameLengthAt(bytes, at)
+      ) {
+        const frame = checked(bytes.subarray(at, at + length), last)
+        if (typeof frame === 'string') {
+          throw folder.damaged(key, frame)
+        }
+        frames.push(frame)
+        last = frame
+        at += length
+      }
+      if (at === 0) {
+        throw folder.damaged(key, `it has no valid frame at height ${last?.end ?? from}`)
+      }
+      offset += at
+      yield { bytes: bytes.subarray(0, at), frames }
+    }
+    if (last?.end !== end) {
+      throw folder.damaged(key, `it doesn't end at height ${end}`)
+    }
+  }
+}
+
+/** Returns the hash of the block below a height. @throws {InvalidBackupError} unless a frame of the parts ends there */
+export async function hashBelow (folder: BackupFolder, parts: readonly OpenPart[], end: Height): Promise<Uint8Array> {
+  const part = parts.find(part => end <= part.end)!
+  for await (const { frames } of readParts(folder, [part])) {
+    const last = frames.find(frame => frame.end === end)
+    if (last != null) {
+      return Uint8Array.from(last.lastHash)
+    }
+  }
+
+  throw folder.damaged(part.key, `it has no frame that ends at height ${end}`)
+}
+
+/**
+ * Writes a part under a new key.
+ *
+ * @param kind - `part` for frames that aren't known to be those that the shards have signed, which no run uses
+ * @param pieces - is called more than once, and must return the same bytes
+ */
+export async function writePart (
+  folder: BackupFolder,
+  stream: StreamId,
+  { number, timeline, from, end }: Omit<OpenPart, 'key' | 'bytes' | 'modifiedMs'>,
+  kind: 'frames' | 'part',
+  pieces: () => AsyncIterable<Uint8Array>
+): Promise<OpenPart> {
+  const hash = createHash('md5')
+  let bytes = 0
+  for await (const piece of pieces()) {
+    hash.update(piece)
+    bytes += piece.length
+  }
+  const md5 = hash.digest()
+
+  return await folder.retrying(async () => {
+    const key = `${placePrefix(stream, { number, timeline })}-open-${from}-${end}-${newObjectId(systemClock)}.${kind}`
+    await folder.store.put(key, { bytes, md5, chunks: pieces() })
+    return { key, bytes, modifiedMs: Math.floor(systemClock.nowMicros() / 1000), number, timeline, from, end }
+  })
+}
+
+/** Returns a valid frame, or what is wrong with it. */
+function checked (bytes: Uint8Array, last: ChainEnd | undefined): Frame | string {
+  try {
+    const frame = parseFrame(bytes)
+    const fault = last == null ? undefined : follows(frame, last.end, last.lastHash, last.timestamp)
+
+    return fault ?? (verifyFrame(frame) ? frame : `the hashes of the blocks from height ${frame.height} on are wrong`)
+  } catch (err) {
+    if (!(err instanceof CatenaryError)) {
+      throw err
+    }
+    return err.message
+  }
+}

@@ -1,0 +1,137 @@
+/** Lets a restored cluster continue its archive, so that the archived segments don't have to return to the nodes. */
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { joined } from '../../../chain/heights.js'
+import { recoveryOf } from '../../../chain/index.js'
+import { RUNS_MAX } from '../../../cluster/state/erasures.js'
+import type { ObjectStore } from '../../archive/store/object-store.js'
+import type { HeightRange } from '../../../chain/index.js'
+import type { RecoveryPlan } from '../../../client/admin/recover.js'
+import type { Client, Stream } from '../../../client/index.js'
+import type { ArchiveSource } from './archive-source.js'
+
+/** What a restore leaves in the archive of one stream. */
+export interface ArchivedPart {
+  /** the segments from the first kept one up to this number stay there */
+  readonly below: number
+  /** the number of these segments */
+  readonly segments: number
+  /** the heights of those that neither the archive nor the backup has */
+  readonly missing: readonly HeightRange[]
+}
+
+/**
+ * Keeps a drill from taking the archive of the cluster that still runs. A restore with a recovery key has checked that
+ * the former nodes are silent. One with a new key hasn't, and only a client that trusts this key can verify its
+ * catalog. The age of the claim would tell nothing, because it is also recent right after a disaster.
+ *
+ * @throws {InvalidArgumentError} if the cluster was restored with a new key, and doesn't use an archive yet
+ */
+export async function checkNotDrill (client: Client, { location }: ObjectStore, signal: AbortSignal): Promise<void> {
+  const isTrusting = (client.trustKeys ?? []).length > 0
+  if (isTrusting && !(await client.cluster.archive.status({ inspect: false, signal })).enabled) {
+    throw new InvalidArgumentError(
+      `Nothing was restored, because a trusted key suggests a drill, which would take the archive ${location} from the original cluster and could delete its objects. In a drill, restore without the archive. If the original cluster is gone, or this is a copy of its archive, pass takeOver (--take-over on the command line)`
+    )
+  }
+}
+
+/**
+ * Claims the archive for this cluster, and enables it.
+ *
+ * @throws {InvalidArgumentError} unless all nodes use this archive
+ */
+export async function takeOver (client: Client, store: ObjectStore, signal: AbortSignal): Promise<void> {
+  const claims = async (): Promise<string[]> => {
+    const keys: string[] = []
+    for await (const { key } of store.list('claims/', { signal })) {
+      keys.push(key)
+    }
+    return keys
+  }
+  const before = await claims()
+  const { enabled: wasEnabled } = await client.cluster.archive.status({ inspect: false, signal })
+  const { nodes } = await client.cluster.archive.enable({ takeOver: true, signal })
+  if ((await claims()).every(key => before.includes(key))) {
+    if (!wasEnabled) {
+      await client.cluster.archive.disable({ signal })
+    }
+    throw new InvalidArgumentError(
+      `The nodes use the archive ${
+        nodes[0]!.location
+      }, which is not ${store.location}, and nothing was restored. Start them with this one as their --archive`
+    )
+  }
+}
+
+/**
+ * Finds the segments that can stay in the archive: all up to the first one that only the backup has, because a single
+ * number records them.
+ *
+ * @param backupHas - returns true if the backup has the segment with this number
+ */
+export async function archivedPartOf (
+  { needs, cut: { segment, isLocked } }: RecoveryPlan,
+  source: ArchiveSource,
+  backupHas: (number: number) => boolean
+): Promise<ArchivedPart> {
+  const { number: last, firstKept, settings, compacted } = segment.descriptor
+  const first = firstKept?.number ?? 0
+  // the newest sealed segment stays on the nodes
+  const end = needs === 'nothing' && !isLocked ? last - 1 : last
+  const missing: HeightRange[] = []
+  let below = first
+  if (source.numbered(last)?.segment === segment.segment && settings.keyIndex !== true && compacted == null) {
+    for (let number = first; number < end; number++) {
+      if (await source.has(number)) {
+        below = number + 1
+      } else if (backupHas(number)) {
+        break
+      } else {
+        missing.push({ from: heightOf(source, number), to: heightOf(source, number + 1) })
+      }
+    }
+  }
+
+  return { below, segments: below - first, missing: joined(missing.filter(({ to }) => to <= heightOf(source, below))) }
+}
+
+function heightOf (source: ArchiveSource, number: number): number {
+  return source.numbered(number)!.descriptor.baseHeight
+}
+
+/**
+ * Returns the blocks whose data the archive lacks, although the catalog has no erasure of them.
+ *
+ * @throws {InvalidArgumentError} if they are in the segment with a lock that only the archive has: nodes accept it only
+ *   after the erasure, which they can't check without it
+ */
+export async function erasedSince (
+  { name, cut, listed }: RecoveryPlan,
+  source: ArchiveSource
+): Promise<HeightRange[]> {
+  const { number: newest, firstKept } = cut.segment.descriptor
+  const recovery = listed == null ? undefined : recoveryOf(listed)
+  // the archive may continue the history that a recovery has cut off
+  const isCutOff = recovery != null && source.numberOf(recovery.next) == null &&
+    source.numberOf(cut.segment.segment) == null
+  const last = isCutOff ? recovery.number - 1 : newest
+  const erased: HeightRange[][] = []
+  for (let number = firstKept?.number ?? 0; number <= last; number++) {
+    erased.push(await source.notDue(number))
+  }
+  const hasIntactCopy = [...cut.copies].some(([other, copy]) => other !== source && copy?.certificate != null)
+  if (cut.isLocked && !isCutOff && erased.at(-1)!.length > 0 && !hasIntactCopy) {
+    throw new InvalidArgumentError(
+      `it was locked after the backup, and data of its last segment was erased, so nodes wouldn't accept that segment. Restore it without --archive, which keeps the blocks of the backup: catenary restore DIRECTORY --stream ${name}. To see the later ones: catenary read ${name} --archive URL`
+    )
+  }
+
+  return joined(erased.flat())
+}
+
+/** Requests the erasure of blocks without a delay. */
+export async function eraseAgain (stream: Stream, ranges: readonly HeightRange[], signal: AbortSignal): Promise<void> {
+  for (let at = 0; at < ranges.length; at += RUNS_MAX) {
+    await stream.erasures.repeat(ranges.slice(at, at + RUNS_MAX), signal)
+  }
+}

@@ -1,0 +1,329 @@
+/** Restores streams as copies under other names, with new ids, times and tokens. */
+import { InvalidArgumentError, StreamNotFoundError } from '../../../base/errors.js'
+import {
+  BlockKind,
+  bytesEqual,
+  decodeGenesis,
+  fromBase64,
+  isInternalStreamName,
+  partitionCountOf,
+  partitionName,
+  pipelineProducerId,
+  pipelineProducerName,
+  wholeNameOf
+} from '../../../chain/index.js'
+import { isIn, joined } from '../../../chain/heights.js'
+import { partOf } from '../../../cluster/state/catalog-state.js'
+import { erasures, erasuresOf } from '../../../cluster/state/erasures.js'
+import { framesOfSegment, segmentsOf } from '../backed-up-frames.js'
+import { backedUpCatalog } from '../backup-source.js'
+import { currentCatalog, isGone } from '../catalog-replay.js'
+import { inParallel } from '../../../base/in-parallel.js'
+import { generationIn, survivorsOf } from '../backed-up-survivors.js'
+import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
+import type { Client, Stream } from '../../../client/index.js'
+import type { CatalogState } from '../../../cluster/state/catalog-state.js'
+import type { BackedUpStream, Manifest } from '../manifest.js'
+import type { Found, Runs } from './runs.js'
+import type { RestoreReport, Restoring } from './types.js'
+
+const STREAMS_AT_ONCE = 4
+
+/**
+ * Copies the chosen streams. An interrupted copy of the same run continues where it stopped.
+ *
+ * @param cluster - the client's cluster
+ * @throws {InvalidArgumentError} if a stream with the same name exists, before anything is written: also one that was
+ *   copied from another run, or to which others have written since
+ */
+export async function copyStreams (
+  restoring: Restoring,
+  prefix: string,
+  cluster: StreamId
+): Promise<Pick<RestoreReport, 'streams' | 'skipped'>> {
+  const { client, runs, options, signal, onDone } = restoring
+  const { streams: all, missing = [] } = runs.chosen
+  const internal = options.streams?.find(isInternalStreamName)
+  if (internal != null) {
+    throw new InvalidArgumentError(`${internal} is the state of a group or a pipeline, which can't be copied`)
+  }
+  const isCopied = (name: string): boolean => !isInternalStreamName(name)
+  const names = options.streams ?? all.filter(({ name, settings }) => isCopied(name) && settings.partition == null)
+    .map(({ name }) => name)
+  const wholes = await inParallel(
+    [...new Set(names)],
+    1,
+    async name => await partitionsOf(runs, await runs.named(name))
+  )
+  const chosen = wholes.flat()
+  const targets = await findTargets(client, chosen, prefix, signal)
+  const state = cluster === runs.folder.cluster
+    ? await currentCatalog(client, cluster, signal)
+    : await backedUpCatalog(runs.folder, signal)
+
+  const created = await inParallel(wholes, STREAMS_AT_ONCE, async partitions => {
+    const streams = await targetsOf(
+      client,
+      partitions,
+      { prefix, exists: targets.has(partitions[0]!.backedUp.id) },
+      signal
+    )
+    return partitions.map((found, index) => ({ ...found, target: streams[index]! }))
+  })
+  const copies = created.flat()
+  let done = 0
+  await inParallel(copies, STREAMS_AT_ONCE, async ({ target, ...found }) => {
+    await copyBlocks(restoring, found, target, erasedOf(found.backedUp, state))
+    onDone(++done, copies.length)
+  })
+  // last, so that others write only to complete streams
+  for (const { manifest, backedUp, target } of copies) {
+    await finish(client, backedUp, { target, copier: copierOf(manifest) }, signal)
+  }
+
+  return {
+    streams: copies.map(({ target: { name, id }, backedUp: { holes = [] } }) => ({
+      name,
+      stream: id,
+      recovery: undefined,
+      missing: holes.map(([from, to]) => ({ from, to }))
+    })),
+    skipped: (options.streams == null ? missing.filter(isCopied) : []).map(name => ({
+      name,
+      reason: `it was unavailable during run ${runs.chosen.run}. To copy it from an earlier run, pass --stream ${name}`
+    }))
+  }
+}
+
+/** Includes pending erasures, because they would never reach the copy. */
+function erasedOf ({ id, erased }: BackedUpStream, state: CatalogState): HeightRange[] {
+  const requested = erasuresOf(partOf(state, erasures), id).flatMap(({ runs }) => runs)
+
+  return joined([...requested, ...erased.map(([from, to]) => ({ from, to }))].sort((a, b) => a.from - b.from))
+}
+
+/** Returns all partitions of a stream. @throws {InvalidArgumentError} for a later partition, or if one is in no run */
+async function partitionsOf (runs: Runs, first: Found): Promise<Found[]> {
+  const { name, settings } = first.backedUp
+  if (settings.partition != null) {
+    throw new InvalidArgumentError(`${name} is a partition: copy ${wholeNameOf({ name, ...settings })} instead`)
+  }
+  const isOwn = ({ genesis }: BackedUpStream): boolean =>
+    decodeGenesis(fromBase64(genesis)).partitionOf === first.backedUp.id
+  // a partition that was being added may be ahead of the first one's settings
+  const count = Math.max(
+    partitionCountOf(settings),
+    1 + first.manifest.streams.filter(({ settings }) => settings.partition != null).filter(isOwn).length
+  )
+  const partitions = [first]
+  while (partitions.length < count) {
+    const next = partitionName(name, partitions.length)
+    const found = await runs.named(next)
+    if (!isOwn(found.backedUp)) {
+      throw new InvalidArgumentError(`No run of the backup has the partition ${next}, and nothing was restored`)
+    }
+    partitions.push(found)
+  }
+
+  return partitions
+}
+
+/** Returns the copy's partitions. @param exists - an interrupted restore has created it */
+async function targetsOf (
+  client: Client,
+  partitions: readonly Found[],
+  { prefix, exists }: { readonly prefix: string, readonly exists: boolean },
+  signal: AbortSignal
+): Promise<readonly Stream[]> {
+  const { name, settings: { content = 'bytes', erasable = false, retention, compact: _, ...others } } =
+    partitions[0]!.backedUp
+  const settings = {
+    ...others,
+    ...retention == null ? {} : { retention },
+    content,
+    erasable,
+    partitions: partitions.length,
+    writers: [],
+    readers: [],
+    admins: []
+  }
+  const whole = exists
+    ? await client.openPartitioned(prefix + name, { signal })
+    : await client.createStream(prefix + name, settings, { signal })
+
+  return whole.partitions
+}
+
+async function copyBlocks (
+  { runs: { folder }, signal, onRead }: Restoring,
+  { manifest, backedUp }: Found,
+  target: Stream,
+  erased: readonly HeightRange[]
+): Promise<void> {
+  const { locked: isComplete } = await target.info({ last: 1, signal })
+  if (isComplete) {
+    return
+  }
+  const writer = await target.copyWriter(copierOf(manifest), backedUp.id, { signal })
+  try {
+    if (writer.next === 0 && (await target.tail({ signal })).token != null) {
+      throw new InvalidArgumentError(
+        `${target.name} was restored before, and so many clients have written to it since that it isn't known how far. Remove it, or choose another prefix`
+      )
+    }
+    const generation = await generationIn(folder, manifest, backedUp)
+    for await (const survivors of generation == null ? [] : survivorsOf(folder, generation)) {
+      for (const { height, data, bytes } of survivors) {
+        if (height >= writer.next && !isIn(erased, height)) {
+          await writer.write(data, height, signal)
+          await onRead(bytes.length)
+        }
+      }
+    }
+    const from = Math.max(writer.next, generation?.horizon ?? 0)
+    const files = await folder.files(backedUp.id)
+    for (
+      const segment of (await segmentsOf(folder, backedUp)).filter(({ end, isLost }) => !isLost && end > from)
+    ) {
+      for await (const frame of framesOfSegment(folder, files, segment, backedUp)) {
+        if (frame.kind === BlockKind.data && frame.end > writer.next) {
+          for (const cursor = frame.cursor(); cursor.next();) {
+            if (cursor.height >= writer.next && !cursor.isErased && !isIn(erased, cursor.height)) {
+              await writer.write(cursor.data, cursor.height, signal)
+            }
+          }
+          await onRead(frame.length)
+        }
+      }
+    }
+    await writer.flush(signal)
+  } finally {
+    writer.close()
+  }
+}
+
+/** Returns the name of the producer of restored blocks, as if it were a pipeline's. Each run has its own. */
+function copierOf ({ moment }: Manifest): string {
+  return `restore-${Date.parse(moment).toString(36)}`
+}
+
+/**
+ * Returns the ids of the streams whose copies an interrupted restore of the same run has created. @throws
+ * {InvalidArgumentError} if other streams have the names, or others have written to these
+ */
+async function findTargets (
+  client: Client,
+  streams: readonly Found[],
+  prefix: string,
+  signal: AbortSignal
+): Promise<ReadonlySet<StreamId>> {
+  const targets = new Set<StreamId>()
+  const taken: string[] = []
+  await inParallel(streams, STREAMS_AT_ONCE, async ({ manifest, backedUp: { id, name, settings } }) => {
+    const opening = settings.partition == null
+      ? client.openPartitioned(prefix + name, { signal }).then(({ partitions }) => partitions[0])
+      : client.openStream(prefix + name, { signal })
+    const found = await opening.catch((err: unknown) => {
+      if (err instanceof StreamNotFoundError) {
+        return undefined
+      }
+      throw err
+    })
+    if (found == null) {
+      return
+    }
+    const state = found.id === id
+      ? 'foreign'
+      : await stateOf(found, pipelineProducerId(pipelineProducerName(copierOf(manifest), id)), signal)
+    if (state === 'restored') {
+      targets.add(id)
+    } else {
+      taken.push(state === 'used' ? `${found.name} (restored before, and written to by others since)` : found.name)
+    }
+  })
+  if (taken.length > 0) {
+    throw new InvalidArgumentError(
+      `${taken.slice(0, 5).join(', ')}${taken.length > 5 ? ` and ${taken.length - 5} others` : ''} exist${
+        taken.length === 1 ? 's' : ''
+      } already, and nothing was restored. Remove the existing streams, or choose another prefix`
+    )
+  }
+
+  return targets
+}
+
+/**
+ * Returns `restored` if the stream only has copies by this producer, or is as empty as a restore creates it; `used` if
+ * others have written to it after the copies.
+ */
+async function stateOf (
+  target: Stream,
+  copier: Uint8Array,
+  signal: AbortSignal
+): Promise<'restored' | 'used' | 'foreign'> {
+  const isCopyAt = async (from: Height): Promise<boolean | undefined> => {
+    // frames, because blocks whose data was erased count, too
+    for await (const { frames } of target.frames({ from, fresh: true, signal })) {
+      const frame = frames.find(({ kind, end }) => kind === BlockKind.data && end > from)
+      if (frame != null) {
+        return bytesEqual(frame.producer, copier)
+      }
+    }
+    return undefined
+  }
+  const { segments } = await target.info({ signal })
+  const first = segments[0]!.baseHeight
+  const isCopy = await isCopyAt(first)
+  if (isCopy == null) {
+    // other streams have an admin at first: the key that creates them
+    const isCreatedByRestore = target.genesis != null &&
+      decodeGenesis(target.genesis).descriptor.settings.admins.length === 0
+    return first === 0 && isCreatedByRestore ? 'restored' : 'foreign'
+  }
+  if (!isCopy) {
+    return 'foreign'
+  }
+  const { height } = await target.tail({ signal })
+
+  return height == null || await isCopyAt(height) !== false ? 'restored' : 'used'
+}
+
+/** Sets the stream's own permissions unless it has some already, and locks it if it was locked. */
+async function finish (
+  client: Client,
+  { id, settings, isLocked }: BackedUpStream,
+  { target, copier }: { readonly target: Stream, readonly copier: string },
+  signal: AbortSignal
+): Promise<void> {
+  const { writers, readers, admins, compact } = settings
+  const now = target.settings
+  // only now, because records from before the setting may have no keys
+  if (compact != null && now.compact == null && !isLocked) {
+    await target.alter({ compact }, { signal })
+  }
+  if (
+    [...now.writers, ...now.readers, ...now.admins].length === 0 && [...writers, ...readers, ...admins].length > 0
+  ) {
+    await target.alter({ writers, readers, admins }, { signal })
+  }
+  if (isLocked) {
+    await target.lock({ signal })
+  }
+  // if the original is in the same cluster, its erasures apply to the copies, too
+  if (!await exists(client, id, signal)) {
+    await target.pipeline(copier).delete({ signal }).catch((err: unknown) => {
+      if (!isGone(err)) {
+        throw err
+      }
+    })
+  }
+}
+
+async function exists (client: Client, stream: StreamId, signal: AbortSignal): Promise<boolean> {
+  return await client.openStream(stream, { signal }).then(() => true, (err: unknown) => {
+    if (isGone(err)) {
+      return false
+    }
+    throw err
+  })
+}

@@ -1,0 +1,340 @@
+/** Finds out what a restore has to do for each stream. It changes nothing. */
+import { mayTrimBefore } from '../../../actors/maintenance/retention.js'
+import { CatenaryError, InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../../base/errors.js'
+import {
+  fromBase64,
+  governingName,
+  hashToId,
+  isInternalStreamName,
+  partitionName,
+  targetOfPipelineStream,
+  totalsAfter
+} from '../../../chain/index.js'
+import { partOf } from '../../../cluster/state/catalog-state.js'
+import { erasures } from '../../../cluster/state/erasures.js'
+import { partitionCount } from '../../../cluster/state/partitions.js'
+import { streams } from '../../../cluster/state/streams.js'
+import { segmentsOf, verifySegment } from '../backed-up-frames.js'
+import { backupSource } from '../backup-source.js'
+import { currentCatalog, namedStreams } from '../catalog-replay.js'
+import { inParallel } from '../../../base/in-parallel.js'
+import { ArchiveSource } from './archive-source.js'
+import { archivedPartOf, erasedSince } from './attach-archive.js'
+import type { Descriptor, HeightRange, Settings, Signer, StreamId } from '../../../chain/index.js'
+import type { RecoveryPlan, Survey } from '../../../client/admin/recover.js'
+import type { RecoverySource } from '../../../client/admin/recovery-source.js'
+import type { CatalogState } from '../../../cluster/state/catalog-state.js'
+import type { Found } from './runs.js'
+import type { PlannedStream, RestoredStream, Restoring, SkippedStream } from './types.js'
+
+/** A node answers 16 calls of a client at a time. */
+export const STREAMS_AT_ONCE = 8
+const RANGES_NAMED = 20
+/** puts a stream before those that belong to it, and its partitions in their order */
+const NAMES = new Intl.Collator('en', { numeric: true })
+
+export interface Step {
+  readonly planned: PlannedStream
+  readonly plan: RecoveryPlan
+  readonly found: Found | undefined
+  /** the stream's sources in the backup and the archive, as far as it has them */
+  readonly backups: readonly RecoverySource[]
+  /** undefined unless the restore continues an archive */
+  readonly archive: ArchiveStep | undefined
+  /** those that the stream continues with */
+  readonly settings: Settings
+  /** undefined for the client's key */
+  readonly signer: Signer | undefined
+}
+
+export interface ArchiveStep {
+  readonly source: ArchiveSource
+  /** returns true if the backup has the segment with this number */
+  readonly backupHas: (number: number) => boolean
+}
+
+interface Candidate {
+  readonly name: string
+  readonly stream: StreamId
+  readonly found: Found | undefined
+  readonly isPurged: boolean
+}
+
+interface Steps {
+  readonly steps: Step[]
+  /** the streams that a recent restore has completed */
+  readonly repeated: RestoredStream[]
+  /** the streams that can't be restored */
+  readonly skipped: SkippedStream[]
+  /** names of the purged streams that are to return */
+  readonly purged: ReadonlySet<string>
+}
+
+/** @throws {InvalidArgumentError} if the backup lacks a named stream, or no key may sign one of the recoveries */
+export async function planRestore (restoring: Restoring): Promise<Steps> {
+  const { client, runs, options: { streams: names }, signal } = restoring
+  const { recoverer } = client
+  const state = await currentCatalog(client, runs.folder.cluster, signal)
+  const steps: Step[] = []
+  const repeated: RestoredStream[] = []
+  const skipped: SkippedStream[] = []
+  const purged = new Set<string>()
+
+  // each family is a named stream with those that belong to it; without names, all streams are one
+  for (const name of names == null ? [undefined] : new Set(names)) {
+    const family = name == null ? await candidates(restoring, state) : familyOf(await runs.named(name), state)
+    if (typeof family === 'string') {
+      skipped.push({ name: name!, reason: family })
+      continue
+    }
+    const before = steps.length + repeated.length + skipped.length
+    await inParallel(family, STREAMS_AT_ONCE, async candidate => {
+      const { name, stream, isPurged } = candidate
+      if (isPurged) {
+        purged.add(name)
+      }
+      try {
+        const { isNeeded, ...step } = await stepOf(restoring, candidate, state)
+        const recovery = step.plan.needs === 'nothing' ? step.plan.recovery : undefined
+        if (isNeeded) {
+          steps.push(step)
+        } else if (recovery != null && recoverer.isRecent(recovery)) {
+          repeated.push({ name, stream, recovery, missing: [] })
+        }
+      } catch (err) {
+        skipped.push(skippedBy(err, name, signal))
+      }
+    })
+    if (steps.length + repeated.length + skipped.length === before && family.length > 0) {
+      skipped.push({
+        name: name ?? 'every stream',
+        reason:
+          'it has a majority of its shards and all of its segments. To get its earlier state as a copy, pass --prefix'
+      })
+    }
+  }
+
+  const unique = [...new Map(steps.map(step => [step.planned.stream, step])).values()]
+  for (const { plan, signer } of unique.filter(({ plan }) => plan.needs === 'signing')) {
+    recoverer.checkKey(plan, { signer })
+  }
+  const erased = unique.map(({ planned }) => planned).filter(({ erased }) => erased.length > 0)
+  if (erased.length > 0 && restoring.options.acceptErased !== true) {
+    throw new InvalidArgumentError(
+      `The archive lacks data that the catalog has no erasure of, and nothing was restored: ${
+        erased.map(({ name, erased }) => `${name} at the heights ${describeHeights(erased)}`).join('; ')
+      }. If it was erased after the backup, pass acceptErased (--accept-erased on the command line), which requests its erasure again. Otherwise the archive was tampered with: restore without it`
+    )
+  }
+
+  return { steps: unique.sort((a, b) => NAMES.compare(a.planned.name, b.planned.name)), repeated, skipped, purged }
+}
+
+/** Names the first ranges. */
+function describeHeights (ranges: readonly HeightRange[]): string {
+  const named = ranges.slice(0, RANGES_NAMED).map(({ from, to }) => to === from + 1 ? from : `${from} to ${to - 1}`)
+
+  return `${named.join(', ')}${
+    ranges.length > named.length ? ` and in ${ranges.length - named.length} more ranges` : ''
+  }`
+}
+
+/** Turns the failure of one stream into its reason. @throws those errors that concern all streams */
+export function skippedBy (err: unknown, name: string, signal: AbortSignal): SkippedStream {
+  signal.throwIfAborted()
+  if (!(err instanceof CatenaryError) || err instanceof NotAllowedError) {
+    throw err
+  }
+
+  return { name, reason: err.message }
+}
+
+async function candidates ({ runs }: Restoring, state: CatalogState): Promise<Candidate[]> {
+  return await inParallel(
+    namedStreams(state),
+    1,
+    async ({ name, stream }) => ({ name, stream, found: await runs.newest(stream), isPurged: false })
+  )
+}
+
+/** Returns a stream of the backup with its partitions, groups and pipelines, or why it can't be restored. */
+function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogState): Candidate[] | string {
+  const { byName, byId, purged } = partOf(state, streams)
+  const named = byId.get(id)
+  const holder = byName.get(name)
+  if (holder != null && holder.stream !== id) {
+    return `another stream has its name. Pass --prefix, or first: catenary stream remove ${name}`
+  }
+  if (named?.purgeAt != null) {
+    return `it is removed, and not yet purged. Undo that: catenary stream restore ${id}`
+  }
+  const later = [
+    ...manifest.streams,
+    ...namedStreams(state).map(({ name, genesis }) => ({ name, ...genesis.descriptor }))
+  ]
+    .filter(other => other.name === partitionName(name, other.settings.partition ?? 0))
+  const partitions = new Set([name, ...later.map(other => other.name)])
+  const isOfFamily = (other: { readonly name: string }): boolean =>
+    other.name === name || partitions.has(ownerOf(other.name))
+  const inRun = new Map(manifest.streams.filter(isOfFamily).map(backedUp => [backedUp.id, { manifest, backedUp }]))
+  // a group that was deleted on its own stays deleted
+  const returning = named == null || named.hasReturned === true
+    ? [...inRun.values()].filter(({ backedUp }) => purged.has(backedUp.id) && !byName.has(backedUp.name))
+    : []
+
+  return [
+    ...namedStreams(state).filter(isOfFamily)
+      .map(({ name, stream }) => ({ name, stream, found: inRun.get(stream), isPurged: false })),
+    ...returning.map(found => ({ name: found.backedUp.name, stream: found.backedUp.id, found, isPurged: true }))
+  ]
+}
+
+/** Returns the name of the stream that a group, a pipeline or a companion belongs to; others unchanged. */
+function ownerOf (name: string): string {
+  return governingName(name) === name ? targetOfPipelineStream(name) ?? name : governingName(name)
+}
+
+async function stepOf (
+  restoring: Restoring,
+  candidate: Candidate,
+  state: CatalogState
+): Promise<Step & { readonly isNeeded: boolean }> {
+  const { client, options: { keepAll = false, recoveryKeys = [] }, signal } = restoring
+  const { name, stream, found, isPurged } = candidate
+  const survey = await client.recoverer.survey(
+    stream,
+    signal,
+    isPurged ? fromBase64(found!.backedUp.genesis) : undefined
+  )
+  // the objects of a purged stream are being deleted
+  const withArchive = isPurged ? undefined : state
+  const { plan, backups, archive } = await planWith(restoring, survey, found, withArchive).catch(
+    async (err: unknown) => {
+      throw err instanceof InvalidBackupError ? await withIntactRun(err, restoring, survey, found!) : err
+    }
+  )
+  const { recoveryKeys: named = [], settings: { retention, ...others } } = plan.cut.segment.descriptor
+  const isKept = retention == null || (keepAll && plan.needs === 'signing' && !isInternalStreamName(name))
+  const action = isPurged ? 'return' : plan.needs === 'nothing' ? 'complete' : 'recover'
+  const archived = archive && await archivedPartOf(plan, archive.source, archive.backupHas)
+  const erased = archive == null ? [] : await erasedSince(plan, archive.source)
+  const isNeeded = action !== 'complete' || erased.length > 0 || await lacksSegments(restoring, plan)
+  const trimmedBytes = isKept || !isNeeded || found == null
+    ? 0
+    : await trimmedOf(restoring, found, archive?.source, retention)
+
+  return {
+    planned: {
+      name,
+      stream,
+      action,
+      run: found?.manifest.run,
+      cut: plan.cut.height,
+      trimmedBytes,
+      archived: archived?.segments ?? 0,
+      erased
+    },
+    plan,
+    found,
+    backups,
+    archive,
+    settings: isKept ? others : { ...others, retention },
+    signer: recoveryKeys.find(({ peerId }) => named.includes(peerId)) ?? recoveryKeys[0],
+    isNeeded
+  }
+}
+
+/** @param state - the catalog's state, if the archive is to be used */
+async function planWith (
+  { client, runs: { folder }, archive: store, signal }: Restoring,
+  survey: Survey,
+  found: Found | undefined,
+  state?: CatalogState
+): Promise<Pick<Step, 'plan' | 'backups' | 'archive'>> {
+  const { stream, name, genesisBytes } = survey
+  const backups = found == null ? [] : [await backupSource(folder, found.backedUp)]
+  let archive: ArchiveStep | undefined
+  if (store != null && state != null && !isInternalStreamName(name)) {
+    const named = partOf(state, streams)
+    const source = await ArchiveSource.open({
+      store,
+      genesisBytes,
+      backup: backups[0],
+      partitions: partitionCount(named, named.byId.get(stream)!),
+      due: partOf(state, erasures).due.get(stream) ?? [],
+      verify: folder.verify,
+      signal
+    })
+    // it has only the beginning of a segment that was open
+    const backedUp = found == null ? [] : await segmentsOf(folder, found.backedUp)
+    const complete = new Set(
+      backedUp.filter(({ isLost, endHash, descriptor: { number } }) =>
+        !isLost && hashToId(endHash) === source.numbered(number + 1)?.segment
+      ).map(({ descriptor }) => descriptor.number)
+    )
+    archive = { source, backupHas: number => complete.has(number) }
+    backups.push(source)
+  }
+
+  return { plan: await client.recoverer.plan(survey, backups, signal), backups, archive }
+}
+
+/** Adds the newest run from which the stream can be recovered to the error of a damaged file. */
+async function withIntactRun (
+  err: InvalidBackupError,
+  restoring: Restoring,
+  survey: Survey,
+  damaged: Found
+): Promise<InvalidArgumentError> {
+  let advice = 'No earlier run of it is intact'
+  for await (const found of restoring.runs.with(survey.stream)) {
+    const { run } = found.manifest
+    if (run < damaged.manifest.run && await planWith(restoring, survey, found).then(() => true, () => false)) {
+      advice = `Its newest intact run is ${run}: pass --stream ${survey.name} --run ${run}`
+      break
+    }
+  }
+
+  return new InvalidArgumentError(`${err.message}. ${advice}`, { cause: err })
+}
+
+async function lacksSegments ({ client, signal }: Restoring, { stream, members, cut }: RecoveryPlan): Promise<boolean> {
+  if (cut.isLocked && members.every(member => cut.copies.get(member)?.certificate == null)) {
+    return true
+  }
+
+  return (await client.recoverer.missing(await client.openStream(stream, { signal }), signal)).length > 0
+}
+
+async function trimmedOf (
+  { client, runs }: Restoring,
+  { backedUp }: Found,
+  archive: ArchiveSource | undefined,
+  retention: NonNullable<Settings['retention']>
+): Promise<number> {
+  const now = client.recoverer.nowMicros
+  const segments = await segmentsOf(runs.folder, backedUp)
+  const descriptors = segments.map(({ descriptor }) => descriptor)
+  let lastBytes = 0
+  for (const last of segments.slice(-1).filter(({ isLost }) => !isLost)) {
+    await verifySegment(runs.folder, await runs.folder.files(backedUp.id), last, backedUp, bytes => lastBytes += bytes)
+  }
+  const after = (): Descriptor | undefined => archive?.numbered(backedUp.firstSegment + descriptors.length)?.descriptor
+  for (let next = after(); next != null; next = after()) {
+    descriptors.push(next)
+    lastBytes = 0
+  }
+  if (descriptors.length === 0) {
+    return 0
+  }
+  const starts = descriptors.map(({ baseBytes = 0, baseFull = 0, baseTimestamp }) => ({
+    baseBytes,
+    baseFull,
+    baseTimestamp
+  }))
+  // the last one gets its seal now
+  const end = { ...totalsAfter(descriptors.at(-1)!, lastBytes, false), baseTimestamp: now }
+  const kept = [...starts, end].findLast(start => mayTrimBefore(start, end, retention, now))
+
+  return kept == null ? 0 : kept.baseBytes - starts[0]!.baseBytes
+}

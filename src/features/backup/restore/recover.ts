@@ -1,0 +1,161 @@
+/** Carries out the plan of a restore: first makes every stream writable, and then serves the older segments. */
+import { ArchiveDamagedError, InvalidBackupError, StreamExistsError } from '../../../base/errors.js'
+import { isInternalStreamName } from '../../../chain/index.js'
+import { inParallel } from '../../../base/in-parallel.js'
+import { archivedPartOf, eraseAgain } from './attach-archive.js'
+import { skippedBy, STREAMS_AT_ONCE } from './plan.js'
+import type { HeightRange, SegmentId } from '../../../chain/index.js'
+import type { RecoverySource } from '../../../client/admin/recovery-source.js'
+import type { ArchiveSource } from './archive-source.js'
+import type { Step } from './plan.js'
+import type { RestoredStream, RestoreReport, Restoring, SkippedStream } from './types.js'
+
+export async function recoverStreams (
+  restoring: Restoring,
+  steps: readonly Step[]
+): Promise<Pick<RestoreReport, 'streams' | 'skipped' | 'damage'>> {
+  const { client, options: { skip }, signal, onRead, onDone } = restoring
+  const { recoverer } = client
+  const skipped: SkippedStream[] = []
+  const damage = new Set<string>()
+  /** Returns the results of the streams that didn't fail. */
+  const forEach = async <T extends Step, R>(all: readonly T[], atOnce: number, work: (step: T) => Promise<R>) =>
+    (await inParallel(all, atOnce, async step =>
+      await work(step).then(result => [result], (err: unknown) => {
+        skipped.push(skippedBy(err, step.planned.name, signal))
+        return []
+      }))).flat()
+  onDone(0, steps.length)
+
+  // in order, so that a stream returns before those that belong to it
+  const named = await forEach(steps, 1, async step => {
+    if (step.planned.action === 'return') {
+      await recoverer.bringBack(step.plan, signal).catch((err: unknown) => {
+        // a concurrent restore was faster
+        if (!(err instanceof StreamExistsError) || err.stream !== step.planned.stream) {
+          throw err
+        }
+      })
+    }
+    return step
+  })
+
+  // groups and pipelines continue as soon as their own streams are back
+  const isInternal = ({ planned }: Step): number => Number(isInternalStreamName(planned.name))
+  const writable = await forEach(
+    named.toSorted((a, b) => isInternal(a) - isInternal(b)),
+    STREAMS_AT_ONCE,
+    async step => {
+      const { plan, backups, settings, signer } = step
+      const lost = await leaveInArchive(restoring, step)
+      return { ...step, lost, ...await recoverer.carryOut(plan, backups, { signer, skip, settings }, signal) }
+    }
+  )
+
+  let done = 0
+  const streams = await forEach(writable, STREAMS_AT_ONCE, async step => {
+    const { planned: { name, stream, action, erased }, plan, found, backups, archive, lost, recovery } = step
+    const { number, firstKept } = plan.cut.segment.descriptor
+    const sources = backups.map(source =>
+      servedFrom(source === archive?.source ? withoutErased(archive.source, damage) : source, onRead, damage)
+    )
+    const offered = { from: firstKept?.number ?? 0, to: number + Number(plan.cut.isLocked), sources }
+    if (sources.length > 0 && offered.from < offered.to) {
+      await recoverer.serve(plan, offered, signal)
+    }
+    const opened = await client.openStream(stream, { signal })
+    // it waits for the new segment's master
+    await opened.heightOf('end', { signal })
+    await eraseAgain(opened, erased, signal)
+    const missing = [...lost, ...await recoverer.missing(opened, signal)]
+    const restored: RestoredStream = { name, stream, recovery, missing }
+    onDone(++done, steps.length)
+    if (action !== 'return') {
+      return restored
+    }
+    const { writers, readers, admins } = found!.backedUp.settings
+
+    return { ...restored, formerLists: { writers, readers, admins } }
+  })
+
+  return { streams, skipped, damage: [...damage] }
+}
+
+/**
+ * Records the segments that stay in the archive, before any node begins to copy them. Returns the heights of those
+ * that are lost.
+ */
+async function leaveInArchive (
+  { client, signal }: Restoring,
+  { plan, archive }: Step
+): Promise<readonly HeightRange[]> {
+  if (archive == null) {
+    return []
+  }
+  // until it was taken over, the former nodes could delete objects
+  await archive.source.list()
+  const { below, segments, missing } = await archivedPartOf(plan, archive.source, archive.backupHas)
+  if (segments > 0 && below > plan.archivedBelow) {
+    await client.recoverer.recordArchived(plan, below, signal)
+  }
+
+  return missing
+}
+
+/**
+ * Returns the archive without the segments that nodes would reject, because the erasure of their data isn't due yet.
+ */
+function withoutErased (source: ArchiveSource, damage: Set<string>): Pick<RecoverySource, 'seals' | 'segment'> {
+  return {
+    seals: async (from, limit) => await source.seals(from, limit),
+    segment: async segment => {
+      const number = source.numberOf(segment)
+      if (number == null || (await source.notDue(number)).length === 0) {
+        return await source.segment(segment)
+      }
+      damage.add(
+        `segment ${segment} lacks erased data in the archive. Run the restore again, which can then provide it`
+      )
+      return undefined
+    }
+  }
+}
+
+/** Returns a source that reports its bytes, and that lacks a segment once its file has turned out to be damaged. */
+function servedFrom (
+  source: Pick<RecoverySource, 'seals' | 'segment'>,
+  onRead: Restoring['onRead'],
+  damage: Set<string>
+): Pick<RecoverySource, 'seals' | 'segment'> {
+  const damaged = new Set<SegmentId>()
+  const giveUp = (segment: SegmentId, err: unknown): undefined => {
+    if (!(err instanceof InvalidBackupError || err instanceof ArchiveDamagedError)) {
+      throw err
+    }
+    damaged.add(segment)
+    damage.add(err.message)
+  }
+
+  return {
+    seals: async (from, limit, signal) => await source.seals(from, limit, signal),
+    segment: async (segment, signal) => {
+      const copy = damaged.has(segment)
+        ? undefined
+        : await source.segment(segment, signal).catch((err: unknown) => giveUp(segment, err))
+
+      return copy == null ? undefined : {
+        ...copy,
+        async *frames (from, signal) {
+          try {
+            for await (const frame of copy.frames(from, signal)) {
+              await onRead(frame.length)
+              yield frame
+            }
+          } catch (err) {
+            giveUp(segment, err)
+          }
+        }
+      }
+    }
+  }
+}

@@ -1,0 +1,137 @@
+import { checkMarker } from '../../archive/store/layout.js'
+import { openStore } from '../../archive/store/open-store.js'
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { abortSignal, callback, flag, listOf, objectWith, Options, text, whole } from '../../../base/options.js'
+import { STREAM_NAME_BYTES_MAX } from '../../../chain/index.js'
+import { BackupFolder } from '../backup-folder.js'
+import { backup } from '../backup.js'
+import { clusterWithRights } from '../check-rights.js'
+import { Pace } from '../pace.js'
+import { checkNotDrill, takeOver } from './attach-archive.js'
+import { copyStreams } from './copy.js'
+import { planRestore } from './plan.js'
+import { recoverStreams } from './recover.js'
+import { Runs } from './runs.js'
+import type { OptionTable } from '../../../base/options.js'
+import type { Signer } from '../../../chain/index.js'
+import type { Client } from '../../../client/index.js'
+import type { RestoreOptions, RestorePlan, RestoreProgress, RestoreReport, Restoring } from './types.js'
+
+const LOCATION_LENGTH_MAX = 4096
+
+const RESTORE_OPTIONS = new Options(
+  'restore',
+  {
+    run: whole(1),
+    streams: listOf(text(STREAM_NAME_BYTES_MAX)),
+    prefix: text(STREAM_NAME_BYTES_MAX, 0),
+    archive: text(LOCATION_LENGTH_MAX),
+    takeOver: flag,
+    acceptErased: flag,
+    recoveryKeys: listOf(objectWith<Signer>('a signer', 'sign')),
+    keepAll: flag,
+    skip: whole(0),
+    bytesPerSecond: whole(1),
+    onPlan: callback<(plan: RestorePlan) => void | Promise<void>>(),
+    onProgress: callback<(progress: RestoreProgress) => void>(),
+    signal: abortSignal
+  } satisfies OptionTable<RestoreOptions>
+)
+
+/**
+ * Restores the streams of a cluster from its backup. They keep their ids, tokens and times: a recovery key seals each
+ * one after its last remaining block, and it continues after a gap in its heights. A stream accepts writes once its
+ * last segment is back, and older segments follow. Finally the cluster is backed up to the same location. Repeat the
+ * call to finish an interrupted restore.
+ *
+ * A stream that can't be restored doesn't stop the others: see `skipped` and `missing` in the report.
+ *
+ * @throws {InvalidArgumentError} before anything changes, if the backup is of another cluster and there is no `prefix`,
+ *   it lacks a named stream, a stream names none of the keys, a copy's name is taken, the archive lacks erased data
+ *   without `acceptErased`, or a drill would take the archive without `takeOver`
+ * @throws {InvalidBackupError} if the manifest is damaged, or a file that is to be copied
+ * @throws {NotAllowedError} unless the client's key has the right `operate`
+ */
+export async function restore (client: Client, directory: string, given: RestoreOptions = {}): Promise<RestoreReport> {
+  const options = RESTORE_OPTIONS.of(given)
+  const { run: chosen, prefix, bytesPerSecond, onPlan, onProgress, signal = new AbortController().signal } = options
+  if (options.archive != null && prefix != null) {
+    throw new InvalidArgumentError(
+      "restore: archive can't be combined with prefix, because copies come from the backup"
+    )
+  }
+  const archive = options.archive == null ? undefined : openStore(options.archive)
+  const runs = await Runs.open(await BackupFolder.open(directory, client.trustKeys), chosen)
+  const cluster = await clusterWithRights(client, ['operate'], 'restore a backup to', signal)
+  const known = { run: runs.chosen.run, moment: new Date(runs.chosen.moment) }
+
+  const pace = new Pace(bytesPerSecond)
+  let progress: RestoreProgress = { streams: 0, of: 0, bytes: 0 }
+  const restoring: Restoring = {
+    client,
+    runs,
+    archive,
+    options,
+    signal,
+    onRead: async bytes => {
+      onProgress?.(progress = { ...progress, bytes: progress.bytes + bytes })
+      await pace.passed(bytes, signal)
+    },
+    onDone: (streams, of) => {
+      onProgress?.(progress = { ...progress, streams, of })
+    }
+  }
+  if (prefix != null) {
+    return { ...known, ...await copyStreams(restoring, prefix, cluster), damage: [] }
+  }
+  if (cluster !== runs.folder.cluster) {
+    throw new InvalidArgumentError(
+      `The backup is of cluster ${runs.folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: catenary cluster init DIRECTORY --restore ${directory}. To copy its streams to this one, pass a prefix`
+    )
+  }
+
+  if (archive != null) {
+    await checkMarker(archive, { format: 'archive', cluster, signal })
+    if (options.takeOver !== true) {
+      await checkNotDrill(client, archive, signal)
+    }
+  }
+  const { steps, repeated, skipped, purged } = await planRestore(restoring)
+  if (steps.length > 0) {
+    await onPlan?.({ ...known, streams: steps.map(({ planned }) => planned), skipped })
+  }
+  if (archive != null) {
+    await takeOver(client, archive, signal)
+  }
+  const done = await recoverStreams(restoring, steps)
+  const report = {
+    ...known,
+    streams: [...done.streams, ...repeated].sort((a, b) => a.name < b.name ? -1 : 1),
+    skipped: [...skipped, ...done.skipped],
+    damage: done.damage
+  }
+
+  if (report.streams.every(({ recovery }) => recovery == null)) {
+    return report
+  }
+  // a new run would lack the streams that are still purged, and a repeat looks for them in the newest run
+  if (report.skipped.some(({ name }) => purged.has(name))) {
+    return { ...report, backup: { omitted: 'first repeat the restore, because purged streams were skipped' } }
+  }
+
+  return { ...report, backup: await backUpAgain(restoring, directory) }
+}
+
+/** Saves the recoveries, so that a later restore continues this history. It deletes no run. */
+async function backUpAgain (
+  { client, signal }: Restoring,
+  directory: string
+): Promise<NonNullable<RestoreReport['backup']>> {
+  try {
+    const { run } = await backup(client, directory, { keep: Number.MAX_SAFE_INTEGER, signal })
+    return { run }
+  } catch (err) {
+    signal.throwIfAborted()
+    return { omitted: (err as Error).message }
+  }
+}

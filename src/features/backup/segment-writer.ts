@@ -1,0 +1,124 @@
+/** Adds frames to what a backup has of a segment. */
+import { writeSegmentObject } from '../archive/store/write-segment-object.js'
+import { systemClock } from '../../base/clock.js'
+import { BlockKind, concat } from '../../chain/index.js'
+import { readParts, writePart } from './open-parts.js'
+import type { Certificate, DescribedSegment, Frame, Height } from '../../chain/index.js'
+import type { BackupFolder } from './backup-folder.js'
+import type { OpenPart, SegmentPlace, StreamFiles } from './stream-files.js'
+
+/** An upload reads its frames twice, so they wait in memory. A segment of the default size fits. */
+const BUFFER_BYTES = 64 * 1024 * 1024
+const PIECE_BYTES = 1024 * 1024
+/** An open segment gets a part in each run. At this number they are merged. */
+const PARTS_MAX = 64
+
+export interface SegmentWriterOptions {
+  readonly files: StreamFiles
+  readonly segment: DescribedSegment
+  readonly timeline: string | undefined
+  readonly genesisBytes: Uint8Array
+  readonly signal: AbortSignal
+  /** more frames than this go to temporary parts @default 64 MiB */
+  readonly bufferBytes?: number
+}
+
+/** Continues the parts with which a segment begins. Nothing counts until `finish` resolves. */
+export class SegmentWriter {
+  readonly number: number
+  /** the height after the last frame */
+  end: Height
+  readonly #folder: BackupFolder
+  readonly #options: SegmentWriterOptions
+  readonly #place: SegmentPlace
+  readonly #existing: readonly OpenPart[]
+  readonly #temporary: OpenPart[] = []
+  /** the frames after the parts: whole pieces, and copies of the frames of the next one */
+  #pieces: Uint8Array[] = []
+  #frames: Uint8Array[] = []
+  #bufferedBytes = 0
+  #framesBytes = 0
+  #isSealed = false
+
+  constructor (folder: BackupFolder, options: SegmentWriterOptions) {
+    const { files, segment, timeline } = options
+    this.#folder = folder
+    this.#options = options
+    this.number = segment.descriptor.number
+    this.#place = { number: this.number, timeline }
+    this.#existing = files.beginningOf(segment, timeline)
+    this.end = this.#endOfParts
+  }
+
+  async write (frames: readonly Frame[]): Promise<void> {
+    for (const { bytes, end, kind } of frames) {
+      if (this.#bufferedBytes > 0 && this.#bufferedBytes + bytes.length > (this.#options.bufferBytes ?? BUFFER_BYTES)) {
+        this.#temporary.push(await this.#writePart([], 'part'))
+        this.#pieces = []
+        this.#bufferedBytes = 0
+      }
+      this.#frames.push(new Uint8Array(bytes))
+      this.#bufferedBytes += bytes.length
+      this.#framesBytes += bytes.length
+      this.#isSealed = kind === BlockKind.seal
+      this.end = end
+      if (this.#framesBytes >= PIECE_BYTES) {
+        this.#endPiece()
+      }
+    }
+  }
+
+  /**
+   * Stores the frames durably: as the segment's object if they end with its seal, and otherwise as a part.
+   *
+   * @param certificate - that of the seal, if the last frame is one
+   * @throws {BrokenChainError} if it doesn't cover the frames; {@link InvalidBackupError} if an earlier part is damaged
+   */
+  async finish (certificate: Certificate | undefined): Promise<void> {
+    const { files, segment, genesisBytes, signal } = this.#options
+    const kept = this.#isSealed || this.#existing.length + 1 >= PARTS_MAX ? [] : this.#existing
+    const parts = [...this.#existing.slice(kept.length), ...this.#temporary]
+    if (this.#isSealed) {
+      const options = { segment, genesisBytes, certificate: certificate!, clock: systemClock, signal }
+      await this.#folder.retrying(async () =>
+        await writeSegmentObject(this.#folder.store, { ...options, frames: () => this.#piecesAfter(parts) })
+      )
+    } else {
+      await this.#writePart(parts, 'frames')
+    }
+    await this.#folder.remove([...files.partsAt(this.#place).filter(part => !kept.includes(part)), ...this.#temporary])
+  }
+
+  /** Deletes the temporary parts, which may have filled the disk. */
+  async abandon (): Promise<void> {
+    await this.#folder.remove(this.#temporary).catch(() => {/* the next run deletes them */})
+  }
+
+  get #endOfParts (): Height {
+    return (this.#temporary.at(-1) ?? this.#existing.at(-1))?.end ?? this.#options.segment.descriptor.baseHeight
+  }
+
+  /** Writes one part with the frames of the last parts, and those in memory. */
+  async #writePart (parts: readonly OpenPart[], kind: 'frames' | 'part'): Promise<OpenPart> {
+    const heights = { ...this.#place, from: parts[0]?.from ?? this.#endOfParts, end: this.end }
+
+    return await writePart(this.#folder, this.#options.files.stream, heights, kind, () => this.#piecesAfter(parts))
+  }
+
+  async *#piecesAfter (parts: readonly OpenPart[]): AsyncGenerator<Uint8Array, void, undefined> {
+    for await (const { bytes } of readParts(this.#folder, parts)) {
+      this.#options.signal.throwIfAborted()
+      yield bytes
+    }
+    this.#endPiece()
+    yield* this.#pieces
+  }
+
+  #endPiece (): void {
+    if (this.#frames.length > 0) {
+      this.#pieces.push(this.#frames.length === 1 ? this.#frames[0]! : concat(this.#frames))
+    }
+    this.#frames = []
+    this.#framesBytes = 0
+  }
+}

@@ -1,0 +1,77 @@
+/** Finds what only a backup still has, because the cluster has trimmed it since. */
+import { bytesEqual, decodeRecord } from '../../chain/index.js'
+import { blocksWithin, tokenOf } from './backed-up-frames.js'
+import { BackupFolder } from './backup-folder.js'
+import { InvalidArgumentError } from '../../base/errors.js'
+import { allSurvivors, companionOf } from './backed-up-survivors.js'
+import type { Height, StreamId } from '../../chain/index.js'
+import type { BackedUpStream } from './manifest.js'
+
+export interface TrimmedSearch {
+  readonly cluster: StreamId
+  readonly stream: StreamId
+  readonly key: Uint8Array
+  /** the first height that the cluster still has */
+  readonly below: Height
+}
+
+/**
+ * Returns the records with a key that any run of a backup has below a height, ascending.
+ *
+ * @throws {InvalidBackupError} {@link InvalidArgumentError} if the backup is of another cluster
+ */
+export async function trimmedRecords (
+  directory: string,
+  { cluster, stream, key, below }: TrimmedSearch,
+  signal: AbortSignal
+): Promise<Array<{ readonly height: Height, readonly token: string }>> {
+  const folder = await BackupFolder.open(directory)
+  if (folder.cluster !== cluster) {
+    throw new InvalidArgumentError(`the backup is of cluster ${folder.cluster}, not of ${cluster}`)
+  }
+  const found = new Map<Height, string>()
+  const hasKey = (data: Uint8Array): boolean => {
+    const own = decodeRecord(data).key
+    return own != null && bytesEqual(own, key)
+  }
+  let searched = 0
+  for (const { run, backedUp } of await runsWithBlocksBelow(folder, stream, below)) {
+    for await (const survivors of allSurvivors(folder, await folder.manifest(run), stream)) {
+      signal.throwIfAborted()
+      survivors.filter(({ height, data }) => height < below && hasKey(data)).forEach(({ height, token }) =>
+        found.set(height, token)
+      )
+    }
+    const [from, to] = [Math.max(searched, backedUp.from), Math.min(below, backedUp.end)]
+    for await (const { segment, cursor } of blocksWithin(folder, backedUp, from < to ? [{ from, to }] : [])) {
+      signal.throwIfAborted()
+      if (!cursor.isErased && hasKey(cursor.data)) {
+        found.set(cursor.height, tokenOf(segment, cursor))
+      }
+    }
+    searched = Math.max(searched, to)
+  }
+
+  return [...found].map(([height, token]) => ({ height, token })).sort((a, b) => a.height - b.height)
+}
+
+/** Returns the runs that have blocks or survivors of a stream below a height, the oldest first. */
+export async function runsWithBlocksBelow (
+  folder: BackupFolder,
+  stream: StreamId,
+  below: Height
+): Promise<Array<{ readonly run: number, readonly backedUp: BackedUpStream }>> {
+  const runs = []
+  for (const run of below === 0 ? [] : await folder.runs()) {
+    const { streams } = await folder.manifest(run)
+    const backedUp = streams.find(({ id }) => id === stream)
+    if (
+      backedUp != null &&
+      (backedUp.from < Math.min(below, backedUp.end) || streams.some(other => companionOf(other) === stream))
+    ) {
+      runs.push({ run, backedUp })
+    }
+  }
+
+  return runs
+}

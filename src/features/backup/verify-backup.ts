@@ -1,0 +1,113 @@
+import { InvalidBackupError } from '../../base/errors.js'
+import { abortSignal, callback, listOf, Options, whole } from '../../base/options.js'
+import { firstSegment, fromBase64, namedBySeal } from '../../chain/index.js'
+import { peer } from '../../client/validators.js'
+import { segmentsOf, verifySegment } from './backed-up-frames.js'
+import { BackupFolder } from './backup-folder.js'
+import { backupSource } from './backup-source.js'
+import { countsOf, holesOf, timelineOf } from './manifest.js'
+import { generationIn, survivorsOf } from './backed-up-survivors.js'
+import type { OptionTable } from '../../base/options.js'
+import type { BackedUpStream, BackupHole } from './manifest.js'
+
+export interface VerifyBackupOptions {
+  /** number of the run @default the newest one */
+  readonly run?: number | undefined
+  /** peer id of a key: also verify that it may sign the recovery of each stream @default no key is tested */
+  readonly recoveryKey?: string | undefined
+  /** as for a client: the new keys with which the cluster was restored @default none */
+  readonly trustKeys?: readonly string[] | undefined
+  /** called from time to time with the number of bytes that were verified */
+  readonly onProgress?: ((bytes: number) => void) | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+const VERIFY_OPTIONS = new Options(
+  'verifyBackup',
+  {
+    run: whole(1),
+    recoveryKey: peer,
+    trustKeys: listOf(peer),
+    onProgress: callback<(bytes: number) => void>(),
+    signal: abortSignal
+  } satisfies OptionTable<VerifyBackupOptions>
+)
+
+export interface VerifiedBackup {
+  readonly run: number
+  readonly moment: Date
+  /** id of the cluster */
+  readonly cluster: string
+  readonly streams: number
+  readonly groups: number
+  readonly bytes: number
+  /** the blocks that the run lacks, because no node had them */
+  readonly holes: readonly BackupHole[]
+  /** the errors of all streams that can't be restored completely; empty if the backup is valid */
+  readonly errors: readonly InvalidBackupError[]
+}
+
+/**
+ * Verifies a backup without a cluster: the checksum of the manifest, every block's hash, and the signatures of each
+ * segment's shards for its seal and for the stream's end.
+ *
+ * @throws {InvalidBackupError} if the directory contains no backup, or the manifest is damaged
+ * @throws {ArchiveUnavailableError} if the directory or the bucket can't be read
+ */
+export async function verifyBackup (directory: string, options: VerifyBackupOptions = {}): Promise<VerifiedBackup> {
+  const { run: chosen, recoveryKey, trustKeys, onProgress, signal } = VERIFY_OPTIONS.of(options)
+  const folder = await BackupFolder.open(directory, trustKeys)
+  const manifest = await folder.manifest(chosen)
+  const { run, moment, cluster, streams, catalog } = manifest
+  const errors: InvalidBackupError[] = []
+  let bytes = 0
+
+  for (const stream of [catalog, ...streams]) {
+    await verify(stream).catch((err: unknown) => {
+      if (!(err instanceof InvalidBackupError)) {
+        throw err
+      }
+      errors.push(err)
+    })
+  }
+
+  return { run, moment: new Date(moment), cluster, ...countsOf(manifest), bytes, holes: holesOf(streams), errors }
+
+  async function verify (stream: BackedUpStream): Promise<void> {
+    const files = await folder.files(stream.id)
+    for (const segment of (await segmentsOf(folder, stream)).filter(({ isLost }) => !isLost)) {
+      const { number } = segment.descriptor
+      await folder.openProof(stream.id, { number, timeline: timelineOf(stream, number) })
+      await verifySegment(folder, files, segment, stream, verified => {
+        signal?.throwIfAborted()
+        bytes += verified
+        onProgress?.(bytes)
+      })
+    }
+    const generation = await generationIn(folder, manifest, stream)
+    // a companion with a valid chain may still have other blocks at these heights
+    const survivors = generation && survivorsOf(folder, generation)
+    while ((await survivors?.next())?.done === false) {
+      signal?.throwIfAborted()
+    }
+    // a stream without blocks still needs its seals
+    if (recoveryKey != null || stream.receipt == null) {
+      checkKey(stream, (await backupSource(folder, stream)).newest?.sealFrame, recoveryKey)
+    }
+  }
+}
+
+/**
+ * @param sealFrame - names the segment that a restore would recover; undefined for the first one
+ * @throws {InvalidBackupError} unless that segment names the key
+ */
+function checkKey (stream: BackedUpStream, sealFrame: Uint8Array | undefined, key: string | undefined): void {
+  const { id, name, genesis, isLocked } = stream
+  const { descriptor } = sealFrame == null ? firstSegment(fromBase64(genesis)) : namedBySeal(id, sealFrame)!
+  const { recoveryKeys = [] } = descriptor
+  if (key != null && !isLocked && !recoveryKeys.includes(key)) {
+    throw new InvalidBackupError(
+      `key ${key} can't restore ${name}. That takes one of these recovery keys: ${recoveryKeys.join(', ')}`
+    )
+  }
+}

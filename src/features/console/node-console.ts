@@ -1,0 +1,53 @@
+/** The console on a node. The page keeps a key of its own, and shows what an operator grants to it. */
+import { ConsoleSite } from './site.js'
+import type { Members } from '../../base/members.js'
+import type { Logger } from '../../base/log.js'
+import type { Client } from '../../client/index.js'
+import type { HttpAddress } from '../../observe/http-address.js'
+
+export interface NodeConsoleOptions extends HttpAddress {
+  /** host names under which the page may be opened, for example behind a proxy, besides IP addresses */
+  readonly names: readonly string[]
+  /** address of a dashboard that the page links to */
+  readonly dashboard?: string | undefined
+}
+
+/** What the console uses of a node. */
+export interface NodeConsoleRuntime {
+  readonly members: Pick<Members, 'all'>
+  readonly client: Client
+  readonly log: Logger
+}
+
+export class NodeConsole {
+  readonly name = 'console'
+  readonly #options: NodeConsoleOptions
+  readonly #site: ConsoleSite
+  readonly #log: Logger
+  /** the one that it listens on; 0 before it has started */
+  port = 0
+
+  constructor ({ members, client, log }: NodeConsoleRuntime, options: NodeConsoleOptions) {
+    this.#options = options
+    this.#log = log
+    this.#site = new ConsoleSite({
+      names: options.names.map(name => name.toLowerCase()),
+      nodes: () => members.all(),
+      session: async () => ({
+        catalog: await client.cluster.catalog(),
+        peers: members.all(),
+        dashboard: options.dashboard
+      })
+    })
+  }
+
+  async start (): Promise<void> {
+    const { host, port } = this.#options
+    this.port = await this.#site.listen(port, host)
+    this.#log('the console is served at http://%s:%d', host ?? '*', this.port)
+  }
+
+  async stop (): Promise<void> {
+    await this.#site.stop()
+  }
+}

@@ -1,0 +1,669 @@
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { formatOf, formatted } from '../value.js'
+import { hashOf, streamHash } from './address.js'
+import { Chain } from './chain.js'
+import { Sparkline } from './chart.js'
+import { Command } from './command.js'
+import { Table } from './table.js'
+import { textsOf } from './texts.js'
+import { ago, count, counted, day, duration, heights, kept, shortPeer, size, time } from './format.js'
+import { JsonValue } from './json-value.js'
+import { Loading } from './loading.js'
+import { MarkOf } from './marks.js'
+import { moveFocus } from './move-focus.js'
+import { streamStateOf } from './stream-state.js'
+import type { ComponentChildren, JSX, TargetedSubmitEvent } from 'preact'
+import type { BlockDetail, BlockRow, StreamView } from '../messages.js'
+import type { AccessEntry, Erasure } from '../../../../protocols/admin/service.js'
+import type { Format } from '../value.js'
+import type { Place, Search } from './address.js'
+import type { State } from './state.js'
+import type { StreamState } from './stream-state.js'
+
+type StreamPlace = Extract<Place, { page: 'stream' }>
+
+export interface StreamPageProps {
+  readonly state: State
+  readonly place: StreamPlace
+  readonly go: (place: Place) => void
+  readonly setUtc: (isUtc: boolean) => void
+  /** requests all of a block's value */
+  readonly showAll: (token: string) => void
+  readonly stopSearch: () => void
+  /** verifies every block of the stream with this name */
+  readonly checkAll: (name: string) => void
+  /** creates a proof of a block, and saves it as a file */
+  readonly saveProof: (token: string) => void
+}
+
+const SUMMARY_MS = 10_000
+/** data that has one of these formats can also be shown in the later ones */
+const FORMATS: readonly Format[] = ['json', 'text', 'hex']
+const PILLS: Readonly<Record<StreamState, readonly [kind: string, text: string]>> = {
+  locked: ['', 'locked'],
+  open: ['good', '● open'],
+  'no master': ['bad', '✖ no master'],
+  'no majority': ['bad', '✖ no majority'],
+  unknown: ['', 'state unknown']
+}
+
+export function StreamPage (props: StreamPageProps): JSX.Element {
+  const { state: { stream, block, invalid, rates, access, sizes, streamGroups, cluster }, place, go } = props
+  const [hasSettings, setSettings] = useState(false)
+  if (stream == null) {
+    return (
+      <main>
+        <h1>{place.name}</h1>
+        <Loading state={props.state} />
+      </main>
+    )
+  }
+  const { name, locked, settings: { content = 'bytes', replication, retention, compact }, blocksPerSecond, end } =
+    stream
+  const bytes = sizes.get(stream.id)?.bytes
+  const condition = streamStateOf(stream, cluster)
+  const [kind, text] = PILLS[condition]
+  const { erasures = [], due = [] } = props.state.erasures?.stream === stream.id ? props.state.erasures : {}
+
+  return (
+    <main>
+      <h1>
+        {name} <span class={`pill ${kind}`}>{text}</span>
+        <span class='quiet'>
+          {content} · {replication === 1 ? '1 copy' : `${replication} copies`} · keeps{' '}
+          {compact == null ? kept(retention) : 'the latest record of each key'} · {counted(end, 'block')}
+          {bytes == null ? '' : ` · ${size(bytes)}`}
+        </span>
+        {locked ? '' : (
+          <span class='rate'>
+            {blocksPerSecond == null ? '' : `${count(blocksPerSecond)} blocks/s`}{' '}
+            <Sparkline values={rates?.streams.get(stream.id)} />
+          </span>
+        )}
+        <span class='buttons'>
+          {' '}
+          <button
+            type='button'
+            aria-expanded={hasSettings}
+            onClick={() => {
+              setSettings(!hasSettings)
+            }}
+          >
+            Settings
+          </button>
+          <button
+            type='button'
+            aria-expanded={place.hasAccess === true}
+            onClick={() => {
+              go({ ...place, hasAccess: place.hasAccess !== true })
+            }}
+          >
+            Permissions
+          </button>
+        </span>
+      </h1>
+      {stream.recoveries.length > 0 ? <Recoveries stream={stream} /> : ''}
+      {hasSettings ? <SettingsOf stream={stream} /> : ''}
+      <Summary text={`${counted(end, 'block')}, ${count(blocksPerSecond ?? 0)} per second`} />
+      {place.hasAccess !== true
+        ? ''
+        : (
+          <Permissions
+            name={cluster?.streams.find(({ id }) => id === stream.id)?.whole ?? name}
+            entries={access?.stream === place.name ? access.entries : undefined}
+          />
+        )}
+      {kind !== 'bad' ? '' : (
+        <div class='banner bad' role='alert'>
+          <span>
+            <span aria-hidden='true'>✖</span> <strong>The stream can’t be written to.</strong>{' '}
+            {condition === 'no master'
+              ? 'Writers wait until a master is elected.'
+              : 'It needs a majority of its nodes, and too few of them answer this page.'}
+          </span>
+          <Command text={`catenary stream info ${name}`} />
+        </div>
+      )}
+      <Verdict stream={stream} invalid={invalid}>
+        <CheckAll
+          check={props.state.check}
+          start={() => {
+            props.checkAll(place.name)
+          }}
+        />
+      </Verdict>
+      <Chain
+        stream={stream}
+        groups={streamGroups?.of === name ? streamGroups.rows : []}
+        nodes={cluster?.nodes ?? []}
+      />
+      <div class={place.token == null ? '' : 'columns'}>
+        {place.token == null
+          ? ''
+          : <Detail {...props} block={block && withoutErased(block, due)} token={place.token} />}
+        <Blocks {...props} stream={{ ...stream, rows: stream.rows.map(row => withoutErased(row, due)) }} />
+      </div>
+      {erasures.length === 0 ? '' : <Erasures name={name} erasures={erasures} />}
+    </main>
+  )
+}
+
+/** Hides the data of a block that was erased after the page has read it. */
+function withoutErased<Row extends BlockRow> (row: Row, due: readonly Erasure[]): Row {
+  const isErased = due.some(({ ranges }) => ranges.some(({ from, to }) => from <= row.height && row.height < to))
+
+  return isErased ? { ...row, key: undefined, preview: '', bytes: 0, absent: 'erased' } : row
+}
+
+function Erasures ({ name, erasures }: { readonly name: string, readonly erasures: readonly Erasure[] }): JSX.Element {
+  const at = (micros: number): string => `${day(micros, false)} ${time(micros, false).slice(0, 5)}`
+
+  return (
+    <section aria-labelledby='erasures'>
+      <h2 id='erasures'>
+        Erasures <MarkOf mark='reported' />
+      </h2>
+      <Table
+        labelledBy='erasures'
+        rows={erasures.toReversed()}
+        keyOf={({ height }) => `${height}`}
+        empty=''
+        columns={[
+          { title: 'Erasure', cell: ({ height }) => height },
+          {
+            title: 'Blocks',
+            cell: ({ blocks, ranges }) => `${count(blocks)}${ranges.length === 0 ? '' : `, at ${heights(ranges)}`}`
+          },
+          {
+            title: 'State',
+            cell: ({ canceled, due, dueAt }) =>
+              canceled != null ? 'canceled' : due != null ? 'in effect' : `can be canceled until ${at(dueAt)}`
+          },
+          { title: 'Requested', cell: ({ requestedAt }) => at(requestedAt) },
+          { title: 'By', cell: ({ by }) => <span title={by}>{shortPeer(by)}</span> },
+          { title: 'Reference', cell: ({ reference }) => reference }
+        ]}
+      />
+      <p class='actions'>
+        <Command text={`catenary stream erasures ${name} --wait`} />
+      </p>
+    </section>
+  )
+}
+
+function Permissions (
+  { name, entries }: { readonly name: string, readonly entries: readonly AccessEntry[] | undefined }
+): JSX.Element {
+  return (
+    <section aria-labelledby='access'>
+      <h2 id='access'>
+        Permissions <MarkOf mark='reported' />
+      </h2>
+      <Table
+        labelledBy='access'
+        rows={entries ?? []}
+        keyOf={({ subject, right, pattern, by = '' }) => `${subject} ${right} ${pattern} ${by}`}
+        empty={entries == null ? 'Reading …' : 'None that you may see. Admins of the stream see all of them.'}
+        columns={[
+          {
+            title: 'Who',
+            value: ({ subject }) => subject,
+            cell: ({ subject }) => (
+              <span title={subject}>
+                {subject === '*' ? 'everyone' : subject.startsWith('@') ? subject : shortPeer(subject)}
+              </span>
+            )
+          },
+          { title: 'May', value: ({ right }) => right, cell: ({ right }) => right },
+          { title: 'Streams', value: ({ pattern }) => pattern, cell: ({ pattern }) => pattern },
+          {
+            title: 'Until',
+            cell: ({ until }) => until == null ? 'no end' : `${day(until, false)} ${time(until, false).slice(0, 5)}`
+          },
+          {
+            title: 'Granted by',
+            cell: ({ by }) => by == null ? 'the stream’s own list' : <span title={by}>{shortPeer(by)}</span>
+          }
+        ]}
+      />
+      <p class='actions'>
+        <Command text={`catenary grant PEER read ${name}`} /> <Command text={`catenary access ${name}`} />
+      </p>
+    </section>
+  )
+}
+
+function Recoveries ({ stream: { recoveries } }: { readonly stream: StreamView }): JSX.Element {
+  return (
+    <section aria-labelledby='recoveries'>
+      <h2 id='recoveries'>
+        Recoveries <span class='quiet'>signed by a recovery key instead of the shards</span>
+      </h2>
+      {recoveries.map(({ id, key, timestamp, cut, resumeAt }) => (
+        <p key={id}>
+          On {day(timestamp, true)} at {time(timestamp, true)} UTC, key {shortPeer(key)} cut the stream at height{' '}
+          {count(cut)}. It continues at {count(resumeAt)}. <Command text={id} />
+        </p>
+      ))}
+    </section>
+  )
+}
+
+function SettingsOf ({ stream: { id, name, settings, compacted } }: { readonly stream: StreamView }): JSX.Element {
+  const { content = 'bytes', replication, durability, retention, segmentBytes, frameBytesMax, erasable, compact } =
+    settings
+
+  return (
+    <section aria-labelledby='settings'>
+      <h2 id='settings'>
+        Settings <MarkOf mark='reported' />
+      </h2>
+      <dl class='facts'>
+        {Object.entries({
+          Content: content,
+          Copies: count(replication),
+          Durability: durability,
+          Keeps: kept(retention),
+          ...compact == null ? {} : { Compacted: `tombstones stay for ${duration(compact.tombstoneMs)}` },
+          ...compacted && { Horizon: `${count(compacted.horizon)}, with ${counted(compacted.records, 'survivor')}` },
+          'Segment size': size(segmentBytes),
+          'Largest frame': size(frameBytesMax),
+          Erasable: erasable === true ? 'yes' : 'no'
+        }).map(([title, value]) => (
+          <div key={title}>
+            <dt>{title}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+      </dl>
+      <p class='actions'>
+        <Command text={id} /> <Command text={`catenary stream settings ${name}`} />
+      </p>
+    </section>
+  )
+}
+
+/** Tells screen readers how the live tail goes on, at a pace that they can follow. */
+function Summary ({ text }: { readonly text: string }): JSX.Element {
+  const said = useRef({ text, atMs: Date.now() })
+  if (Date.now() - said.current.atMs >= SUMMARY_MS) {
+    said.current = { text, atMs: Date.now() }
+  }
+
+  return <p class='hidden' role='status'>{said.current.text}</p>
+}
+
+/** One sentence that says how far the stream is verified, and one for each node that has sent invalid data. */
+function Verdict (
+  { stream: { name, isNameConfirmed, verified, rows }, invalid, children }: {
+    readonly stream: StreamView,
+    readonly invalid: State['invalid'],
+    readonly children: ComponentChildren
+  }
+): JSX.Element {
+  const linked = rows.filter(({ mark }) => mark === 'linked').length
+
+  return (
+    <div class='verdict'>
+      {invalid.map(({ peerId, reason }) => (
+        <div class='banner bad' key={`${peerId} ${reason}`} role='alert'>
+          <span>
+            <MarkOf mark='invalid' /> <strong>Node {shortPeer(peerId)} sent invalid data.</strong>{' '}
+            {reason}. None of it is shown as verified.
+          </span>
+          <Command text='catenary scrub' />
+        </div>
+      ))}
+      {isNameConfirmed ? '' : (
+        <div class='banner warn' role='alert'>
+          <span>
+            <MarkOf mark='linked' bare /> <strong>The name is not confirmed.</strong>{' '}
+            Most nodes of the catalog don’t answer, so only one node says that {name} means this stream.
+          </span>
+        </div>
+      )}
+      {linked === 0 ? '' : (
+        <div class='banner warn' role='alert'>
+          <span>
+            <MarkOf mark='linked' bare /> <strong>No majority has confirmed {counted(linked, 'block')} below.</strong>
+            {' '}
+            The hash chain is valid, but a single node could have made it up.
+          </span>
+        </div>
+      )}
+      {verified == null
+        ? ''
+        : (
+          <div class='banner verified'>
+            <span>
+              <span aria-hidden='true'>◆</span>{' '}
+              <strong>Verified up to height {count(verified.to - 1)}</strong>, from the stream’s id
+              {verified.segment === 0 ? '' : ' through its signed seals'}. {verified.nodes} of{' '}
+              {counted(verified.of, 'node')} confirmed the last block at{' '}
+              {time(verified.atMs * 1000, false).slice(0, 8)}.
+            </span>
+            {children}
+          </div>
+        )}
+    </div>
+  )
+}
+
+/** The page verifies what it shows. This verifies everything else, too. */
+function CheckAll (
+  { check, start }: { readonly check: State['check'], readonly start: () => void }
+): JSX.Element {
+  if (check == null) {
+    return <button type='button' onClick={start}>Verify all blocks</button>
+  }
+  const { height, end, isDone, reason, isInvalid } = check
+
+  return (
+    <span class='check' role='status'>
+      {reason != null
+        ? `${isInvalid === true ? '✖ Invalid' : '▲ Could not continue'} after height ${count(height)}: ${reason}`
+        : isDone
+        ? `◆ All blocks below ${count(end)} are valid.`
+        : `Verifying: ${count(height)} of ${count(end)}`}
+      {isDone ? '' : <progress max={Math.max(1, end)} value={height} aria-label='Verified blocks' />}
+    </span>
+  )
+}
+
+function Blocks (
+  { stream, place, state, go, setUtc, stopSearch }: StreamPageProps & { readonly stream: StreamView }
+): JSX.Element {
+  const { isUtc } = state
+  const { search, skipped, settings: { content } } = stream
+  const isRecord = content === 'records'
+  /** the rows that were shown when the pointer reached them: moving rows can't be clicked */
+  const [held, setHeld] = useState<readonly BlockRow[]>()
+  const isHeld = place.search == null && held != null
+  const newest = new Map(stream.rows.map(row => [row.height, row]))
+  const rows = isHeld ? held.map(row => newest.get(row.height) ?? row) : stream.rows
+
+  return (
+    <section aria-labelledby='blocks'>
+      <h2 id='blocks'>Blocks</h2>
+      <SearchForm key={JSON.stringify(place.search)} place={place} isRecord={isRecord} go={go} />
+      <p class='quiet' role='status'>
+        {isHeld ? 'The list waits while the pointer is over it.' : statusOf(stream, place.search)}{' '}
+        {search?.done === false ? <button type='button' onClick={stopSearch}>Stop</button> : ''}
+      </p>
+      {skipped === 0
+        ? ''
+        : (
+          <p class='quiet'>
+            {count(skipped)} blocks were left out, because they arrive faster than this page can verify them.
+          </p>
+        )}
+      <div class='scroll' tabIndex={0} role='group' aria-labelledby='blocks'>
+        <table class='blocks'>
+          <thead>
+            <tr>
+              <th scope='col' class='number height'>Height</th>
+              <th scope='col' class='time'>
+                <button
+                  type='button'
+                  class='plain'
+                  title='Switch between local time and UTC'
+                  onClick={() => {
+                    setUtc(!isUtc)
+                  }}
+                >
+                  Time{isUtc ? ' (UTC)' : ''}
+                </button>
+              </th>
+              {isRecord ? <th scope='col' class='key'>Key</th> : ''}
+              <th scope='col' class='wide'>{isRecord ? 'Value' : 'Data'}</th>
+              <th scope='col' class='number bytes'>Bytes</th>
+            </tr>
+          </thead>
+          <tbody
+            onKeyDown={moveFocus('ArrowUp', 'ArrowDown', 'a')}
+            onPointerEnter={({ pointerType }) => {
+              setHeld(pointerType === 'mouse' ? stream.rows : undefined)
+            }}
+            onPointerLeave={() => {
+              setHeld(undefined)
+            }}
+          >
+            {rows.map(row => (
+              <BlockLine
+                key={row.height}
+                row={row}
+                isRecord={isRecord}
+                isUtc={isUtc}
+                href={hashOf({ ...place, token: row.token })}
+                isChosen={row.token === place.token}
+              />
+            ))}
+          </tbody>
+        </table>
+      </div>
+      {rows.length === 0 && place.search == null ? <NoRows stream={stream} state={state} /> : ''}
+    </section>
+  )
+}
+
+function NoRows (
+  { stream: { name, end, isEmpty, locked }, state }: { readonly stream: StreamView, readonly state: State }
+): JSX.Element {
+  return (
+    <p class='quiet'>
+      {!isEmpty
+        ? <Loading state={state} />
+        : locked
+        ? 'The stream has no blocks.'
+        : (
+          <>
+            {end === 0 ? 'The stream has no blocks yet.' : 'The stream has no blocks with data now.'}{' '}
+            <Command text={`echo hello | catenary append ${name}`} />
+          </>
+        )}
+    </p>
+  )
+}
+
+function statusOf ({ rows, search, isSample }: StreamView, wanted: Search | undefined): string {
+  if (wanted == null) {
+    return isSample
+      ? 'Live: blocks arrive too fast to read them, so this is a sample. Search from a height to see all of them.'
+      : 'Live: the newest blocks appear first.'
+  }
+  const found = `${counted(rows.length, 'block')} found`
+
+  return search == null
+    ? 'Searching …'
+    : `${search.done ? found : `Searching at height ${count(search.at)}: ${found}`} in ${count(search.blocks)}, ${
+      size(search.bytes)
+    } read.`
+}
+
+function SearchForm (
+  { place, isRecord, go }: Pick<StreamPageProps, 'place' | 'go'> & { readonly isRecord: boolean }
+): JSX.Element {
+  const { search } = place
+  const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
+    event.preventDefault()
+    const wanted = { from: '', key: '', text: '', ...textsOf(event.currentTarget) }
+    go({ ...place, search: Object.values(wanted).every(value => value === '') ? undefined : wanted, token: undefined })
+  }
+
+  return (
+    <form class='search' onSubmit={submit}>
+      <button
+        type='button'
+        class={search == null ? 'live' : ''}
+        aria-pressed={search == null}
+        onClick={() => {
+          go({ ...place, search: undefined })
+        }}
+      >
+        ● Live
+      </button>
+      <label>
+        From <input name='from' defaultValue={search?.from} placeholder='height, time, 10m' autocomplete='off' />
+      </label>
+      {isRecord
+        ? (
+          <label>
+            Key <input name='key' defaultValue={search?.key} autocomplete='off' />
+          </label>
+        )
+        : ''}
+      <label>
+        Text <input name='text' defaultValue={search?.text} autocomplete='off' />
+      </label>
+      <button type='submit'>Search</button>
+    </form>
+  )
+}
+
+function BlockLine (
+  { row, isRecord, isUtc, href, isChosen }: {
+    readonly row: BlockRow,
+    readonly isRecord: boolean,
+    readonly isUtc: boolean,
+    readonly href: string,
+    readonly isChosen: boolean
+  }
+): JSX.Element {
+  const { height, timestamp, key, preview, bytes, absent, mark } = row
+
+  return (
+    <tr class={isChosen ? 'chosen' : ''}>
+      <th scope='row' class='number'>
+        <a href={href} aria-current={isChosen ? 'true' : undefined}>{count(height)}</a> <MarkOf mark={mark} bare />
+      </th>
+      <td class='mono'>{time(timestamp, isUtc)}</td>
+      {isRecord ? <td class='key'>{key ?? <span class='quiet'>{absent === 'erased' ? '' : 'none'}</span>}</td> : ''}
+      {absent == null ? <td class='mono value'>{preview}</td> : (
+        <td>
+          <span class='pill'>{absent}</span>
+        </td>
+      )}
+      <td class='number'>{absent == null ? count(bytes) : ''}</td>
+    </tr>
+  )
+}
+
+function Detail (
+  { block, token, place, state: { isUtc, failed }, go, showAll, saveProof }: StreamPageProps & {
+    readonly block: BlockDetail | undefined,
+    readonly token: string
+  }
+): JSX.Element {
+  const [format, setFormat] = useState<Format>()
+  useEffect(() => {
+    setFormat(undefined)
+  }, [token])
+  const close = (): void => {
+    go({ ...place, token: undefined })
+  }
+  if (block == null) {
+    return (
+      <section class='detail'>
+        <h2>Block</h2>
+        <p class='quiet'>{failed.block?.message ?? 'Reading …'}</p>
+        <button type='button' onClick={close}>Close</button>
+      </section>
+    )
+  }
+  const { height, timestamp, key, headers, value, bytes, absent, mark, producer, sequence, previous } = block
+  const isWhole = absent != null || value.length === bytes
+  const problem = failed.proof?.name === token ? failed.proof.message : undefined
+  const suited = formatOf(value, isWhole)
+  const shown = format ?? suited
+
+  return (
+    <section class='detail' aria-labelledby='block'>
+      <h2 id='block'>
+        Block {count(height)} <MarkOf mark={mark} />
+      </h2>
+      <p class='formats'>
+        {(absent == null ? FORMATS.slice(FORMATS.indexOf(suited)) : []).map(each => (
+          <button
+            type='button'
+            key={each}
+            aria-pressed={shown === each}
+            onClick={() => {
+              setFormat(each)
+            }}
+          >
+            {each === 'json' ? 'JSON' : each === 'text' ? 'Text' : 'Hex'}
+          </button>
+        ))}
+        <button type='button' class='close' onClick={close}>Close</button>
+      </p>
+      {absent != null
+        ? (
+          <p>
+            {absent === 'erased'
+              ? 'Its data was erased. Its hash remains in the chain.'
+              : 'It is a tombstone: its key has no value.'}
+          </p>
+        )
+        : shown === 'json' && suited === 'json'
+        ? <JsonValue key={token} json={formatted(value, 'text')} />
+        : <pre class={shown} tabIndex={0} aria-label='Value'>{formatted(value, shown, isWhole)}</pre>}
+      {isWhole ? '' : (
+        <p class='quiet'>
+          The first {size(value.length)} of {size(bytes)}.{' '}
+          <button
+            type='button'
+            onClick={() => {
+              showAll(token)
+            }}
+          >
+            Show all
+          </button>
+        </p>
+      )}
+      <dl>
+        <dt>Time</dt>
+        <dd>
+          {day(timestamp, isUtc)} {time(timestamp, isUtc)}
+          {isUtc ? ' UTC' : ''} <span class='fact'>{ago(timestamp, Date.now())}</span>
+        </dd>
+        {key == null ? '' : [<dt key='k'>Key</dt>, <dd key='v' class='data'>{key}</dd>]}
+        {(absent === 'erased' ? [] : headers).map((
+          [name, value],
+          at
+        ) => [<dt key={`${at} k`}>{name}</dt>, <dd key={`${at} v`} class='data'>{value}</dd>])}
+        <dt>Producer</dt>
+        <dd class='mono'>{producer.slice(0, 12)}…{sequence === 0 ? '' : `, block ${count(sequence)}`}</dd>
+        <dt>Previous</dt>
+        <dd class='mono'>{previous.slice(0, 16)}…</dd>
+        <dt>Token</dt>
+        <dd>
+          <Command text={token} />
+        </dd>
+        <dt>Link</dt>
+        <dd>
+          <Command text={new URL(streamHash(place.name, token), location.href).href} />
+        </dd>
+        {absent === 'erased' ? '' : (
+          <>
+            <dt>Read it</dt>
+            <dd>
+              <Command text={`catenary fetch ${token}`} />
+            </dd>
+            <dt>Prove it</dt>
+            <dd>
+              <button
+                type='button'
+                onClick={() => {
+                  saveProof(token)
+                }}
+              >
+                Save proof
+              </button>
+              {problem == null ? '' : <span class='quiet' role='status'> {problem}</span>}
+            </dd>
+          </>
+        )}
+      </dl>
+    </section>
+  )
+}

@@ -1,0 +1,126 @@
+/** Connects WebSockets of the console's page to the ports of nodes, byte by byte. */
+import { connect } from 'node:net'
+import { pipeline } from 'node:stream'
+import { multiaddr } from '@multiformats/multiaddr'
+import { createWebSocketStream, WebSocketServer } from 'ws'
+import { addressGroupOf } from '../../base/address-group.js'
+import { systemClock } from '../../base/clock.js'
+import { FairBoundedSet } from '../../base/fair-bounded-set.js'
+import { RateLimiter } from '../../base/rate-limiter.js'
+import type { IncomingMessage } from 'node:http'
+import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { Clock } from '../../base/clock.js'
+import type { PeerAddresses } from '../../protocols/directory/service.js'
+
+/** limit of open pipes: a page needs one for each node. Beyond it, the address with the most loses its oldest */
+export const PIPES_MAX = 256
+/** limit of new pipes of one address: the nodes at their other ends see them all come from this machine */
+const PIPES_PER_SECOND = 50
+const CONNECT_TIMEOUT_MS = 3_000
+/** of a single WebSocket message, which the page's libp2p fills with its own, smaller ones */
+const MESSAGE_BYTES_MAX = 16 * 1024 * 1024
+
+export class Pipes {
+  readonly #nodes: () => readonly PeerAddresses[]
+  readonly #server = new WebSocketServer({ noServer: true, clientTracking: false, maxPayload: MESSAGE_BYTES_MAX })
+  readonly #open = new FairBoundedSet<Duplex>(PIPES_MAX, 'newest')
+  readonly #limiter: RateLimiter
+
+  /** @param nodes - the only ones that pipes lead to */
+  constructor (nodes: () => readonly PeerAddresses[], clock: Clock = systemClock) {
+    this.#nodes = nodes
+    this.#limiter = new RateLimiter({ clock, perSecond: PIPES_PER_SECOND, most: 2 * PIPES_PER_SECOND })
+  }
+
+  /**
+   * Answers a request for a WebSocket. Returns false if it is rejected.
+   *
+   * @param peerId - of the node; undefined if the request is to be rejected
+   */
+  open (request: IncomingMessage, socket: Duplex, head: Buffer, peerId: string | undefined): boolean {
+    socket.on('error', () => {
+      socket.destroy()
+    })
+    const from = addressGroupOf(request.socket.remoteAddress)
+    const node = this.#nodes().find(node => node.peerId === peerId)
+    const status = peerId == null
+      ? '403 Forbidden'
+      : node == null
+      ? '404 Not Found'
+      : this.#limiter.backInMs(from) > 0
+      ? '429 Too Many Requests'
+      : undefined
+    if (status != null) {
+      refuse(socket, status)
+      return false
+    }
+    this.#limiter.use(from)
+    this.#open.add(socket, from)?.destroy()
+    socket.once('close', () => {
+      this.#open.delete(socket)
+    })
+
+    connectToAny(node!.addresses).then(port => {
+      if (socket.destroyed) {
+        port.destroy()
+        return
+      }
+      socket.once('close', () => {
+        port.destroy() // also if the request is no valid handshake: then the callback below isn't called
+      })
+      this.#server.handleUpgrade(request, socket, head, webSocket => {
+        const stream = createWebSocketStream(webSocket)
+        pipeline(stream, port, stream, () => {
+          webSocket.terminate()
+        })
+      })
+    }, () => {
+      refuse(socket, '502 Bad Gateway')
+    })
+
+    return true
+  }
+
+  closeAll (): void {
+    for (const socket of this.#open) {
+      socket.destroy()
+    }
+  }
+}
+
+function refuse (socket: Duplex, status: string): void {
+  socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`, () => {
+    socket.destroy() // the client may never close its side
+  })
+}
+
+/** Connects to the first address that answers. */
+async function connectToAny (addresses: readonly string[]): Promise<Socket> {
+  for (const address of addresses) {
+    const [host, transport] = multiaddr(address).getComponents()
+    if (host?.value != null && transport?.name === 'tcp') {
+      const socket = await connected(host.value, Number(transport.value))
+      if (socket != null) {
+        return socket
+      }
+    }
+  }
+
+  throw new Error('no address answers')
+}
+
+async function connected (host: string, port: number): Promise<Socket | undefined> {
+  return await new Promise(resolve => {
+    const socket = connect({ host, port, noDelay: true, timeout: CONNECT_TIMEOUT_MS })
+    const giveUp = (): void => {
+      socket.destroy()
+      resolve(undefined)
+    }
+    socket.once('timeout', giveUp).once('error', giveUp).once('connect', () => {
+      socket.setTimeout(0).off('timeout', giveUp).off('error', giveUp)
+      socket.on('error', () => {/* the pipeline ends with it */})
+      resolve(socket)
+    })
+  })
+}

@@ -1,0 +1,92 @@
+/** The console on the user's own machine, with the user's permissions. */
+import { ALL } from '../../access/rules.js'
+import { systemClock } from '../../base/clock.js'
+import { Login } from './login.js'
+import { ConsoleSite } from './site.js'
+import type { Clock } from '../../base/clock.js'
+import type { Client } from '../../client/index.js'
+import type { ConsoleSession } from './site.js'
+
+export interface ConsoleServer {
+  /** address of the page. Browsers that aren't signed in are asked for a code */
+  readonly url: string
+  /** address that signs a browser on this machine in, and opens the page */
+  readonly link: string
+  stop(): Promise<void>
+}
+
+export interface ConsoleOptions {
+  /** port of 127.0.0.1 @default a free one */
+  readonly port?: number | undefined
+  /**
+   * directory with a page of your own, which is served instead: `index.html`, and the scripts, styles and pictures next
+   * to it. Scripts import `connect` from `./client.js`
+   */
+  readonly page?: string | undefined
+  /** address of a dashboard that the page links to */
+  readonly dashboard?: string | undefined
+  /** needs no code, and passes on none of the user's permissions: for clusters that are open @default false */
+  readonly isPublic?: boolean | undefined
+  /** tells the user a code to type into a browser that asks for one */
+  readonly onCode?: (code: string) => void
+  readonly clock?: Clock
+}
+
+const HOST = '127.0.0.1'
+/** how long the page can read with its credential; reloading it gets a new one */
+const CREDENTIAL_MS = 12 * 3_600_000
+
+/**
+ * Starts a server on this machine. Stop it before the client is closed.
+ *
+ * @param client - finds the nodes, and issues credentials for the page with its own key
+ * @throws {InvalidArgumentError} if the port can't be used, or there is no page in the directory
+ */
+export async function startConsole (
+  client: Client,
+  { port = 0, page, dashboard, isPublic = false, onCode = () => {}, clock = systemClock }: ConsoleOptions = {}
+): Promise<ConsoleServer> {
+  const login = isPublic ? undefined : new Login(clock, onCode)
+  const site = new ConsoleSite({
+    login,
+    page,
+    names: [],
+    nodes: () => client.peers,
+    session: async holder => ({
+      credential: isPublic ? undefined : await credentialFor(holder, client),
+      catalog: await client.cluster.catalog(),
+      peers: client.peers,
+      dashboard
+    })
+  })
+  const origin = `http://${HOST}:${await site.listen(port, HOST)}`
+  const url = `${origin}${login?.path ?? '/'}`
+  const stop = async (): Promise<void> => {
+    await site.stop()
+    await login?.stop()
+  }
+  try {
+    return { url, link: await login?.start(origin) ?? url, stop }
+  } catch (err) {
+    await stop()
+    throw err
+  }
+}
+
+/**
+ * Returns undefined if the user only has the permissions of everyone. The page's key has these, too, and nodes accept
+ * no credential for them.
+ */
+async function credentialFor (holder: string, { access, peerId }: Client): Promise<ConsoleSession['credential']> {
+  const entries = await access.list({ peer: peerId })
+  if (entries.length > 0 && entries.every(({ subject }) => subject === ALL)) {
+    return undefined
+  }
+  const until = new Date(Date.now() + CREDENTIAL_MS)
+
+  return {
+    text: await access.credential({ holder, rights: ['read', 'observe'], streams: '*', until }),
+    user: peerId,
+    access: entries
+  }
+}

@@ -1,0 +1,259 @@
+import { withDeadline } from '../../../base/deadline.js'
+import { DeadlineError } from '../../../base/errors.js'
+import { callback, text, whole } from '../../../base/options.js'
+import { isOpen, settleAfter, settleBatch, warnOnce } from './call-handler.js'
+import {
+  BATCH_OPTIONS,
+  BLOCKS_MAX,
+  CLOSE_OPTIONS,
+  CONSUME_OPTIONS,
+  FETCH_OPTIONS,
+  MAX_HANDLE_MS
+} from './group-options.js'
+import { iterateAsMember, runAsMember } from './group-membership.js'
+import type { Clock } from '../../../base/clock.js'
+import type { ClientContext } from '../../../client/client-context.js'
+import type { Delivery } from './delivery.js'
+import type { Membership, MemberPlan, Supply } from './group-membership.js'
+import type { CloseGroupOptions, ConsumeBatchOptions, ConsumeOptions, FetchOptions } from './group-options.js'
+
+/** how long `fetch` waits for more blocks after the first one */
+const FETCH_MORE_MS = 20
+/** how long the next blocks are reserved for the next `fetch` */
+const FETCH_IDLE_MS = 10_000
+const DRAIN_LOOK_MS = 20
+
+export const groupName = text(100).needed
+const deliveryHandler = callback<(delivery: Delivery) => unknown>().needed
+const batchHandler = callback<(deliveries: readonly Delivery[]) => unknown>().needed
+
+/** The member behind `next` and `fetch`. */
+interface Fetching {
+  /** joining failed, which the next `fetch` reports */
+  hasFailed: boolean
+  readonly member: Promise<Supply>
+  /** fetched blocks that may not be settled yet */
+  given: Delivery[]
+  readonly end: () => Promise<void>
+}
+
+/** The ways to receive the blocks of a consumer group, of a stream with or without partitions. */
+export abstract class GroupConsumer {
+  readonly name: string
+  readonly #context: Pick<ClientContext, 'calls' | 'options'>
+  readonly #membership: Membership
+  /** the member behind `next` and `fetch` */
+  #fetching: Fetching | undefined
+
+  /** @internal */
+  constructor (context: Pick<ClientContext, 'calls' | 'options'>, membership: Membership) {
+    this.name = membership.name
+    this.#context = context
+    this.#membership = membership
+  }
+
+  /**
+   * Yields the blocks that the group delivers to this member. Settle each of them: unsettled blocks go to other members
+   * when the iteration ends.
+   *
+   * @throws {GroupDiffersError} if the group exists and guarantees less order than the option `order`
+   */
+  deliveries (options?: ConsumeOptions): AsyncGenerator<Delivery, void, undefined> {
+    const checked = CONSUME_OPTIONS.of(options)
+
+    return this.#context.calls.iterate(checked.signal, signal => this.#deliver(checked, signal))
+  }
+
+  /**
+   * Calls the handler for each block until the signal aborts. A block is acknowledged when the handler returns, and
+   * redelivered when it throws.
+   */
+  async consume (handler: (delivery: Delivery) => unknown, options?: ConsumeOptions): Promise<void> {
+    deliveryHandler.check(handler, 'consume: handler')
+    const checked = CONSUME_OPTIONS.of(options)
+    const { concurrency, onError = warnOnce(this.name) } = checked
+
+    await runAsMember(this.#membership, this.#context.calls, checked, async member => {
+      const running = new Set<Promise<void>>()
+      let next = Promise.withResolvers<void>()
+      const handle = async (delivery: Delivery): Promise<void> => {
+        await settleAfter([delivery], async () => handler(delivery), onError)
+      }
+      try {
+        for (
+          let taken = await member.take(concurrency);
+          taken.length > 0;
+          taken = await member.take(concurrency - running.size)
+        ) {
+          for (const delivery of taken) {
+            const handling = handle(delivery).finally(() => {
+              running.delete(handling)
+              next.resolve(handling)
+            })
+            running.add(handling)
+          }
+          if (running.size >= concurrency) {
+            // a race of all of them would add a reaction to each promise every time, and one may take hours
+            next = Promise.withResolvers()
+            await next.promise
+          }
+        }
+      } finally {
+        next.promise.catch(() => {/* thrown below, by the handler that it stands for */})
+        await Promise.all(running)
+      }
+    })
+  }
+
+  /**
+   * Calls the handler with batches of blocks, one batch at a time. When it returns, the blocks that it hasn't settled
+   * itself are acknowledged. When it throws, it gets the batch again in halves, so that only a block that fails alone
+   * counts as failed. In order `key` a batch has one block of a key, unless `repeatKeys` is set.
+   */
+  async consumeBatch (
+    handler: (deliveries: readonly Delivery[]) => unknown,
+    options?: ConsumeBatchOptions
+  ): Promise<void> {
+    batchHandler.check(handler, 'consumeBatch: handler')
+    const { size, waitMs, repeatKeys, maxHandleMs, onError = warnOnce(this.name), onPause, signal } = BATCH_OPTIONS.of(
+      options
+    )
+
+    await runAsMember(
+      this.#membership,
+      this.#context.calls,
+      { concurrency: size, maxHandleMs, ackWhen: 'handled', onPause, signal, repeatKeys },
+      async member => {
+        for (
+          let batch = await member.take(size, { moreMs: waitMs });
+          batch.length > 0;
+          batch = await member.take(size, { moreMs: waitMs })
+        ) {
+          await settleBatch(member, batch, handler, onError)
+        }
+      }
+    )
+  }
+
+  /**
+   * Returns the next block for this member; undefined if none arrives in time, or if the stream has ended and all its
+   * blocks are done.
+   */
+  async next (options?: FetchOptions): Promise<Delivery | undefined> {
+    return (await this.fetch(1, options))[0]
+  }
+
+  /**
+   * Returns up to `most` blocks: waits for the first, and adds those that are available. Settle each of them, and call
+   * `close` after the last fetch.
+   */
+  async fetch (most: number, options?: FetchOptions): Promise<Delivery[]> {
+    const count = whole(1, BLOCKS_MAX).needed.check(most, 'fetch: most')
+    const { waitMs, signal } = FETCH_OPTIONS.of(options)
+    signal?.throwIfAborted()
+    const { clock } = this.#context.options
+    const lateMs = clock.nowMs() + (waitMs ?? Infinity)
+    const fetching = this.#fetching ??= this.#startFetching(count)
+    const member = await joined(fetching.member, { clock, waitMs, signal }).finally(() => {
+      if (fetching.hasFailed && this.#fetching === fetching) {
+        this.#fetching = undefined // this call reports the failure; the next one tries again
+      }
+    })
+    if (member == null) {
+      return []
+    }
+    member.demand(count)
+    const deliveries = await member.take(count, {
+      firstMs: waitMs == null ? undefined : Math.max(0, lateMs - clock.nowMs()),
+      moreMs: FETCH_MORE_MS,
+      signal
+    }).finally(() => {
+      if (member.hasEnded && this.#fetching === fetching) {
+        this.#fetching = undefined // the next call joins again
+        void fetching.end()
+      }
+    })
+    fetching.given = [...fetching.given.filter(isOpen), ...deliveries]
+
+    return deliveries
+  }
+
+  /**
+   * Ends the member behind `next` and `fetch`: it gets no more blocks, and returns those that aren't settled in time to
+   * the group.
+   */
+  async close (options?: CloseGroupOptions): Promise<void> {
+    const { drainMs } = CLOSE_OPTIONS.of(options)
+    const fetching = this.#fetching
+    this.#fetching = undefined
+    if (fetching == null) {
+      return
+    }
+    const { clock } = this.#context.options
+    for (const until = clock.nowMs() + drainMs; clock.nowMs() < until && fetching.given.some(isOpen);) {
+      await clock.delay(DRAIN_LOOK_MS)
+    }
+    await fetching.end()
+  }
+
+  #startFetching (concurrency: number): Fetching {
+    const how = {
+      concurrency,
+      maxHandleMs: MAX_HANDLE_MS,
+      idleMs: FETCH_IDLE_MS,
+      ackWhen: 'handled',
+      onPause: undefined,
+      signal: undefined
+    } as const
+    // paused between calls: the member stays joined until the group or the client is closed
+    const members = this.#context.calls.iterate(undefined, signal => iterateAsMember(this.#membership, how, signal))
+    let joined: Supply | undefined
+    const end = async (): Promise<void> => {
+      void joined?.leave() // notifies calls that wait for blocks
+      await members.return()
+    }
+    const fetching: Fetching = {
+      member: members.next().then(({ value }) => joined = value as Supply),
+      hasFailed: false,
+      given: [],
+      end
+    }
+    fetching.member.catch(() => {
+      fetching.hasFailed = true
+    })
+
+    return fetching
+  }
+
+  async *#deliver (how: MemberPlan, signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {
+    for await (const member of iterateAsMember(this.#membership, how, signal)) {
+      while (true) {
+        const delivery = member.next() ?? (await member.take(1))[0]
+        if (delivery == null) {
+          return
+        }
+        yield delivery
+      }
+    }
+  }
+}
+
+/** Resolves with the member once it has joined; undefined if that takes longer than the caller waits for blocks. */
+async function joined (
+  member: Promise<Supply>,
+  { clock, waitMs = Infinity, signal }: {
+    readonly clock: Clock,
+    readonly waitMs: number | undefined,
+    readonly signal: AbortSignal | undefined
+  }
+): Promise<Supply | undefined> {
+  const late = new DeadlineError('no caller waits any longer')
+  try {
+    return await withDeadline(clock, waitMs, { signal, late: () => late }, async () => await member)
+  } catch (err) {
+    if (err !== late) {
+      throw err
+    }
+    return undefined
+  }
+}

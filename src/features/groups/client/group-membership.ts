@@ -1,0 +1,288 @@
+import { AnySignal, unlessAborted } from '../../../base/abort.js'
+import { ClosedError, GroupDiffersError, InvalidArgumentError } from '../../../base/errors.js'
+import { warn } from '../../../base/warn.js'
+import { createTimeoutMs } from '../../../client/routing/router.js'
+import { DeadLetters } from './dead-letters.js'
+import { SESSION_TIMEOUT_MS } from './group-options.js'
+import { Member } from './member.js'
+import type { Height, CatalogChange } from '../../../chain/index.js'
+import type { GroupPause } from '../rules/types.js'
+import type { GroupReport } from '../protocol/service.js'
+import type { Calls } from '../../../client/calls.js'
+import type { PipedStream, StreamsOfCluster } from '../../pipelines/client/streams.js'
+import type { ReaderContext } from '../../../client/read/read-plan.js'
+import type { CallLimits } from '../../../client/routing/router.js'
+import type { From } from '../../../client/validators.js'
+import type { AppendContext } from '../../../client/write/append-queue.js'
+import type { Pool } from './member.js'
+import type { CONSUME_OPTIONS, GROUP_OPTIONS } from './group-options.js'
+import type { ReadBatch } from '../../../client/read/survivor-batch.js'
+
+/** how long a member that has left continues to copy dead letters */
+const LAST_DEAD_LETTERS_MS = 5_000
+
+/** What a group needs from its stream. */
+export interface GroupStream {
+  readonly name: string
+  readonly stream: PipedStream
+  readonly context: ReaderContext & AppendContext & {
+    readonly calls: Calls,
+    readonly streams: StreamsOfCluster,
+    readonly command: (change: CatalogChange, signal?: AbortSignal) => Promise<void>
+  }
+  readonly heightOf: (position: From, signal: AbortSignal) => Promise<Height>
+  readonly read: (
+    from: Height,
+    until: Height | undefined,
+    signal: AbortSignal,
+    last?: ReadBatch
+  ) => AsyncIterable<ReadBatch>
+}
+
+/** How a member takes part. */
+export type MemberPlan = Omit<ReturnType<typeof CONSUME_OPTIONS.of>, 'onError'> & {
+  readonly repeatKeys?: boolean,
+  readonly idleMs?: number,
+  readonly pool?: Pool
+}
+
+/** A member as its consumer sees it: that of one stream, or those of several partitions. */
+export type Supply = Pick<Member, 'take' | 'next' | 'demand' | 'leave' | 'hasEnded' | 'isSuspended'>
+
+/** Lets a client join a group and leave it. */
+export interface Membership {
+  /** of the group */
+  readonly name: string
+  /** The member accepts no more blocks when the signal aborts. */
+  join(how: MemberPlan, signal: AbortSignal): Promise<Supply>
+  /** Ends the membership and copies the last dead letters. */
+  leave(member: Supply): Promise<void>
+}
+
+/** Creates a group if necessary, and lets this client join and leave it. */
+export class GroupMembership implements Membership {
+  readonly #source: GroupStream
+  readonly name: string
+  readonly #options: ReturnType<typeof GROUP_OPTIONS.of>
+  /** the copying of dead letters, by member */
+  readonly #copying = new WeakMap<Supply, Promise<void>>()
+  /** the last logged difference between the group's settings and the options */
+  #warned = ''
+  /** where a new group begins, once it is looked up */
+  #start: Height | undefined
+
+  constructor (source: GroupStream, name: string, options: ReturnType<typeof GROUP_OPTIONS.of>) {
+    this.#source = source
+    this.name = name
+    this.#options = options
+  }
+
+  /** @param starts - where a new group begins in each partition, instead of the option `from` */
+  async create (limits: CallLimits, starts?: readonly Height[]): Promise<GroupReport> {
+    const { stream, connector, router } = this.#source.context
+    const { order, leaseMs = SESSION_TIMEOUT_MS, sessionTimeoutMs = leaseMs, maxDeliveries = 0, from } = this.#options
+    const start = from === 'start'
+      ? 0
+      : from === 'end'
+      ? undefined
+      : this.#start ??= await this.#source.heightOf(from, limits.signal)
+    const request = {
+      source: stream,
+      name: this.name,
+      order,
+      sessionTimeoutMs,
+      maxDeliveries,
+      start,
+      ...starts == null ? {} : { starts }
+    }
+
+    const report = await router.call(
+      { anyNodeTo: `make group ${this.name}` },
+      async (peer, signal) => await connector.createGroup(peer, request, signal),
+      { ...limits, answerMs: createTimeoutMs(this.#source.stream.settings.partitions) }
+    )
+    this.#checkMade(report)
+
+    return report
+  }
+
+  /**
+   * Accepts an existing group's settings, so that a deployment never stops its members. @throws {GroupDiffersError} if
+   * it is a group of another stream
+   */
+  #checkMade (made: GroupReport): void {
+    const {
+      order = made.order,
+      leaseMs = made.sessionTimeoutMs,
+      sessionTimeoutMs = leaseMs,
+      maxDeliveries = made.maxDeliveries
+    } = this.#options
+    if (made.source !== this.#source.context.stream) {
+      throw new GroupDiffersError(
+        this.name,
+        `it reads ${made.source}, a newer stream with the same name. Open that stream`
+      )
+    }
+    const differences = [
+      ...order === made.order ? [] : [`order is ${made.order}, not ${order}`],
+      ...maxDeliveries === made.maxDeliveries ? [] : [`maxDeliveries is ${made.maxDeliveries}, not ${maxDeliveries}`],
+      ...sessionTimeoutMs === made.sessionTimeoutMs
+        ? []
+        : [`sessionTimeoutMs is ${made.sessionTimeoutMs}, not ${sessionTimeoutMs}`]
+    ].join(', ')
+    if (differences !== '' && differences !== this.#warned) {
+      this.#warned = differences
+      warn(
+        `group ${this.name} has other settings than this program asked for, and keeps them: ${differences}. To order them, call group.update() or run: catenary group settings ${this.#source.name} ${this.name}`,
+        'CATENARY_GROUP_SETTINGS'
+      )
+    }
+  }
+
+  async join ({
+    concurrency,
+    maxHandleMs,
+    idleMs,
+    ackWhen,
+    onPause = pause => {
+      warnOfPause(this.name, pause)
+    },
+    repeatKeys = false,
+    pool
+  }: MemberPlan, signal: AbortSignal): Promise<Member> {
+    const group = await this.create({ signal })
+    const isDoneFirst = ackWhen === 'delivered'
+    if (isDoneFirst && group.order !== 'any') {
+      throw new InvalidArgumentError(
+        `consume: ackWhen 'delivered' requires order any, but group ${this.name} has order ${group.order}`
+      )
+    }
+    const deadLetters = await this.#openDeadLetters(group, signal)
+    const { context, read } = this.#source
+    const member = new Member({
+      context: { ...context, stream: group.stream, genesisBytes: undefined },
+      closed: context.calls.closed,
+      group,
+      concurrency,
+      maxHandleMs,
+      idleMs,
+      isDoneFirst,
+      isKeyTogether: repeatKeys && group.order !== 'any',
+      onPause,
+      pool,
+      read
+    }, signal)
+    context.calls.hold(member.left)
+    if (deadLetters != null) {
+      this.#copying.set(member, this.#copyDeadLetters(deadLetters, member))
+    }
+
+    return member
+  }
+
+  async leave (member: Supply): Promise<void> {
+    await member.leave()
+    await this.#copying.get(member)
+  }
+
+  /** Copies dead letters until the member has left, and then those that remain. */
+  async #copyDeadLetters (deadLetters: DeadLetters, member: Member): Promise<void> {
+    const { calls, options: { clock } } = this.#source.context
+    const membership = new AnySignal(calls.closed)
+    void member.left.then(() => {
+      membership.abort(new ClosedError('the member has left'))
+    })
+    await deadLetters.run(membership.signal)
+    const ending = new AnySignal(clock.timeout(LAST_DEAD_LETTERS_MS), calls.closed)
+    await deadLetters.copyAll(ending.signal).catch(() => {/* another member copies them */})
+    ending.release()
+    membership.release()
+  }
+
+  async #openDeadLetters ({ stream: group }: GroupReport, signal: AbortSignal): Promise<DeadLetters | undefined> {
+    const { context, stream: source } = this.#source
+    const { deadLetters: target } = this.#options
+
+    return target == null ? undefined : await DeadLetters.open({
+      group: this.name,
+      source,
+      target,
+      streams: context.streams,
+      context,
+      list: async signal =>
+        await context.router.call(
+          { master: group },
+          async (master, signal) => await context.connector.groupDeadLetters(master, group, signal),
+          { signal }
+        ),
+      settle: async (heights, signal) => {
+        await context.router.call({ master: group }, async (master, signal) => {
+          await context.connector.controlGroup(
+            master,
+            { stream: group, deadLetters: { given: 'copied', heights } },
+            signal
+          )
+        }, { signal })
+      }
+    }, signal)
+  }
+}
+
+export function warnOfPause (group: string, pause: GroupPause | undefined): void {
+  if (pause != null) {
+    const next = pause.resumesItself
+      ? 'It tries a single block from time to time, and resumes once one succeeds'
+      : 'It hands out blocks again once an admin resumes it'
+    warn(`group ${group} is paused: ${pause.reason}. ${next}`, 'CATENARY_GROUP_PAUSED')
+  }
+}
+
+/**
+ * Runs `work` as a member, until it has ended or the signal aborts. Waits for work in progress, unless the client is
+ * closed.
+ */
+export async function runAsMember (
+  membership: Membership,
+  calls: Calls,
+  how: MemberPlan,
+  work: (member: Supply) => Promise<void>
+): Promise<void> {
+  let working: Promise<void> | undefined
+  let member: Supply | undefined
+  const failure = await calls.run(how.signal, async signal => {
+    working = (async () => {
+      member = await membership.join(how, signal)
+      try {
+        await work(member)
+      } finally {
+        await membership.leave(member)
+      }
+    })()
+    await working
+  }).then(() => undefined, (err: unknown) => how.signal?.aborted === true ? undefined : { err })
+
+  await unlessAborted(
+    Promise.resolve(working).catch(() => {/* the failure, or what it was ended with */}),
+    calls.closed
+  ).catch((err: unknown) => {
+    void member?.leave() // a handler that never returns must not keep the process alive
+    throw err
+  })
+  if (failure != null) {
+    throw failure.err
+  }
+}
+
+/** Yields a member, which leaves when the caller asks for the next value. */
+export async function* iterateAsMember (
+  membership: Membership,
+  how: MemberPlan,
+  signal: AbortSignal
+): AsyncGenerator<Supply, void, undefined> {
+  const member = await membership.join(how, signal)
+  try {
+    yield member
+  } finally {
+    await membership.leave(member)
+  }
+}

@@ -1,0 +1,504 @@
+/**
+ * A member's leased blocks: those still to be read, frames that were read, and unsettled deliveries. Allocates nothing
+ * per block until it is delivered. Uses neither time nor network.
+ */
+import { BlockKind, keysOf } from '../../../chain/index.js'
+import { countOf, isIn, runsOf, without } from '../../../chain/heights.js'
+import { NO_KEY } from '../rules/key-index.js'
+import { StreamBlock } from '../../../client/read/block.js'
+import { Delivery } from './delivery.js'
+import type { BlockCursor, Frame, Height, SegmentId } from '../../../chain/index.js'
+import type { Run } from '../../../chain/heights.js'
+import type { GroupOrder } from '../rules/types.js'
+import type { Holder, Lease } from './delivery.js'
+import type { ReadBatch, SurvivorBatch } from '../../../client/read/survivor-batch.js'
+
+/** Consecutive blocks of one lease. */
+export interface Part extends Run {
+  readonly lease: Lease
+}
+
+interface ReadFrame {
+  readonly frame: Frame
+  readonly segment: SegmentId
+  readonly descriptorBytes: Uint8Array | undefined
+}
+
+/** The part of a frame that was leased together and isn't delivered yet. */
+interface Piece {
+  readonly lease: Lease
+  readonly segment: SegmentId
+  readonly descriptorBytes: Uint8Array | undefined
+  /** positioned before the next block to deliver */
+  readonly cursor: BlockCursor
+  readonly to: Height
+  /** key hashes of all blocks of the frame, for order `key` */
+  readonly keys: Int32Array | undefined
+  readonly bytes: number
+  /** the part that other members have now */
+  lost: readonly Run[]
+}
+
+/** stands for every key if all blocks are ordered */
+const ONE_KEY = 1
+/** maximum size of a gap between leases that is read through instead of starting another read */
+const GAP_BYTES = 256 * 1024
+/** maximum size of kept frames, for later leases */
+const KEPT_BYTES = 1024 * 1024
+/** number of consecutive leases after which the next one is expected to follow them */
+const IN_A_ROW = 3
+/** Settled deliveries are dropped after this many more deliveries, or this many more bytes. */
+const SLACK = 1_024
+const SLACK_BYTES = 2 * 1024 * 1024
+
+export class LeasedBlocks {
+  /** blocks of a key are delivered one at a time, each after the decision about the previous one */
+  readonly waitsForKeys: boolean
+  readonly #order: GroupOrder
+  readonly #holder: Holder
+  /** leased blocks still to be read, in order */
+  #parts: Part[] = []
+  /** blocks that were read and not delivered, in order */
+  readonly #pieces = new Queue<Piece>()
+  /** blocks that may be delivered because the previous one of their key is done */
+  readonly #next = new Queue<Delivery>()
+  /** keys with a block in delivery, and the blocks that wait for it, if any */
+  readonly #keys = new Map<number, Queue<Delivery> | undefined>()
+  /** groups of deliveries, as long as some of them may be unsettled */
+  #handedOut = new Set<readonly Delivery[]>()
+  #handedOutMax = SLACK
+  #handedOutBytesMax = SLACK_BYTES
+  /** lost while their handlers were working: these continue if the group leases the same blocks to this member again */
+  readonly #continuing = new Map<Height, Delivery>()
+  #bytesPerBlock = Infinity
+  /** the last frames that were read: their other blocks may be leased next */
+  #kept: ReadFrame[] = []
+  /** height after the last leased block, and the number of consecutive leases without a gap */
+  #end = 0
+  #inARow = 0
+  /** start heights of blocks that are being returned to the group */
+  readonly #returning = new Set<{ readonly from: Height }>()
+  /** bytes of frames that were read and aren't delivered */
+  readyBytes = 0
+  /** bytes of blocks that were read and wait for others of their keys */
+  waitingBytes = 0
+  /** bytes of delivered blocks that are still in memory here, settled or not */
+  handedOutBytes = 0
+
+  /** @param isKeyTogether - blocks of one key needn't wait for one another */
+  constructor (order: GroupOrder, holder: Holder, isKeyTogether = false) {
+    this.waitsForKeys = order !== 'any' && !isKeyTogether
+    this.#order = order
+    this.#holder = holder
+  }
+
+  /** number of unsettled blocks */
+  get count (): number {
+    return countOf(this.parts())
+  }
+
+  get hasToRead (): boolean {
+    return this.#parts.length > 0
+  }
+
+  /** Returns all unsettled blocks, in order. */
+  parts (): Part[] {
+    const open = this.unsettled().map(({ block: { height }, lease }) => ({ from: height, to: height + 1, lease }))
+
+    return [...this.#parts, ...this.#ready(), ...open].sort((a, b) => a.from - b.from)
+  }
+
+  /** Returns the deliveries that no handler has settled. */
+  unsettled (): Delivery[] {
+    const waiting = [...this.#next, ...[...this.#keys.values()].flatMap(queue => [...queue ?? []])]
+
+    return [...[...this.#handedOut].flat(), ...waiting].filter(isUnsettled)
+  }
+
+  take (leased: Lease): void {
+    const lease = this.#continuing.size === 0 ? leased : { ...leased, runs: this.#continue(leased) }
+    if (lease.runs.length === 0) {
+      return
+    }
+    const { from } = lease.runs[0]!
+    const { to } = lease.runs.at(-1)!
+    // the rest of a frame goes to the member that has begun it, however many members there are; a frame that was read
+    // ahead isn't begun
+    if (!this.#kept.some(({ frame }) => frame.height < this.#end && frame.height <= from && to <= frame.end)) {
+      this.#inARow = from === this.#end ? this.#inARow + 1 : 0
+    }
+    this.#end = Math.max(this.#end, to)
+    this.#parts = [...this.#parts, ...lease.runs.map(run => ({ ...run, lease }))].sort((a, b) => a.from - b.from)
+    this.#fillByKept()
+  }
+
+  /** true if the next blocks of the stream will probably be leased to this member, because no other one takes any */
+  get isAlone (): boolean {
+    return this.#inARow >= IN_A_ROW
+  }
+
+  /** true if frames may be read before they are leased */
+  get hasRoomAhead (): boolean {
+    return this.#kept.reduce((sum, { frame: { end, length } }) => end > this.#end ? sum + length : sum, 0) <
+      KEPT_BYTES / 2
+  }
+
+  /** Returns true if a read that has reached `at` should continue to `from`. */
+  isNear (at: Height, from: Height): boolean {
+    return at === from || (at < from && (from - at) * this.#bytesPerBlock <= GAP_BYTES)
+  }
+
+  /** Returns the next blocks to read, including small gaps between them. */
+  toRead (): Run {
+    const [first, ...others] = this.#parts
+    const { from } = first!
+    let { to } = first!
+    for (const other of others) {
+      if (!this.isNear(to, other.from)) {
+        break
+      }
+      to = other.to
+    }
+
+    return { from, to }
+  }
+
+  /** Adds frames that were read, in order. */
+  fill ({ segment, descriptorBytes, frames }: ReadBatch): void {
+    for (const frame of frames) {
+      if (frame.kind === BlockKind.data) {
+        this.#bytesPerBlock = frame.length / frame.count
+        this.#kept.push({ frame, segment, descriptorBytes })
+      }
+    }
+    this.#fillByKept()
+    for (let bytes = this.#kept.reduce((sum, { frame: { length } }) => sum + length, 0); bytes > KEPT_BYTES;) {
+      bytes -= this.#kept.shift()!.frame.length
+    }
+  }
+
+  /** Removes and returns the leased blocks below a height, which no longer exist. */
+  forgetBelow (height: Height): Part[] {
+    const gone = this.#parts.filter(({ from }) => from < height).map(part => ({
+      ...part,
+      to: Math.min(part.to, height)
+    }))
+    this.#forget([{ from: 0, to: height }])
+
+    return gone
+  }
+
+  /** Removes and returns the leased blocks in a batch's range that a compaction has removed. */
+  forgetMissing ({ from, to, survivors }: SurvivorBatch): Part[] {
+    const present = runsOf(survivors.map(({ height }) => height))
+    const gone = partsWithout(this.#parts, [{ from: 0, to: from }, ...present, { from: to, to: Infinity }])
+    this.#forget(gone)
+
+    return gone
+  }
+
+  /** Adds blocks that may be delivered to `taken`, up to `most`, and marks them as delivered now. */
+  handOut (taken: Delivery[], most: number, nowMs: number): void {
+    const before = taken.length
+    const sinceMs = Math.floor(nowMs)
+    while (taken.length < most) {
+      const delivery = this.#nextDelivery()
+      if (delivery == null) {
+        break
+      }
+      delivery.sinceMs = sinceMs
+      this.handedOutBytes += delivery.block.data.length
+      taken.push(delivery)
+    }
+    if (taken.length > before) {
+      this.#handedOut.add(taken)
+    }
+    if (this.#handedOut.size > this.#handedOutMax || this.handedOutBytes > this.#handedOutBytesMax) {
+      const open = [...this.#handedOut].map(some => some.every(isUnsettled) ? some : some.filter(isUnsettled))
+      this.#handedOut = new Set(open.filter(({ length }) => length > 0))
+      this.#handedOutMax = 2 * this.#handedOut.size + SLACK
+      this.handedOutBytes = open.flat().reduce((sum, { block: { data } }) => sum + data.length, 0)
+      this.#handedOutBytesMax = 2 * this.handedOutBytes + SLACK_BYTES
+    }
+  }
+
+  /** Drops a group of deliveries that are all settled. */
+  forget (deliveries: readonly Delivery[]): void {
+    this.#handedOut.delete(deliveries)
+  }
+
+  /** Marks one delivered block as lost to other members. */
+  loseOne (delivery: Delivery, reason: string): void {
+    delivery.lose(reason)
+    if (delivery.isAtHandler) {
+      this.#continuing.set(delivery.block.height, delivery)
+    }
+  }
+
+  /** Keeps blocks whose handlers are still working on them. Returns the others. */
+  #continue (lease: Lease): readonly Run[] {
+    const back: Delivery[] = []
+    for (const [height, delivery] of this.#continuing) {
+      if (!delivery.isAtHandler || delivery.isAborted) {
+        this.#continuing.delete(height)
+      } else if (isIn(lease.runs, height)) {
+        this.#continuing.delete(height)
+        back.push(delivery)
+      }
+    }
+    for (const delivery of back) {
+      const { key } = delivery
+      delivery.renew(lease)
+      this.#handedOut.add([delivery])
+      this.handedOutBytes += delivery.block.data.length
+      if (key !== NO_KEY && !this.#keys.has(key)) {
+        this.#keys.set(key, undefined)
+        delivery.hasTurn = true
+      }
+    }
+
+    return without(lease.runs, runsOf(back.map(({ block: { height } }) => height).sort((a, b) => a - b)))
+  }
+
+  #nextDelivery (): Delivery | undefined {
+    for (let next = this.#next.shift(); next != null; next = this.#next.shift()) {
+      if (!next.isLost) {
+        return next
+      }
+      this.passOn(next)
+    }
+
+    const end = this.#order === 'any' || this.#returning.size === 0
+      ? Infinity
+      : Math.min(...[...this.#returning].map(({ from }) => from))
+    for (let piece = this.#pieces.first; piece != null; piece = this.#pieces.first) {
+      const { cursor, to, segment, descriptorBytes, lease, keys, bytes } = piece
+      while (cursor.height + 1 < to && cursor.height + 1 < end && cursor.next()) {
+        if (piece.lost.length > 0 && isIn(piece.lost, cursor.height)) {
+          continue
+        }
+        const key = keys != null ? keys[cursor.index]! : this.waitsForKeys ? ONE_KEY : NO_KEY
+        const delivery = new Delivery(new StreamBlock(segment, cursor, descriptorBytes), lease, key, this.#holder)
+        if (key === NO_KEY || this.#isFirst(delivery)) {
+          return delivery
+        }
+      }
+      if (cursor.height + 1 < to) {
+        return undefined
+      }
+      this.#pieces.shift()
+      this.readyBytes -= bytes
+    }
+
+    return undefined
+  }
+
+  /**
+   * Marks blocks as being returned until the function returned is called. In an ordered group no later block is
+   * delivered meanwhile: the group revokes later leases together with earlier ones.
+   */
+  giveBack (parts: readonly Part[]): () => void {
+    const first = { from: parts.reduce((first, { from }) => Math.min(first, from), Infinity) }
+    this.#returning.add(first)
+
+    return () => {
+      this.#returning.delete(first)
+    }
+  }
+
+  /** Removes and returns the blocks that weren't delivered. */
+  giveUpWaiting (): Part[] {
+    const waiting = [...this.#parts, ...this.#ready()]
+    this.#parts = []
+    while (this.#pieces.shift() != null) {
+      // all of them are given up
+    }
+    this.readyBytes = 0
+    for (const delivery of this.unsettled().filter(({ sinceMs }) => sinceMs === -1)) {
+      const { block: { height }, lease } = delivery
+      waiting.push({ from: height, to: height + 1, lease })
+      delivery.lose('it was given back before it was handled')
+    }
+    for (const key of this.#keys.keys()) {
+      this.#keys.set(key, undefined)
+    }
+    this.waitingBytes = 0
+
+    return waiting
+  }
+
+  /** Removes and returns the undelivered blocks after the next `most` ones. */
+  giveUpBeyond (most: number): Part[] {
+    let left = most
+    const excess: Part[] = []
+    for (const part of [...this.#ready(), ...this.#parts].sort((a, b) => a.from - b.from)) {
+      const kept = Math.min(left, part.to - part.from)
+      left -= kept
+      if (part.from + kept < part.to) {
+        excess.push({ ...part, from: part.from + kept })
+      }
+    }
+    this.#giveAway(excess)
+
+    return excess
+  }
+
+  /** Removes blocks that other members have now. */
+  lose (runs: readonly Run[], reason: string): void {
+    if (runs.length === 0) {
+      return
+    }
+    this.#giveAway(runs)
+    for (const delivery of this.unsettled()) {
+      if (isIn(runs, delivery.block.height)) {
+        if (delivery.sinceMs === -1) {
+          delivery.lose(reason)
+        } else {
+          this.loseOne(delivery, reason)
+        }
+        this.passOn(delivery)
+      }
+    }
+  }
+
+  /** Handles a delivery that is settled or lost: the next block of its key may be delivered. */
+  passOn (delivery: Delivery): void {
+    const { key } = delivery
+    if (key === NO_KEY || !delivery.hasTurn) {
+      return
+    }
+    delivery.hasTurn = false
+    const waiting = this.#keys.get(key)
+    for (let next = waiting?.shift(); next != null; next = waiting?.shift()) {
+      this.waitingBytes -= next.block.data.length
+      if (!next.isLost) {
+        next.hasTurn = true
+        this.#next.push(next)
+        return
+      }
+    }
+    this.#keys.delete(key)
+  }
+
+  /** Returns the undelivered part of the frames that were read. */
+  #ready (): Part[] {
+    return [...this.#pieces].flatMap(({ lease, cursor, to, lost }) =>
+      without([{ from: cursor.height + 1, to }], lost).map(run => ({ ...run, lease }))
+    )
+  }
+
+  /** Uses kept frames. In an ordered group it skips none: a later block would be delivered before it. */
+  #fillByKept (): void {
+    // survivors have a frame each, so there may be thousands
+    const [first, end] = [this.#parts[0]?.from ?? Infinity, this.#parts.at(-1)?.to ?? 0]
+    const near = this.#kept.filter(({ frame }) => frame.height < end && first < frame.end)
+    for (const kept of near.sort((a, b) => a.frame.height - b.frame.height)) {
+      if (this.#order === 'any' || kept.frame.height <= (this.#parts[0]?.from ?? 0)) {
+        this.#fillBy(kept)
+      }
+    }
+  }
+
+  #fillBy ({ frame, segment, descriptorBytes }: ReadFrame): void {
+    const first = this.#parts.findIndex(({ to }) => to > frame.height)
+    let end = first
+    while ((this.#parts[end]?.from ?? Infinity) < frame.end) {
+      end++
+    }
+    if (end === first) {
+      return
+    }
+    const read = { from: frame.height, to: frame.end }
+    const within = this.#parts.slice(first, end)
+    const keys = this.waitsForKeys && this.#order === 'key' ? keysOf(frame) : undefined
+    for (const part of within.filter(({ to }) => to > frame.height)) {
+      const [from, to] = [Math.max(part.from, frame.height), Math.min(part.to, frame.end)]
+      const cursor = frame.cursor()
+      while (cursor.height + 1 < from) {
+        cursor.next()
+      }
+      const bytes = frame.length * (to - from) / frame.count
+      this.#pieces.push({ lease: part.lease, segment, descriptorBytes, cursor, to, keys, bytes, lost: [] })
+      this.readyBytes += bytes
+    }
+    this.#parts.splice(first, end - first, ...within.flatMap(part => partsWithout([part], [read])))
+  }
+
+  /** Removes blocks that aren't delivered yet. */
+  #giveAway (runs: readonly Run[]): void {
+    this.#forget(runs)
+    for (const piece of this.#pieces) {
+      piece.lost = [...piece.lost, ...runs].sort((a, b) => a.from - b.from)
+    }
+  }
+
+  #forget (runs: readonly Run[]): void {
+    this.#parts = this.#parts.flatMap(part => partsWithout([part], runs))
+  }
+
+  /** Returns false if the delivery has to wait for another one of its key. */
+  #isFirst (delivery: Delivery): boolean {
+    const { key } = delivery
+    if (!this.#keys.has(key)) {
+      this.#keys.set(key, undefined)
+      delivery.hasTurn = true
+      return true
+    }
+    const waiting = this.#keys.get(key) ?? new Queue<Delivery>()
+    waiting.push(delivery)
+    this.waitingBytes += delivery.block.data.length
+    this.#keys.set(key, waiting)
+
+    return false
+  }
+}
+
+/** Returns what is left of ascending parts without ascending runs. */
+function partsWithout (parts: readonly Part[], runs: readonly Run[]): Part[] {
+  let index = 0
+
+  return without(parts, runs).map(run => {
+    while (parts[index]!.to < run.to) {
+      index++
+    }
+    return { ...run, lease: parts[index]!.lease }
+  })
+}
+
+function isUnsettled ({ isSettled, isLost }: Delivery): boolean {
+  return !isSettled && !isLost
+}
+
+/** A first-in, first-out queue with constant-time operations. */
+class Queue<T> {
+  #values: Array<T | undefined> = []
+  #from = 0
+
+  get first (): T | undefined {
+    return this.#values[this.#from]
+  }
+
+  push (value: T): void {
+    this.#values.push(value)
+  }
+
+  shift (): T | undefined {
+    if (this.#from === this.#values.length) {
+      return undefined
+    }
+    const value = this.#values[this.#from]
+    this.#values[this.#from] = undefined
+    if (++this.#from * 2 > this.#values.length) {
+      this.#values = this.#values.slice(this.#from)
+      this.#from = 0
+    }
+
+    return value
+  }
+
+  *[Symbol.iterator] (): Generator<T, void, undefined> {
+    for (let index = this.#from; index < this.#values.length; index++) {
+      yield this.#values[index]!
+    }
+  }
+}

@@ -1,0 +1,355 @@
+/**
+ * One consumer's members in the groups of several partitions.
+ *
+ * Every consumer is a member in partition 0, whose coordinator therefore knows all of them. Each one reads that list
+ * regularly, and serves its share of the other partitions. Leases make it safe that two serve the same partition for a
+ * while, so they need no agreement.
+ */
+import { AnySignal, onAbort, unlessAborted } from '../../../base/abort.js'
+import { nextTurn } from '../../../base/clock.js'
+import { pause, withDeadline } from '../../../base/deadline.js'
+import { ClosedError, DeadlineError } from '../../../base/errors.js'
+import { listedSession } from '../protocol/session.js'
+import { ANEW_MS, TURN_MS } from './group-options.js'
+import { warnOfPause } from './group-membership.js'
+import { isRetryable } from '../../../client/routing/attempts.js'
+import { namePartition } from '../../../client/partitions/partitions.js'
+import type { Clock } from '../../../base/clock.js'
+import type { GroupPause } from '../rules/types.js'
+import type { GroupMember } from '../protocol/service.js'
+import type { Delivery } from './delivery.js'
+import type { GroupMembership, MemberPlan, Supply } from './group-membership.js'
+import type { Member, Patience } from './member.js'
+import type { Partitions } from '../../../client/partitions/partitions.js'
+
+/** how often a consumer reads the list of members, in ms */
+export const ASSIGN_EVERY_MS = 2_000
+/** a consumer that has had no list for this long serves all partitions, in ms */
+const ALONE_AFTER_MS = 10_000
+/** tells the sessions of pools from those of members that read only partition 0 */
+const SESSION_SUFFIX = '706f6f6c'
+
+/** Returns the partitions that a consumer serves, given the sessions of all consumers. */
+export function shareOf (session: string, sessions: readonly string[], count: number): number[] {
+  const all = [...new Set([session, ...sessions])].sort()
+  const index = all.indexOf(session)
+
+  return Array.from({ length: count }, (_, partition) => partition).filter(partition =>
+    partition === 0 || partition % all.length === index || partition === index % count
+  )
+}
+
+export interface MemberPoolOptions {
+  readonly partitions: Partitions
+  readonly group: string
+  readonly how: MemberPlan
+  readonly membershipOf: (partition: number) => GroupMembership
+  /** returns the members in partition 0 */
+  readonly members: (signal: AbortSignal) => Promise<readonly GroupMember[]>
+}
+
+/** The membership in one partition. */
+interface Seat {
+  /** aborts when it accepts no more blocks */
+  readonly serving: AnySignal
+  readonly membership: GroupMembership
+  readonly joining: Promise<void>
+  member?: Member
+  leaving?: Promise<void>
+}
+
+export class MemberPool implements Supply {
+  readonly #options: MemberPoolOptions
+  readonly #clock: Clock
+  readonly #session: string
+  readonly #ending: AnySignal
+  readonly #seats = new Map<number, Seat>()
+  /** the members that accept blocks */
+  readonly #serving = new Set<Member>()
+  /** those of them that may have blocks, in the order of their turns */
+  readonly #ready = new Set<Member>()
+  readonly #pauses = new Map<number, GroupPause>()
+  readonly #assigning: Promise<void>
+  #changed: PromiseWithResolvers<void> | undefined
+  #left: Promise<void> | undefined
+  /** number of callers that wait for blocks */
+  #waiting = 0
+  #takenMs: number
+  /** the last caller received none in time */
+  #isOwed = true
+  /** its members have given their blocks to others, because no caller took them */
+  #wasStuck = false
+  #turnedMs = 0
+
+  /** @param signal - aborts when it accepts no more blocks */
+  constructor (options: MemberPoolOptions, signal: AbortSignal) {
+    this.#options = options
+    this.#clock = options.partitions.context.options.clock
+    this.#session = this.#clock.randomHex(16).slice(SESSION_SUFFIX.length) + SESSION_SUFFIX
+    this.#takenMs = this.#clock.nowMs()
+    this.#ending = new AnySignal(signal)
+    onAbort(this.#ending.signal, () => {
+      this.#notify()
+    })
+    this.#assigning = this.#keepAssigning(this.#ending.signal).catch((err: Error) => {
+      this.#ending.abort(err)
+    })
+  }
+
+  get hasEnded (): boolean {
+    return this.#ending.signal.aborted
+  }
+
+  get isSuspended (): boolean {
+    return [...this.#pauses.values()].some(({ resumesItself }) => resumesItself)
+  }
+
+  demand (blocks: number): void {
+    this.#serving.forEach(member => {
+      member.demand(blocks)
+    })
+  }
+
+  next (): Delivery | undefined {
+    return this.hasEnded || this.#options.how.ackWhen === 'delivered' || this.#isTurnDue ? undefined : this.#poll(1)[0]
+  }
+
+  async take (most: number, { firstMs = Infinity, moreMs = 0, signal }: Patience = {}): Promise<Delivery[]> {
+    const { ackWhen, concurrency } = this.#options.how
+    let untilMs = this.#clock.nowMs() + (this.#wasStuck ? Math.max(ANEW_MS, firstMs) : firstMs)
+    if (this.#wasStuck) {
+      this.#wasStuck = false
+      this.#serving.forEach(member => this.#ready.add(member))
+    }
+    const taken: Delivery[] = []
+    this.#waiting++
+    try {
+      if (this.#isTurnDue) {
+        await nextTurn(this.#clock)
+        this.#turnedMs = this.#clock.nowMs()
+      }
+      while (true) {
+        this.#ending.signal.throwIfAborted()
+        const ready = this.#poll(Math.min(most - taken.length, ackWhen === 'delivered' ? concurrency : most))
+        const given = ackWhen === 'delivered' && ready.length > 0
+          ? await (ready[0]!.holder as Member).acknowledgeFirst(ready)
+          : ready
+        if (taken.length === 0 && given.length > 0) {
+          untilMs = this.#clock.nowMs() + moreMs
+        }
+        taken.push(...given)
+        if (taken.length >= most) {
+          return taken
+        }
+        if (this.#ready.size === 0) {
+          if (this.#clock.nowMs() >= untilMs || this.#isComplete) {
+            return taken
+          }
+          await this.#change(untilMs, taken.length === 0 ? signal : undefined)
+        }
+      }
+    } finally {
+      this.#waiting--
+      this.#takenMs = this.#clock.nowMs()
+      this.#isOwed = taken.length === 0
+    }
+  }
+
+  async leave (): Promise<void> {
+    this.#left ??= this.#leave()
+    await this.#left
+  }
+
+  get #isTurnDue (): boolean {
+    return this.#clock.nowMs() - this.#turnedMs > TURN_MS
+  }
+
+  /** true if all partitions are locked, and all their blocks are done */
+  get #isComplete (): boolean {
+    return this.#serving.size === this.#options.partitions.count && this.#isShareComplete
+  }
+
+  get #isShareComplete (): boolean {
+    for (const { isComplete } of this.#serving) {
+      if (!isComplete) {
+        return false
+      }
+    }
+
+    return this.#serving.size > 0
+  }
+
+  /** Returns up to `most` blocks of the next member that has any. */
+  #poll (most: number): Delivery[] {
+    for (const member of this.#ready) {
+      // it is added again, after the others, if it has delivered any
+      this.#ready.delete(member)
+      let ready: Delivery[]
+      try {
+        ready = member.poll(most)
+      } catch (err) {
+        this.#ending.abort(err as Error)
+        throw err
+      }
+      if (ready.length > 0) {
+        this.#takenMs = this.#clock.nowMs()
+        return ready
+      }
+    }
+
+    return []
+  }
+
+  async #change (untilMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const changed = this.#changed ??= Promise.withResolvers()
+    const disarm = untilMs === Infinity ? undefined : this.#clock.after(untilMs - this.#clock.nowMs(), () => {
+      this.#notify()
+    })
+    try {
+      await unlessAborted(changed.promise, signal)
+    } finally {
+      disarm?.()
+    }
+  }
+
+  #notify (): void {
+    this.#changed?.resolve()
+    this.#changed = undefined
+  }
+
+  #isStuck (): boolean {
+    const { maxHandleMs, idleMs = maxHandleMs } = this.#options.how
+    const isStuck = this.#waiting === 0 && this.#clock.nowMs() - this.#takenMs > (this.#isOwed ? maxHandleMs : idleMs)
+    this.#wasStuck ||= isStuck
+
+    return isStuck
+  }
+
+  async #keepAssigning (signal: AbortSignal): Promise<void> {
+    const { partitions } = this.#options
+    const own = listedSession(this.#session, partitions.context.connector.peerId)
+    this.#assign([0])
+    let listedMs = this.#clock.nowMs()
+    for (let sessions: readonly string[] | undefined;; await pause(this.#clock, ASSIGN_EVERY_MS, signal)) {
+      const [listed] = await Promise.all([
+        this.#tried(signal, this.#options.members),
+        this.#tried(signal, async signal => partitions.refresh(signal))
+      ])
+      if (listed != null) {
+        // a member without credit is stuck, and others serve its partitions meanwhile
+        sessions = listed.filter(({ session, credit }) => session.endsWith(SESSION_SUFFIX) && credit > 0)
+          .map(({ session }) => session)
+        listedMs = this.#clock.nowMs()
+      }
+      // a consumer ends only when it has seen the end of every partition
+      if (this.#clock.nowMs() - listedMs >= ALONE_AFTER_MS || this.#isShareComplete) {
+        sessions = []
+      }
+      if (sessions != null) {
+        this.#assign(shareOf(own, sessions, partitions.count))
+      }
+    }
+  }
+
+  /** Returns undefined if the work fails for the moment. */
+  async #tried<T> (signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> {
+    const late = (): Error => new DeadlineError('no node has answered in time')
+
+    return await withDeadline(this.#clock, ASSIGN_EVERY_MS, { signal, late }, work).catch((err: unknown) => {
+      signal.throwIfAborted()
+      if (!isRetryable(err)) {
+        throw err
+      }
+      return undefined
+    })
+  }
+
+  #assign (share: readonly number[]): void {
+    const wanted = new Set(share)
+    for (const [partition, seat] of this.#seats) {
+      if (!wanted.has(partition)) {
+        this.#stopServing(seat)
+      }
+      // leaving returns all blocks, and another consumer must not get a key while a handler here works on it
+      if (seat.serving.signal.aborted && seat.member?.isBusy !== true) {
+        void this.#vacate(partition, seat)
+      }
+    }
+    for (const partition of share.filter(partition => !this.#seats.has(partition))) {
+      this.#seats.set(partition, this.#join(partition))
+    }
+  }
+
+  #join (partition: number): Seat {
+    const { how, membershipOf, partitions } = this.#options
+    const serving = new AnySignal(this.#ending.signal)
+    const membership = membershipOf(partition)
+    const onChange = (member: Member): void => {
+      if (this.#serving.has(member)) {
+        this.#ready.add(member)
+        this.#notify()
+      }
+    }
+    const pool = { session: partition === 0 ? this.#session : undefined, isStuck: () => this.#isStuck(), onChange }
+    const onPause = (pause?: GroupPause): void => {
+      this.#onPause(partition, pause)
+    }
+    const joining = membership.join({ ...how, pool, onPause }, serving.signal).then(member => {
+      seat.member = member
+      if (!serving.signal.aborted) {
+        this.#serving.add(member)
+        onChange(member)
+      }
+    }, (err: Error) => {
+      if (!serving.signal.aborted && !isRetryable(err)) {
+        this.#ending.abort(namePartition(err, partitions.at(partition)))
+      }
+      serving.abort(err) // an unavailable partition delays only itself: the next assignment tries again
+    })
+    const seat: Seat = { serving, membership, joining }
+
+    return seat
+  }
+
+  /** Reports the first pause of any partition, and the end of the last one. */
+  #onPause (partition: number, pause: GroupPause | undefined): void {
+    const { group, how: { onPause = pause => warnOfPause(group, pause) } } = this.#options
+    const [before] = this.#pauses.values()
+    if (pause == null) {
+      this.#pauses.delete(partition)
+    } else {
+      this.#pauses.set(partition, pause)
+    }
+    const [now] = this.#pauses.values()
+    if (now?.resumesItself !== before?.resumesItself) {
+      onPause(now)
+    }
+  }
+
+  #stopServing ({ serving, member }: Seat): void {
+    if (member != null) {
+      this.#serving.delete(member)
+      this.#ready.delete(member)
+    }
+    serving.abort(new ClosedError('another member serves this partition'))
+  }
+
+  async #vacate (partition: number, seat: Seat): Promise<void> {
+    this.#stopServing(seat)
+    await (seat.leaving ??= seat.joining.then(async () => {
+      if (seat.member != null) {
+        await seat.membership.leave(seat.member)
+      }
+      this.#seats.delete(partition)
+      if (!this.hasEnded) {
+        this.#onPause(partition, undefined)
+      }
+    }))
+  }
+
+  async #leave (): Promise<void> {
+    this.#ending.abort(new ClosedError('the member has left its group'))
+    await this.#assigning
+    await Promise.all([...this.#seats].map(async ([partition, seat]) => this.#vacate(partition, seat)))
+  }
+}

@@ -1,0 +1,640 @@
+/** A member of a group: receives leases, reads the leased blocks, and delivers them to handlers. */
+import { AnySignal, unlessAborted } from '../../../base/abort.js'
+import { pause } from '../../../base/deadline.js'
+import { ClosedError, LostBlocksError, TrimmedError } from '../../../base/errors.js'
+import { joined } from '../../../chain/heights.js'
+import { isRetryable } from '../../../client/routing/attempts.js'
+import { CoordinatorLink } from './coordinator-link.js'
+import { Credit } from './credit.js'
+import { ANEW_MS, TURN_MS } from './group-options.js'
+import { Settlements } from './settlements.js'
+import { SourceReader } from './source-reader.js'
+import { LeasedBlocks } from './leased-blocks.js'
+import { nextTurn } from '../../../base/clock.js'
+import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { GroupPause } from '../rules/types.js'
+import type { GroupReport, Settlement } from '../protocol/service.js'
+import type { ReaderContext } from '../../../client/read/read-plan.js'
+import type { Subscriber, Decision } from './coordinator-link.js'
+import type { Delivery, Holder, SettleOptions } from './delivery.js'
+import type { Part } from './leased-blocks.js'
+import type { ReadBatch } from '../../../client/read/survivor-batch.js'
+
+const LOOK_EVERY_MS = 1_000
+/** heartbeat interval of a member without blocks, in ms: each costs its coordinator the same */
+const LOOK_IDLE_MS = 5_000
+/** maximum bytes that are read ahead of the handlers */
+const READY_BYTES_MAX = 2 * 1024 * 1024
+/** maximum bytes of blocks that wait for others of their key: blocks of other keys may follow them */
+const WAITING_BYTES_MAX = 32 * 1024 * 1024
+const LEAVE_MS = 5_000
+/** pause after a read of the source has failed at its deadline, in ms */
+const READ_AGAIN_MS = 1_000
+/** a member returns blocks beyond this multiple of its credit, for others that may be free */
+const SPARE = 2
+
+/** Limits for the wait for blocks. */
+export interface Patience {
+  /** for the first block, in ms @default unlimited */
+  readonly firstMs?: number
+  /** for more blocks after the first one @default 0 */
+  readonly moreMs?: number
+  readonly signal?: AbortSignal
+}
+
+/** A consumer that takes the blocks of several members, with `poll`. */
+export interface Pool {
+  /** the member's session, 32 hex digits @default a random one */
+  readonly session: string | undefined
+  /** returns true if no caller has taken blocks for too long */
+  readonly isStuck: () => boolean
+  /** called when the member may have blocks, or has ended */
+  readonly onChange: (member: Member) => void
+}
+
+export interface MemberOptions {
+  /** of the group's stream */
+  readonly context: ReaderContext
+  readonly group: GroupReport
+  readonly concurrency: number
+  /** limit for handling a block without a call of `working()`, in ms */
+  readonly maxHandleMs: number
+  /**
+   * a member that received blocks and doesn't ask for more within this time gets none until it does, in ms @default
+   * maxHandleMs
+   */
+  readonly idleMs?: number
+  /** acknowledge blocks before they are delivered, so that none is delivered twice */
+  readonly isDoneFirst: boolean
+  /** blocks of one key needn't wait for one another, because the handler processes them in their order */
+  readonly isKeyTogether?: boolean
+  /** called when the group's pause begins or changes and, without an argument, when it ends */
+  readonly onPause?: (pause?: GroupPause) => void
+  readonly pool?: Pool | undefined
+  /** aborts when the client is closed: no more requests are sent */
+  readonly closed?: AbortSignal
+  /**
+   * reads the source's frames from a height up to another one or without end; `last` is the batch that was read before
+   */
+  readonly read: (
+    from: Height,
+    until: Height | undefined,
+    signal: AbortSignal,
+    last?: ReadBatch
+  ) => AsyncIterable<ReadBatch>
+}
+
+/** Joins the group when it is created, and stays until it leaves. */
+export class Member implements Holder {
+  readonly groupStream: StreamId
+  readonly #options: MemberOptions
+  readonly #leased: LeasedBlocks
+  readonly #link: CoordinatorLink
+  readonly #settlements: Settlements
+  /** aborts when no more blocks are accepted; delivered ones may still be settled */
+  readonly #ending: AnySignal
+  /** aborts all communication: the coordinator considers a member dead if its stream ends before it has left */
+  readonly #leaving = new AbortController()
+  readonly #reading: Promise<void>
+  readonly #subscription: Promise<unknown>
+  readonly #gone = Promise.withResolvers<void>()
+  #left: Promise<void> | undefined
+  /** resolves when waiting callers should look again: for blocks, free memory or the end */
+  #news: PromiseWithResolvers<void> | undefined
+  readonly #credit: Credit
+  /** number of waiting callers, number of blocks that they wait for, and when the last caller received some */
+  #waiting = 0
+  #awaited = 0
+  #takenMs: number
+  /** the last caller received none in time: the next blocks are reserved for its next call */
+  #isOwed = true
+  /** no caller has taken blocks for too long, so others got this member's blocks */
+  #isStuck = false
+  /** last known turn of the event loop, in ms */
+  #turnedMs = 0
+  /** stops the timer for handlers that take too long */
+  #unwatch: (() => void) | undefined
+  /** the source has ended, and all its blocks are done */
+  #hasEnded = false
+  /** the group's current pause */
+  #paused: GroupPause | undefined
+
+  constructor (options: MemberOptions, signal: AbortSignal) {
+    const { clock } = options.context.options
+    this.groupStream = options.group.stream
+    this.#options = options
+    this.#leased = new LeasedBlocks(options.group.order, this, options.isKeyTogether)
+    this.#takenMs = clock.nowMs()
+    this.#credit = new Credit(options.concurrency, this.#takenMs)
+    const [member, left] = [this.#asSubscriber(), this.#leaving.signal]
+    this.#link = new CoordinatorLink({ context: options.context, member, left, session: options.pool?.session })
+    this.#settlements = new Settlements({
+      link: this.#link,
+      member,
+      clock,
+      deadlineMs: options.context.options.deadlineMs,
+      left,
+      closed: options.closed
+    })
+    this.#ending = new AnySignal(signal)
+    const fail = (err: unknown): void => {
+      if (!this.#ending.signal.aborted) {
+        this.#ending.abort(err as Error)
+      }
+    }
+    this.#subscription = Promise.all([
+      this.#link.subscribe(() => this.#settlements.parts).catch(fail),
+      this.#sendHeartbeats(this.#leaving.signal).catch(fail)
+    ])
+    this.#reading = this.#read(this.#ending.signal).catch(fail).finally(() => {
+      this.#credit.end()
+      this.#handBack()
+      this.#notify()
+    })
+  }
+
+  /** true if it accepts no more blocks */
+  get hasEnded (): boolean {
+    return this.#ending.signal.aborted
+  }
+
+  /** the group delivers single blocks from time to time, because several in a row have failed */
+  get isSuspended (): boolean {
+    return this.#paused?.resumesItself === true
+  }
+
+  /** the source has ended, and all its blocks are done */
+  get isComplete (): boolean {
+    return this.#hasEnded
+  }
+
+  /** true while a caller has blocks that it hasn't settled */
+  get isBusy (): boolean {
+    return this.#leased.unsettled().some(({ sinceMs }) => sinceMs !== -1)
+  }
+
+  /** resolves when it has left */
+  get left (): Promise<void> {
+    return this.#gone.promise
+  }
+
+  nowMs (): number {
+    return this.#options.context.options.clock.nowMs()
+  }
+
+  /** Requests this many blocks in addition to the current ones, immediately if possible. */
+  demand (blocks: number): void {
+    if (this.#credit.require(this.#leased.count + this.#awaited + blocks)) {
+      this.#link.heartbeatSoon()
+    }
+  }
+
+  /**
+   * Returns up to `most` blocks: waits for the first, and adds those that are available. Returns none if no first one
+   * arrives in time, or if the source has ended and all its blocks are done.
+   *
+   * @throws the error that ended the member; the signal's reason, if there is none yet
+   */
+  async take (most: number, { firstMs = Infinity, moreMs = 0, signal }: Patience = {}): Promise<Delivery[]> {
+    this.#ending.signal.throwIfAborted()
+    this.#awaited += most
+    try {
+      return await this.#take(most, { firstMs, moreMs, signal })
+    } finally {
+      this.#awaited -= most
+    }
+  }
+
+  async #take (
+    most: number,
+    { firstMs, moreMs, signal }: Patience & { readonly firstMs: number, readonly moreMs: number }
+  ): Promise<Delivery[]> {
+    const { isDoneFirst, concurrency } = this.#options
+    if (this.#credit.resume()) {
+      this.#link.heartbeatSoon()
+    }
+    if (this.#isTurnDue) {
+      await this.#turn()
+    }
+    const taken: Delivery[] = []
+    let untilMs = this.nowMs() + (this.#isStuck ? Math.max(ANEW_MS, firstMs) : firstMs)
+    this.#isStuck = false
+    this.#waiting++
+    try {
+      while (true) {
+        const before = taken.length
+        if (isDoneFirst) {
+          taken.push(...await this.#doneFirst(Math.min(most - before, concurrency)))
+        } else {
+          this.#handOut(taken, most)
+        }
+        if (before === 0 && taken.length > 0) {
+          untilMs = this.nowMs() + moreMs
+        }
+        if (taken.length >= most || this.#hasEnded || this.nowMs() >= untilMs) {
+          return taken
+        }
+        if (!await this.#waitForChange(untilMs, taken.length === 0 ? signal : undefined)) {
+          return taken
+        }
+      }
+    } finally {
+      this.#waiting--
+      this.#takenMs = this.nowMs()
+      this.#isOwed = taken.length === 0
+    }
+  }
+
+  /**
+   * Returns up to `most` blocks that are available immediately. With `isDoneFirst`, pass them to `acknowledgeFirst`.
+   *
+   * @throws the error that ended the member
+   */
+  poll (most: number): Delivery[] {
+    this.#ending.signal.throwIfAborted()
+    if (this.#credit.resume()) {
+      this.#link.heartbeatSoon()
+    }
+
+    return this.#handOut([], most)
+  }
+
+  /** Acknowledges blocks before they are delivered. Returns those that no other member has now. */
+  async acknowledgeFirst (ready: readonly Delivery[]): Promise<Delivery[]> {
+    return await this.settle(ready, 'done', { isAwaited: true }).then(
+      () => ready.filter(({ isRefused }) => !isRefused),
+      (err: unknown) => {
+        if (!isRetryable(err)) {
+          throw err
+        }
+        // it is unknown whether they are done: if not, they return to the group, and count as first deliveries there
+        return []
+      }
+    )
+  }
+
+  /** Returns the next block if one is available immediately. */
+  next (): Delivery | undefined {
+    return this.#ending.signal.aborted || this.#options.isDoneFirst || this.#isTurnDue
+      ? undefined
+      : this.#handOut([], 1)[0]
+  }
+
+  /**
+   * Settles those blocks that their handler hasn't settled itself. Resolves once that is committed, with the blocks
+   * that other members have now: they are handled again there.
+   *
+   * @param isAwaited - a caller waits for the decision: it isn't delayed, and blocks that were lost are rejected first
+   */
+  settle (
+    taken: readonly Delivery[],
+    how: Settlement,
+    { isAwaited = false, ...options }: SettleOptions = {}
+  ): Promise<Decision> {
+    const left = taken.every(({ isSettled }) => !isSettled) ? taken : taken.filter(({ isSettled }) => !isSettled)
+    // in an ordered group other blocks wait for these; otherwise no caller looks at them again
+    const settled = this.#settlements.settle(partsOf(left), how, {
+      options,
+      deliveries: isAwaited || this.#leased.waitsForKeys ? left : []
+    })
+    settled.catch(() => {/* for callers that don't wait */})
+    for (const delivery of left) {
+      delivery.settleWith(settled, how)
+    }
+    this.#leased.forget(taken)
+
+    return settled
+  }
+
+  /**
+   * Reports the unsettled blocks of a batch as failed. Resolves when that is committed, since others of their keys may
+   * be revoked with them, or when the member leaves.
+   */
+  async fail (taken: readonly Delivery[], reason: string | undefined): Promise<void> {
+    await unlessAborted(this.settle(taken, 'failed', { reason }), this.#ending.signal).catch(
+      () => {/* another member handles them again */}
+    )
+  }
+
+  /** Accepts no more blocks and returns the unsettled ones. Resolves once the group has confirmed that. */
+  async leave (): Promise<void> {
+    this.#left ??= this.#leave().finally(this.#gone.resolve)
+    await this.#left
+  }
+
+  /** Connects the coordinator's messages to this member. */
+  #asSubscriber (): Subscriber {
+    const credit = this.#credit
+
+    return {
+      get credit () {
+        return credit.blocks
+      },
+      isKeyTogether: this.#options.isKeyTogether === true,
+      parts: () => this.#leased.parts(),
+      settles: blocks => {
+        credit.settled(blocks, this.nowMs())
+      },
+      take: lease => {
+        this.#hasEnded = false
+        this.#leased.take(lease)
+        this.#watchHandlers()
+      },
+      lose: runs => {
+        this.#leased.lose(runs, 'the group took it back, because it was moved or this member was silent for too long')
+      },
+      end: () => {
+        this.#hasEnded = true
+      },
+      pause: pause => {
+        this.#pause(pause)
+      },
+      passOn: delivery => {
+        this.#leased.passOn(delivery)
+      },
+      notify: () => {
+        this.#notify()
+      }
+    }
+  }
+
+  #pause (pause: GroupPause | undefined): void {
+    const before = this.#paused
+    this.#paused = pause
+    if (pause?.resumesItself === true) {
+      this.#handBack() // only a single block is tried, so that the handler isn't called in vain for all others
+    }
+    if (pause?.resumesItself !== before?.resumesItself) {
+      this.#options.onPause?.(pause)
+    }
+  }
+
+  /** Returns true if network events should be processed now: a handler that never waits would block them. */
+  get #isTurnDue (): boolean {
+    return this.nowMs() - this.#turnedMs > TURN_MS
+  }
+
+  async #turn (): Promise<void> {
+    await nextTurn(this.#options.context.options.clock)
+    this.#turnedMs = this.nowMs()
+  }
+
+  /** Adds blocks that can be delivered now to `taken`, up to `most`. */
+  #handOut (taken: Delivery[], most: number): Delivery[] {
+    if (this.nowMs() - this.#link.heardMs >= this.#options.group.sessionTimeoutMs) {
+      this.#loseAll() // after a suspension of the process, too
+    }
+    const before = taken.length
+    const { readyBytes } = this.#leased
+    this.#leased.handOut(taken, most, this.nowMs())
+    if (taken.length > before) {
+      this.#watchHandlers()
+    }
+    if (taken.length > before || this.#leased.readyBytes < readyBytes) {
+      this.#notify() // there is memory to read more
+    }
+    const erased = taken.slice(before).filter(({ block }) => block.isErased)
+    if (erased.length > 0) {
+      // they were leased before their data was erased: there is nothing left to handle
+      void this.settle(erased, 'done')
+      taken.splice(before, Infinity, ...taken.slice(before).filter(({ block }) => !block.isErased))
+      return this.#handOut(taken, most)
+    }
+
+    return taken
+  }
+
+  /**
+   * Acknowledges blocks before delivering them: as many as may be lost with this member. Leaves out blocks that another
+   * member has now.
+   */
+  async #doneFirst (most: number): Promise<Delivery[]> {
+    while (true) {
+      const ready = this.#handOut([], most)
+      if (ready.length === 0) {
+        return []
+      }
+      const done = await this.acknowledgeFirst(ready)
+      if (done.length > 0) {
+        return done
+      }
+    }
+  }
+
+  #notify (): void {
+    this.#news?.resolve()
+    this.#news = undefined
+    this.#options.pool?.onChange(this)
+  }
+
+  /** Waits for a change. Returns false after the time limit or at the end. @throws the signal's reason, if it aborts */
+  async #waitForChange (untilMs: number, signal: AbortSignal | undefined): Promise<boolean> {
+    const { clock } = this.#options.context.options
+    const news = this.#news ??= Promise.withResolvers()
+    const disarm = untilMs === Infinity ? () => {} : clock.after(untilMs - clock.nowMs(), news.resolve)
+    const either = new AnySignal(this.#ending.signal, signal)
+    try {
+      await unlessAborted(news.promise, either.signal)
+      return true
+    } finally {
+      disarm()
+      either.release()
+      if (this.#news === news) {
+        this.#notify() // other callers wait for the same change
+      }
+    }
+  }
+
+  /** Reads the leased blocks, and continues beyond them if the next ones will probably be leased to this member. */
+  async #read (signal: AbortSignal): Promise<void> {
+    const leased = this.#leased
+    let reader: SourceReader | undefined
+    let last: ReadBatch | undefined
+    while (true) {
+      const isWanted = leased.hasToRead
+      const hasRoom = isWanted
+        ? leased.readyBytes < READY_BYTES_MAX && leased.waitingBytes < WAITING_BYTES_MAX
+        : leased.isAlone && leased.hasRoomAhead
+      if (!hasRoom || !(isWanted || reader?.hasMore === true)) {
+        await this.#waitForChange(Infinity, signal)
+        continue
+      }
+      const { from, to } = isWanted ? leased.toRead() : { from: reader!.at, to: reader!.at }
+      let isNew = false
+      if (reader == null || !leased.isNear(reader.at, from)) {
+        isNew = true
+        await reader?.end()
+        // nodes send survivors in large parts, which the next leases need as well
+        const until = leased.isAlone ? Infinity : Math.max(to, last instanceof SurvivorBatch ? last.horizon : 0)
+        reader = new SourceReader(
+          this.#options.read(from, until === Infinity ? undefined : until, signal, last),
+          from,
+          until
+        )
+      }
+      try {
+        const batch = await reader.next()
+        if (batch == null) {
+          if (isNew) {
+            // a recovery has cut these blocks off, and the coordinator is about to take them back
+            await pause(this.#options.context.options.clock, READ_AGAIN_MS, signal)
+          }
+          reader = undefined
+        } else {
+          last = batch
+          const superseded = batch instanceof SurvivorBatch ? leased.forgetMissing(batch) : []
+          leased.fill(batch)
+          if (superseded.length > 0) {
+            this.#settlements.settle(superseded, 'done').catch(() => {/* another member notices the same */})
+          }
+          this.#notify()
+        }
+      } catch (err) {
+        reader = undefined
+        if (err instanceof TrimmedError) {
+          // these blocks no longer exist: report that, so that the group counts them as done
+          this.#settlements.settle(leased.forgetBelow(err.height), 'trimmed').catch(
+            () => {/* another member notices the same */}
+          )
+        } else if (err instanceof LostBlocksError) {
+          last = undefined
+        } else if (isRetryable(err)) {
+          this.#handBack() // others may reach what this one doesn't
+          await pause(this.#options.context.options.clock, READ_AGAIN_MS, signal)
+        } else {
+          throw err
+        }
+      }
+    }
+  }
+
+  /** Revokes blocks whose handlers take too long. */
+  #watchHandlers (): void {
+    const { maxHandleMs, context: { options: { clock } } } = this.#options
+    if (this.#unwatch != null || this.#options.isDoneFirst) {
+      return
+    }
+    const look = (): void => {
+      const handedOut = this.#leased.unsettled().filter(({ sinceMs }) => sinceMs !== -1)
+      // one reading of the clock, so that each block is either revoked or watched further
+      const nowMs = clock.nowMs()
+      const isLate = ({ sinceMs }: Delivery): boolean => nowMs - sinceMs >= maxHandleMs
+      const late = handedOut.filter(isLate)
+      if (late.length > 0) {
+        const reason = `it wasn't settled within maxHandleMs, ${maxHandleMs} ms, and working() wasn't called`
+        // the handler may still finish, which counts unless another member has the block by then
+        this.#settlements.settle(partsOf(late), 'failed', { options: { reason }, deliveries: late }).catch(
+          () => {/* another member has it already */}
+        )
+        late.forEach(delivery => {
+          this.#leased.loseOne(delivery, reason)
+        })
+      }
+      const next = handedOut.filter(delivery => !isLate(delivery)).reduce(
+        (next, { sinceMs }) => Math.min(next, sinceMs),
+        Infinity
+      )
+      this.#unwatch = next === Infinity ? undefined : clock.after(Math.max(1, next + maxHandleMs - nowMs), look)
+    }
+    this.#unwatch = clock.after(maxHandleMs, look)
+  }
+
+  /**
+   * Sends regular heartbeats, and adjusts the credit to the recent rate, at most halving it. After too long without an
+   * answer the member's blocks are lost.
+   */
+  async #sendHeartbeats (signal: AbortSignal): Promise<void> {
+    const { context, maxHandleMs, idleMs = maxHandleMs, group, pool } = this.#options
+    const { sessionTimeoutMs } = group
+    const { clock } = context.options
+    const leastMs = Math.min(LOOK_EVERY_MS, sessionTimeoutMs / 4)
+    let pauseMs = leastMs
+
+    while (true) {
+      await pause(clock, pauseMs, signal)
+      const isIdle = this.#leased.count === 0 && this.#credit.isIdle
+      pauseMs = isIdle ? Math.min(LOOK_IDLE_MS, sessionTimeoutMs / 4, 2 * pauseMs) : leastMs
+      this.#isStuck = pool?.isStuck() ??
+        (this.#waiting === 0 && clock.nowMs() - this.#takenMs > (this.#isOwed ? maxHandleMs : idleMs))
+      this.#credit.adjust(this.#isStuck || this.#ending.signal.aborted)
+      if (this.#isStuck) {
+        this.#handBack() // the caller is busy with one block for too long, or needs no more
+      } else if (group.order !== 'strict' && this.#leased.count > SPARE * this.#credit.blocks) {
+        this.#giveBack(this.#leased.giveUpBeyond(this.#credit.blocks)) // it has become slower: other members may be free
+      }
+      try {
+        await this.#link.heartbeat(signal)
+      } catch {
+        signal.throwIfAborted()
+        pauseMs = leastMs
+        this.#link.resubscribe()
+        if (clock.nowMs() - this.#link.heardMs > sessionTimeoutMs) {
+          this.#loseAll()
+        }
+      }
+    }
+  }
+
+  /**
+   * Handles the possible loss of all blocks after a timeout. If the coordinator hasn't revoked them, it still counts
+   * them as this member's, so the member subscribes again to get the full list.
+   */
+  #loseAll (): void {
+    const parts = this.#leased.parts()
+    if (parts.length > 0) {
+      this.#link.resubscribe()
+      this.#leased.lose(
+        joined(parts),
+        `the group has received nothing from this member for ${this.#options.group.sessionTimeoutMs} ms`
+      )
+    }
+  }
+
+  /** Returns the undelivered blocks to the group. */
+  #handBack (): void {
+    this.#giveBack(this.#leased.giveUpWaiting())
+  }
+
+  #giveBack (parts: readonly Part[]): void {
+    if (parts.length > 0) {
+      const done = this.#leased.giveBack(parts)
+      void this.#settlements.giveBack(parts).then(hasHeard => {
+        if (!hasHeard && this.#options.group.order !== 'any') {
+          this.#handBack() // later blocks may have been revoked with them
+        }
+        done()
+        this.#notify()
+      })
+    }
+  }
+
+  async #leave (): Promise<void> {
+    const { clock, deadlineMs } = this.#options.context.options
+    this.#ending.abort(new ClosedError('the member has left its group'))
+    await this.#reading
+    // otherwise the group redelivers its blocks after the session timeout
+    const limit = clock.timeout(Math.min(deadlineMs, LEAVE_MS))
+    await this.#settlements.leave(limit).catch(() => {})
+    this.#leaving.abort(new ClosedError('the member has left its group'))
+    await this.#subscription
+    this.#unwatch?.()
+    this.#settlements.close()
+    this.#leased.lose(joined(this.#leased.parts()), 'the member has left its group')
+  }
+}
+
+function partsOf (deliveries: readonly Delivery[]): Part[] {
+  const parts: Array<{ from: Height, to: Height, readonly lease: Part['lease'] }> = []
+  let last: typeof parts[number] | undefined
+  for (const { block: { height }, lease } of deliveries) {
+    if (last?.to === height && last.lease === lease) {
+      last.to++
+    } else {
+      last = { from: height, to: height + 1, lease }
+      parts.push(last)
+    }
+  }
+
+  return parts
+}

@@ -1,0 +1,244 @@
+/** Settles a member's leases: collects settlements, and reports each once to the group's coordinator. */
+import { AnySignal } from '../../../base/abort.js'
+import { ClosedError } from '../../../base/errors.js'
+import { countOf, isIn, joined } from '../../../chain/heights.js'
+import { isRetryableForKnownStream } from '../../../client/routing/attempts.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Run } from '../../../chain/heights.js'
+import type { SettledLease, Settlement } from '../protocol/service.js'
+import type { CoordinatorLink, Decision, Subscriber } from './coordinator-link.js'
+import type { Delivery, NackOptions } from './delivery.js'
+import type { Part } from './leased-blocks.js'
+
+/**
+ * Settlements that no caller waits for are collected for this long, unless they are a large part of the member's
+ * credit, because a majority has to store each report.
+ */
+const GATHER_MS = 20
+const GATHERED_PART = 1 / 8
+/** maximum number of leases in one request, and maximum bytes of reasons */
+const ASKED_PARTS_MAX = 4_096
+const ASKED_REASONS_MAX = 256 * 1024
+
+/** A settlement in progress. */
+interface Settling {
+  readonly parts: readonly Part[]
+  /**
+   * the deliveries, in order, if the handler or other blocks of the same keys wait for the decision; otherwise empty
+   */
+  readonly deliveries: readonly Delivery[]
+  readonly how: Settlement
+  readonly options: NackOptions
+  readonly answer: PromiseWithResolvers<Decision>
+}
+
+export interface SettlementsOptions {
+  readonly link: CoordinatorLink
+  readonly member: Subscriber
+  readonly clock: Clock
+  /** limit for a report, in ms */
+  readonly deadlineMs: number
+  /** aborts when the member has left */
+  readonly left: AbortSignal
+  /** aborts when the client is closed: no more requests are sent */
+  readonly closed?: AbortSignal
+}
+
+export class Settlements {
+  readonly #options: SettlementsOptions
+  #settling: Settling[] = []
+  /** settlements in the current report */
+  #sending: readonly Settling[] = []
+  #reporting: AnySignal | undefined
+  /** the member is leaving, and reports everything that remains */
+  #isLeaving = false
+  /** time of the last report, and the function that ends the wait for more settlements */
+  #reportedMs = -Infinity
+  #gathering: (() => void) | undefined
+
+  constructor (options: SettlementsOptions) {
+    this.#options = options
+  }
+
+  /** the blocks whose settlement isn't decided yet */
+  get parts (): Part[] {
+    return [...this.#settling, ...this.#sending].flatMap(({ parts }) => parts)
+  }
+
+  /** Settles blocks. Resolves once that is committed; deliveries that another member has by then are rejected first. */
+  async settle (
+    parts: readonly Part[],
+    how: Settlement,
+    { deliveries = [], options = {} }: { readonly deliveries?: readonly Delivery[], readonly options?: NackOptions } =
+      {}
+  ): Promise<Decision> {
+    if (parts.length === 0) {
+      return { hasHeard: true, lost: [] }
+    }
+    const most = Math.max(1, Math.min(ASKED_PARTS_MAX, Math.floor(ASKED_REASONS_MAX / reasonBytesOf(options))))
+    if (parts.length > most) {
+      const settled: Array<Promise<Decision>> = []
+      for (let at = 0, from = 0; at < parts.length; at += most) {
+        const some = parts.slice(at, at + most)
+        const to = from + countOf(some)
+        settled.push(this.settle(some, how, { deliveries: deliveries.slice(from, to), options }))
+        from = to
+      }
+      await Promise.allSettled(settled)
+      const decisions = await Promise.all(settled)
+      return { hasHeard: decisions.every(({ hasHeard }) => hasHeard), lost: decisions.flatMap(({ lost }) => lost) }
+    }
+    const answer = Promise.withResolvers<Decision>()
+    this.#settling.push({ parts, deliveries, how, options, answer })
+    if (this.#settling.length === 1) {
+      // batch it with other settlements of this turn
+      Promise.resolve().then(() => {
+        this.#flush()
+      }, () => {})
+    }
+    return await answer.promise
+  }
+
+  /**
+   * Returns blocks to the group. Resolves once that is committed or has failed: true if the member has received the
+   * notices of all other blocks that it lost with them.
+   */
+  async giveBack (waiting: readonly Part[]): Promise<boolean> {
+    return await this.settle(waiting, 'returned').then(({ hasHeard }) => hasHeard, () => false)
+  }
+
+  /**
+   * Reports the remaining settlements and leaves the group. Repeats settlements in progress, because their answers may
+   * come too late.
+   */
+  async leave (signal: AbortSignal): Promise<void> {
+    const reporting = this.#reporting
+    this.#settling.unshift(...this.#sending)
+    this.#isLeaving = true
+    try {
+      do {
+        const settling = this.#nextSettling()
+        await this.#report(settling, signal, this.#settling.length === 0)
+      } while (this.#settling.length > 0)
+    } finally {
+      this.#isLeaving = false
+      reporting?.abort(new ClosedError('it is reported again', { retryable: false }))
+      this.#flush() // rejects what couldn't be reported
+    }
+  }
+
+  /** Stops batching. */
+  close (): void {
+    this.#gathering?.()
+  }
+
+  /** Sends one request at a time, with all settlements collected meanwhile. */
+  #flush (): void {
+    if (this.#isLeaving || this.#sending.length > 0 || this.#settling.length === 0 || this.#gathers()) {
+      return
+    }
+    const { clock, deadlineMs, member, left, closed } = this.#options
+    const settling = this.#nextSettling()
+    this.#sending = settling
+    this.#reportedMs = clock.nowMs()
+    const limit = new AnySignal(clock.timeout(deadlineMs), closed)
+    this.#reporting = limit
+    this.#report(settling, limit.signal).catch((err: unknown) => {
+      // whatever the reason, others may get the unsettled blocks; a leaving member reports everything again
+      if (!left.aborted && !this.#isLeaving && isRetryableForKnownStream(err)) {
+        const behind = member.isKeyTogether ? this.#settling.splice(0) : []
+        behind.forEach(({ answer }) => {
+          answer.reject(err)
+        })
+        for (const { parts, deliveries } of [...settling, ...behind]) {
+          this.settle(parts, 'returned', { deliveries }).catch(() => {})
+        }
+      }
+    }).finally(() => {
+      limit.release()
+      this.#sending = []
+      this.#flush()
+    })
+  }
+
+  /** Returns true if the report should wait for more settlements, and schedules it. */
+  #gathers (): boolean {
+    const { clock, member } = this.#options
+    const leftMs = this.#reportedMs + GATHER_MS - clock.nowMs()
+    const isWaitedFor = this.#settling.some(({ deliveries }) => deliveries.length > 0)
+    if (
+      leftMs <= 0 || isWaitedFor ||
+      this.#settling.reduce((sum, { parts }) => sum + countOf(parts), 0) >= member.credit * GATHERED_PART
+    ) {
+      return false
+    }
+    this.#gathering ??= clock.after(leftMs, () => {
+      this.#gathering = undefined
+      this.#flush()
+    })
+
+    return true
+  }
+
+  /** Returns as many settlements as fit into one request. */
+  #nextSettling (): Settling[] {
+    let [parts, reasons, count] = [0, 0, 0]
+    for (const { parts: { length }, options } of this.#settling) {
+      parts += length
+      reasons += length * reasonBytesOf(options) // each may have its own lease
+      if (count > 0 && (parts > ASKED_PARTS_MAX || reasons > ASKED_REASONS_MAX)) {
+        break
+      }
+      count++
+    }
+
+    return this.#settling.splice(0, count)
+  }
+
+  /** Reports settlements, and the decision to their callers. @param leaves - as for the link */
+  async #report (settling: readonly Settling[], signal: AbortSignal, leaves?: boolean): Promise<void> {
+    const { link, member } = this.#options
+    try {
+      member.settles(settling.reduce((sum, { parts, how }) => how === 'returned' ? sum : sum + countOf(parts), 0))
+      const decision = await link.report(leasesOf(settling), signal, leaves)
+      for (const { deliveries, answer } of settling) {
+        for (const delivery of deliveries) {
+          if (decision.lost.length > 0 && isIn(decision.lost, delivery.block.height)) {
+            delivery.refuse()
+          }
+          member.passOn(delivery)
+        }
+        answer.resolve(decision)
+      }
+      member.notify()
+    } catch (err) {
+      settling.forEach(({ answer }) => {
+        answer.reject(err)
+      })
+      throw err
+    }
+  }
+}
+
+/** Returns the maximum size of a reason. */
+function reasonBytesOf ({ reason = '' }: NackOptions): number {
+  return reason.length * 3
+}
+
+/** Merges equal settlements of the same lease. */
+function leasesOf (settling: readonly Settling[]): SettledLease[] {
+  const leases = new Map<string, SettledLease & { readonly runs: Run[] }>()
+  for (const { parts, how, options: { delayMs, reason = '' } } of settling) {
+    for (const { from, to, lease: { lease } } of parts) {
+      const name = `${lease} ${how} ${delayMs ?? ''} ${reason}`
+      const settled = leases.get(name) ?? { lease, how, delayMs, reason, runs: [] }
+      settled.runs.push({ from, to })
+      leases.set(name, settled)
+    }
+  }
+
+  return [...leases.values()].map(settled => ({
+    ...settled,
+    runs: joined(settled.runs.sort((a, b) => a.from - b.from))
+  }))
+}

@@ -1,0 +1,431 @@
+import { BusyError, ClosedError, InvalidArgumentError, LeaseLostError, NotMasterError } from '../../../base/errors.js'
+import { RateLimiter } from '../../../base/rate-limiter.js'
+import { holdings, mayBeDeferred, nextDueMs, step, takeOver, whyNotUnhandled } from '../rules/step.js'
+import { DeadLetterBlocks } from './dead-letter-blocks.js'
+import { GroupLogWriter, readHistory, stateOf } from './group-log.js'
+import { MemberSessions } from './member-sessions.js'
+import { SourceFeed } from './source-feed.js'
+import type { DeadLetterAction } from '../protocol/group.pb.js'
+import type { StreamId, Timestamp } from '../../../chain/index.js'
+import type { GroupState } from '../rules/group-state.js'
+import type { Run } from '../../../chain/heights.js'
+import type { GroupAnswer, GroupEvent, HandledBlock, SettledLease } from '../rules/types.js'
+import type { SubscriberMessage, DeadLetter, SettleRequest } from '../protocol/service.js'
+import type { Listen } from '../../../protocols/wire/streaming-rpc.js'
+import type { GroupHistory, GroupLog } from './group-log.js'
+import type { MemberMessage } from './member-sessions.js'
+import type { SourceFeedOptions } from './source-feed.js'
+
+/**
+ * After visiting this many spans, about a millisecond, a group lets the node do other work before it handles more
+ * messages.
+ */
+const TURN_VISITS = 65_536
+/** most runs that a member's message settles in one turn, which takes some milliseconds */
+const TURN_RUNS = 512
+/**
+ * Runs of blocks that members can fail or return per second, and without waiting. Such blocks are handed out again, so
+ * one member could keep the node busy without end.
+ */
+export const UNDONE_RUNS = { perSecond: 8_192, most: 8_192 }
+/** In an ordered group, all blocks that a member holds are searched when it returns one. So many count as a run. */
+const HELD_BLOCKS_PER_RUN = 128
+
+export interface CoordinatorOptions extends SourceFeedOptions {
+  readonly log: GroupLog
+  /** time of the newest recovery of the group's own stream @default it has none */
+  readonly recoveredAt?: Timestamp | undefined
+  /** called when it stops coordinating: the next request needs a new coordinator */
+  readonly onEnd: () => void
+}
+
+export interface MemberReport {
+  readonly session: string
+  /** empty if this coordinator has had no contact with it */
+  readonly peer: string
+  readonly holds: number
+  readonly credit: number
+  readonly silentMs: number
+}
+
+/**
+ * Coordinates one group. Events are applied immediately, and their results are written while more events arrive;
+ * members are notified after the commit. A write that fails ends the coordinator: members find the next one.
+ */
+export class GroupCoordinator {
+  readonly state: GroupState
+  readonly #options: CoordinatorOptions
+  readonly #ending = new AbortController()
+  readonly #writer: GroupLogWriter
+  readonly #feed: SourceFeed
+  readonly #letterBlocks: DeadLetterBlocks
+  readonly #sessions: MemberSessions
+  readonly #settling = new Map<number, PromiseWithResolvers<readonly Run[]>>()
+  #asked = 0
+  #disarm: () => void = () => {}
+  /** members' messages that wait for their turn */
+  readonly #queue: Array<() => void> = []
+  /** the group's visit count when the current turn began */
+  #turnBegan = 0
+  /** runs that may still be settled in this turn */
+  #runsLeft = TURN_RUNS
+  readonly #undone: RateLimiter
+
+  private constructor (options: CoordinatorOptions, history: GroupHistory) {
+    this.#undone = new RateLimiter({ clock: options.clock, ...UNDONE_RUNS })
+    const { stream, log, clock, logger } = options
+    this.#options = options
+    this.state = stateOf(history, clock)
+    this.#feed = new SourceFeed(options, this)
+    this.#letterBlocks = new DeadLetterBlocks(options, this.state)
+    this.#sessions = new MemberSessions(clock, this)
+    this.#writer = new GroupLogWriter({
+      log,
+      state: this.state,
+      history,
+      signal: this.signal,
+      prepare: async commands => await this.#letterBlocks.complete(commands),
+      onIdle: () => {
+        this.#arm()
+      },
+      onError: err => {
+        logger('stopped coordinating group %s: %e', stream, err)
+        this.end(new NotMasterError(stream))
+      }
+    })
+    takeOver(this.state, clock.nowMs())
+    const { recoveredAt = 0 } = options
+    if (this.state.settings.fenceBase < recoveredAt) {
+      // the numbers of lost leases are used again, and a store that has seen their fences would reject the new ones
+      this.happen({ type: 'change', change: { fenceBase: Math.max(recoveredAt, clock.nowMicros()) } })
+    }
+    this.#feed.follow()
+    this.#arm()
+  }
+
+  /** Restores the group's state from its stream. @throws {ClosedError} if the group hasn't been created yet */
+  static async start (options: CoordinatorOptions, signal: AbortSignal): Promise<GroupCoordinator> {
+    return new GroupCoordinator(options, await readHistory(options.log, options.stream, signal))
+  }
+
+  /** aborts with the reason when it stops coordinating */
+  get signal (): AbortSignal {
+    return this.#ending.signal
+  }
+
+  /** describes the barrier between partitions at which the group waits; undefined if it doesn't */
+  get barrier (): string | undefined {
+    return this.#feed.barrier
+  }
+
+  /**
+   * Reads the source again if it is the recovered stream. A group that has enough blocks in store reads nothing, so it
+   * would never learn that they are lost.
+   */
+  onRecovery (stream: StreamId): void {
+    if (stream === this.state.settings.source && this.#feed.isFollowing) {
+      this.#feed.follow()
+    }
+  }
+
+  members (): MemberReport[] {
+    const nowMs = this.#options.clock.nowMs()
+
+    return [...this.state.sessions].map(([session, { held, credit, heardMs }]) => ({
+      session,
+      peer: this.#sessions.peerOf(session) ?? '',
+      holds: held,
+      credit,
+      silentMs: Math.max(0, Math.round(nowMs - heardMs))
+    }))
+  }
+
+  /** Sends a member its leases, as `MemberSessions.subscribe` describes. */
+  subscribe (
+    member: { readonly session: string, readonly blocks: number, readonly peer: string },
+    signal: AbortSignal,
+    onSaid?: Listen<SubscriberMessage>
+  ): AsyncGenerator<MemberMessage, void, undefined> {
+    return this.#sessions.subscribe(member, signal, onSaid)
+  }
+
+  sendLeases (session: string, send: (message: MemberMessage) => void): void {
+    this.#time()
+    const had = holdings(this.state, session)
+    const { pause } = this.state
+    this.#writer.afterCommit(() => {
+      ;[...had, { type: 'whole', pause } as const].forEach(send)
+    })
+  }
+
+  /**
+   * Returns the dead letters that are committed: before that they have no token, and another coordinator may not know
+   * them.
+   */
+  async deadLetters (): Promise<DeadLetter[]> {
+    this.#checkOpen()
+    const heights = [...this.state.deadLetters.keys()]
+    await this.#writer.committed()
+
+    const uncertain = new Set(this.state.doubtfulDeadLetters)
+    const letters = heights.flatMap(height => this.state.deadLetters.get(height) ?? [])
+    const reasons = await this.#letterBlocks.reasonsOf(letters)
+
+    return letters.map((letter, index) => {
+      const { height, token, timestamp, deliveries } = letter
+      return { height, token, timestamp, deliveries, reason: reasons[index]!, isUncertain: uncertain.has(letter) }
+    })
+  }
+
+  /** Forgets everything in memory that may quote a block. Call this when data is erased. */
+  forgetReasons (): void {
+    this.#letterBlocks.forget()
+    this.state.failureReason = ''
+  }
+
+  /**
+   * Retries or skips the given dead letters, or all of them. Other blocks can be skipped as well. `copied`: another
+   * stream has these dead letters; several members may report the same ones.
+   *
+   * @throws {InvalidArgumentError} naming an invalid block
+   */
+  async settleGiven ({ given, heights, all }: DeadLetterAction): Promise<void> {
+    this.#checkOpen()
+    const { deadLetters, next } = this.state
+    if (given === 'copied') {
+      const copied = heights.filter(height => deadLetters.has(height)).sort((a, b) => a - b)
+      if (copied.length > 0) {
+        await this.submit({ type: 'skip', heights: copied })
+      }
+      return
+    }
+    const meant = [...new Set(all === true ? deadLetters.keys() : heights)].sort((a, b) => a - b)
+    const wrong = meant.find(height =>
+      !deadLetters.has(height) && (given === 'retry' || height >= next.height || !this.state.isLeft(height))
+    )
+    if (wrong != null) {
+      throw new InvalidArgumentError(
+        `block ${wrong} ${
+          given === 'retry' ? 'is not a dead letter' : 'was already processed, or has not been read yet'
+        }`
+      )
+    }
+    if (meant.length > 0) {
+      await this.submit({ type: given, heights: meant })
+    }
+  }
+
+  /** @throws {LeaseLostError} unless a transaction may commit for all of these deliveries */
+  async checkUnhandled (blocks: readonly HandledBlock[]): Promise<void> {
+    this.#checkOpen()
+    const lost = blocks.find(block => whyNotUnhandled(this.state, block) != null)
+    const refusal = lost == null ? undefined : new LeaseLostError(lost.height, whyNotUnhandled(this.state, lost)!)
+    await this.#writer.committed(true)
+    if (refusal != null) {
+      throw refusal
+    }
+  }
+
+  /** Acknowledges the deliveries of a committed transaction. @throws {BusyError} if that must be repeated later */
+  async acknowledge (blocks: readonly HandledBlock[]): Promise<void> {
+    this.#checkOpen()
+    const deferred = blocks.find(block => mayBeDeferred(this.state, block))
+    this.happen({ type: 'handled', blocks })
+    await this.#writer.committed(true)
+    if (deferred != null) {
+      throw new BusyError(`Block ${deferred.height} waits for earlier blocks of its key`)
+    }
+  }
+
+  /** Handles an event; resolves once it is committed. */
+  async submit (
+    event: Extract<GroupEvent, { type: 'credit' | 'gone' | 'change' | 'pause' | 'resume' | 'move' | 'retry' | 'skip' }>
+  ): Promise<void> {
+    await this.#inTurn(async () => {
+      await this.#submit(event)
+    })
+  }
+
+  async #submit (event: Parameters<GroupCoordinator['submit']>[0]): Promise<void> {
+    this.#checkOpen()
+    if (event.type === 'credit' && !this.#sessions.isConnected(event.session)) {
+      throw new BusyError(`session ${event.session} is not connected to this coordinator`) // a member that has left must not rejoin
+    }
+    if (event.type === 'gone') {
+      this.#sessions.remove(event.session)
+    }
+    this.#time()
+    this.#step(event)
+    const committed = this.#writer.committed()
+    if (event.type === 'move' || (event.type === 'resume' && !this.#feed.isFollowing)) {
+      this.#feed.follow()
+    }
+    await committed
+  }
+
+  /**
+   * Settles blocks; resolves once that is committed, with the blocks that other members have now. The node does other
+   * work between the parts of a large message.
+   */
+  async settle ({ session, credit, leases }: Pick<SettleRequest, 'session' | 'credit' | 'leases'>): Promise<Run[]> {
+    const parts = partsOf(leases)
+    const lost = await Promise.all(
+      parts.map(async (leases, index) =>
+        await this.#settlePart({ session, credit: index === parts.length - 1 ? credit : 0, leases })
+      )
+    )
+
+    return lost.flat()
+  }
+
+  async #settlePart (
+    { session, credit, leases }: Pick<SettleRequest, 'session' | 'credit' | 'leases'>
+  ): Promise<Run[]> {
+    return await this.#inTurn(async () => {
+      this.#runsLeft -= leases.reduce((sum, { runs }) => sum + runs.length, 0)
+      const undone = leases.reduce((sum, { runs, how }) => sum + (how === 'done' ? 0 : runs.length), 0)
+      const searched = undone === 0 || this.state.settings.order === 'any' ? 0 : this.state.sessions.get(session)?.held
+      this.#undone.use('', undone + (searched ?? 0) / HELD_BLOCKS_PER_RUN)
+      this.#checkOpen()
+      this.#time()
+      const id = ++this.#asked
+      const answer = Promise.withResolvers<readonly Run[]>()
+      this.#settling.set(id, answer)
+      const isListening = this.#sessions.isConnected(session)
+      this.#step({ type: 'settle', id, session, leases, ...(credit > 0 && isListening ? { credit } : {}) })
+      this.#writer.write()
+
+      return [...await answer.promise]
+    })
+  }
+
+  /** Handles a member's message: immediately, unless the group has kept the node busy. */
+  async #inTurn<T> (work: () => Promise<T>): Promise<T> {
+    if (this.#queue.length === 0 && this.#hasTimeLeft) {
+      return await work()
+    }
+
+    return await new Promise<T>((resolve, reject) => {
+      if (
+        this.#queue.push(() => {
+          work().then(resolve, reject)
+        }) === 1
+      ) {
+        this.#awaitTurn()
+      }
+    })
+  }
+
+  #awaitTurn (): void {
+    const { clock } = this.#options
+    const waitMs = this.#undone.backInMs('')
+    const begin = (): void => {
+      this.#beginTurn()
+    }
+    if (waitMs === 0) {
+      clock.defer(begin)
+    } else {
+      clock.after(waitMs, begin)
+    }
+  }
+
+  get #hasTimeLeft (): boolean {
+    return this.#runsLeft > 0 && this.state.spans.visited - this.#turnBegan < TURN_VISITS &&
+      this.#undone.backInMs('') === 0
+  }
+
+  #beginTurn (): void {
+    this.#turnBegan = this.state.spans.visited
+    this.#runsLeft = TURN_RUNS
+    while (this.#queue.length > 0 && this.#hasTimeLeft) {
+      this.#queue.shift()!()
+    }
+    if (this.#queue.length > 0) {
+      this.#awaitTurn()
+    }
+  }
+
+  end (reason: Error = new ClosedError('the coordinator has stopped')): void {
+    if (this.signal.aborted) {
+      return
+    }
+    this.#ending.abort(reason)
+    this.#disarm()
+    this.#feed.stop()
+    for (const { reject } of this.#settling.values()) {
+      reject(reason)
+    }
+    this.#settling.clear()
+    this.#options.onEnd()
+  }
+
+  /** Applies an event, unless the coordinator has ended. */
+  happen (event: GroupEvent): void {
+    if (!this.signal.aborted) {
+      this.#time()
+      this.#step(event)
+      this.#writer.write()
+    }
+  }
+
+  #checkOpen (): void {
+    this.signal.throwIfAborted()
+  }
+
+  #time (): void {
+    this.#step({ type: 'tick', nowMs: this.#options.clock.nowMs() })
+  }
+
+  #step (event: GroupEvent): void {
+    const { commands, answers } = step(this.state, event)
+    this.#writer.add(commands)
+    if (answers.length > 0) {
+      const sends = answers.map(answer => this.#answering(answer))
+      this.#writer.afterCommit(() => {
+        sends.forEach(send => {
+          send()
+        })
+      }, answers)
+    }
+    this.#feed.check()
+  }
+
+  #answering (answer: GroupAnswer): () => void {
+    return answer.type !== 'settled' ? this.#sessions.answering(answer) : () => {
+      this.#settling.get(answer.id)?.resolve(answer.lost)
+      this.#settling.delete(answer.id)
+    }
+  }
+
+  #arm (): void {
+    this.#disarm()
+    if (this.signal.aborted) {
+      return // meanwhile, the last block was written
+    }
+    const ms = Math.max(1, nextDueMs(this.state) - this.#options.clock.nowMs())
+    this.#disarm = this.#options.clock.after(ms, () => {
+      this.#time()
+      this.#writer.write()
+    })
+  }
+}
+
+/** Splits the leases of a message into parts that can be settled in one turn each. */
+function partsOf (leases: readonly SettledLease[]): SettledLease[][] {
+  const parts: SettledLease[][] = [[]]
+  let left = TURN_RUNS
+  for (const lease of leases) {
+    const { runs } = lease
+    for (let from = 0; from < runs.length; from += TURN_RUNS) {
+      const part = runs.length <= TURN_RUNS ? lease : { ...lease, runs: runs.slice(from, from + TURN_RUNS) }
+      if (part.runs.length > left) {
+        parts.push([])
+        left = TURN_RUNS
+      }
+      parts.at(-1)!.push(part)
+      left -= part.runs.length
+    }
+  }
+
+  return parts
+}

@@ -1,0 +1,161 @@
+/**
+ * Keeps the order of each key in a consumer group while its stream gets more partitions. A key's earlier blocks may be
+ * in any partition, so the group passes a fence only when it is done with all blocks before the other partitions'
+ * fences.
+ */
+import { ClosedError, TrimmedError } from '../../../base/errors.js'
+import { logOf, readHistory, stateOf } from './group-log.js'
+import { lruCache } from '../../../base/lru-cache.js'
+import { BlockKind, groupStreamName, partitionCountOf } from '../../../chain/index.js'
+import { intendedCount } from '../../../cluster/state/partitions.js'
+import { partitionsIn } from './group-source.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Logger } from '../../../base/log.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { Client, Stream } from '../../../client/index.js'
+import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
+import type { CatalogStream } from '../../../node/catalog-stream.js'
+
+/** how often a partition that isn't done is checked, in ms */
+const POLL_MS = 250
+/** how long it is remembered that a partition is done, in ms: the other coordinators on this node will ask, too */
+const DONE_MS = 60_000
+const CHECK_TIMEOUT_MS = 10_000
+/** maximum number of remembered checks */
+const CHECKS_MAX = 16_384
+
+export interface GroupBarrierOptions {
+  readonly catalog: Pick<CatalogActor, 'byName' | 'partitionCount' | 'partitionsOf'>
+  readonly catalogStream: Pick<CatalogStream, 'catchUp'>
+  /** the node's own client */
+  readonly client: Pick<Client, 'openStream'>
+  readonly clock: Clock
+  readonly logger: (name: string) => Logger
+}
+
+/** A group on one partition that has reached a fence. */
+export interface WaitingGroup {
+  /** the group's name */
+  readonly name: string
+  /** the partition that it reads */
+  readonly source: StreamId
+  /** the number of partitions after the fence */
+  readonly partitions: number
+}
+
+interface Check {
+  readonly isDone: Promise<boolean>
+  untilMs: number
+}
+
+export class GroupBarrier {
+  readonly #options: GroupBarrierOptions
+  readonly #checks = lruCache<string, Check>(CHECKS_MAX)
+
+  constructor (options: GroupBarrierOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Resolves once the group may pass the fence, or the signal aborts. Calls `onWait` with each partition in the way.
+   */
+  async pass (group: WaitingGroup, onWait: (partition: string) => void, signal: AbortSignal): Promise<void> {
+    const { catalog, catalogStream, clock } = this.#options
+    const { source, partitions } = group
+    if (catalog.partitionCount(source) < partitions) {
+      await catalogStream.catchUp()
+    }
+    const earlier = catalog.partitionsOf(source).filter(other =>
+      other.stream !== source && intendedCount(other) < partitions
+    )
+    for (const other of earlier) {
+      while (!signal.aborted && !await this.#check(other, group)) {
+        onWait(other.name)
+        await clock.delay(POLL_MS, signal)
+      }
+    }
+  }
+
+  /** Forgets which partitions are done. Call this when a group is moved or resumed: it may have gone back. */
+  forget (): void {
+    this.#checks.clear()
+  }
+
+  /** Like `#isDone`, but all coordinators on this node share the result for a while. */
+  async #check (other: NamedStream, group: WaitingGroup): Promise<boolean> {
+    const { catalog, clock, logger } = this.#options
+    const stream = catalog.byName(groupStreamName(other.name, group.name))?.stream
+    const key = `${other.stream} ${stream} ${group.partitions}`
+    const known = this.#checks.get(key)
+    if (known != null && clock.nowMs() < known.untilMs) {
+      return await known.isDone
+    }
+
+    const check: Check = {
+      untilMs: Infinity,
+      isDone: this.#isDone(other, stream, group.partitions).catch((err: unknown) => {
+        logger('groups')('could not check group %s on %s, will retry: %e', group.name, other.name, err)
+        return false
+      }).then(isDone => {
+        check.untilMs = clock.nowMs() + (isDone ? DONE_MS : POLL_MS)
+        return isDone
+      })
+    }
+    this.#checks.set(key, check)
+
+    return await check.isDone
+  }
+
+  /** Returns true if a partition has its fence or is locked, and the group has no block left before that. */
+  async #isDone (partition: NamedStream, group: StreamId | undefined, partitions: number): Promise<boolean> {
+    const { client, clock } = this.#options
+    const signal = clock.timeout(CHECK_TIMEOUT_MS)
+    const source = await client.openStream(partition.stream, { signal })
+    const { settings, locked } = await source.info({ last: 1, signal })
+    if (!locked && partitionCountOf(settings) < partitions) {
+      return false
+    }
+
+    return !await hasDataBefore(source, await this.#floorOf(group, signal), partitions, signal)
+  }
+
+  /**
+   * Returns the height below which a group is done. It reads the group's stream, which has only what is committed, and
+   * needs no coordinator. A group that hasn't begun on a partition has done nothing.
+   */
+  async #floorOf (group: StreamId | undefined, signal: AbortSignal): Promise<Height> {
+    const { client, clock } = this.#options
+    if (group == null) {
+      return 0
+    }
+    try {
+      return stateOf(await readHistory(logOf(await client.openStream(group, { signal })), group, signal), clock).floor
+    } catch (err) {
+      if (err instanceof ClosedError) {
+        return 0
+      }
+      throw err
+    }
+  }
+}
+
+/** Returns true if a data block at or after a height was written while there were fewer than so many partitions. */
+async function hasDataBefore (source: Stream, from: Height, partitions: number, signal: AbortSignal): Promise<boolean> {
+  try {
+    for await (const batch of source.frames({ from, signal })) {
+      if (partitionsIn(batch) >= partitions) {
+        return false
+      }
+      if (batch.frames.some(({ kind, end }) => kind === BlockKind.data && end > from)) {
+        return true
+      }
+    }
+  } catch (err) {
+    if (err instanceof TrimmedError && err.height > from) {
+      return await hasDataBefore(source, err.height, partitions, signal)
+    }
+    throw err
+  }
+
+  return false
+}

@@ -1,0 +1,235 @@
+/**
+ * Measures the lag of the groups whose streams this node is master of, whether they have members or not, because a
+ * stopped group is the important case. A group without changes since the last run costs nothing.
+ */
+import { isGroupStreamName, sourceOfGroupStream } from '../../../chain/index.js'
+import { lruCache } from '../../../base/lru-cache.js'
+import { Job } from '../../../actors/runtime/job.js'
+import { lagOf } from './group-lag.js'
+import type { Meter } from '../../../base/meter.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { Client, Stream } from '../../../client/index.js'
+import type { GroupState } from '../rules/group-state.js'
+import type { CommittedPosition } from '../rules/types.js'
+import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Logger } from '../../../base/log.js'
+import type { CatalogActor } from '../../../cluster/catalog.js'
+import type { NodeGroupService } from './group-service.js'
+import type { NodeObserveService } from '../../../node/services/observe-service.js'
+
+const EVERY_MS = 15_000
+/**
+ * Maximum number of groups that a node reports, those with the largest lag in time: each adds four series to the
+ * metrics.
+ */
+export const GROUPS_REPORTED_MAX = 256
+/** number of cached states of groups without members, up to about 100 KiB each; others are read again */
+const STATES_KEPT_MAX = 64
+/** bytes of a source to read for an exact count; more is estimated */
+const COUNTED_BYTES = 64 * 1024
+
+/** The newest segment of a stream that this node is master of. */
+interface MasteredStream {
+  readonly stream: StreamId
+  readonly name: string
+  readonly end: Height
+}
+
+export interface GroupMonitorOptions {
+  readonly shards: { readonly owners: Iterable<Pick<SegmentOwner, 'role' | 'stream' | 'commitEnd'>> }
+  readonly catalog: Pick<CatalogActor, 'nameOf'>
+  readonly services: {
+    readonly group: Pick<NodeGroupService, 'liveState' | 'readState'>,
+    readonly observe: Pick<NodeObserveService, 'recordLags'>
+  }
+  /** return the positions of groups that are coordinated here and whose state isn't in a stream of their own */
+  readonly positions: Iterable<() => Iterable<CommittedPosition>>
+  /** the node's own client */
+  readonly client: Client
+  readonly meter: Meter
+  readonly clock: Clock
+  readonly logger: (name: string) => Logger
+}
+
+interface MeasuredSource {
+  readonly blocks: Stream
+  readonly end: Height
+}
+
+interface Measured {
+  readonly labels: { readonly stream: string, readonly group: string }
+  readonly lagBlocks: number
+  /** when the first unfinished block was written, by the monotonic clock; undefined if there is none */
+  readonly behindSinceMs: number | undefined
+  readonly isPaused: boolean
+  readonly deadLetters: number
+}
+
+export class GroupMonitor extends Job {
+  readonly #options: GroupMonitorOptions
+  readonly #log: Logger
+  readonly #states = lruCache<StreamId, { readonly end: Height, readonly state: GroupState }>(STATES_KEPT_MAX)
+  #measured: ReadonlyMap<StreamId, Measured> = new Map()
+  /** groups of Kafka clients */
+  #committed: readonly Measured[] = []
+
+  constructor (options: GroupMonitorOptions) {
+    const log = options.logger('groups')
+    super('lag of groups', EVERY_MS, { clock: options.clock, log })
+    this.#options = options
+    this.#log = log
+    const { meter } = options
+    const offer = (name: string, help: string, valueOf: (measured: Measured) => number): void => {
+      meter.gauge(
+        name,
+        help,
+        () => this.#reported().map(measured => ({ labels: measured.labels, value: valueOf(measured) })),
+        ['stream', 'group']
+      )
+    }
+    offer(
+      'catenary_group_lag_blocks',
+      'Blocks that the group has not done yet; estimated if they are many',
+      ({ lagBlocks }) => lagBlocks
+    )
+    offer(
+      'catenary_group_lag_seconds',
+      'Age of the oldest block that the group has not done yet',
+      measured => this.#lagSeconds(measured)
+    )
+    offer(
+      'catenary_group_paused',
+      '1 if the group is paused, by an admin or because too much failed',
+      ({ isPaused }) => isPaused ? 1 : 0
+    )
+    offer(
+      'catenary_group_dead_letters',
+      'Dead letters of the group that wait to be retried, skipped or copied to a stream',
+      ({ deadLetters }) => deadLetters
+    )
+  }
+
+  protected async run (signal: AbortSignal): Promise<void> {
+    const groups = this.#mastered().filter(({ name }) => isGroupStreamName(name) && sourceOfGroupStream(name) !== '')
+    const measured = new Map<StreamId, Measured>()
+    // groups of the same stream share its end
+    const sources = new Map<StreamId, MeasuredSource>()
+    for (const group of groups) {
+      signal.throwIfAborted()
+      try {
+        measured.set(group.stream, await this.#measure(group, sources, signal))
+      } catch (err) {
+        // the group is being created, or its source can't be read now: its last lag is kept, and continues to grow
+        this.#log('could not measure the lag of %s: %e', group.name, err)
+        const before = this.#measured.get(group.stream)
+        if (before != null) {
+          measured.set(group.stream, before)
+        }
+      }
+    }
+    this.#measured = measured
+    this.#options.services.observe.recordLags([...measured].map(([stream, group]) => [stream, this.#lagSeconds(group)]))
+    this.#committed = await this.#measureCommitted(sources, signal)
+  }
+
+  #lagSeconds ({ behindSinceMs }: Measured): number {
+    return behindSinceMs == null ? 0 : Math.max(0, this.#options.clock.nowMs() - behindSinceMs) / 1000
+  }
+
+  async #measureCommitted (sources: Map<StreamId, MeasuredSource>, signal: AbortSignal): Promise<Measured[]> {
+    const { positions, catalog } = this.#options
+    const measured: Measured[] = []
+    for (const { group, stream, height } of [...positions].flatMap(positionsOf => [...positionsOf()])) {
+      try {
+        const state = { floor: height, isLeft: (at: Height) => at >= height }
+        const labels = { stream: catalog.nameOf(stream) ?? stream, group }
+        measured.push({ labels, ...await this.#lagOf(stream, state, sources, signal), isPaused: false, deadLetters: 0 })
+      } catch (err) {
+        signal.throwIfAborted()
+        this.#log('could not measure the lag of group %s in %s: %e', group, stream, err)
+      }
+    }
+
+    return measured
+  }
+
+  async #measure (
+    { stream, name, end }: MasteredStream,
+    sources: Map<StreamId, MeasuredSource>,
+    signal: AbortSignal
+  ): Promise<Measured> {
+    const state = await this.#stateOf(stream, end, signal)
+
+    return {
+      labels: { stream: sourceOfGroupStream(name), group: name.slice(name.lastIndexOf('/') + 1) },
+      ...await this.#lagOf(state.settings.source, state, sources, signal),
+      isPaused: state.paused !== '',
+      deadLetters: state.deadLetters.size
+    }
+  }
+
+  async #lagOf (
+    id: StreamId,
+    state: Pick<GroupState, 'floor' | 'isLeft'>,
+    sources: Map<StreamId, MeasuredSource>,
+    signal: AbortSignal
+  ): Promise<Pick<Measured, 'lagBlocks' | 'behindSinceMs'>> {
+    const { client, clock } = this.#options
+    let source = sources.get(id)
+    if (source == null) {
+      const blocks = await client.openStream(id, { signal })
+      source = { blocks, end: await blocks.heightOf('end', { signal }) }
+      sources.set(id, source)
+    }
+    const { lagBlocks, oldestMs } = await lagOf(source.blocks, state, source.end, clock, {
+      countedBytes: COUNTED_BYTES,
+      signal
+    })
+
+    return { lagBlocks, behindSinceMs: oldestMs == null ? undefined : clock.nowMs() - oldestMs }
+  }
+
+  async #stateOf (stream: StreamId, end: Height, signal: AbortSignal): Promise<GroupState> {
+    const { group } = this.#options.services
+    const live = group.liveState(stream)
+    if (live != null) {
+      this.#states.delete(stream)
+      return live
+    }
+    const known = this.#states.get(stream)
+    if (known?.end === end) {
+      return known.state
+    }
+    const state = await group.readState(stream, signal)
+    this.#states.set(stream, { end, state })
+
+    return state
+  }
+
+  #mastered (): MasteredStream[] {
+    const { shards, catalog } = this.#options
+
+    return [...shards.owners].filter(({ role }) => role === 'master').map(({ stream, commitEnd }) => ({
+      stream,
+      name: catalog.nameOf(stream) ?? '',
+      end: commitEnd
+    }))
+  }
+
+  /** Returns the measured groups, without those that another node has taken over and reports. */
+  #reported (): Measured[] {
+    const mastered = new Set(this.#mastered().map(({ stream }) => stream))
+    const reported = [
+      ...[...this.#measured].filter(([stream]) => mastered.has(stream)).map(([, measured]) => measured),
+      ...this.#committed
+    ]
+
+    return reported.length <= GROUPS_REPORTED_MAX
+      ? reported
+      : reported.sort((a, b) => (a.behindSinceMs ?? Infinity) - (b.behindSinceMs ?? Infinity)).slice(
+        0,
+        GROUPS_REPORTED_MAX
+      )
+  }
+}

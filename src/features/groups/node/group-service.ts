@@ -1,0 +1,600 @@
+/**
+ * Serves members and admins of consumer groups, with the coordinators of the groups whose streams this node is master
+ * of.
+ */
+import { GroupCoordinator } from './coordinator.js'
+import { logOf, readHistory, stateOf } from './group-log.js'
+import { lruCache } from '../../../base/lru-cache.js'
+import { groupStreamName, isGroupStreamName, sourceOfGroupStream, wholeNameOf } from '../../../chain/index.js'
+import { AnySignal, onAbort } from '../../../base/abort.js'
+import {
+  BusyError,
+  ClosedError,
+  GroupDiffersError,
+  InvalidArgumentError,
+  NotAllowedError,
+  NotMasterError,
+  StreamNotFoundError,
+  StreamRemovedError,
+  TailMismatchError
+} from '../../../base/errors.js'
+import { inParallel } from '../../../base/in-parallel.js'
+import { resolveSettings } from '../../../client/options.js'
+import { placeAt } from '../client/source-position.js'
+import { encodeGroupBlock } from '../rules/codec.js'
+import { whyFull } from '../rules/hand-out.js'
+import { NEEDED } from '../../../access/rights.js'
+import { GroupBarrier } from './group-barrier.js'
+import { lagOf } from './group-lag.js'
+import { groupSource } from './group-source.js'
+import { listedSession } from '../protocol/session.js'
+import type { GroupSourceOptions } from './group-source.js'
+import type { StreamCreator } from '../../../node/services/stream-creator.js'
+import type { CatalogStream } from '../../../node/catalog-stream.js'
+import type { GroupHistory } from './group-log.js'
+import type { Access } from '../../../access/access.js'
+import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Logger } from '../../../base/log.js'
+import type { Settings, StreamId } from '../../../chain/index.js'
+import type { Stream } from '../../../client/index.js'
+import type { GroupState } from '../rules/group-state.js'
+import type { Run } from '../../../chain/heights.js'
+import type { GroupCommand, GroupOrder } from '../rules/types.js'
+import type { PeerAddresses } from '../../../protocols/directory/service.js'
+import type { GroupService } from '../protocol/calls.js'
+import type { Listen } from '../../../protocols/wire/streaming-rpc.js'
+import type {
+  SubscriptionEvent,
+  SubscriberMessage,
+  ControlRequest,
+  CreateGroupRequest,
+  DeadLetter,
+  GroupMember,
+  GroupReport,
+  SettleRequest,
+  CreditRequest
+} from '../protocol/service.js'
+import type { GroupAcks } from '../../transactions/rules/pb/transaction-state.pb.js'
+import type { CatalogActor } from '../../../cluster/catalog.js'
+import type { Events } from '../../../base/events.js'
+
+const GROUP_SEGMENT_BYTES = 8 * 1024 * 1024
+/** retention of a group's stream, whose snapshots are much closer together */
+const GROUP_KEPT_BYTES = 64 * 1024 * 1024
+const START_TIMEOUT_MS = 10_000
+/** members send four heartbeats in this time */
+const SESSION_TIMEOUT_MS_MIN = 1_000
+/** on how many partitions a new group is begun concurrently */
+const BEGIN_CONCURRENCY = 32
+/** limits of the cache of group settings: all members request them when they join, but they may change */
+const KNOWN_MAX = 10_000
+const KNOWN_MS = 5_000
+
+const ORDERS: readonly GroupOrder[] = ['any', 'key', 'strict']
+
+/** The settings of a new group. */
+type NewGroup =
+  & Required<Pick<CreateGroupRequest, 'order' | 'sessionTimeoutMs' | 'maxDeliveries'>>
+  & Pick<CreateGroupRequest, 'start'>
+  & Partial<Pick<GroupReport, 'paused'>>
+
+export interface NodeGroupServiceOptions extends GroupSourceOptions {
+  readonly shards: Pick<ShardManager, 'tail'>
+  readonly access: Access
+  /** finds the master on behalf of the peer */
+  readonly findMaster: (stream: StreamId, peer: string) => Promise<PeerAddresses | undefined>
+  readonly catalog: Pick<
+    CatalogActor,
+    'whyGone' | 'dueErasures' | 'byName' | 'byStream' | 'partitionCount' | 'partitionsOf'
+  >
+  readonly catalogStream: Pick<CatalogStream, 'catchUp'>
+  readonly creator: Pick<StreamCreator, 'createGroupStreams'>
+  /** peer id of this node */
+  readonly self: string
+  readonly clock: Clock
+  readonly events: Events<{ 'catalog:changed': unknown, 'erasure:due': unknown, 'stream:recovered': StreamId }>
+  readonly logger: (name: string) => Logger
+}
+
+export class NodeGroupService implements GroupService {
+  readonly #options: NodeGroupServiceOptions
+  readonly #coordinators = new Map<StreamId, Promise<GroupCoordinator>>()
+  /** running coordinators */
+  readonly #record = new Map<StreamId, GroupCoordinator>()
+  readonly #barrier: GroupBarrier
+  readonly #known = lruCache<StreamId, Promise<GroupReport>>(KNOWN_MAX)
+
+  constructor (options: NodeGroupServiceOptions) {
+    this.#options = options
+    this.#barrier = new GroupBarrier(options)
+    options.events.on('catalog:changed', () => {
+      this.#forgetRemoved()
+    })
+    options.events.on('erasure:due', () => {
+      for (const coordinator of this.#record.values()) {
+        coordinator.forgetReasons()
+      }
+    })
+    options.events.on('stream:recovered', stream => {
+      for (const coordinator of this.#record.values()) {
+        coordinator.onRecovery(stream)
+      }
+    })
+  }
+
+  async createGroup (request: CreateGroupRequest, peer: string): Promise<GroupReport> {
+    const { access, catalog, catalogStream, client } = this.#options
+    const { source: id, name, order } = request
+    if (catalog.byStream(id) == null) {
+      await catalogStream.catchUp() // the caller may have learned of a new partition from another node
+    }
+    const source = await client.openStream(id)
+    // a stream that the caller may not find looks missing
+    await access.check(peer, 'find', { stream: source.id }).catch((err: unknown) => {
+      throw err instanceof NotAllowedError ? new StreamNotFoundError(id) : err
+    })
+    const group = groupStreamName(source.name, name)
+    if (catalog.byName(group) == null) {
+      await catalogStream.catchUp()
+    }
+    if (catalog.byName(group) == null) {
+      await this.#create(source, request, peer)
+    }
+    const made = await client.openStream(catalog.byName(group)?.stream ?? group)
+
+    const report = await this.#begun(made, source, request)
+      .catch(
+        (err: unknown) => {
+          // another group had the name until now, and not all nodes know that it was removed
+          throw err instanceof StreamRemovedError && (err.stream === group || err.stream === made.id)
+            ? new BusyError(`group ${name} was just removed`)
+            : err
+        }
+      )
+    if (report.source !== source.id) {
+      throw new GroupDiffersError(name, `it reads ${report.source}, which has the name of ${source.id} by now`)
+    }
+    if (order != null && ORDERS.indexOf(report.order) < ORDERS.indexOf(order)) {
+      throw new GroupDiffersError(
+        name,
+        `its order is ${report.order}, which doesn't keep the order ${order}. A group's order can't change: ` +
+          'use another name, or delete the group and make it again from the height below which it has done all'
+      )
+    }
+    await this.#beginOthers(made, source, request)
+
+    return report
+  }
+
+  /** Creates the group's missing streams on all partitions. */
+  async #create (source: Stream, request: CreateGroupRequest, peer: string): Promise<void> {
+    const { catalog, creator, self } = this.#options
+    const { name } = request
+    const partitions = catalog.partitionsOf(source.id)
+    if (!partitions.some(({ stream }) => stream === source.id)) {
+      throw new BusyError(`${source.name} is still being created`)
+    }
+    const missing = partitions.filter(partition => catalog.byName(groupStreamName(partition.name, name)) == null)
+    const { settings } = await source.info({ last: 1 })
+    if (missing[0] === partitions[0]) {
+      await this.#checkNew(source, settings, request, peer)
+    } else {
+      await this.#options.access.check(peer, 'consume', { stream: source.id }) // the stream has got more partitions
+    }
+
+    await creator.createGroupStreams(missing.map(partition =>
+      resolveSettings(groupStreamName(partition.name, name), {
+        replication: settings.replication,
+        segmentBytes: GROUP_SEGMENT_BYTES,
+        retention: { bytes: GROUP_KEPT_BYTES },
+        admins: []
+      }, self)
+    ))
+  }
+
+  /**
+   * Begins a group that no member has used yet on the other partitions, so that all start at about the same moment. An
+   * earlier request may have failed before it got to all of them.
+   */
+  async #beginOthers (made: Stream, source: Stream, request: CreateGroupRequest): Promise<void> {
+    const { catalog, client } = this.#options
+    const others = catalog.partitionsOf(source.id).filter(({ stream }) => stream !== source.id)
+    if (others.length === 0 || source.settings.partition != null || (await made.tail()).end > 1) {
+      return
+    }
+    await inParallel(others, BEGIN_CONCURRENCY, async partition => {
+      const group = catalog.byName(groupStreamName(partition.name, request.name))
+      if (group != null) {
+        await this.#begun(await client.openStream(group.stream), await client.openStream(partition.stream), request)
+      }
+    })
+  }
+
+  /** Validates a new group before anything is created. */
+  async #checkNew (source: Stream, settings: Settings, request: CreateGroupRequest, peer: string): Promise<void> {
+    const { access, catalog, client } = this.#options
+    const { name, order, sessionTimeoutMs, start = 0, starts } = request
+    const partitions = catalog.partitionsOf(source.id)
+    const whole = partitions[0]!.name
+    await access.check(peer, 'alter', { stream: source.id, name: source.name }).catch((err: unknown) => {
+      throw err instanceof NotAllowedError
+        ? new NotAllowedError(peer, `create the missing group ${name} of`, whole, 'admin')
+        : err
+    })
+    if (order === 'key' && settings.content !== 'records') {
+      throw new InvalidArgumentError(`order key requires a stream of records, and ${whole} is a stream of bytes`)
+    }
+    if (settings.durability !== 'sync') {
+      throw new InvalidArgumentError(
+        `a group requires a stream with durability sync, and ${source.name} has ${settings.durability}`
+      )
+    }
+    checkLease(sessionTimeoutMs)
+    if (starts == null ? start > 0 && partitions.length > 1 : starts.length !== partitions.length) {
+      throw new InvalidArgumentError(`${whole} has ${partitions.length} partitions, so a group needs a start for each`)
+    }
+    await inParallel([...partitions.entries()], BEGIN_CONCURRENCY, async ([index, { stream }]) => {
+      const height = starts?.[index] ?? start
+      if (height > 0) {
+        await placeAt(await client.openStream(stream), height)
+      }
+    })
+  }
+
+  /**
+   * Returns how a group begins on a partition. It has the same settings as on partition 0. On a partition that was
+   * added after the group was created, it begins at the start: otherwise it would skip the first records. There it is
+   * also paused if it is on partition 0.
+   */
+  async #beginning (source: Stream, request: CreateGroupRequest): Promise<NewGroup> {
+    const { catalog, client } = this.#options
+    const { name, order = 'any', sessionTimeoutMs, maxDeliveries, start, starts } = request
+    const partition = catalog.byStream(source.id)
+    const whole = partition?.genesis.partitionOf
+    const first = whole == null ? undefined : catalog.byName(groupStreamName(wholeNameOf(source.settings), name))
+    const own = starts?.[source.settings.partition ?? 0] ?? start
+    if (partition == null || whole == null || first == null) {
+      return { order, sessionTimeoutMs, maxDeliveries, start: own }
+    }
+    const settings = await this.#begun(await client.openStream(first.stream), await client.openStream(whole), request)
+    if (partition.height < first.height) {
+      return { ...settings, start: own }
+    }
+    const { paused } = await this.readState(first.stream, this.#options.clock.timeout(START_TIMEOUT_MS))
+
+    return { ...settings, start: 0, paused }
+  }
+
+  /** Returns a group's settings. Reads them once for all members that join within a few seconds. */
+  async #begun (made: Stream, source: Stream, request: CreateGroupRequest): Promise<GroupReport> {
+    const gone = this.#options.catalog.whyGone(made.id)
+    if (gone != null) {
+      throw gone
+    }
+    const known = this.#known.get(made.id)
+    if (known != null) {
+      return await known
+    }
+    const reading = this.#begin(made, source, request)
+    this.#known.set(made.id, reading)
+    const forget = (): void => {
+      if (this.#known.get(made.id) === reading) {
+        this.#known.delete(made.id)
+      }
+    }
+    reading.then(() => {
+      this.#options.clock.after(KNOWN_MS, forget)
+    }, forget)
+
+    return await reading
+  }
+
+  /** Writes a group's settings if its stream is empty: the client that created the stream may have failed before. */
+  async #begin (made: Stream, source: Stream, request: CreateGroupRequest): Promise<GroupReport> {
+    const { clock } = this.#options
+    const read = async (): Promise<GroupReport> =>
+      reportOf(made.id, await readHistory(logOf(made), made.id, clock.timeout(START_TIMEOUT_MS)))
+    try {
+      return await read()
+    } catch (err) {
+      if (!(err instanceof ClosedError)) {
+        throw err
+      }
+    }
+    const { order, sessionTimeoutMs, maxDeliveries, start, paused = '' } = await this.#beginning(source, request)
+    checkLease(sessionTimeoutMs)
+    const place = await placeAt(source, start ?? (await source.tail()).end)
+    const created = {
+      type: 'created',
+      settings: { source: source.id, order, sessionTimeoutMs, maxDeliveries, fenceBase: clock.nowMicros() },
+      start: place
+    } as const
+    const commands: GroupCommand[] = paused === '' ? [created] : [created, { type: 'paused', reason: paused }]
+    await made.append(encodeGroupBlock({ commands, snapshotAt: 0 }), { expectTail: 'empty' }).catch(
+      (err: unknown) => {
+        if (!(err instanceof TailMismatchError)) {
+          throw err
+        }
+      }
+    )
+
+    return await read()
+  }
+
+  async settleLeases ({ stream, session: named, leases, leaves, credit }: SettleRequest, peer: string): Promise<Run[]> {
+    const session = listedSession(named, peer)
+    const coordinator = await this.#coordinator(stream, peer)
+    const lost = leases.length === 0
+      ? []
+      : await coordinator.settle({ session, credit, leases })
+    if (leaves) {
+      await coordinator.submit({ type: 'gone', session, hasLeft: true })
+    }
+
+    return lost.sort((a, b) => a.from - b.from)
+  }
+
+  async groupCredit ({ stream, session, blocks }: CreditRequest, peer: string): Promise<void> {
+    const coordinator = await this.#coordinator(stream, peer)
+    await coordinator.submit({ type: 'credit', session: listedSession(session, peer), blocks })
+  }
+
+  async groupInfo (stream: StreamId, peer: string): Promise<GroupReport> {
+    const { clock, client } = this.#options
+    const coordinator = await this.#coordinator(stream, peer)
+    const { state } = coordinator
+    const blocks = await client.openStream(state.settings.source)
+    const { end } = await blocks.tail()
+    const lag = await lagOf(blocks, state, end, clock)
+    const {
+      settings: { source, order, sessionTimeoutMs, maxDeliveries },
+      next,
+      floor,
+      blocks: left,
+      free,
+      pause,
+      sessions,
+      lost,
+      deadLetters
+    } = state
+
+    return {
+      stream,
+      source,
+      order,
+      sessionTimeoutMs,
+      maxDeliveries,
+      paused: pause?.reason ?? '',
+      resumesItself: pause?.resumesItself ?? false,
+      full: whyFull(state),
+      barrier: coordinator.barrier,
+      members: sessions.size,
+      next: next.height,
+      floor,
+      leased: left - free,
+      waiting: free + state.deferredBlocks,
+      end,
+      lost,
+      deadLetters: deadLetters.size,
+      ...lag
+    }
+  }
+
+  async checkUnhandled ({ group, blocks }: GroupAcks, peer: string): Promise<void> {
+    await (await this.#coordinator(group, peer)).checkUnhandled(blocks)
+  }
+
+  async acknowledgeBlocks ({ group, blocks }: GroupAcks, peer: string): Promise<void> {
+    await (await this.#coordinator(group, peer)).acknowledge(blocks)
+  }
+
+  /** Returns the state of a group that is coordinated here now; undefined for any other. */
+  liveState (stream: StreamId): GroupState | undefined {
+    return this.#record.get(stream)?.state
+  }
+
+  /** Reads a group's state from its stream, without coordinating it. */
+  async readState (stream: StreamId, signal: AbortSignal): Promise<GroupState> {
+    const { client, clock } = this.#options
+    const group = await client.openStream(stream, { signal })
+
+    return stateOf(await readHistory(logOf(group), stream, signal), clock)
+  }
+
+  async groupMembers (stream: StreamId, peer: string): Promise<GroupMember[]> {
+    return (await this.#coordinator(stream, peer)).members()
+  }
+
+  async groupDeadLetters (stream: StreamId, peer: string): Promise<readonly DeadLetter[]> {
+    return await (await this.#coordinator(stream, peer)).deadLetters()
+  }
+
+  /** Notifies the members of groups of removed streams. */
+  #forgetRemoved (): void {
+    const { catalog } = this.#options
+    for (const [stream, starting] of this.#coordinators) {
+      starting.then(coordinator => {
+        const gone = catalog.whyGone(stream)
+        if (gone != null) {
+          coordinator.end(gone)
+        }
+      }, () => {/* the caller gets the error */})
+    }
+  }
+
+  async controlGroup (request: ControlRequest, peer: string): Promise<void> {
+    const coordinator = await this.#coordinator(request.stream, peer)
+    this.#barrier.forget()
+    if ('moveTo' in request) {
+      const source = await this.#options.client.openStream(coordinator.state.settings.source)
+      await coordinator.submit({ type: 'move', to: await placeAt(source, request.moveTo) })
+    } else if ('change' in request) {
+      const { sessionTimeoutMs } = request.change
+      if (sessionTimeoutMs != null) {
+        checkLease(sessionTimeoutMs)
+      }
+      await coordinator.submit({ type: 'change', change: request.change })
+      this.#known.delete(request.stream)
+    } else if ('deadLetters' in request) {
+      await coordinator.settleGiven(request.deadLetters)
+    } else {
+      await coordinator.submit('pause' in request ? { type: 'pause', reason: request.pause } : { type: 'resume' })
+    }
+  }
+
+  async *subscribe (
+    { stream, session, blocks }: CreditRequest,
+    peer: string,
+    signal: AbortSignal,
+    onSaid: Listen<SubscriberMessage>
+  ): AsyncGenerator<SubscriptionEvent, void, undefined> {
+    const { access } = this.#options
+    await access.check(peer, 'consume', { stream })
+    const coordinator = await this.#coordinator(stream, peer)
+    // a member that loses its permission gets no more blocks, even if it is silent
+    const subscription = new AnySignal(signal)
+    let stop = (): void => {}
+    const look = (): void => {
+      stop = onAbort(access.unchanged, () => {
+        access.may(peer, 'consume', { stream })
+          ? look()
+          : subscription.abort(new NotAllowedError(peer, NEEDED.consume.words, stream, 'consume'))
+      })
+    }
+    look()
+    try {
+      yield* coordinator.subscribe(
+        { session: listedSession(session, peer), blocks, peer },
+        subscription.signal,
+        hear => {
+          onSaid(said => {
+            access.demand(peer, 'consume', { stream })
+            if (this.#coordinates(stream)) {
+              hear(said)
+            }
+          })
+        }
+      )
+      access.demand(peer, 'consume', { stream })
+    } finally {
+      stop()
+      subscription.release()
+    }
+  }
+
+  async stop (): Promise<void> {
+    for (const starting of this.#coordinators.values()) {
+      await starting.then(coordinator => {
+        coordinator.end()
+      }, () => {/* the caller gets the error */})
+    }
+  }
+
+  /**
+   * Returns false if another node coordinates the group now. A coordinator without anything to write doesn't notice
+   * that: it ends, and its members find the new one.
+   */
+  #coordinates (stream: StreamId): boolean {
+    const isMaster = this.#options.shards.tail(stream)?.role === 'master'
+    if (!isMaster) {
+      this.#coordinators.get(stream)?.then(coordinator => {
+        coordinator.end(new NotMasterError(stream))
+      }, () => {/* the caller gets the error */})
+    }
+
+    return isMaster
+  }
+
+  /** @throws {NotMasterError} unless this node is master of the group's stream; `StreamRemovedError` */
+  async #coordinator (stream: StreamId, peer: string): Promise<GroupCoordinator> {
+    const { findMaster, catalog, client, clock, logger } = this.#options
+    const gone = catalog.whyGone(stream)
+    if (gone != null) {
+      throw gone
+    }
+    if (!this.#coordinates(stream)) {
+      const master = await findMaster(stream, peer)
+      throw new NotMasterError(stream, master?.peerId, master?.addresses)
+    }
+
+    const known = this.#coordinators.get(stream)
+    if (known != null) {
+      return await known
+    }
+    const forget = (): void => {
+      if (this.#coordinators.get(stream) === starting) {
+        this.#coordinators.delete(stream)
+        this.#record.delete(stream)
+      }
+    }
+    const starting = (async () => {
+      const group = await client.openStream(stream)
+      if (!isGroupStreamName(group.name)) {
+        throw new StreamNotFoundError(stream) // otherwise its author could use this node to read any stream
+      }
+      return await GroupCoordinator.start({
+        stream,
+        log: logOf(group),
+        recoveredAt: (await group.recoveries()).at(-1)?.timestamp,
+        source: source => groupSource(source, this.#options),
+        barrier: async (source, partitions, onWait, signal) => {
+          const name = group.name.slice(groupStreamName(sourceOfGroupStream(group.name), '').length)
+          await this.#barrier.pass({ name, source, partitions }, onWait, signal)
+        },
+        clock,
+        logger: logger('groups'),
+        onEnd: forget
+      }, clock.timeout(START_TIMEOUT_MS))
+    })()
+    this.#coordinators.set(stream, starting)
+    starting.then(coordinator => {
+      if (!coordinator.signal.aborted) {
+        this.#record.set(stream, coordinator)
+      }
+    }, forget)
+
+    return await starting
+  }
+}
+
+/** @throws {InvalidArgumentError} */
+function checkLease (sessionTimeoutMs: number): void {
+  if (sessionTimeoutMs < SESSION_TIMEOUT_MS_MIN) {
+    throw new InvalidArgumentError(
+      `sessionTimeoutMs must be at least ${SESSION_TIMEOUT_MS_MIN}, got ${sessionTimeoutMs}`
+    )
+  }
+}
+
+/** Returns the settings of a group from its stream, without its current state. */
+function reportOf (stream: StreamId, { start, decided }: GroupHistory): GroupReport {
+  const changed = decided.flatMap(({ commands }) => commands).findLast(({ type }) => type === 'changed') as
+    | Extract<GroupCommand, { type: 'changed' }>
+    | undefined
+  const { source, order, sessionTimeoutMs, maxDeliveries } = changed?.settings ??
+    (start.type === 'created' ? start.settings : start.snapshot.settings)
+  const { height } = start.type === 'created' ? start.start : start.snapshot.next
+
+  return {
+    stream,
+    source,
+    order,
+    sessionTimeoutMs,
+    maxDeliveries,
+    paused: '',
+    resumesItself: false,
+    full: '',
+    members: 0,
+    next: height,
+    floor: height,
+    leased: 0,
+    waiting: 0,
+    end: height,
+    lost: 0,
+    deadLetters: 0,
+    lagBlocks: 0,
+    lagBytes: 0,
+    isEstimate: false
+  }
+}

@@ -1,0 +1,333 @@
+/** A group's source stream, as its coordinator's node reads it. */
+import { failedBlockOf } from './dead-letter-blocks.js'
+import { hashBelow, UNKNOWN_HASH } from '../client/source-position.js'
+import {
+  BlockKind,
+  decodeDescriptor,
+  decodeSeal,
+  follows,
+  hashOfKey,
+  headersOf,
+  idToHash,
+  keyOfRecord,
+  keysOf,
+  partitionCountOf,
+  recoveryThatLost,
+  toHex
+} from '../../../chain/index.js'
+import { InvalidArgumentError, LostBlocksError, ProtocolError, TrimmedError } from '../../../base/errors.js'
+import { isIn, runsOf } from '../../../chain/heights.js'
+import { SourceCutError } from './source-feed.js'
+import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
+import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
+import type { GroupSource } from './source-feed.js'
+import type { Frame, Height, StreamId } from '../../../chain/index.js'
+import type { Client, Stream } from '../../../client/index.js'
+import type { CatalogActor } from '../../../cluster/catalog.js'
+import type { GroupOrder, SourceBlocks, SourcePosition } from '../rules/types.js'
+import type { ReadService } from '../../../protocols/read/service.js'
+import type { Counter, Meter } from '../../../base/meter.js'
+import type { Logger } from '../../../base/log.js'
+
+/** how long a read on this node waits at the tail, in ms */
+const FOLLOW_WAIT_MS = 60_000
+/**
+ * maximum bytes that are combined while more is available: a step of a group costs the same for one frame and for many
+ */
+const GATHERED_BYTES = 2 * 1024 * 1024
+/** a search ends after this many found blocks, or this many bytes: the result is then committed */
+const FOUND_BLOCKS = 4_096
+const SEARCHED_BYTES = 64 * 1024 * 1024
+
+export interface GroupSourceOptions {
+  /** the node's own client */
+  readonly client: Client
+  readonly catalog: Pick<CatalogActor, 'dueErasures'>
+  readonly meter: Meter
+  readonly logger: (name: string) => Logger
+  /** `read` reads from this node's own disk */
+  readonly services: { readonly read: ReadService }
+}
+
+interface FramesPart {
+  readonly frames: readonly Frame[]
+  /** height up to which the segment is known to be committed */
+  readonly commitEnd: Height
+  /** the number of partitions that the segment states */
+  readonly partitions: number
+  /** set below the horizon, where there are no frames */
+  readonly survivors?: SurvivorBatch
+}
+
+export function groupSource (
+  id: StreamId,
+  { client, catalog, meter, logger, services: { read: own } }: GroupSourceOptions
+): GroupSource {
+  return {
+    failedBlock: async (height, signal) => {
+      const block = await failedBlockOf(await client.openStream(id, { signal }), height, signal)
+      // the node that sent it may not know of the erasure yet
+      return isIn(catalog.dueErasures(id) ?? [], height) ? undefined : block
+    },
+    search: async (range, keys, signal) => {
+      const stream = await client.openStream(id, { signal })
+      const found: Array<{ readonly height: Height, readonly key: number }> = []
+      const recoveries = await stream.recoveries({ signal })
+      /** the group's position can be at the end of a gap, after which no block exists yet */
+      const skipped = (height: Height): Height =>
+        recoveries.reduce((at, each) => recoveryThatLost([each], at)?.resumeAt ?? at, height)
+      let at = skipped(range.from)
+      let bytes = 0
+      try {
+        for await (
+          const { frames, survivors } of at < range.to
+            ? ownFrames(stream, at, { own, peer: client.peerId }, signal)
+            : []
+        ) {
+          for (const frame of (survivors?.frames ?? frames).filter(({ end }) => end > at)) {
+            if (frame.kind === BlockKind.data) {
+              keysOf(frame).forEach((key, index) => {
+                if (keys.has(key) && frame.height + index >= at) {
+                  found.push({ height: frame.height + index, key })
+                }
+              })
+            }
+            bytes += frame.length
+            at = skipped(frame.end)
+          }
+          at = Math.max(at, survivors?.to ?? 0)
+          if (at >= range.to || found.length >= FOUND_BLOCKS || bytes >= SEARCHED_BYTES) {
+            break
+          }
+        }
+      } catch (err) {
+        if (!(err instanceof TrimmedError)) {
+          throw err
+        }
+        at = Math.max(at, err.height) // the blocks below were trimmed
+      }
+
+      return { runs: runsOf(found.map(({ height }) => height)), keys: Int32Array.from(found, ({ key }) => key), to: at }
+    },
+    async *follow (from, order, signal) {
+      const stream = await client.openStream(id, { signal })
+      let at = from
+      /** @throws {SourceCutError} if the position is at the cut of a recovery, or between it and the end of its gap */
+      const checkCut = async (): Promise<void> => {
+        const recovery = recoveryThatLost(await stream.recoveries({ signal }), at.height)
+        if (recovery != null) {
+          throw new SourceCutError(recovery)
+        }
+      }
+      await checkCut()
+
+      let blocks: SourceBlocks[] = []
+      let bytes = 0
+      /** the deletes below this height don't concern the group, or were reported */
+      let accountedTo: Height | undefined
+      try {
+        for await (
+          const { frames, commitEnd, partitions, survivors } of ownFrames(stream, at.height, {
+            own,
+            peer: client.peerId
+          }, signal)
+        ) {
+          if (survivors != null) {
+            const { start, deletesEnd } = decodeDescriptor(survivors.descriptorBytes!).compacted!
+            accountedTo ??= from.horizon ?? (from.height <= start ? survivors.horizon : 0)
+            if (deletesEnd > Math.max(accountedTo, at.height)) {
+              accountedTo = deletesEnd
+              missedDeletes(meter).add()
+              logger('groups').error(
+                'a group of %s may have missed deletes: tombstones after its position, %d, were dropped',
+                stream.name,
+                at.height
+              )
+            }
+            blocks = blocks.concat(survivorRuns(survivors, { ...at, horizon: accountedTo }, order))
+            bytes += survivors.survivors.reduce((sum, { bytes }) => sum + bytes.length, 0)
+            at = { height: survivors.to, hash: blocks.at(-1)!.hash }
+          }
+          accountedTo ??= 0
+          for (const frame of frames.filter(({ end }) => end > at.height)) {
+            if (at.height < frame.height) {
+              await checkCut()
+              // only a seal of a trimmed segment can be missing here
+              blocks.push({ from: at.height, to: frame.height, isData: false, hash: toHex(frame.prevHash) })
+              at = { height: frame.height, hash: toHex(frame.prevHash) }
+            } else if (at.hash !== UNKNOWN_HASH && hashBelow(frame, at.height) !== at.hash) {
+              await checkCut()
+              throw new InvalidArgumentError(`the source has changed: another block is below height ${at.height}`)
+            }
+            const fence = order === 'any' ? undefined : fenceAt(frame, partitions)
+            if (fence != null && at.height === frame.height) {
+              // the group's position stays before the fence, so that the next coordinator waits here, too
+              yield { blocks, hasMore: false, fence }
+              blocks = []
+            }
+            blocks.push(blocksOf(frame, at.height, order))
+            bytes += frame.length
+            at = { height: blocks.at(-1)!.to, hash: blocks.at(-1)!.hash }
+          }
+          if (at.height < commitEnd && bytes < GATHERED_BYTES) {
+            continue
+          }
+          // the next segment's blocks follow when they arrive
+          yield { blocks, hasMore: at.height < commitEnd }
+          blocks = []
+          bytes = 0
+        }
+      } catch (err) {
+        if (err instanceof LostBlocksError) {
+          await checkCut()
+        }
+        if (err instanceof TrimmedError) {
+          // a gap among the trimmed heights doesn't count as lost blocks
+          const gap = (await stream.recoveries({ signal })).find(({ cut, resumeAt }) =>
+            at.height < cut && resumeAt <= err.height
+          )
+          throw gap == null ? err : new TrimmedError(id, gap.cut, gap.segment)
+        }
+        throw err
+      }
+      if (blocks.length > 0) {
+        yield { blocks, hasMore: false }
+      }
+    }
+  }
+}
+
+/**
+ * Yields frames from this node's own disk. They were verified when they were stored, so only their links are checked.
+ * Segments that are missing or damaged here are read like by a client.
+ */
+async function* ownFrames (
+  stream: Stream,
+  from: Height,
+  { own, peer }: { readonly own: ReadService, readonly peer: string },
+  signal: AbortSignal
+): AsyncGenerator<FramesPart, void, undefined> {
+  let last: Frame | undefined
+  for (let at = from; last == null || !isEnd(last); at = last == null ? from : heightAfter(last)) {
+    const before: Frame | undefined = last
+    let isHere = false
+    let partitions = 1
+    try {
+      for await (const event of own.read(
+        { stream: stream.id, from: { type: 'height', height: at }, limit: 0, waitMs: FOLLOW_WAIT_MS, fresh: false },
+        peer,
+        signal
+      )) {
+        if (event.type === 'segment') {
+          partitions = partitionsIn(event)
+        } else if (event.type === 'frames') {
+          const frames = [...headersOf(event.bytes)]
+          for (const frame of frames) {
+            checkFollows(frame, last)
+            last = frame
+          }
+          yield { frames, commitEnd: event.commitEnd, partitions }
+        }
+        isHere = last !== before || (event.type === 'end' && event.reason === 'timeout')
+      }
+    } catch {
+      signal.throwIfAborted()
+    }
+    if (isHere) {
+      continue
+    }
+    for await (const batch of stream.batches({ from: at, follow: true, horizon: ANY_HORIZON, signal })) {
+      if (batch instanceof SurvivorBatch) {
+        yield { frames: [], commitEnd: batch.horizon, partitions: partitionsIn(batch), survivors: batch }
+        continue
+      }
+      last = batch.frames.at(-1)!
+      yield { frames: batch.frames, commitEnd: batch.commitEnd, partitions: partitionsIn(batch) }
+      if (last.kind === BlockKind.seal) {
+        break // the next segment may be here
+      }
+    }
+    if (last === before || last == null) {
+      return // the stream has ended
+    }
+  }
+}
+
+/** Returns the number of partitions that a segment states. */
+export function partitionsIn ({ descriptorBytes }: { readonly descriptorBytes?: Uint8Array }): number {
+  return descriptorBytes == null ? 1 : partitionCountOf(decodeDescriptor(descriptorBytes).settings)
+}
+
+/**
+ * Returns the new number of partitions if the frame is a fence: a seal that raises it, or the first frame of a
+ * partition, which may have been added.
+ */
+function fenceAt (frame: Frame, partitions: number): number | undefined {
+  const successor = frame.kind === BlockKind.seal ? decodeSeal(frame.data().next().value!).successor : undefined
+  const after = successor == null ? partitions : partitionCountOf(successor.settings)
+
+  return after > (frame.height === 0 ? 1 : partitions) ? after : undefined
+}
+
+function checkFollows (frame: Frame, last: Frame | undefined): void {
+  const reason = last == null ? undefined : follows(frame, heightAfter(last), last.lastHash, last.timestamp)
+  if (reason != null) {
+    throw new ProtocolError(`the frame at height ${frame.height}: ${reason}`)
+  }
+}
+
+/** Returns the height of the next block, which is beyond a gap if the frame is the seal of a recovery. */
+function heightAfter (frame: Frame): Height {
+  return frame.kind === BlockKind.seal
+    ? decodeSeal(frame.data().next().value!).successor?.baseHeight ?? frame.end
+    : frame.end
+}
+
+/** Returns true if the stream is locked with this frame. */
+function isEnd (frame: Frame): boolean {
+  return frame.kind === BlockKind.seal && decodeSeal(frame.data().next().value!).successor == null
+}
+
+/** Returns the counter of groups that have missed tombstones. */
+export function missedDeletes (meter: Meter): Counter {
+  return meter.counter(
+    'catenary_group_missed_deletes_total',
+    'Times that a compaction has dropped tombstones that a group coordinated here may not have received'
+  )
+}
+
+/** Returns the consecutive survivors of a batch, and the gaps between them, from a position on. */
+function survivorRuns (batch: SurvivorBatch, from: SourcePosition, order: GroupOrder): SourceBlocks[] {
+  const { survivors, to: end, horizon, descriptorBytes } = batch
+  const hashAt = (to: Height): string =>
+    to === horizon ? toHex(idToHash(decodeDescriptor(descriptorBytes!).firstKept!.id)) : UNKNOWN_HASH
+  const keys = order !== 'key' ? undefined : Int32Array.from(survivors, ({ data }) => {
+    const key = keyOfRecord(data)
+    return key == null ? 0 : hashOfKey(key)
+  })
+  const blocks: SourceBlocks[] = []
+  let [at, index] = [from.height, 0]
+  for (const run of [...runsOf(survivors.map(({ height }) => height)), { from: end, to: end }]) {
+    if (at < run.from) {
+      blocks.push({ from: at, to: run.from, isData: false, hash: hashAt(run.from) })
+    }
+    if (run.from < run.to) {
+      blocks.push({ ...run, isData: true, keys: keys?.subarray(index, index += run.to - run.from), hash: UNKNOWN_HASH })
+    }
+    at = run.to
+  }
+
+  return blocks.map(some => ({ ...some, horizon: from.horizon }))
+}
+
+function blocksOf (frame: Frame, from: Height, order: GroupOrder): SourceBlocks {
+  const isData = frame.kind === BlockKind.data
+
+  return {
+    from,
+    to: heightAfter(frame),
+    isData,
+    keys: isData && order === 'key' ? keysOf(frame).subarray(from - frame.height) : undefined,
+    hash: toHex(frame.lastHash)
+  }
+}

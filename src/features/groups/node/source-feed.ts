@@ -1,0 +1,230 @@
+/** Reads the stream whose blocks a group delivers, as far as the group needs blocks. */
+import { onAbort } from '../../../base/abort.js'
+import { CatenaryError, StreamNotFoundError, TrimmedError } from '../../../base/errors.js'
+import { idToHash, toHex } from '../../../chain/index.js'
+import { neededKeys, needsSource } from '../rules/step.js'
+import { nextTurn } from '../../../base/clock.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Logger } from '../../../base/log.js'
+import type { Height, Recovery, StreamId } from '../../../chain/index.js'
+import type { GroupState } from '../rules/group-state.js'
+import type { Run } from '../../../chain/heights.js'
+import type { GroupEvent, SourceBlocks, SourcePosition } from '../rules/types.js'
+
+/** pause before a failed read of the source is repeated, in ms */
+const SOURCE_PAUSE_MS = 1_000
+
+export interface SourcePart {
+  readonly blocks: readonly SourceBlocks[]
+  /** the next blocks are already available */
+  readonly hasMore: boolean
+  /** the blocks after these were written when the stream had got this many partitions */
+  readonly fence?: number
+}
+
+/** Blocks with certain keys in a part of the source. */
+export interface FoundBlocks {
+  readonly runs: readonly Run[]
+  /** key hash of each block */
+  readonly keys: Int32Array
+  /** all blocks below were searched */
+  readonly to: Height
+}
+
+/** What a dead letter needs of its block. */
+export interface FailedSourceBlock {
+  readonly token: string
+  /** see `reasonKeyOf` */
+  readonly reasonKey: Uint8Array
+}
+
+/** A recovery has cut the source at or before the group's position. */
+export class SourceCutError extends Error {
+  constructor (readonly recovery: Pick<Recovery, 'cut' | 'resumeAt' | 'next'>) {
+    super(`the source was cut at height ${recovery.cut}`)
+  }
+}
+
+/** The stream whose blocks the group delivers. */
+export interface GroupSource {
+  /**
+   * Yields its blocks from a position on, frame by frame, until the stream has ended. @throws {InvalidArgumentError} if
+   * another block precedes that position; {@link SourceCutError} if it is beyond the cut of a recovery
+   */
+  follow(from: SourcePosition, order: 'any' | 'key' | 'strict', signal: AbortSignal): AsyncIterable<SourcePart>
+  /** Searches a range for blocks with these keys, from its beginning; may stop early after finding many. */
+  search(range: Run, keys: ReadonlySet<number>, signal: AbortSignal): Promise<FoundBlocks>
+  /** Reads a data block. Returns undefined if it was erased or trimmed. */
+  failedBlock(height: Height, signal: AbortSignal): Promise<FailedSourceBlock | undefined>
+}
+
+export interface SourceFeedOptions {
+  /** the group's own stream, for logs */
+  readonly stream: StreamId
+  readonly source: (stream: StreamId) => GroupSource
+  /**
+   * Resolves once the group is done, on all other partitions, with the blocks that were written while there were fewer
+   * than `partitions`. Calls `onWait` with the name of a partition that it waits for.
+   */
+  readonly barrier?: (
+    source: StreamId,
+    partitions: number,
+    onWait: (partition: string) => void,
+    signal: AbortSignal
+  ) => Promise<void>
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** The group's coordinator, which applies what the feed has read. */
+export interface FeedOwner {
+  readonly state: GroupState
+  /** ends all reads */
+  readonly signal: AbortSignal
+  /** Applies an event, unless the coordinator has ended. */
+  happen(event: GroupEvent): void
+}
+
+export class SourceFeed {
+  readonly #options: SourceFeedOptions
+  readonly #owner: FeedOwner
+  #following: AbortController | undefined
+  #hungry: (() => void) | undefined
+  #isRecalling = false
+  #barrier: string | undefined
+
+  constructor (options: SourceFeedOptions, owner: FeedOwner) {
+    this.#options = options
+    this.#owner = owner
+  }
+
+  /** false after an error that a repetition won't fix */
+  get isFollowing (): boolean {
+    return this.#following != null
+  }
+
+  /** describes the barrier at which the group waits; undefined if it doesn't */
+  get barrier (): string | undefined {
+    return this.#barrier
+  }
+
+  /** Continues to read if the group needs blocks now. Call this after each event. */
+  check (): void {
+    const { state } = this.#owner
+    if (needsSource(state)) {
+      this.#hungry?.()
+    }
+    if (!this.#isRecalling && neededKeys(state) != null) {
+      this.#isRecalling = true
+      void this.#recall().finally(() => {
+        this.#isRecalling = false
+      })
+    }
+  }
+
+  stop (): void {
+    this.#following?.abort()
+  }
+
+  /** Reads the source as far as blocks are needed, from the group's position on. */
+  follow (): void {
+    this.#following?.abort()
+    const following = new AbortController()
+    this.#following = following
+    this.#barrier = undefined
+    this.#feed(following.signal).then(() => {
+      if (!following.signal.aborted) {
+        this.#owner.happen({ type: 'end' })
+      }
+    }, (err: unknown) => {
+      if (following.signal.aborted || this.#owner.signal.aborted) {
+        return
+      }
+      if (err instanceof SourceCutError) {
+        const { cut, resumeAt: height, next } = err.recovery
+        this.#owner.happen({ type: 'cut', cut, to: { height, hash: toHex(idToHash(next)) } })
+        this.follow()
+      } else if (err instanceof TrimmedError) {
+        // the first remaining block follows the previous segment, whose last hash is the next segment's id
+        this.#owner.happen({ type: 'trim', to: { height: err.height, hash: toHex(idToHash(err.segment)) } })
+        this.follow()
+      } else if (err instanceof CatenaryError && (err.retryable || err instanceof StreamNotFoundError)) {
+        // the source exists: a node that doesn't find it has just started
+        this.#options.logger('group %s could not read its source, will retry: %e', this.#options.stream, err)
+        this.#options.clock.delay(SOURCE_PAUSE_MS, this.#owner.signal).then(() => {
+          if (!following.signal.aborted) {
+            this.follow()
+          }
+        }, () => {/* it ends */})
+      } else {
+        this.#following = undefined // until an event requires more blocks
+        this.#owner.happen({ type: 'pause', reason: (err as Error).message })
+      }
+    })
+  }
+
+  async #feed (signal: AbortSignal): Promise<void> {
+    const { settings, knownEnd } = this.#owner.state
+    const source = this.#options.source(settings.source)
+    for await (const { blocks, hasMore, fence } of source.follow(knownEnd, settings.order, signal)) {
+      if (signal.aborted) {
+        return
+      }
+      this.#owner.happen({ type: 'source', blocks, hasMore })
+      // reads from this node's own disk don't pause on their own: let other work run
+      await nextTurn(this.#options.clock)
+      await this.#untilNeeded(signal)
+      if (fence != null) {
+        await this.#pass(fence, signal)
+      }
+    }
+  }
+
+  async #untilNeeded (signal: AbortSignal): Promise<void> {
+    while (!needsSource(this.#owner.state) && !signal.aborted) {
+      const hungry = Promise.withResolvers<void>()
+      this.#hungry = hungry.resolve
+      const stop = onAbort(signal, hungry.resolve)
+      await hungry.promise
+      stop()
+    }
+  }
+
+  /** Waits at a fence, because the earlier blocks of a key may be in another partition. */
+  async #pass (partitions: number, signal: AbortSignal): Promise<void> {
+    await this.#options.barrier?.(this.#owner.state.settings.source, partitions, partition => {
+      if (!signal.aborted) {
+        this.#barrier =
+          `it waits until ${partition} is done with the blocks from before the stream got ${partitions} partitions`
+      }
+    }, signal)
+    if (!signal.aborted) {
+      this.#barrier = undefined
+    }
+  }
+
+  /** Searches the source for deferred blocks as long as some are due. */
+  async #recall (): Promise<void> {
+    const { source, clock, logger, stream } = this.#options
+    for (
+      let wanted = neededKeys(this.#owner.state);
+      wanted != null && !this.#owner.signal.aborted;
+      wanted = neededKeys(this.#owner.state)
+    ) {
+      const signal = this.#following?.signal ?? this.#owner.signal
+      try {
+        const found = await source(this.#owner.state.settings.source).search(wanted.range, wanted.keys, signal)
+        if (!signal.aborted) {
+          this.#owner.happen({ type: 'recall', wanted: Int32Array.from(wanted.keys), ...found })
+        }
+      } catch (err) {
+        if (!signal.aborted) {
+          logger('group %s could not read deferred blocks again: %e', stream, err)
+          await clock.delay(SOURCE_PAUSE_MS, this.#owner.signal)
+        }
+      }
+      // reads from this node's own disk don't pause on their own: let other work run
+      await nextTurn(clock)
+    }
+  }
+}

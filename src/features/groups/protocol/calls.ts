@@ -1,0 +1,60 @@
+/** The permissions that `group/1` and `subscribe/1` need. `group.proto` describes their messages. */
+import { NO_BYTES } from '../../../base/protobuf.js'
+import { defineCalls } from '../../../protocols/wire/calls.js'
+import { CoordinatorMessage, CreditRequest, GroupCall, GroupResult, SubscriberMessage } from './group.pb.js'
+import type { DialerOf, ServiceOf } from '../../../protocols/wire/calls.js'
+import type { BidiStream } from '../../../protocols/wire/streaming-rpc.js'
+import type { SubscriptionEvent } from './service.js'
+
+export const GROUP = defineCalls('/catenary/group/1', {
+  between: 'anyone',
+  requestBytesMax: 1024 * 1024,
+  answerBytesMax: 1024 * 1024,
+  maxConcurrent: 64,
+  request: GroupCall,
+  answer: GroupResult
+}, {
+  createGroup: { right: 'alter', need: () => ({ right: 'find' }) },
+  settleLeases: { right: 'consume', need: ({ stream }) => ({ right: 'consume', stream }) },
+  groupCredit: { right: 'consume', need: ({ stream }) => ({ right: 'consume', stream }) },
+  groupInfo: { right: 'read', need: stream => ({ right: 'read', stream }) },
+  groupMembers: { right: 'read', need: stream => ({ right: 'read', stream }) },
+  groupDeadLetters: { right: 'read', need: stream => ({ right: 'read', stream }) },
+  controlGroup: {
+    right: 'alter',
+    // members copy dead letters
+    need: request => ({
+      right: 'deadLetters' in request && request.deadLetters.given === 'copied' ? 'consume' : 'alter',
+      stream: request.stream
+    })
+  }
+})
+
+export type GroupService = ServiceOf<typeof GROUP>
+export type GroupDialer = DialerOf<typeof GROUP>
+
+export const SUBSCRIBE: BidiStream<CreditRequest, SubscriptionEvent, SubscriberMessage> = {
+  protocol: '/catenary/subscribe/1',
+  between: 'anyone',
+  right: 'consume',
+  requestBytesMax: 1024 * 1024,
+  answerBytesMax: 1024 * 1024,
+  maxConcurrent: 256,
+  encodeRequest: CreditRequest.encode,
+  decodeRequest: CreditRequest.decode,
+  mayWait: () => true,
+  encodeClientMessage: SubscriberMessage.encode,
+  decodeClientMessage: SubscriberMessage.decode,
+  encodeEvent: event => [CoordinatorMessage.encode({ [event.type]: event } as unknown as CoordinatorMessage)],
+  // a member's credit already limits what it holds
+  bytesOf: () => 0,
+  decodeAnswer: bytes => {
+    const message = CoordinatorMessage.decode(bytes)
+    if ('failure' in message) {
+      return { last: true, failure: message.failure }
+    }
+    const [type, fields] = Object.entries<unknown>(message)[0]!
+
+    return { event: { type, ...fields as object } as SubscriptionEvent, last: false, failure: NO_BYTES }
+  }
+}

@@ -1,0 +1,53 @@
+/** The types of fields that only `group.proto` has. */
+import { ProtocolError } from '../../../base/errors.js'
+import { countOf } from '../../../chain/heights.js'
+import { decodeRuns, encodeRuns } from '../../../chain/run-codec.js'
+import { CREDIT_MAX } from '../rules/step.js'
+import type { FieldType } from '../../../base/protobuf.js'
+import type { Run } from '../../../chain/heights.js'
+import type { SettledLease } from '../rules/types.js'
+
+export type { SettledLease }
+
+/** most blocks named in one message */
+const BLOCKS_MAX = 524_288
+/** most runs of a lease: the number if a member settles every second block of all that it may hold */
+const RUNS_MAX = CREDIT_MAX / 2
+
+/** Ascending ranges of heights. On the wire, each is two varints: the gap before it, and its length. */
+export type Runs = readonly Run[]
+
+export const runsField: FieldType<Uint8Array, Runs> = {
+  encode: encodeRuns,
+  decode: (bytes, name) => {
+    let runs: Runs
+    try {
+      runs = decodeRuns(bytes, RUNS_MAX)
+    } catch (err) {
+      throw new ProtocolError(`${name} can't be decoded: ${(err as Error).message}`, { cause: err })
+    }
+    if (countOf(runs) > BLOCKS_MAX) {
+      throw new ProtocolError(`${name} has runs of more than ${BLOCKS_MAX} blocks`)
+    }
+
+    return runs
+  }
+}
+
+/** Decodes the runs on first use, after the sender's permissions were checked. */
+export const settledLeaseField: FieldType<Omit<SettledLease, 'runs'> & { runs: Uint8Array }, SettledLease> = {
+  encode: lease => ({ ...lease, runs: encodeRuns(lease.runs) }),
+  decode: ({ lease, runs: bytes, how, delayMs, reason }, name) => {
+    let runs: Runs | undefined
+
+    return {
+      lease,
+      get runs () {
+        return runs ??= runsField.decode(bytes, name)
+      },
+      how,
+      delayMs,
+      reason
+    }
+  }
+}

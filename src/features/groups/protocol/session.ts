@@ -1,0 +1,14 @@
+import { fromText, sha256, toHex } from '../../../chain/index.js'
+
+/** bytes of a listed session that depend on the peer */
+const HASHED_BYTES = 12
+
+/**
+ * Returns the session under which a coordinator lists a member. It depends on the peer id, so that a peer can only act
+ * for its own members. The last four bytes stay as the member has chosen them.
+ *
+ * @param session - 32 hex digits
+ */
+export function listedSession (session: string, peer: string): string {
+  return toHex(sha256(fromText(`${session} ${peer}`)).subarray(0, HASHED_BYTES)) + session.slice(2 * HASHED_BYTES)
+}

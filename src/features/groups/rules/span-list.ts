@@ -1,0 +1,382 @@
+/** The blocks of a group that are not done, as spans ordered by height. */
+import { invariant } from '../../../base/errors.js'
+import type { Height } from '../../../chain/index.js'
+import type { Run } from '../../../chain/heights.js'
+import type { AlikeRun } from './types.js'
+
+/**
+ * Consecutive data blocks that were read and aren't done, with the same properties except for their keys. Immutable: a
+ * change replaces it.
+ */
+export interface Span extends AlikeRun {
+  /** when they may be delivered again; 0 for immediately */
+  readonly notBeforeMs: number
+}
+
+/**
+ * Spans are stored in chunks of about this size: a change copies one chunk, and a search skips chunks by their
+ * summaries.
+ */
+const CHUNK_SPANS = 256
+
+/** The properties of a chunk that a search needs. */
+interface Summary {
+  /** free blocks that no member has had yet */
+  readonly hasUntouched: boolean
+  /** free blocks that may have killed a member */
+  readonly hasSuspects: boolean
+  /** when the first and the last of the returned free blocks may be delivered; Infinity and -Infinity without any */
+  readonly firstDueMs: number
+  readonly lastDueMs: number
+}
+
+interface Chunk {
+  readonly spans: readonly Span[]
+  summary?: Summary
+}
+
+export class SpanList {
+  readonly #chunks: Chunk[] = []
+  #length = 0
+  /** number of spans examined so far: a measure of work that doesn't depend on the machine */
+  visited = 0
+
+  get length (): number {
+    return this.#length
+  }
+
+  get first (): Span | undefined {
+    return this.#chunks[0]?.spans[0]
+  }
+
+  *[Symbol.iterator] (): Generator<Span, void, undefined> {
+    for (const { spans } of this.#chunks) {
+      yield* spans
+    }
+  }
+
+  /** Iterates over the spans, starting with the one that contains the height, or else the next one after it. */
+  *after (height: Height): Generator<Span, void, undefined> {
+    for (
+      let number = this.#chunkAt(height), index = indexIn(this.#chunks[number]?.spans ?? [], height);
+      number < this.#chunks.length;
+      number++, index = 0
+    ) {
+      const { spans } = this.#chunks[number]!
+      for (; index < spans.length; index++) {
+        this.visited++
+        yield spans[index]!
+      }
+    }
+  }
+
+  /** Adds blocks that are not in the list. */
+  add (span: Span): void {
+    const number = Math.min(this.#chunkAt(span.from), Math.max(0, this.#chunks.length - 1))
+    const spans = this.#chunks[number]?.spans ?? []
+    const index = indexIn(spans, span.from)
+    invariant((spans[index]?.from ?? Infinity) >= span.to, () => `blocks ${span.from} to ${span.to} are here already`)
+    this.#splice(number, index, 0, [span])
+  }
+
+  /**
+   * Replaces what the ascending runs cover, piece by piece; removes a piece if `change` returns undefined. All of the
+   * runs must be in the list.
+   */
+  change (runs: readonly Run[], change: (piece: Span) => Span | undefined): void {
+    let index = 0
+    let at = runs[0]?.from ?? 0
+    while (index < runs.length) {
+      const number = this.#chunkAt(at)
+      const spans = this.#chunks[number]?.spans ?? []
+      const end = spans.at(-1)?.to ?? -Infinity
+      invariant(at < end, () => `block ${at} is not here, or done`)
+      const first = indexIn(spans, at)
+      const changed: Span[] = []
+      let next = first
+      /** the rest of the span at `next` */
+      let left = spans[next]
+      for (; index < runs.length && at < end; at = at < runs[index]!.to ? at : runs[++index]?.from ?? at) {
+        while (left != null && left.to <= at) {
+          push(changed, left)
+          left = spans[++next]
+        }
+        invariant(left != null && left.from <= at, () => `block ${at} is not here, or done`)
+        if (left.from < at) {
+          push(changed, partOf(left, left.from, at))
+        }
+        const piece = partOf(left, at, runs[index]!.to)
+        const other = change(piece)
+        if (other != null) {
+          push(changed, other)
+        }
+        left = piece.to === left.to ? spans[++next] : partOf(left, piece.to, left.to)
+        at = piece.to
+        this.visited++
+      }
+      if (left != null && left !== spans[next]) {
+        push(changed, left)
+        next++
+      }
+      this.#splice(number, first, next - first, changed)
+    }
+  }
+
+  /** Returns the parts of the runs that are in the list, as pieces of spans. */
+  within (runs: readonly Run[]): Span[] {
+    const found: Span[] = []
+    for (const { from, to } of runs) {
+      for (
+        let number = this.#chunkAt(from), index = indexIn(this.#chunks[number]?.spans ?? [], from);
+        number < this.#chunks.length;
+        number++, index = 0
+      ) {
+        const { spans } = this.#chunks[number]!
+        for (; index < spans.length && spans[index]!.from < to; index++) {
+          found.push(partOf(spans[index]!, from, to))
+        }
+        if (index < spans.length) {
+          break
+        }
+      }
+    }
+    this.visited += runs.length + found.length
+
+    return found
+  }
+
+  /** Returns the parts of a run that no member has held yet. */
+  untouchedIn ({ from, to }: Run): Span[] {
+    const found: Span[] = []
+    for (
+      let number = this.#chunkAt(from);
+      number < this.#chunks.length && this.#chunks[number]!.spans[0]!.from < to;
+      number++
+    ) {
+      const chunk = this.#chunks[number]!
+      this.visited++
+      if (this.#summaryOf(chunk).hasUntouched) {
+        const { spans } = chunk
+        for (let index = indexIn(spans, from); index < spans.length && spans[index]!.from < to; index++) {
+          this.visited++
+          if (spans[index]!.lease === 0) {
+            found.push(partOf(spans[index]!, from, to))
+          }
+        }
+      }
+    }
+
+    return found
+  }
+
+  /** Returns the `blocks` blocks that a session holds. */
+  heldBy (session: string, blocks: number): Span[] {
+    const held: Span[] = []
+    let left = blocks
+    for (let number = this.#chunks.length - 1; number >= 0 && left > 0; number--) {
+      const { spans } = this.#chunks[number]!
+      this.visited += spans.length
+      for (let index = spans.length - 1; index >= 0 && left > 0; index--) {
+        const span = spans[index]!
+        if (span.isLeased && span.session === session) {
+          held.push(span)
+          left -= span.to - span.from
+        }
+      }
+    }
+
+    return held.reverse()
+  }
+
+  /** Returns how many spans at most are added if the runs change. */
+  splitsBy (runs: readonly Run[]): number {
+    let splits = 0
+    for (const { from, to } of runs) {
+      splits += (this.#isInside(from) ? 1 : 0) + (this.#isInside(to) ? 1 : 0)
+    }
+
+    return splits
+  }
+
+  /** Returns the first wanted spans, up to a total number of blocks. Skips chunks by their summaries. */
+  find (blocks: number, mayHave: (chunk: Summary) => boolean, isWanted: (span: Span) => boolean): Span[] {
+    const found: Span[] = []
+    let left = blocks
+    for (const chunk of this.#chunks) {
+      for (
+        let index = left > 0 && mayHave(this.#summaryOf(chunk)) ? 0 : chunk.spans.length;
+        index < chunk.spans.length && left > 0;
+        index++
+      ) {
+        const span = chunk.spans[index]!
+        this.visited++
+        if (isWanted(span)) {
+          found.push(span)
+          left -= span.to - span.from
+        }
+      }
+    }
+
+    return found
+  }
+
+  hasSuspects (): boolean {
+    return this.#chunks.some(chunk => this.#summaryOf(chunk).hasSuspects)
+  }
+
+  /** Returns when the next delayed block becomes available; Infinity without any. */
+  nextDueMs (nowMs: number): number {
+    let due = Infinity
+    for (const chunk of this.#chunks) {
+      const { firstDueMs, lastDueMs } = this.#summaryOf(chunk)
+      if (firstDueMs > nowMs) {
+        due = Math.min(due, firstDueMs)
+      } else if (lastDueMs > nowMs) {
+        this.visited += chunk.spans.length
+        for (const { isLeased, notBeforeMs } of chunk.spans) {
+          due = !isLeased && notBeforeMs > nowMs ? Math.min(due, notBeforeMs) : due
+        }
+      }
+    }
+
+    return due
+  }
+
+  /** Returns true if a span contains both the height and the one before it. */
+  #isInside (height: Height): boolean {
+    const spans = this.#chunks[this.#chunkAt(height)]?.spans ?? []
+    this.visited++
+
+    return (spans[indexIn(spans, height)]?.from ?? Infinity) < height
+  }
+
+  #summaryOf (chunk: Chunk): Summary {
+    if (chunk.summary == null) {
+      let [hasUntouched, hasSuspects, firstDueMs, lastDueMs] = [false, false, Infinity, -Infinity]
+      for (const { isLeased, lease, most, notBeforeMs } of chunk.spans) {
+        if (!isLeased) {
+          hasUntouched ||= lease === 0
+          hasSuspects ||= most > 0
+          firstDueMs = lease > 0 ? Math.min(firstDueMs, notBeforeMs) : firstDueMs
+          lastDueMs = lease > 0 ? Math.max(lastDueMs, notBeforeMs) : lastDueMs
+        }
+      }
+      chunk.summary = { hasUntouched, hasSuspects, firstDueMs, lastDueMs }
+      this.visited += chunk.spans.length
+    }
+
+    return chunk.summary
+  }
+
+  /** Replaces spans of a chunk, merges equal neighbours, and keeps chunks at a useful size. */
+  #splice (number: number, first: number, count: number, changed: readonly Span[]): void {
+    const before = this.#chunks[number]?.spans ?? []
+    const all = before.slice(0, first)
+    for (const span of changed) {
+      push(all, span)
+    }
+    const next = before[first + count]
+    if (next != null) {
+      push(all, next)
+      for (let index = first + count + 1; index < before.length; index++) {
+        all.push(before[index]!)
+      }
+    }
+    this.#length += all.length - before.length
+
+    const previous = this.#chunks[number - 1]?.spans
+    if (all.length === 0) {
+      this.#chunks.splice(number, 1)
+    } else if (all.length < CHUNK_SPANS / 4 && previous != null && previous.length + all.length <= CHUNK_SPANS) {
+      this.#chunks.splice(number - 1, 2, { spans: [...previous, ...all] })
+    } else if (all.length <= 2 * CHUNK_SPANS) {
+      this.#chunks[number] = { spans: all }
+    } else {
+      const chunks = Array.from({ length: Math.ceil(all.length / CHUNK_SPANS) }, (_, index) => ({
+        spans: all.slice(index * CHUNK_SPANS, (index + 1) * CHUNK_SPANS)
+      }))
+      this.#chunks.splice(number, 1, ...chunks)
+    }
+  }
+
+  /** Returns the number of the chunk that contains the height, or else the next one after it. */
+  #chunkAt (height: Height): number {
+    let [low, high] = [0, this.#chunks.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#chunks[middle]!.spans.at(-1)!.to <= height) {
+        low = middle + 1
+      } else {
+        high = middle
+      }
+    }
+
+    return low
+  }
+}
+
+/** Returns the part of a span between two heights, which must not be empty. */
+export function partOf (span: Span, from: Height, to: Height): Span {
+  const [first, end] = [Math.max(span.from, from), Math.min(span.to, to)]
+
+  if (first === span.from && end === span.to) {
+    return span
+  }
+  const { from: start, keys, lease, session, isLeased, failures, most, notBeforeMs } = span
+
+  // field by field: a message can split a span into tens of thousands
+  return {
+    from: first,
+    to: end,
+    keys: keys?.subarray(first - start, end - start),
+    lease,
+    session,
+    isLeased,
+    failures,
+    most,
+    notBeforeMs
+  }
+}
+
+/** Returns the index of the span that contains the height, or else of the next one after it. */
+function indexIn (spans: readonly Span[], height: Height): number {
+  let [low, high] = [0, spans.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (spans[middle]!.to <= height) {
+      low = middle + 1
+    } else {
+      high = middle
+    }
+  }
+
+  return low
+}
+
+/** Appends a span, merging it with the last one if they are alike. */
+function push (spans: Span[], span: Span): void {
+  const last = spans.at(-1)
+  const joined = last == null ? undefined : joinedSpan(last, span)
+  if (joined == null) {
+    spans.push(span)
+  } else {
+    spans[spans.length - 1] = joined
+  }
+}
+
+function joinedSpan (a: Span, b: Span): Span | undefined {
+  if (
+    a.to !== b.from || a.lease !== b.lease || a.isLeased !== b.isLeased || a.session !== b.session ||
+    a.failures !== b.failures || a.most !== b.most || a.notBeforeMs !== b.notBeforeMs
+  ) {
+    return undefined
+  }
+  if (a.keys == null || b.keys == null) {
+    return { ...a, to: b.to }
+  }
+
+  // their keys are adjacent in memory if they were read together
+  return a.keys.buffer === b.keys.buffer && a.keys.byteOffset + a.keys.byteLength === b.keys.byteOffset
+    ? { ...a, to: b.to, keys: new Int32Array(a.keys.buffer, a.keys.byteOffset, a.keys.length + b.keys.length) }
+    : undefined
+}

@@ -1,0 +1,566 @@
+/**
+ * The coordinator's reaction to events. Commands take effect here immediately, but their answers are only sent once
+ * they are committed, so everything that a member has received remains true for the next coordinator. If they can't be
+ * committed, the state is discarded.
+ */
+import { invariant } from '../../../base/errors.js'
+import { fail, giveBack, giveBackAsTheyAre, isProbe, moveAllToDeadLetters, restore, suspendLonger } from './failures.js'
+import { SPANS_MAX } from './group-state.js'
+import { NO_KEY } from './key-index.js'
+import { handOut, isFull, leaseOf } from './hand-out.js'
+import { countOf, joined, runsOf, without } from '../../../chain/heights.js'
+import { blocksWhere, groupedBy, heldBy, put } from './work.js'
+import type { Height } from '../../../chain/index.js'
+import type { GroupState } from './group-state.js'
+import type { Run } from '../../../chain/heights.js'
+import type { Span } from './span-list.js'
+import type { Session } from './session.js'
+import type { GroupAnswer, GroupEvent, GroupReady, HandledBlock, KeyedDeadLetter, SettledLease } from './types.js'
+import type { GroupRule, Work } from './work.js'
+
+/** most blocks that one member may hold */
+export const CREDIT_MAX = 131_072
+/**
+ * most blocks that a member of an ordered group may hold: to return one, all of them are searched for later blocks of
+ * its key
+ */
+const ORDERED_CREDIT_MAX = 16_384
+/** how long members have to contact a new coordinator before it gives their blocks to others */
+export const ATTACH_MS = 1_000
+/** the reason of a failure whose member is gone */
+const DIED = 'its member ended without reporting a result'
+
+/** Applies `event` to `state`. @param broken - a rule to violate, only for tests */
+export function step (state: GroupState, event: GroupEvent, broken?: GroupRule): GroupReady {
+  const work: Work = { state, commands: [], answers: [], broken }
+
+  switch (event.type) {
+    case 'tick':
+      state.nowMs = event.nowMs
+      expire(work)
+      break
+    case 'source':
+      for (const blocks of event.blocks) {
+        invariant(
+          blocks.from === state.knownEnd.height,
+          () => `blocks from ${blocks.from} don't follow on ${state.knownEnd.height}`
+        )
+        state.backlog.push(blocks)
+      }
+      state.hasMore = event.hasMore
+      break
+    case 'end':
+      state.sourceEnded = true
+      state.hasMore = false
+      break
+    case 'trim':
+      put(work, { type: 'trimmed', runs: [], to: event.to })
+      break
+    case 'cut':
+      cutOff(work, event)
+      break
+    case 'credit':
+      setCredit(state, event)
+      break
+    case 'gone':
+      end(work, event.session, event.hasLeft ? 'left' : 'crashed')
+      break
+    case 'settle':
+      settle(work, event)
+      if (event.credit != null) {
+        // only now: otherwise a member that was considered dead would get the blocks again that it has just reported as
+        // done
+        setCredit(state, { session: event.session, blocks: event.credit })
+      }
+      break
+    case 'recall':
+      put(work, { ...event, type: 'recalled' })
+      break
+    case 'handled':
+      acknowledgeHandled(work, event.blocks)
+      break
+    case 'move':
+      move(work, event)
+      break
+    case 'retry':
+      put(work, { type: 'retried', runs: runsOf(event.heights) })
+      goOn(state)
+      break
+    case 'skip':
+      skip(work, event.heights)
+      break
+    case 'change':
+      put(work, { type: 'changed', settings: { ...state.settings, ...event.change } })
+      break
+    case 'pause':
+      put(work, { type: 'paused', reason: event.reason })
+      break
+    case 'resume':
+      put(work, { type: 'resumed' })
+      break
+  }
+  handOut(work)
+  notifyEnded(work)
+  notifyPaused(work)
+
+  return { commands: work.commands, answers: work.answers }
+}
+
+/**
+ * Returns true if only the present coordinator may send an answer, although nothing was committed with it: a replaced
+ * coordinator may report blocks as lost whose lease it doesn't know. An empty block in the group's stream proves that
+ * this one is still the coordinator.
+ */
+export function needsProof (answers: readonly GroupAnswer[]): boolean {
+  return answers.some(answer => answer.type === 'settled' && answer.lost.length > 0)
+}
+
+/** Returns why a transaction must not commit for a delivery; undefined if it may. */
+export function whyNotUnhandled (state: GroupState, block: HandledBlock): string | undefined {
+  const { height, fence } = block
+  const [span] = state.within([{ from: height, to: height + 1 }])
+  if (!isSinceMove(state, block)) {
+    return 'the group was moved'
+  }
+  if (span == null) {
+    return 'it was already handled, or the group has taken it back'
+  }
+
+  // earlier blocks of its key may have been returned with it
+  return state.settings.order !== 'any' && (!span.isLeased || span.lease !== fence - state.settings.fenceBase)
+    ? 'the group has taken it back'
+    : undefined
+}
+
+/** Returns true if a block may have left the state to be read again later: it can't be acknowledged until then. */
+export function mayBeDeferred (state: GroupState, block: HandledBlock): boolean {
+  return isSinceMove(state, block) && (state.deferred.get(block.key | 0)?.from ?? Infinity) <= block.height
+}
+
+function isSinceMove ({ settings, leasesAtMove }: GroupState, { fence }: HandledBlock): boolean {
+  return fence - settings.fenceBase > leasesAtMove
+}
+
+/** Acknowledges blocks whichever member has them now, also if they have become dead letters. */
+function acknowledgeHandled (work: Work, blocks: readonly HandledBlock[]): void {
+  const { state } = work
+  const leases = new Map(
+    blocks.filter(block => isSinceMove(state, block)).map((
+      { height, fence }
+    ) => [height, fence - state.settings.fenceBase])
+  )
+  const heights = [...leases.keys()].sort((a, b) => a - b)
+  const letters = heights.filter(height => state.deadLetters.has(height))
+  if (letters.length > 0) {
+    put(work, { type: 'skipped', runs: runsOf(letters) })
+  }
+  const spans = state.within(runsOf(heights))
+  if (spans.length > 0) {
+    notifyLost(work, blocksWhere(spans, ({ lease }, height) => lease !== leases.get(height)))
+    acknowledge(work, spans)
+  }
+}
+
+/** Gives members time to contact the new coordinator. Call this once all earlier commands are applied. */
+export function takeOver (state: GroupState, nowMs: number): void {
+  state.nowMs = nowMs
+  for (const session of state.sessions.values()) {
+    session.heardMs = nowMs
+  }
+}
+
+/**
+ * Returns the keys whose deferred blocks should be read now, and where; undefined if there are none, or they aren't
+ * needed yet.
+ */
+export function neededKeys (
+  state: GroupState
+): { readonly keys: ReadonlySet<number>, readonly range: Run } | undefined {
+  if (state.recalls.size === 0 || state.paused !== '') {
+    return undefined
+  }
+  let from = state.next.height
+  for (const key of state.recalls) {
+    from = Math.min(from, state.deferred.get(key)!.from)
+  }
+
+  return { keys: new Set(state.recalls), range: { from, to: state.next.height } }
+}
+
+/** Returns the blocks that a session holds according to what it was sent. */
+export function holdings (state: GroupState, session: string): Array<Extract<GroupAnswer, { type: 'leased' }>> {
+  return [...groupedBy(heldBy(state, session), ({ lease }) => lease)].map(([lease, spans]) =>
+    leaseOf(state, session, lease, spans)
+  )
+}
+
+/**
+ * Returns true if more of the source should be read: there is less of it than the largest credit of a member, and space
+ * for it.
+ */
+export function needsSource (state: GroupState): boolean {
+  const ahead = state.knownEnd.height - state.next.height
+
+  return state.paused === '' && !state.sourceEnded && !isFull(state) &&
+    [...state.sessions.values()].some(({ credit }) => credit > ahead)
+}
+
+/** Returns when the next timeout is due; Infinity if there is none. */
+export function nextDueMs (state: GroupState): number {
+  let due = Infinity
+  for (const session of state.sessions.values()) {
+    due = Math.min(due, session.heardMs + patience(state, session))
+  }
+  if (state.suspension != null && state.probeAtMs > state.nowMs) {
+    due = Math.min(due, state.probeAtMs)
+  }
+  due = Math.min(due, state.spans.nextDueMs(state.nowMs))
+
+  return state.deferAgainMs > state.nowMs && isFull(state) ? Math.min(due, state.deferAgainMs) : due
+}
+
+function hear (state: GroupState, id: string): Session {
+  const session = state.sessions.get(id) ?? { credit: 0, held: 0, heardMs: 0, isAttached: true, hasEnded: false }
+  state.sessions.set(id, session)
+  session.heardMs = state.nowMs
+  session.isAttached = true
+
+  return session
+}
+
+function setCredit (
+  state: GroupState,
+  { session: id, blocks, isFirst }: Omit<Extract<GroupEvent, { type: 'credit' }>, 'type'>
+): void {
+  const session = hear(state, id)
+  session.credit = Math.min(blocks, state.settings.order === 'any' ? CREDIT_MAX : ORDERED_CREDIT_MAX)
+  if (isFirst === true) {
+    session.hasEnded = false
+    session.toldPause = state.pause // its coordinator has just reported that
+  }
+  if (session.credit === 0) {
+    // it can't continue, so another member takes over and may find out why
+    session.claim = undefined
+    state.hasStrays = true
+    state.testers.delete(id)
+  }
+}
+
+/** A late message of a session that has ended doesn't start it again. */
+function hearAgain (state: GroupState, id: string): void {
+  const session = state.sessions.get(id)
+  if (session != null) {
+    session.heardMs = state.nowMs
+  }
+}
+
+function patience ({ settings }: GroupState, { isAttached }: Session): number {
+  return isAttached ? settings.sessionTimeoutMs : ATTACH_MS
+}
+
+function expire (work: Work): void {
+  const { state } = work
+  for (const [id, session] of [...state.sessions]) {
+    if (state.nowMs - session.heardMs >= patience(state, session)) {
+      const held = heldBy(state, id)
+      if (held.length > 0) {
+        work.answers.push({ type: 'lost', session: id, runs: joined(held) })
+      }
+      end(work, id, session.isAttached ? 'crashed' : 'left')
+    }
+  }
+}
+
+/**
+ * Ends a session. A member that crashed may have died because of a block that it held: if it held several, it is
+ * unknown which one.
+ */
+function end (work: Work, id: string, how: 'left' | 'crashed'): void {
+  const { state, broken } = work
+  const held = heldBy(state, id)
+  state.sessions.delete(id)
+  state.hasStrays = true
+  state.testers.delete(id)
+  const count = countOf(held)
+  if (count === 0) {
+    return
+  }
+  if (how === 'left') {
+    giveBackAsTheyAre(work, held, 0)
+  } else if (count === 1 || broken === 'innocent') {
+    fail(work, held, { most: broken === 'innocent' ? 0 : 1, reason: DIED })
+  } else {
+    giveBack(work, held, { failed: false, delayMs: 0, most: Math.ceil(count / 2) })
+    if (isProbe(state, held)) {
+      suspendLonger(work, DIED)
+    }
+  }
+}
+
+/** @throws {InvariantError} for blocks that aren't in the state: the caller has checked that */
+function skip (work: Work, heights: readonly Height[]): void {
+  const runs = runsOf(heights)
+  notifyLost(work, work.state.within(runs))
+  put(work, { type: 'skipped', runs })
+}
+
+/** Counts the blocks beyond a cut that aren't done as lost. The caller reads the source again from the new position. */
+function cutOff (work: Work, { cut, to }: Extract<GroupEvent, { type: 'cut' }>): void {
+  const { state } = work
+  state.backlog = []
+  if (state.next.height < cut) {
+    return // the group meets the recovery's seal like any other block
+  }
+
+  const letters = [...state.deadLetters.keys()].filter(height => height >= cut && height < to.height)
+  if (letters.length > 0) {
+    put(work, { type: 'retried', runs: runsOf(letters.sort((a, b) => a - b)) })
+  }
+  const spans = state.within([{ from: cut, to: to.height }])
+  notifyLost(work, spans)
+  if (spans.length > 0) {
+    put(work, { type: 'trimmed', runs: joined(spans), to: state.next })
+  }
+  put(work, { type: 'taken', runs: [], keys: new Int32Array(0), to })
+}
+
+/** Notifies the members that hold them that these blocks no longer exist. */
+function notifyLost ({ answers }: Work, spans: readonly Span[]): void {
+  for (const [session, held] of groupedBy(spans.filter(({ isLeased }) => isLeased), ({ session }) => session)) {
+    answers.push({ type: 'lost', session, runs: joined(held) })
+  }
+}
+
+/** The runs split by whether a session may still settle them. */
+interface Spoken {
+  readonly own: readonly Span[]
+  /** blocks that another session has, or has had since */
+  readonly lost: readonly Run[]
+}
+
+/**
+ * Returns the parts of the runs that a session may still settle: no other session has held them since. Blocks that are
+ * no longer in the state were acknowledged before, so that is a repeat.
+ *
+ * @param isDone - a handled block is done even if the session has lost it meanwhile, or holds it again under a newer
+ *   lease. If blocks have an order, a lost block must be the next one of its key
+ */
+function sort (
+  state: GroupState,
+  session: string,
+  { lease, runs }: SettledLease,
+  isDone: boolean,
+  broken?: GroupRule
+): Spoken {
+  const here = state.within(runs)
+  const isOwn = (span: Span): boolean =>
+    (span.session === session && (span.lease === lease || (isDone && lease > state.leasesBeforeMove))) ||
+    broken === 'lost-lease'
+  const had = here.filter(isOwn)
+  const own =
+    isDone && state.settings.order !== 'any' && broken !== 'lost-lease' && had.some(({ isLeased }) => !isLeased)
+      ? nextOfTheirKeys(state, had)
+      : had
+  const unknown = runs.filter(({ to }) => to > state.next.height).map(({ from, to }) => ({
+    from: Math.max(from, state.next.height),
+    to
+  }))
+
+  return { own, lost: [...without(here, joined(own)), ...unknown] }
+}
+
+/** Returns the leased blocks, and of the others those whose key has no earlier block left. */
+function nextOfTheirKeys (state: GroupState, spans: readonly Span[]): Span[] {
+  const runs = joined(spans)
+  const waiting = new Set<number>()
+  let index = 0
+
+  return blocksWhere(state.within([{ from: 0, to: runs.at(-1)!.to }]), (span, height) => {
+    while (runs[index]!.to <= height) {
+      index++
+    }
+    const key = state.keyOf(span, height)
+    const isNext = runs[index]!.from <= height && (span.isLeased || !waiting.has(key))
+    if (!isNext && key !== NO_KEY) {
+      waiting.add(key)
+    }
+    return isNext
+  })
+}
+
+/** Settles all leases of a message together, so that work that grows with the number of blocks is done only once. */
+function settle (work: Work, { id, session, leases }: Extract<GroupEvent, { type: 'settle' }>): void {
+  const { state, answers, broken } = work
+  hearAgain(state, session)
+  const splits = state.spans.splitsBy(leases.flatMap(({ runs }) => runs))
+  if (splits > 0 && state.spans.length + splits >= SPANS_MAX) {
+    answers.push({ type: 'settled', id, lost: giveBackWhole(work, session, leases) })
+    return
+  }
+  const lost: Run[] = []
+  const ownOf = (lease: SettledLease): readonly Span[] => {
+    const { own, lost: others } = sort(state, session, lease, lease.how === 'done', broken)
+    others.forEach(run => {
+      lost.push(run)
+    })
+    return own
+  }
+
+  const released = leases.filter(({ how }) => how !== 'done')
+  const failing = released.filter(({ how }) => how === 'returned' || how === 'failed')
+  const later = laterOfTheirKeys(work, session, heldOfLeases(state, session, failing))
+  giveBackAsTheyAre(work, later, 0)
+  // a member may list each block separately: those that agree in everything form one command
+  for (const alike of groupedBy(released, ({ how, delayMs, reason }) => `${how} ${delayMs} ${reason}`).values()) {
+    release(work, alike[0]!, distinct(alike.flatMap(ownOf).filter(({ isLeased }) => isLeased)))
+  }
+  // acknowledged blocks after an unacknowledged one of their key were returned along with that one
+  const acknowledged = leases.filter(({ how }) => how === 'done').map(lease => ({
+    lease: lease.lease,
+    own: ownOf(lease)
+  }))
+  const done = inOrder(acknowledged.flatMap(({ own }) => own))
+  if (done.length > 0) {
+    acknowledge(work, done)
+  }
+  // the session would have handled these again
+  const again = inOrder(
+    acknowledged.flatMap(({ lease, own }) => own.filter(({ isLeased, lease: last }) => isLeased && last !== lease))
+  )
+  if (again.length > 0) {
+    answers.push({ type: 'lost', session, runs: joined(again) })
+  }
+  if (later.length > 0) {
+    answers.push({ type: 'lost', session, runs: joined(later) })
+  }
+  answers.push({ type: 'settled', id, lost: joined(inOrder(lost)) })
+}
+
+function acknowledge (work: Work, done: readonly Span[]): void {
+  const { failedInRow, doubtfulDeadLetters, settings } = work.state
+  // dead letters that failed both before and after another block's success are at fault; a group that allows one
+  // failure must not try any block twice
+  const isDoubtful = ({ height }: KeyedDeadLetter): boolean =>
+    settings.maxDeliveries > 1 && failedInRow.get(height) === 0
+  restore(work, failedInRow.size === 0 ? [] : doubtfulDeadLetters.filter(isDoubtful))
+  put(work, { type: 'acked', runs: joined(done) })
+}
+
+/** Returns the blocks of the leases that a session still holds, in order. */
+function heldOfLeases (state: GroupState, session: string, leases: readonly SettledLease[]): Span[] {
+  const held = leases.flatMap(({ lease, runs }) =>
+    state.within(runs).filter(span => span.isLeased && span.session === session && span.lease === lease)
+  )
+
+  return distinct(held)
+}
+
+/** In order, each once. */
+function distinct (spans: readonly Span[]): Span[] {
+  return inOrder(spans).filter((span, index, all) => index === 0 || span.from >= all[index - 1]!.to)
+}
+
+function release (work: Work, { how, delayMs, reason }: SettledLease, held: readonly Span[]): void {
+  if (how === 'trimmed') {
+    if (held.length > 0) {
+      put(work, { type: 'trimmed', runs: joined(held), to: work.state.next })
+    }
+  } else if (how === 'returned') {
+    giveBackAsTheyAre(work, held, delayMs ?? 0)
+  } else if (how === 'deadLettered') {
+    giveBackAsTheyAre(work, moveAllToDeadLetters(work, held, reason), 0)
+  } else {
+    // it was tried, and its member is alive to report that
+    fail(work, held, { delayMs, most: 0, reason })
+  }
+}
+
+/** If settling would create too many spans, returns all blocks that the session holds in that range unchanged. */
+function giveBackWhole (work: Work, session: string, leases: readonly SettledLease[]): Run[] {
+  const runs = inOrder(leases.flatMap(({ runs }) => runs))
+  // if blocks have an order, the session can't keep later ones
+  const to = work.state.settings.order === 'any' ? joined(runs).at(-1)!.to : Infinity
+  const held = work.state.within([{ from: runs[0]!.from, to }]).filter(span =>
+    span.isLeased && span.session === session
+  )
+  giveBackAsTheyAre(work, held, 0)
+  if (held.length > 0) {
+    work.answers.push({ type: 'lost', session, runs: joined(held) })
+  }
+
+  return joined(runs)
+}
+
+function inOrder<T extends Run> (runs: readonly T[]): T[] {
+  return runs.toSorted((a, b) => a.from - b.from)
+}
+
+/**
+ * Returns the blocks that a session holds after blocks of the same key that it returns: they have to wait for those, so
+ * the session can't keep them.
+ */
+function laterOfTheirKeys ({ state, broken }: Work, session: string, given: readonly Span[]): Span[] {
+  if (state.settings.order === 'any' || given.length === 0 || broken === 'key-order') {
+    return []
+  }
+  const keys = new Map<number, { readonly first: Height, blocks: number }>()
+  for (const span of given) {
+    for (let height = span.from; height < span.to; height++) {
+      const key = state.keyOf(span, height)
+      const ofKey = keys.get(key) ?? { first: height, blocks: 0 }
+      ofKey.blocks++
+      if (key !== NO_KEY) {
+        keys.set(key, ofKey)
+      }
+    }
+  }
+  if ([...keys].every(([key, { blocks }]) => state.heldOf(key) === blocks)) {
+    return [] // by far the most common case: it holds no other blocks of these keys
+  }
+
+  return blocksWhere(
+    state.within(without(heldBy(state, session), given)),
+    (span, height) => height > (keys.get(state.keyOf(span, height))?.first ?? Infinity)
+  )
+}
+
+function move (work: Work, { to }: Extract<GroupEvent, { type: 'move' }>): void {
+  const { state } = work
+  notifyLost(work, [...state.spans])
+  put(work, { type: 'moved', to })
+  state.testers.clear()
+  goOn(state)
+}
+
+/** There is more to do although the source has ended: members are notified again when that is done. */
+function goOn ({ sessions }: GroupState): void {
+  for (const session of sessions.values()) {
+    session.hasEnded = false
+  }
+}
+
+/** Notifies members that the source has ended and all of it is done, so that they can leave. */
+function notifyEnded ({ state, answers }: Work): void {
+  if (!state.sourceEnded || state.backlog.length > 0 || state.blocks > 0 || state.deferred.size > 0) {
+    return
+  }
+  for (const [id, session] of state.sessions) {
+    if (session.isAttached && !session.hasEnded) {
+      session.hasEnded = true
+      answers.push({ type: 'ended', session: id })
+    }
+  }
+}
+
+/**
+ * Notifies members that the group's pause begins or ends. The reason why its single blocks fail may change meanwhile.
+ */
+function notifyPaused ({ state, answers }: Work): void {
+  const { pause } = state
+  for (const [id, session] of state.sessions) {
+    if (session.isAttached && session.toldPause?.resumesItself !== pause?.resumesItself) {
+      session.toldPause = pause
+      answers.push({ type: 'paused', session: id, pause })
+    }
+  }
+}

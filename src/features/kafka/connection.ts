@@ -1,0 +1,412 @@
+/** One client's connection: reads its requests, and sends the responses in their order. */
+import { once } from 'node:events'
+import { onAbort, unlessAborted } from '../../base/abort.js'
+import { ProtocolError } from '../../base/errors.js'
+import { APIS } from './apis.js'
+import { decodeHeader, decodeRequest, encodeResponse } from './codec.js'
+import { KAFKA } from './errors.js'
+import { ApiVersionsApi } from './messages/api-versions.js'
+import { ReceivedBytes } from './received-bytes.js'
+import { hasVersion } from './schema.js'
+import type { Socket } from 'node:net'
+import type { Clock } from '../../base/clock.js'
+import type { Logger } from '../../base/log.js'
+import type { ApiName, ApiOf, RequestOf, ResponseOf } from './apis.js'
+import type { RequestHeader } from './codec.js'
+import type { RequestBudget } from './request-budget.js'
+import type { RequestMemory } from './request-memory.js'
+import type { Handlers, Session } from './session.js'
+
+/** a port scan's first bytes look like the length of a gigabyte */
+export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
+/** limit for clients without any permission */
+export const STRANGER_BYTES_MAX = 64 * 1024
+/**
+ * requests of a connection that are processed or wait for their responses; beyond that, nothing more is read. A client
+ * without any permission has one
+ */
+const REQUESTS_MAX = 32
+/** bytes of those requests, like a native writer's window: more only wait in memory, which makes the node slower */
+export const IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024
+/** requests that are begun before everything else on the node gets its turn: thousands of small ones can be buffered */
+const REQUESTS_A_TURN = 8
+/** requests that never wait for memory: all connections together have 16 MiB of them at most */
+const SMALL_BYTES_MAX = 4 * 1024
+const FIRST_REQUEST_MS = 10_000
+const IDLE_MS = 10 * 60_000
+/** how long a client may take to send the rest of a request, whose memory is reserved meanwhile */
+const INCOMPLETE_MS_MAX = 30_000
+/** how long a client may leave a response unread */
+const UNREAD_MS_MAX = 60_000
+
+/** how long the gateway waits for running requests when it stops */
+const LAST_RESPONSES_MS = 500
+
+/** each request begins with its length */
+const LENGTH_BYTES = 4
+const HEADER_BYTES_MIN = 10
+/** processed as they arrive; of all other requests, only one is processed at a time */
+const CONCURRENT: readonly ApiName[] = ['Produce', 'Heartbeat']
+
+export interface ConnectionOptions {
+  readonly socket: Socket
+  readonly listener: number
+  readonly isPrivate: boolean
+  /** peer id of clients that don't log in */
+  readonly peer: string
+  readonly handlers: Partial<Handlers>
+  /** By API: returns how long the client has to wait for its quota before this request is processed, in ms. */
+  readonly delaysMs: { readonly [Name in ApiName]?: (request: RequestOf<Name>, session: Session) => number }
+  /** returns true if the peer has any permission */
+  readonly hasAnyRight: (peer: string) => boolean
+  readonly onLogin?: (peer: string) => void
+  readonly memory: RequestMemory
+  readonly budget: RequestBudget
+  readonly onResponse: (api: string, errors: readonly number[]) => void
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+export class Connection {
+  /** when it was opened, by the monotonic clock */
+  readonly openedMs: number
+  /** peer id that the client has proven */
+  #peer: string
+  readonly #host: string
+  #endLogin = (): void => {}
+  readonly #options: ConnectionOptions
+  readonly #end = new AbortController()
+  #hasHadRequest = false
+  #closesAfterResponse = false
+  #interrupt = (): void => {}
+  readonly #received = new ReceivedBytes()
+  #inFlight = 0
+  /** requests that were begun since the node last had time for something else */
+  #begun = 0
+  #inFlightBytes = 0
+  /** how long the next request has waited for its client's quota, in ms */
+  #throttleMs = 0
+  /** releases the memory of the first request in `#received`, once it is counted */
+  #releaseFirst: (() => void) | undefined
+  #stopIncomplete: (() => void) | undefined
+  /** a quota or a full node stops the reading until a timer or another request ends */
+  #isWaiting = false
+  #stopTimer: () => void
+  /** settled when all responses so far were sent */
+  #sent: Promise<void> = Promise.resolve()
+
+  constructor (options: ConnectionOptions) {
+    const { socket, clock, peer } = options
+    this.openedMs = clock.nowMs()
+    this.#options = options
+    this.#peer = peer
+    this.#host = socket.remoteAddress ?? ''
+    this.#stopTimer = clock.after(FIRST_REQUEST_MS, () => {
+      socket.destroy()
+    })
+    onAbort(this.#end.signal, () => {
+      this.#interrupt()
+    })
+    socket.setNoDelay(true)
+    socket.on('data', chunk => {
+      this.#received.add(chunk)
+      this.#receive()
+    })
+    socket.on('error', err => {
+      options.log.trace('the connection of %s failed: %e', socket.remoteAddress, err)
+    })
+    socket.on('close', () => {
+      this.#stopTimer()
+      this.#endLogin()
+      this.#end.abort()
+      this.#stopIncomplete?.()
+      this.#releaseFirst?.()
+      this.#releaseFirst = undefined
+    })
+    socket.on('timeout', () => {
+      socket.destroy()
+    })
+    socket.resume()
+  }
+
+  /** true unless the client, or the anonymous peer, has a permission */
+  get isStranger (): boolean {
+    return !this.#options.hasAnyRight(this.#peer)
+  }
+
+  /** Ends all waits, sends the responses that are ready by then, and closes the connection. */
+  async close (): Promise<void> {
+    const { socket, clock } = this.#options
+    this.#end.abort()
+    socket.pause()
+    await unlessAborted(this.#sent, clock.timeout(LAST_RESPONSES_MS)).catch(() => {})
+    socket.destroy()
+  }
+
+  /** Closes the connection once the next response is sent. */
+  closeAfterResponse (): void {
+    this.#closesAfterResponse = true
+  }
+
+  #logIn (peer: string, lifetimeMs: number): void {
+    const { clock, socket } = this.#options
+    this.#peer = peer
+    this.#options.onLogin?.(peer)
+    this.#endLogin()
+    this.#endLogin = clock.after(lifetimeMs, () => {
+      socket.destroy()
+    })
+  }
+
+  /** Processes all requests that have arrived completely, and reads on if the connection can take more. */
+  #receive (): void {
+    const { socket } = this.#options
+    const { isStranger } = this
+    try {
+      for (let size = this.#nextSize(isStranger); size != null; size = this.#nextSize(isStranger)) {
+        this.#handle(size)
+      }
+    } catch (err) {
+      this.#fail(err as Error)
+      return
+    }
+    // nothing is read for a request whose memory isn't counted
+    const bytesMax = this.#releaseFirst == null ? LENGTH_BYTES : LENGTH_BYTES + REQUEST_BYTES_MAX
+    if (this.#received.length >= bytesMax || this.#isWaiting || this.#isBusy(isStranger)) {
+      socket.pause()
+    } else {
+      socket.resume()
+    }
+  }
+
+  /** Returns the size of the next request, including its length, if it can be processed now. */
+  #nextSize (isStranger: boolean): number | undefined {
+    if (this.#received.length < LENGTH_BYTES || this.#isWaiting || this.#end.signal.aborted) {
+      return undefined
+    }
+    const length = this.#received.peek(LENGTH_BYTES).readInt32BE()
+    if (length < HEADER_BYTES_MIN || length > (isStranger ? STRANGER_BYTES_MAX : REQUEST_BYTES_MAX)) {
+      throw new ProtocolError(`A request has ${length} bytes`)
+    }
+    const size = LENGTH_BYTES + length
+
+    return this.#reserve(size) && this.#hasArrived(size) && !this.#isBusy(isStranger) && this.#hasTurn()
+      ? size
+      : undefined
+  }
+
+  /** Counts the memory of the next request, once. Returns false if the request has to wait for it. */
+  #reserve (size: number): boolean {
+    const { memory } = this.#options
+    const isSmall = size <= SMALL_BYTES_MAX
+    // every connection may have one small request, so that heartbeats and logins continue
+    if (this.#releaseFirst != null || (isSmall && this.#inFlight === 0) || memory.admits(this.#peer, size)) {
+      this.#releaseFirst ??= memory.take(this.#peer, size)
+      return true
+    }
+    // a small request continues when this connection's other requests are answered
+    if (!isSmall) {
+      this.#isWaiting = true
+      memory.onAdmitted(this.#peer, size, () => {
+        this.#continue()
+      })
+    }
+
+    return false
+  }
+
+  /** Returns true if the next request is complete. Otherwise, limits the time for its rest. */
+  #hasArrived (size: number): boolean {
+    const { clock, socket } = this.#options
+    if (this.#received.length >= size) {
+      this.#stopIncomplete?.()
+      this.#stopIncomplete = undefined
+      return true
+    }
+    this.#stopIncomplete ??= clock.every(INCOMPLETE_MS_MAX, () => {
+      if (!socket.isPaused()) {
+        this.#fail(new ProtocolError(`A request of ${size} bytes was not complete after ${INCOMPLETE_MS_MAX} ms`))
+      }
+    })
+
+    return false
+  }
+
+  #isBusy (isStranger: boolean): boolean {
+    return this.#inFlight >= (isStranger ? 1 : REQUESTS_MAX) || this.#inFlightBytes >= IN_FLIGHT_BYTES_MAX
+  }
+
+  /** Returns false if the next request has to wait for the node's other work, or for its client's budget. */
+  #hasTurn (): boolean {
+    const { clock, budget } = this.#options
+    if (this.#begun < REQUESTS_A_TURN) {
+      return !this.#waits(budget.pauseMs({ peer: this.#peer, host: this.#host }))
+    }
+    this.#isWaiting = true
+    clock.defer(() => {
+      this.#begun = 0
+      this.#continue()
+    })
+
+    return false
+  }
+
+  /** Stops reading for this time, in ms. Returns false if it is 0. */
+  #waits (ms: number): boolean {
+    if (ms > 0) {
+      this.#isWaiting = true
+      this.#options.clock.after(ms, () => {
+        this.#continue()
+      })
+    }
+
+    return ms > 0
+  }
+
+  #continue (): void {
+    this.#isWaiting = false
+    this.#receive()
+  }
+
+  /** Passes the next request to the handler of its API. */
+  #handle (size: number): void {
+    const bytes = this.#received.peek(size).subarray(LENGTH_BYTES, size)
+    const header = decodeHeader(bytes)
+    const api = APIS.get(header.key)
+    if (api?.name === 'ApiVersions' && header.version > api.versions.max) {
+      const response = { errorCode: KAFKA.unsupportedVersion, apiKeys: versionsOf(this.#options.handlers) }
+      this.#received.remove(size)
+      this.#send<'ApiVersions'>(ApiVersionsApi, { ...header, version: 0 }, Promise.resolve(response), size)
+    } else if (api != null && hasVersion(api.versions, header.version)) {
+      this.#process(api, header, bytes)
+    } else {
+      throw unsupported(header)
+    }
+  }
+
+  /** Processes a request, unless its client has to wait for its quota: then it stays where it is. */
+  #process<Name extends ApiName> (api: ApiOf<Name>, header: RequestHeader, bytes: Uint8Array): void {
+    const { socket, listener, isPrivate, handlers, delaysMs } = this.#options
+    const handler = handlers[api.name]
+    if (handler == null) {
+      throw unsupported(header)
+    }
+    const size = LENGTH_BYTES + bytes.length
+    const request = decodeRequest(api, header.version, bytes)
+    const session: Session = {
+      peer: this.#peer,
+      clientId: header.clientId,
+      version: header.version,
+      listener,
+      host: this.#host,
+      isPrivate,
+      logIn: (peer, lifetimeMs) => {
+        this.#logIn(peer, lifetimeMs)
+      },
+      connection: this,
+      signal: this.#end.signal,
+      onInterruption: call => {
+        this.#interrupt = call
+      }
+    }
+    const waitMs = delaysMs[api.name]?.(request, session) ?? 0
+    if (this.#waits(waitMs)) {
+      this.#throttleMs += waitMs
+      return
+    }
+    const throttleMs = this.#throttleMs
+    this.#throttleMs = 0
+
+    this.#received.remove(size)
+    this.#begun++
+    if (!this.#hasHadRequest) {
+      this.#hasHadRequest = true
+      this.#stopTimer()
+      socket.setTimeout(IDLE_MS)
+    }
+    const run = async (): Promise<ResponseOf<Name> | undefined> => {
+      const response = await handler(request, session)
+      return response == null || throttleMs === 0 ? response : { ...response, throttleTimeMs: throttleMs }
+    }
+    // a response is made only when the ones before were taken, so that a slow client costs no memory
+    this.#send(api, header, CONCURRENT.includes(api.name) ? run() : this.#sent.then(run), size)
+  }
+
+  #send<Name extends ApiName> (
+    api: ApiOf<Name>,
+    { version, correlation }: RequestHeader,
+    response: Promise<ResponseOf<Name> | undefined>,
+    size: number
+  ): void {
+    const { budget, onResponse } = this.#options
+    const release = this.#releaseFirst!
+    this.#releaseFirst = undefined
+    this.#inFlight++
+    this.#inFlightBytes += size
+    response.catch(() => {}) // it is awaited after those before it
+    this.#sent = this.#sent.then(async () => {
+      const message = await response
+      if (message != null) {
+        const { parts, errors } = encodeResponse(api, version, correlation, message)
+        const bytes = parts.reduce((sum, part) => sum + part.length, size)
+        budget.answered(
+          { peer: this.#peer, host: this.#host },
+          api.name,
+          bytes,
+          errors.length + Number(this.isStranger)
+        )
+        onResponse(api.name, errors)
+        await this.#write(parts)
+        if (this.#closesAfterResponse) {
+          this.#options.socket.destroySoon()
+        }
+      }
+    }).catch((err: unknown) => {
+      this.#fail(err as Error)
+    }).finally(() => {
+      this.#inFlight--
+      this.#inFlightBytes -= size
+      release()
+      this.#receive()
+    })
+  }
+
+  /** Resolves when the client has taken most of it. */
+  async #write (parts: readonly Uint8Array[]): Promise<void> {
+    const { socket, clock } = this.#options
+    socket.cork()
+    const isTaken = parts.map(part => socket.write(part)).every(Boolean)
+    socket.uncork()
+    if (isTaken || socket.destroyed) {
+      return
+    }
+    const disarm = clock.after(UNREAD_MS_MAX, () => {
+      socket.destroy()
+    })
+    try {
+      await once(socket, 'drain', { signal: this.#end.signal })
+    } finally {
+      disarm()
+    }
+  }
+
+  #fail (err: Error): void {
+    if (!this.#end.signal.aborted) {
+      this.#options.log('closing the connection of a Kafka client at %s: %e', this.#options.socket.remoteAddress, err)
+      this.#options.socket.destroy()
+    }
+  }
+}
+
+/** Returns the APIs that are served, with their versions. */
+export function versionsOf (handlers: Partial<Handlers>): ResponseOf<'ApiVersions'>['apiKeys'] {
+  return [...APIS.values()].filter(({ name }) => name in handlers).sort((a, b) => a.key - b.key).map(
+    ({ key, versions }) => ({ apiKey: key, minVersion: versions.min, maxVersion: versions.max })
+  )
+}
+
+function unsupported ({ key, version, clientId }: RequestHeader): ProtocolError {
+  const name = APIS.get(key)?.name ?? key
+
+  return new ProtocolError(`Client ${clientId} sent request ${name} version ${version}, which is not supported`)
+}

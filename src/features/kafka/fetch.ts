@@ -1,0 +1,729 @@
+/** Serves records to consumers, and the offsets at which they begin. */
+import { LRUCache } from 'lru-cache'
+import { BlockKind, erasedRanges, headersOf } from '../../chain/index.js'
+import { lruCache } from '../../base/lru-cache.js'
+import { onAbort } from '../../base/abort.js'
+import { ArchiveSlowError } from '../archive/store/archived-store.js'
+import {
+  ArchiveDamagedError,
+  ArchiveUnavailableError,
+  ClosedError,
+  NotAllowedError,
+  QuotaError
+} from '../../base/errors.js'
+import { countOf } from '../../chain/heights.js'
+import { batchOfSurvivors, markAppendTime, markerBatch, timesOf, toBatches } from './batch.js'
+import { distinctPartitions } from './distinct.js'
+import { KAFKA, readCode } from './errors.js'
+import { FetchSessions } from './fetch-sessions.js'
+import { quotaWaitMs } from './quota-wait.js'
+import { firstSince, withGreatestTime } from './time-search.js'
+import { allowedPartition, awaitPartitions, isConfirmedLeader, partitionsIn, startOf } from './topic-access.js'
+import { policyOf } from './topic-policy.js'
+import { partitionOf } from './topics.js'
+import { ANY_HORIZON } from '../../client/read/stream-reads.js'
+import { SurvivorBatch } from '../../client/read/survivor-batch.js'
+import { parseFrame } from '../chain/index.js'
+import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
+import type { Counter } from '../../base/meter.js'
+import type { Content, Frame, Height, StreamId } from '../../chain/index.js'
+import type { RequestOf, ResponseOf } from './apis.js'
+import type { Fetching, Outcome, Wanted } from './fetch-sessions.js'
+import type { NodeWatch } from './node-watch.js'
+import type { RequestBudget } from './request-budget.js'
+import type { GatewayRuntime } from './runtime.js'
+import type { ItemOf } from './schema.js'
+import type { Handlers, Session } from './session.js'
+import type { Searched } from './time-search.js'
+
+/** most bytes of records in a response, besides a first batch that is larger */
+const RESPONSE_BYTES_MAX = 8 * 1024 * 1024
+/** converted batches that are kept for other consumers at the same position */
+const CACHE_BYTES_MAX = 32 * 1024 * 1024
+/** smaller frames are converted again, which costs less than keeping them */
+const CACHED_BYTES_MIN = 4 * 1024
+/** a consumer that is at most this many bytes behind gets its records without waiting for anything */
+const NEAR_BYTES_MAX = 64 * 1024
+const ENDS_MAX = 65_536
+/** searching this many bytes costs a client's budget as much as one byte of a request */
+const SEARCHED_BYTES_PER_BYTE = 16
+/** what a partition that doesn't exist costs a client's budget, besides its error */
+const MISSING_COST_BYTES = 2048
+/** longest wait that a client can ask for, in ms */
+const WAIT_MS_MAX = 600_000
+
+/** what ListOffsets can ask for besides a time */
+const LATEST = -1
+const EARLIEST = -2
+const GREATEST_TIME = -3
+const EARLIEST_LOCAL = -4
+const LATEST_TIERED = -5
+
+type Runtime =
+  Pick<
+    GatewayRuntime,
+    | 'catalog'
+    | 'catalogStream'
+    | 'access'
+    | 'shards'
+    | 'segments'
+    | 'sealHistory'
+    | 'sealedSegments'
+    | 'client'
+    | 'clock'
+  > &
+  {
+    readonly services: Pick<GatewayRuntime['services'], 'read'>
+  }
+
+type FetchedPartition = ItemOf<ItemOf<ResponseOf<'Fetch'>['responses']>['partitions']>
+type ListPartition = ItemOf<ItemOf<RequestOf<'ListOffsets'>['topics']>['partitions']>
+type ListedPartition = ItemOf<ItemOf<ResponseOf<'ListOffsets'>['topics']>['partitions']>
+
+interface Found extends Outcome {
+  readonly batches: Uint8Array[]
+  bytes: number
+  /** more records are there than fit */
+  isFull: boolean
+  /** set if its next records are being loaded from the archive; settles when that has ended */
+  loading?: Promise<unknown>
+}
+
+/** A partition that this node serves to the client: it is the master, or the stream is locked and has none. */
+interface Served {
+  readonly peer: string
+  readonly stream: StreamId
+  readonly owner: SegmentOwner | undefined
+  readonly format: Format
+}
+
+/** How a partition's blocks become records. */
+interface Format {
+  readonly content: Content
+  readonly hasAppendTime: boolean
+}
+
+/** One look at a partition. */
+interface Look {
+  /** the partition, or the error code for the client */
+  readonly served: Served | number
+  readonly offset: Height
+  /** the number of its owner's changes, and the signal of the permissions, from before anything was read */
+  readonly changes: number
+  readonly unchanged: AbortSignal
+  /** undefined until it is read */
+  found: Found | undefined
+}
+
+/** What a response may still take of a partition. */
+interface Limits {
+  readonly bytesMax: number
+  /** the response has no records so far */
+  readonly isFirst: boolean
+  readonly session: Session
+}
+
+/** The records of a partition that a response has so far. */
+interface Taken {
+  readonly found: Found
+  readonly from: Height
+  readonly bytesMax: number
+  /** whatever the limits, a response has a record if there is one */
+  needsRecord: boolean
+}
+
+export interface FetchOptions {
+  readonly sent: Counter
+  readonly nodes: Pick<NodeWatch, 'lost'>
+  readonly budget: Pick<RequestBudget, 'charge'>
+}
+
+export class Fetch {
+  readonly handlers: Handlers<'Fetch' | 'ListOffsets'> = {
+    Fetch: async (request, session) => await this.#fetch(request, session),
+    ListOffsets: async (request, session) => await this.#list(request, session)
+  }
+
+  readonly #runtime: Runtime
+  /** counts records that were sent */
+  readonly #sent: Counter
+  readonly #budget: FetchOptions['budget']
+  /** converted frames by stream and height */
+  readonly #cache = new LRUCache<string, Uint8Array>({
+    maxSize: CACHE_BYTES_MAX,
+    sizeCalculation: ({ length }) => Math.max(1, length)
+  })
+  readonly #sessions: FetchSessions<Look>
+  /** ends of streams whose last segment has no data yet, by segment */
+  readonly #ends = lruCache<string, Height>(ENDS_MAX)
+  readonly #nodes: Pick<NodeWatch, 'lost'>
+  /** by connection: aborts when a node is lost, which the client doesn't know yet */
+  readonly #lost = new WeakMap<AbortSignal, AbortSignal>()
+
+  constructor (runtime: Runtime, { sent, nodes, budget }: FetchOptions) {
+    this.#budget = budget
+    this.#runtime = runtime
+    this.#sent = sent
+    this.#nodes = nodes
+    this.#sessions = new FetchSessions(runtime.clock)
+  }
+
+  /** Drops the converted batches, so that erased data doesn't stay in memory. */
+  clearCache (): void {
+    this.#cache.clear()
+  }
+
+  async #fetch (request: RequestOf<'Fetch'>, session: Session): Promise<ResponseOf<'Fetch'>> {
+    const { maxWaitMs, minBytes, maxBytes } = request
+    const { clock, access } = this.#runtime
+    const fetching = this.#sessions.begin(request, session.signal)
+    if (typeof fetching === 'number') {
+      return { errorCode: fetching }
+    }
+    const asked = fetching.topics.flatMap(({ partitions }) => partitions)
+    const startedMs = clock.nowMs()
+    const lookAtAll = (): Look[] => asked.map(wanted => this.#look(wanted, session))
+    let looks = lookAtAll()
+    const refused = asked.filter((_, index) => typeof looks[index]!.served === 'number')
+    const isReady = refused.length === 0 || await this.#noteRefused(refused, session)
+    looks = refused.length === 0 ? looks : lookAtAll()
+    const streams = (): StreamId[] => looks.flatMap(({ served }) => typeof served === 'number' ? [] : served.stream)
+    const quotaMs = quotaWaitMs(access.rates, session.peer, 'read', streams)
+    const lost = this.#lost.get(session.signal) ?? this.#nodes.lost
+    this.#lost.set(session.signal, lost)
+
+    for (;; looks = lookAtAll()) {
+      for (const look of isReady ? [] : looks.filter(({ served }) => typeof served === 'number')) {
+        look.found = nothing({ end: -1, error: KAFKA.notLeader })
+      }
+      if (lost.aborted) {
+        // makes the client ask for the cluster's nodes, and for its coordinator
+        this.#lost.delete(session.signal)
+        looks.forEach(look => {
+          look.found = nothing({ end: -1, error: KAFKA.notLeader })
+        })
+        break
+      }
+      const { bytes, available } = await this.#readAll(asked, Math.min(maxBytes, RESPONSE_BYTES_MAX), session)
+      const leftMs = startedMs + Math.min(maxWaitMs, WAIT_MS_MAX) - clock.nowMs()
+      if (
+        available >= Math.min(minBytes, Math.max(1, maxBytes)) || leftMs <= 0 || session.signal.aborted ||
+        looks.some(({ found }) => found!.error != null)
+      ) {
+        break
+      }
+      if (!await this.#change(looks, leftMs, { session, lost }) && bytes === 0) {
+        break
+      }
+    }
+
+    return {
+      throttleTimeMs: Math.ceil(Math.min(quotaMs, clock.nowMs() - startedMs)),
+      sessionId: fetching.sessionId,
+      responses: responsesOf(fetching)
+    }
+  }
+
+  /** Charges for the partitions that don't exist, and then works like `awaitPartitions`. */
+  async #noteRefused (refused: ReadonlyArray<Wanted<Look>>, session: Session): Promise<boolean> {
+    // before anything is awaited, so that the client's other connections already have to wait
+    const missing = refused.filter(({ topic, partition }) =>
+      partitionOf(this.#runtime.catalog, topic, partition) == null
+    )
+    if (missing.length > 0) {
+      this.#budget.charge(session, missing.length * MISSING_COST_BYTES)
+    }
+
+    return await awaitPartitions(this.#runtime, session.peer, 'read', refused)
+  }
+
+  /** Begins a look at a partition, or returns the last one if that found nothing, and nothing has changed since. */
+  #look (wanted: Wanted<Look>, session: Session): Look {
+    const { access: { unchanged }, shards } = this.#runtime
+    const { offset, memo: last } = wanted
+    if (
+      last != null && last.offset === offset && last.unchanged === unchanged && last.found != null &&
+      last.found.end === offset &&
+      last.found.error == null &&
+      typeof last.served !== 'number' && last.served.peer === session.peer &&
+      last.served.owner?.changes === last.changes && last.served.owner === shards.tail(last.served.stream)
+    ) {
+      return last
+    }
+    const served = this.#served(wanted, session)
+    const changes = typeof served === 'number' ? 0 : served.owner?.changes ?? 0
+    wanted.memo = { served, offset, changes, unchanged, found: undefined }
+
+    return wanted.memo
+  }
+
+  /**
+   * Completes the look at each partition. Returns the bytes of their records, and how many are available: a partition
+   * with more records than fit counts with its limit.
+   */
+  async #readAll (
+    asked: ReadonlyArray<Wanted<Look>>,
+    responseBytesMax: number,
+    session: Session
+  ): Promise<{ readonly bytes: number, readonly available: number }> {
+    let [bytes, available] = [0, 0]
+    for (const { maxBytes, memo } of asked) {
+      const look = memo!
+      if (look.found == null) {
+        const { served, offset } = look
+        const limits = { bytesMax: Math.min(maxBytes, responseBytesMax - bytes), isFirst: bytes === 0, session }
+        look.found = typeof served === 'number'
+          ? nothing({ end: -1, error: served })
+          : this.#nearEnd(served, offset, limits) ?? await this.#partition(served, offset, limits)
+        bytes += look.found.bytes
+        available += look.found.isFull ? Math.max(look.found.bytes, maxBytes) : look.found.bytes
+      }
+    }
+
+    return { bytes, available }
+  }
+
+  /**
+   * Resolves with true when one of the streams may have more, a load has ended, a permission has changed, a node is
+   * lost or the request is interrupted, and with false when the time is over.
+   */
+  async #change (
+    looks: readonly Look[],
+    ms: number,
+    { session, lost }: { readonly session: Session, readonly lost: AbortSignal }
+  ): Promise<boolean> {
+    const { clock, access } = this.#runtime
+    const { promise, resolve } = Promise.withResolvers<boolean>()
+    const changed = (): void => {
+      resolve(true)
+    }
+    const ends = [
+      clock.after(Math.ceil(ms), () => {
+        resolve(false)
+      }),
+      onAbort(lost, changed),
+      onAbort(access.unchanged, changed)
+    ]
+    session.onInterruption(changed)
+    try {
+      for (const { served, changes, found } of looks) {
+        found?.loading?.then(changed, changed)
+        if (typeof served !== 'number' && served.owner != null) {
+          ends.push(served.owner.onChange(changed, changes))
+        }
+      }
+      return await promise
+    } catch (err) {
+      if (!(err instanceof ClosedError)) {
+        throw err
+      }
+      return true
+    } finally {
+      ends.forEach(end => {
+        end()
+      })
+    }
+  }
+
+  /** Serves a consumer at or near the end, as most are, without any promise. Returns undefined for all others. */
+  #nearEnd (served: Served, offset: Height, limits: Limits): Found | undefined {
+    const { stream, owner } = served
+    const end = owner == null ? undefined : owner.dataEnd ?? this.#ends.get(owner.segment)
+    const start = startOf(this.#runtime, stream)
+    if (end == null || offset < start || offset > end || limits.bytesMax <= 0) {
+      return undefined
+    }
+    if (offset === end) {
+      return nothing({ start, end })
+    }
+
+    try {
+      const range = { from: offset, to: end, bytesMax: NEAR_BYTES_MAX }
+      const pieces = this.#runtime.services.read.readTail(stream, range, limits.session.peer)
+      if (pieces == null) {
+        return undefined
+      }
+      const taken = newTaken({ start, end }, offset, limits)
+      for (const piece of pieces) {
+        for (const frame of headersOf(piece)) {
+          if (frame.kind === BlockKind.data && !this.#take(served, frame, taken)) {
+            return taken.found
+          }
+        }
+      }
+      return taken.found
+    } catch {
+      return undefined // `#partition` can ask other nodes, or else finds the error code
+    }
+  }
+
+  async #partition (served: Served, asked: Height, limits: Limits): Promise<Found> {
+    const { stream, owner } = served
+    try {
+      // OFFSET_OUT_OF_RANGE makes a consumer skip to the end, or start again
+      if (owner != null && asked > owner.commitEnd && !await isConfirmedLeader(owner)) {
+        return nothing({ end: -1, error: KAFKA.notLeader })
+      }
+      const end = await this.#endOf(stream, owner)
+      const start = startOf(this.#runtime, stream)
+      const offset = asked < start && asked >= this.#endOfTrimmed(served, start) ? start : asked
+      if (offset < start) {
+        return nothing({ end, start, error: KAFKA.offsetOutOfRange })
+      }
+      if (owner != null && offset > owner.commitEnd) {
+        return nothing({ end, start, error: KAFKA.offsetOutOfRange })
+      }
+      if (offset >= end || (limits.bytesMax <= 0 && !limits.isFirst)) {
+        return nothing({ end, start, isFull: offset < end })
+      }
+
+      return await this.#read(served, newTaken({ start, end }, offset, limits), limits.session)
+    } catch (err) {
+      return nothing({ end: -1, error: readCode(err) })
+    }
+  }
+
+  async #read (served: Served, taken: Taken, session: Session): Promise<Found> {
+    try {
+      const from = await this.#takeSurvivors(served, taken, session)
+      for await (
+        const frame of taken.found.isFull
+          ? []
+          : this.#frames(served.stream, { from, to: taken.found.end, session, archiveWaitMs: 0 })
+      ) {
+        if (!this.#take(served, frame, taken)) {
+          break
+        }
+      }
+    } catch (err) {
+      // a client over its quota gets the rest later, and no other partition has to wait for the archive
+      if (err instanceof ArchiveSlowError) {
+        taken.found.loading = err.loading
+      } else if (!(err instanceof QuotaError) && !(isOfArchive(err) && taken.found.bytes > 0)) {
+        throw err
+      }
+    }
+
+    return taken.found
+  }
+
+  /** Adds the records below the horizon of a compacted partition. Returns the offset at which frames continue. */
+  async #takeSurvivors ({ stream, format }: Served, taken: Taken, { peer, signal }: Session): Promise<Height> {
+    const { segments, client, access } = this.#runtime
+    const { found, from, bytesMax } = taken
+    const { compacted, firstKept } = segments.newest(stream) ?? {}
+    const until = compacted == null ? 0 : Math.min(firstKept!.height, found.end)
+    if (from >= until) {
+      return from
+    }
+    const over = access.rates.over(peer, 'read', stream)
+    if (over != null) {
+      throw over
+    }
+    let next = from
+    for await (
+      const read of (await client.openStream(stream, { signal })).batches({ from, until, horizon: ANY_HORIZON, signal })
+    ) {
+      if (!(read instanceof SurvivorBatch)) {
+        return read.from // a node that doesn't know of the compaction yet still has all frames
+      }
+      const { survivors } = read
+      for (let at = 0; at < survivors.length;) {
+        const { batch, to } = batchOfSurvivors(survivors, at, format.hasAppendTime)
+        if (!taken.needsRecord && found.bytes + batch.length > bytesMax) {
+          found.isFull = true
+          return next
+        }
+        found.batches.push(batch)
+        found.bytes += batch.length
+        taken.needsRecord = false
+        access.rates.count(peer, 'read', stream, { bytes: batch.length, blocks: to - at })
+        this.#sent.add(to - at)
+        ;[at, next] = [to, survivors[to - 1]!.height + 1]
+      }
+    }
+    if (until === found.end && next < until) {
+      // the last record was erased, or has expired
+      found.batches.push(markerBatch(until - 1))
+      found.bytes += found.batches.at(-1)!.length
+    }
+
+    return until
+  }
+
+  /** Adds a frame's records to those of a partition. Returns false if they don't fit. */
+  #take ({ stream, format }: Served, frame: Frame, taken: Taken): boolean {
+    const { found, from, bytesMax, needsRecord } = taken
+    if (!needsRecord && found.bytes > 0 && found.bytes + frame.length > bytesMax) {
+      this.#convertAhead(stream, frame, format)
+      found.isFull = true
+      return false
+    }
+    const batch = this.#converted(stream, frame, format)
+    if (!needsRecord && found.bytes + batch.length > bytesMax) {
+      found.isFull = true
+      return false
+    }
+    found.batches.push(batch)
+    found.bytes += batch.length
+    taken.needsRecord &&= found.bytes < RESPONSE_BYTES_MAX && frame.hasErased &&
+      erasedRanges(frame).some(erased => erased.from <= Math.max(from, frame.height) && erased.to === frame.end)
+    this.#sent.add(frame.end - Math.max(frame.height, from))
+
+    return true
+  }
+
+  /** Returns the partition, or the error code for the client. It throws nothing, which would cost much more. */
+  #served (partition: { readonly topic: string, readonly partition: number }, { peer }: Session): Served | number {
+    const { catalog, shards } = this.#runtime
+    const named = allowedPartition(this.#runtime, peer, 'read', partition)
+    if (typeof named === 'number') {
+      return named
+    }
+    const { stream, genesis } = named
+    const owner = shards.tail(stream)
+    const isLocked = shards.isLocked(stream)
+    const { content = 'bytes' } = genesis.descriptor.settings
+    const { hasAppendTime } = policyOf(catalog, partition.topic)
+
+    return !isLocked && owner?.role !== 'master'
+      ? KAFKA.notLeader
+      : { peer, stream, owner: isLocked ? undefined : owner, format: { content, hasAppendTime } }
+  }
+
+  /**
+   * Returns a height from which on the trimmed part has no records: a consumer there has missed nothing. The last segment
+   * ends with its producers and its seal, and only its open successor still has the former.
+   */
+  #endOfTrimmed ({ stream, owner }: Served, start: Height): Height {
+    if (this.#runtime.segments.firstKept(stream)?.height !== start) {
+      return start
+    }
+    const [producers] = owner?.descriptor.baseHeight === start ? owner.openProof.producersFrames : []
+
+    return producers == null ? start - 1 : parseFrame(producers).height
+  }
+
+  /** Returns the height after the last record. */
+  async #endOf (stream: StreamId, owner: SegmentOwner | undefined): Promise<Height> {
+    const end = owner?.dataEnd
+    if (end != null) {
+      return end
+    }
+    const key = owner?.segment ?? stream
+    const known = this.#ends.get(key)
+    if (known != null) {
+      return known
+    }
+    const { height } = await (await this.#runtime.client.openStream(stream)).tail({ fresh: true })
+    const found = height == null ? startOf(this.#runtime, stream) : height + 1
+    // a record may have been written meanwhile
+    if (owner?.dataEnd == null) {
+      this.#ends.set(key, found)
+    }
+
+    return owner?.dataEnd ?? found
+  }
+
+  /** Yields frames of data from this node's disk or the archive, and those that aren't there from other nodes. */
+  async *#frames (
+    stream: StreamId,
+    { from, to, session: { peer, signal }, archiveWaitMs }: {
+      readonly from: Height,
+      readonly to: Height,
+      readonly session: Session,
+      readonly archiveWaitMs?: number
+    }
+  ): AsyncGenerator<Frame, void, undefined> {
+    const { services: { read }, client, access } = this.#runtime
+    let at = from
+    while (at < to) {
+      const before = at
+      try {
+        for await (const event of read.read(
+          { stream, from: { type: 'height', height: at }, until: to, limit: 0, waitMs: 0, fresh: false },
+          peer,
+          signal,
+          archiveWaitMs
+        )) {
+          for (const frame of event.type === 'frames' ? headersOf(event.bytes) : []) {
+            at = frame.end
+            if (frame.kind === BlockKind.data) {
+              yield frame
+            }
+          }
+        }
+      } catch (err) {
+        if (err instanceof NotAllowedError || err instanceof QuotaError || isOfArchive(err)) {
+          throw err
+        }
+      }
+      if (at > before) {
+        continue
+      }
+      const handle = await client.openStream(stream, { signal })
+      for await (const batch of handle.batches({ from: at, until: to, horizon: ANY_HORIZON, signal })) {
+        for (const frame of batch.frames.filter(({ end }) => end > at)) {
+          at = frame.end
+          access.rates.count(peer, 'read', stream, { bytes: frame.length, blocks: frame.count })
+          if (frame.kind === BlockKind.data) {
+            yield frame
+          }
+        }
+        at = Math.max(at, batch.to)
+      }
+      if (at === before) {
+        return
+      }
+    }
+  }
+
+  /** Converts the frame that a consumer will ask for next, while the consumer receives the response before it. */
+  #convertAhead (stream: StreamId, frame: Frame, format: Format): void {
+    this.#runtime.clock.defer(() => {
+      try {
+        this.#converted(stream, frame, format)
+      } catch {
+        // the request for this frame gets the error
+      }
+    })
+  }
+
+  #converted (stream: StreamId, frame: Frame, { content, hasAppendTime }: Format): Uint8Array {
+    // data may have been erased since the frame was converted
+    const key = frame.length < CACHED_BYTES_MIN
+      ? undefined
+      : `${stream} ${frame.height} ${frame.count} ${countOf(erasedRanges(frame))} ${hasAppendTime}`
+    const known = key == null ? undefined : this.#cache.get(key)
+    if (known != null) {
+      return known
+    }
+    const batches = toBatches(frame, content)
+    if (hasAppendTime) {
+      markAppendTime(batches, frame)
+    }
+    if (key != null) {
+      this.#cache.set(key, batches)
+    }
+
+    return batches
+  }
+
+  async #list ({ topics }: RequestOf<'ListOffsets'>, session: Session): Promise<ResponseOf<'ListOffsets'>> {
+    const unseen = distinctPartitions<ListPartition>(({ partitionIndex }) => partitionIndex)
+    const isReady = await awaitPartitions(this.#runtime, session.peer, 'read', partitionsIn(topics))
+    // a replaced master may lack the last records, and a client that restores its state up to the end would miss them
+    const isConfirmed = async ({ owner }: Served): Promise<boolean> => owner == null || await isConfirmedLeader(owner)
+    const asked = topics.map(({ name: topic, partitions }) => ({
+      topic,
+      partitions: unseen(topic, partitions).map(async ({ partitionIndex, timestamp }) => {
+        const served = this.#served({ topic, partition: partitionIndex }, session)
+        const isKnown = typeof served === 'number' ? isReady : timestamp === EARLIEST || await isConfirmed(served)
+        return { partitionIndex, timestamp, served: isKnown ? served : KAFKA.notLeader }
+      })
+    }))
+    const listed = []
+    // one after the other, because a search by time reads megabytes
+    for (const { topic, partitions } of asked) {
+      const offsets: ListedPartition[] = []
+      for (const { partitionIndex, timestamp, served } of await Promise.all(partitions)) {
+        offsets.push({
+          partitionIndex,
+          ...typeof served === 'number'
+            ? { errorCode: served }
+            : await this.#offsetAt(served, timestamp, session).catch((err: unknown) => ({ errorCode: readCode(err) }))
+        })
+      }
+      listed.push({ name: topic, partitions: offsets })
+    }
+
+    return { topics: listed }
+  }
+
+  async #offsetAt ({ stream, owner, format }: Served, timestamp: number, session: Session): Promise<ListedPartition> {
+    const start = startOf(this.#runtime, stream)
+    const end = await this.#endOf(stream, owner)
+    const partition: Searched = {
+      start,
+      end,
+      frames: from => this.#frames(stream, { from, to: end, session }),
+      timesOf: frame => {
+        this.#budget.charge(session, frame.length / SEARCHED_BYTES_PER_BYTE)
+        return timesOf(frame, format.hasAppendTime ? 'bytes' : format.content) // plain bytes have their block's time
+      }
+    }
+    switch (timestamp) {
+      case EARLIEST:
+        return { offset: start }
+      case EARLIEST_LOCAL:
+        return { offset: Math.max(start, await this.#firstLocal(stream)) }
+      case LATEST:
+        return { offset: Math.max(start, end) }
+      case LATEST_TIERED: {
+        const archivedEnd = await this.#archivedEnd(stream)
+        return { offset: archivedEnd > start ? archivedEnd - 1 : -1 }
+      }
+      case GREATEST_TIME:
+        return await withGreatestTime(partition)
+      default:
+        return timestamp < 0 ? { errorCode: KAFKA.unsupportedVersion } : await firstSince(partition, timestamp)
+    }
+  }
+
+  /** Returns the height after the stream's archived segments; 0 if it has none. */
+  async #archivedEnd (stream: StreamId): Promise<Height> {
+    const number = this.#runtime.catalog.archivedBelow(stream)
+
+    return number === 0 ? 0 : (await this.#runtime.sealHistory.find(stream, { number }))?.baseHeight ?? 0
+  }
+
+  /** Returns the height from which on this node doesn't need the archive. */
+  async #firstLocal (stream: StreamId): Promise<Height> {
+    const { catalog, segments, sealedSegments } = this.#runtime
+    let first = { number: catalog.archivedBelow(stream), baseHeight: await this.#archivedEnd(stream) }
+    for (const listed of first.number === 0 ? [] : segments.of(stream).toReversed()) {
+      first = listed.number === first.number - 1 && sealedSegments.serves(listed.segment) ? listed : first
+    }
+
+    return first.baseHeight
+  }
+}
+
+function isOfArchive (err: unknown): boolean {
+  return err instanceof ArchiveSlowError || err instanceof ArchiveUnavailableError || err instanceof ArchiveDamagedError
+}
+
+function nothing ({ error, start, end, isFull = false }: Partial<Found> & Pick<Found, 'end'>): Found {
+  return { error, start, end, batches: [], bytes: 0, isFull }
+}
+
+function newTaken (range: Pick<Found, 'start' | 'end'>, from: Height, { bytesMax, isFirst }: Limits): Taken {
+  return { found: nothing(range), from, bytesMax, needsRecord: isFirst }
+}
+
+/** Returns the results of the last look at each partition, and makes the session drop their records. */
+function responsesOf ({ topics, isIncremental, tell }: Fetching<Look>): ResponseOf<'Fetch'>['responses'] {
+  const responses = []
+  for (const { topic, partitions: asked } of topics) {
+    const partitions: FetchedPartition[] = []
+    for (const wanted of asked) {
+      const found = wanted.memo!.found!
+      if (tell(wanted, found)) {
+        partitions.push({
+          partitionIndex: wanted.partition,
+          errorCode: found.error,
+          highWatermark: found.end,
+          lastStableOffset: found.end,
+          logStartOffset: found.start,
+          records: found.batches
+        })
+      }
+      wanted.memo = found.bytes === 0 ? wanted.memo : undefined
+    }
+    if (partitions.length > 0 || !isIncremental) {
+      responses.push({ topic, partitions })
+    }
+  }
+
+  return responses
+}

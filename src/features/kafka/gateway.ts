@@ -1,0 +1,253 @@
+/**
+ * Serves Kafka clients on a node, alongside libp2p. A client is a peer like any other: the gateway calls the node's own
+ * services on its behalf, so that order, durability, permissions and quotas are those of every other client.
+ */
+import { addressGroupOf } from '../../base/address-group.js'
+import { FairBoundedSet } from '../../base/fair-bounded-set.js'
+import { Acceptor } from './acceptor.js'
+import { ANONYMOUS } from './anonymous.js'
+import { ClusterAdmin } from './cluster-admin.js'
+import { ConfigAdmin } from './config-admin.js'
+import { Connection, versionsOf } from './connection.js'
+import { DeleteRecords } from './delete-records.js'
+import { Fetch } from './fetch.js'
+import { Groups } from './groups/groups.js'
+import { parseListener } from './listener.js'
+import { Login } from './login.js'
+import { Metadata } from './metadata.js'
+import { NodeWatch } from './node-watch.js'
+import { Produce } from './produce.js'
+import { withRecentGrants } from './recent-grants.js'
+import { RequestBudget } from './request-budget.js'
+import { RequestMemory } from './request-memory.js'
+import { TopicAdmin } from './topic-admin.js'
+import { Staging } from './transactions/staging.js'
+import { TransactionalProducers } from './transactions/transactional-producers.js'
+import type { Socket } from 'node:net'
+import type { Logger } from '../../base/log.js'
+import type { CertificateFiles } from './certificate-files.js'
+import type { Listener } from './listener.js'
+import type { GatewayRuntime } from './runtime.js'
+import type { Handlers } from './session.js'
+
+/**
+ * beyond this, the login with the most connections loses its oldest; anonymous clients count by address. A client has
+ * one to each node, and one to its group's coordinator
+ */
+export const CONNECTIONS_MAX = 4_000
+/** connections that may be without a permission; beyond this, the oldest of them is closed */
+export const STRANGERS_MAX = 512
+/** requests of all connections that are being received or processed; beyond it, the gateway stops reading */
+const REQUESTS_BYTES_MAX = 256 * 1024 * 1024
+/** Tools read a broker's release from `metadata.version`, whose level 25 is that of Kafka 4.0. */
+const FEATURES = {
+  supportedFeatures: [{ name: 'metadata.version', minVersion: 25, maxVersion: 25 }],
+  finalizedFeaturesEpoch: 0,
+  finalizedFeatures: [{ name: 'metadata.version', minVersionLevel: 25, maxVersionLevel: 25 }]
+}
+
+interface GatewayOptions {
+  readonly listeners: readonly Listener[]
+  /** for connections with TLS @default only those without it are accepted */
+  readonly certificate?: CertificateFiles
+}
+
+/**
+ * Returns a gateway for a node, and the addresses that are advertised to its clients.
+ *
+ * @param listeners - each as for `parseListener`
+ * @param certificate - for connections with TLS
+ * @param announced - the first multiaddr at which other nodes reach this one
+ * @throws {InvalidArgumentError} naming the invalid listener
+ */
+export function kafkaGateway (
+  listeners: readonly string[],
+  certificate: CertificateFiles | undefined,
+  announced?: string
+): { readonly addresses: readonly string[], readonly create: (runtime: GatewayRuntime) => KafkaGateway } {
+  const [, , hostOfNode] = announced?.split('/') ?? []
+  const parsed = listeners.map(listener => parseListener(listener, hostOfNode))
+
+  return {
+    addresses: parsed.map(({ advertised }) => advertised),
+    create: runtime => new KafkaGateway(runtime, { listeners: parsed, certificate })
+  }
+}
+
+export class KafkaGateway {
+  readonly name = 'Kafka clients'
+  readonly #runtime: GatewayRuntime
+  readonly #options: GatewayOptions
+  readonly #log: Logger
+  readonly #acceptors: Acceptor[] = []
+  readonly #connections = new FairBoundedSet<Connection>(CONNECTIONS_MAX, 'oldest')
+  /** the newest connections that had no permission when they were opened, the oldest first */
+  readonly #strangers = new FairBoundedSet<Connection>(STRANGERS_MAX, 'newest')
+  readonly #handlers: Handlers
+  readonly #produce: Produce
+  readonly #groups: Groups
+  readonly #nodes: NodeWatch
+  readonly #memory = new RequestMemory(REQUESTS_BYTES_MAX)
+  readonly #budget: RequestBudget
+  readonly #requests = new Map<string, number>()
+  readonly #errors = new Map<
+    string,
+    { readonly labels: { readonly api: string, readonly code: string }, value: number }
+  >()
+
+  constructor (runtime: GatewayRuntime, options: GatewayOptions) {
+    this.#runtime = runtime
+    this.#options = options
+    this.#log = runtime.logger('kafka')
+    this.#budget = new RequestBudget(runtime.clock)
+    const { self, hub, meter } = runtime
+    const records = new Map([['written', 0], ['read', 0]])
+    const counter = (direction: string): { add: (count?: number) => void } => ({
+      add: (count = 1) => {
+        records.set(direction, records.get(direction)! + count)
+      }
+    })
+    const advertised = options.listeners.map(({ advertised }) => advertised)
+
+    const topicAdmin = new TopicAdmin(runtime)
+    const metadata = new Metadata(runtime, {
+      listenersOf: peer => peer === self ? advertised : hub.listenersOf(peer),
+      create: async (topic, session) => {
+        await topicAdmin.createNamed(topic, session)
+      }
+    })
+    this.#groups = new Groups(runtime, metadata)
+    const transactional = new TransactionalProducers(runtime, async (group, session) => {
+      await this.#groups.check(group, session)
+    })
+    runtime.services.transaction.offsetsCommitter = async request => {
+      await this.#groups.commitPending(request)
+    }
+    this.#produce = new Produce(runtime, {
+      staging: new Staging(runtime),
+      transactional,
+      written: counter('written'),
+      budget: this.#budget,
+      onError: (err, topic) => {
+        this.#log.error('could not write to topic %s: %e', topic, err)
+      }
+    })
+    runtime.positions.add(() => this.#groups.positions())
+    this.#nodes = new NodeWatch(runtime.clock, () => metadata.nodes(0).keys())
+    const fetch = new Fetch(runtime, { sent: counter('read'), nodes: this.#nodes, budget: this.#budget })
+    for (const event of ['erasure:due', 'node:idle'] as const) {
+      runtime.events.on(event, () => {
+        fetch.clearCache()
+      })
+    }
+    this.#handlers = withRecentGrants(runtime, {
+      ...metadata.handlers,
+      ...this.#produce.handlers,
+      ...fetch.handlers,
+      ...this.#groups.handlers,
+      ...transactional.handlers,
+      ...topicAdmin.handlers,
+      ...new ConfigAdmin(runtime).handlers,
+      ...new DeleteRecords(runtime).handlers,
+      ...new ClusterAdmin(runtime, metadata).handlers,
+      ...new Login(runtime).handlers,
+      ApiVersions: () => ({ apiKeys: versionsOf(this.#handlers), ...FEATURES })
+    })
+
+    meter.gauge('catenary_kafka_connections', 'Connections of Kafka clients', () => this.#connections.size)
+    meter.total('catenary_kafka_requests_total', 'Requests of Kafka clients, by kind', () => this.#requests, 'api')
+    meter.total(
+      'catenary_kafka_errors_total',
+      "Errors sent to Kafka clients, by kind of request and Kafka's code",
+      () => [...this.#errors.values()],
+      ['api', 'code']
+    )
+    meter.total(
+      'catenary_kafka_records_total',
+      'Records that Kafka clients have written or read',
+      () => records,
+      'direction'
+    )
+  }
+
+  /** @throws {InvalidArgumentError} if it can't listen on one of the addresses, or can't use the certificate */
+  async start (): Promise<void> {
+    for (const [index, listener] of this.#options.listeners.entries()) {
+      const acceptor = new Acceptor({
+        listener,
+        certificate: this.#options.certificate,
+        onConnection: (socket, isPrivate) => {
+          this.#connected(socket, index, isPrivate)
+        },
+        clock: this.#runtime.clock,
+        log: this.#log
+      })
+      this.#acceptors.push(acceptor)
+      await acceptor.start()
+      this.#log('serving Kafka clients at %s', listener.advertised)
+    }
+    this.#groups.start()
+    this.#nodes.start()
+  }
+
+  async stop (): Promise<void> {
+    this.#groups.stop()
+    this.#nodes.stop()
+    this.#acceptors.forEach(acceptor => {
+      acceptor.close()
+    })
+    await Promise.all([...this.#connections].map(async connection => {
+      await connection.close()
+    }))
+    await Promise.all(this.#acceptors.map(async acceptor => {
+      await acceptor.stop()
+    }))
+  }
+
+  #connected (socket: Socket, listener: number, isPrivate: boolean): void {
+    const { access, clock } = this.#runtime
+    const connection: Connection = new Connection({
+      socket,
+      listener,
+      isPrivate,
+      peer: ANONYMOUS,
+      handlers: this.#handlers,
+      delaysMs: { Produce: (request, session) => this.#produce.delayMs(request, session) },
+      hasAnyRight: peer => access.may(peer, 'describe'),
+      onLogin: peer => {
+        if (this.#connections.groupOf(connection) != null) {
+          this.#connections.delete(connection)
+          this.#connections.add(connection, peer)
+        }
+      },
+      memory: this.#memory,
+      budget: this.#budget,
+      onResponse: (api, errors) => {
+        this.#count(api, errors)
+      },
+      clock,
+      log: this.#log
+    })
+    const address = addressGroupOf(socket.remoteAddress)
+    void this.#connections.add(connection, address)?.close()
+    socket.once('close', () => {
+      this.#connections.delete(connection)
+      this.#strangers.delete(connection)
+    })
+    const oldest = connection.isStranger
+      ? this.#strangers.add(connection, address)
+      : undefined
+    if (oldest?.isStranger === true) {
+      void oldest.close()
+    }
+  }
+
+  #count (api: string, errors: readonly number[]): void {
+    this.#requests.set(api, (this.#requests.get(api) ?? 0) + 1)
+    for (const code of errors) {
+      const entry = this.#errors.get(`${api} ${code}`) ?? { labels: { api, code: `${code}` }, value: 0 }
+      entry.value++
+      this.#errors.set(`${api} ${code}`, entry)
+    }
+  }
+}

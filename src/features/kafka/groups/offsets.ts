@@ -1,0 +1,25 @@
+/** Reads the positions of groups without coordinating them, for displays. */
+import { systemClock } from '../../../base/clock.js'
+import { decodeOffset, SEPARATOR } from './offset-codec.js'
+import { KeyedLog } from '../../../client/keyed-log.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { Offset } from './offset-codec.js'
+import type { LogStream } from '../../../client/keyed-log.js'
+
+/** Returns the positions of all groups in one of their streams, by group and stream. */
+export async function readOffsets (
+  stream: LogStream,
+  signal: AbortSignal
+): Promise<Map<string, Map<StreamId, Offset>>> {
+  const groups = new Map<string, Map<StreamId, Offset>>()
+  for (const [key, value] of (await KeyedLog.load(stream, systemClock, signal)).entries()) {
+    const [group = '', source, third] = key.split(SEPARATOR)
+    const offset = source == null || third != null ? undefined : decodeOffset(value)
+    if (offset != null && offset.offset >= 0) {
+      const offsets = groups.get(group) ?? new Map<StreamId, Offset>()
+      groups.set(group, offsets.set(source!, offset))
+    }
+  }
+
+  return groups
+}

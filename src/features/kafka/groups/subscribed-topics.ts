@@ -1,0 +1,146 @@
+/** Finds the topics of the subscriptions in groups of the consumer protocol. */
+import { RE2JS } from 're2js'
+import { nextTurn } from '../../../base/clock.js'
+import { partitionName } from '../../../chain/index.js'
+import { KAFKA, KafkaError } from '../errors.js'
+import { allTopics, partitionOf, topicId, topicOf } from '../topics.js'
+import { partitionId, splitPartitionId } from './assignors.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { NamedStream } from '../../../cluster/catalog.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { Partition, Topic } from './assignors.js'
+import type { Surroundings } from './consumer.js'
+
+export const PATTERN_BYTES_MAX = 1024
+/** most instructions of a compiled expression, which limits the time for one name: a repetition multiplies them */
+const PROGRAM_SIZE_MAX = 4096
+/** matching lets other work run after this time, in ms */
+const SLICE_MS = 5
+
+type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'clock'>
+
+/** The topics of one state of the catalog, each as its partition 0. */
+interface Snapshot {
+  readonly byName: ReadonlyMap<string, NamedStream>
+  readonly byId: ReadonlyMap<string, NamedStream>
+}
+
+/** The names in a snapshot that a regular expression matches. */
+export interface Matches {
+  readonly snapshot: Snapshot
+  readonly names: readonly string[]
+}
+
+export class SubscribedTopics {
+  readonly #runtime: Runtime
+  #snapshot: (Snapshot & { readonly end: number, readonly unchanged: AbortSignal }) | undefined
+
+  constructor (runtime: Runtime) {
+    this.#runtime = runtime
+  }
+
+  /** another object after each change of the catalog or of a permission */
+  get snapshot (): Snapshot {
+    const { catalog, access: { unchanged } } = this.#runtime
+    if (this.#snapshot?.end !== catalog.end || this.#snapshot.unchanged !== unchanged) {
+      const topics = allTopics(catalog)
+      this.#snapshot = {
+        end: catalog.end,
+        unchanged,
+        byName: new Map(topics.map(first => [first.name, first])),
+        byId: new Map(topics.map(first => [idOf(first), first]))
+      }
+    }
+
+    return this.#snapshot
+  }
+
+  /**
+   * Returns the names that match a regular expression as a whole. Its syntax is that of RE2, which takes linear time.
+   *
+   * @param before - an earlier result, whose names aren't matched again
+   * @throws {KafkaError} if the expression is invalid or too large
+   */
+  async match (pattern: string, before: Matches | undefined): Promise<Matches> {
+    const { clock } = this.#runtime
+    const { snapshot } = this
+    const names = before?.names.filter(name => snapshot.byName.has(name)) ?? []
+    let expression = before == null ? compile(pattern) : undefined
+    let sliceMs = clock.nowMs()
+    for (const name of snapshot.byName.keys()) {
+      if (before?.snapshot.byName.has(name) !== true && (expression ??= compile(pattern)).testExact(name)) {
+        names.push(name)
+      }
+      if (clock.nowMs() - sliceMs >= SLICE_MS) {
+        await nextTurn(clock)
+        sliceMs = clock.nowMs()
+      }
+    }
+
+    return { snapshot, names }
+  }
+
+  /** Returns `Surroundings.topicsOf` for one step. Equal subscriptions share their result. */
+  resolver (matches: ReadonlyMap<string, Matches>): Surroundings['topicsOf'] {
+    const { access, catalog } = this.#runtime
+    const resolved = new Map<string, readonly Topic[]>()
+
+    return ({ subscription: { peer, topics, pattern }, isLoggedIn }) => {
+      const key = [isLoggedIn ? peer : '', topics.join(), pattern].join('\n')
+      if (!resolved.has(key)) {
+        const { byName } = this.snapshot
+        const found = [...new Set([...topics, ...matches.get(pattern)?.names ?? []])].sort()
+          .flatMap(name => byName.get(name) ?? [])
+          .filter(({ stream }) => !isLoggedIn || access.may(peer, 'read', { stream }))
+          .map(first => ({ id: idOf(first), partitions: catalog.partitionCount(first.stream) }))
+        resolved.set(key, found.filter(({ partitions }) => partitions > 0))
+      }
+      return resolved.get(key)!
+    }
+  }
+
+  /** Returns the partition that a stream is; an empty text, which no member has, if it isn't one of a topic. */
+  partitionOf (stream: StreamId): Partition {
+    const { catalog } = this.#runtime
+    const found = topicOf(catalog, stream)
+
+    return found == null ? '' : partitionId(idOf(partitionOf(catalog, found.topic, 0)!), found.partition)
+  }
+
+  /** Returns the stream of a partition; undefined if its topic no longer exists. */
+  streamOf (partition: Partition): StreamId | undefined {
+    const [id, index] = splitPartitionId(partition)
+    const first = this.snapshot.byId.get(id)
+
+    return first && this.#runtime.catalog.byName(partitionName(first.name, index))?.stream
+  }
+}
+
+/** the ids of topics, because a snapshot needs them all */
+const ids = new WeakMap<NamedStream, string>()
+
+function idOf (first: NamedStream): string {
+  if (!ids.has(first)) {
+    ids.set(first, topicId([first]))
+  }
+
+  return ids.get(first)!
+}
+
+/** @throws {KafkaError} */
+function compile (pattern: string): RE2JS {
+  let expression: RE2JS | undefined
+  try {
+    expression = Buffer.byteLength(pattern) > PATTERN_BYTES_MAX ? undefined : RE2JS.compile(pattern)
+  } catch (err) {
+    throw new KafkaError(KAFKA.invalidRegularExpression, `The regular expression is invalid: ${(err as Error).message}`)
+  }
+  if (expression == null || expression.programSize() > PROGRAM_SIZE_MAX) {
+    throw new KafkaError(
+      KAFKA.invalidRegularExpression,
+      `The regular expression is too large: it may have ${PATTERN_BYTES_MAX} bytes, and ${PROGRAM_SIZE_MAX} instructions when its repetitions are written out`
+    )
+  }
+
+  return expression
+}

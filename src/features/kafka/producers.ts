@@ -1,0 +1,177 @@
+/**
+ * Kafka's rules for the epochs and first sequences of idempotent producers, per partition. The stream's chain has the
+ * sequences, with one producer of Catenary for each id and epoch. What is kept here only saves lookups, and describes
+ * the producers that have written since this node became the leader.
+ *
+ * A producer that a partition doesn't know may begin with a sequence above 0, for example because its topic was created
+ * again. But the batch may also have overtaken others, which wait at a former leader. Clients repeat their batches in
+ * order, so such a batch is refused once, and its repeat *resumes* the producer. That gets another name in Catenary,
+ * which shows for as long as the producer is known that the sequences below its last one may never have been written.
+ */
+import { lruCache } from '../../base/lru-cache.js'
+import { producerIdOf } from '../../chain/index.js'
+import { KAFKA, KafkaError } from './errors.js'
+import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
+import type { Clock } from '../../base/clock.js'
+import type { Sequence, StreamId } from '../../chain/index.js'
+import type { BatchProducer } from './batch.js'
+
+/** of all partitions together */
+const PRODUCERS_MAX = 65_536
+/** Kafka's sequences start at 0 again after 2³¹ - 1 */
+const SEQUENCES = 2 ** 31
+/** how long a client may take to repeat a batch that was refused, in ms */
+const RETRY_MS_MAX = 30_000
+
+/** A producer's last batch in a partition. */
+export interface LastBatch {
+  readonly stream: StreamId
+  readonly id: number
+  readonly epoch: number
+  /** of its last record, in Kafka's numbers */
+  readonly sequence: number
+  /** when it was written, in ms since 1970 */
+  readonly atMs: number
+}
+
+/** A batch's producer and first sequence in Catenary's numbers. */
+export interface Numbers {
+  readonly name: string
+  readonly producer?: Uint8Array
+  /** 0 if the records aren't numbered */
+  readonly sequence: Sequence
+  /** if the partition doesn't know the producer, it may continue with this sequence */
+  readonly mayIntroduce?: boolean
+  /** the producer's first batch in this partition had a sequence above 0 */
+  readonly isResumed?: boolean
+  /** the partition has an earlier epoch of the producer, so this one must begin with 0 */
+  readonly isNewEpoch?: boolean
+}
+
+/** Identifies a batch's partition and login. */
+export interface Place {
+  readonly peer: string
+  readonly topic: string
+  readonly partition: number
+}
+
+/** One epoch of a Kafka producer, with its name and id in Catenary. */
+interface Producer {
+  readonly peer: string
+  readonly kafkaId: number
+  readonly epoch: number
+  readonly whole: Identity
+  readonly resumed: Identity
+}
+
+interface Identity {
+  readonly name: string
+  readonly producer: Uint8Array
+}
+
+export class Producers {
+  readonly #clock: Clock
+  readonly #last = lruCache<string, LastBatch>(PRODUCERS_MAX)
+  /** the lowest sequence that was refused, and that the client will send again */
+  readonly #refused = lruCache<string, { readonly sequence: number, readonly atMs: number }>(PRODUCERS_MAX)
+  /** the producer of the last batch: all batches of a request have the same one */
+  #latest: Producer | undefined
+
+  constructor (clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** @throws {KafkaError} if the partition has a later epoch of the producer, or the batch has no sequence */
+  numbersOf (batch: BatchProducer, owner: Pick<SegmentOwner, 'stream' | 'lastSequenceOf'>, place: Place): Numbers {
+    const { id, epoch, sequence } = batch
+    if (sequence < 0 || epoch < 0) {
+      throw new KafkaError(KAFKA.invalidRecord, `A batch of producer ${id} has no sequence or no epoch`)
+    }
+    if (!Number.isSafeInteger(id)) {
+      // two such ids can be the same number here, and one producer's batch would count as a repeat of the other's
+      throw new KafkaError(KAFKA.invalidRecord, `The producer id ${id} is too large. Get one with InitProducerId`)
+    }
+    const isKnown = ({ producer }: Identity): boolean => owner.lastSequenceOf(producer) > 0
+    const hasEpoch = (epoch: number): boolean => {
+      const { whole, resumed } = this.#producerOf(place.peer, id, epoch)
+      return isKnown(whole) || isKnown(resumed)
+    }
+    // after a change of the leader, the chain shows the neighboring epochs
+    const known = this.#last.get(`${owner.stream} ${place.peer} ${id}`)?.epoch ??
+      [epoch + 1, epoch - 1].find(other => other >= 0 && hasEpoch(other)) ?? epoch
+    if (epoch < known) {
+      throw new KafkaError(
+        KAFKA.invalidProducerEpoch,
+        `Producer ${id} has continued with epoch ${known}, after ${epoch}`
+      )
+    }
+    const { whole, resumed } = this.#producerOf(place.peer, id, epoch)
+    const isNewEpoch = epoch > known
+    const mayIntroduce = this.#isRepeatOfOldest(batch, place) && sequence > 0 && !isNewEpoch && !hasEpoch(epoch)
+    const isResumed = mayIntroduce || isKnown(resumed)
+    const { name, producer } = isResumed ? resumed : whole
+    // the sequences that have passed since Kafka's last started at 0 again
+    const rounds = Math.max(0, Math.round((owner.lastSequenceOf(producer) - sequence) / SEQUENCES))
+
+    return { name, producer, sequence: sequence + 1 + rounds * SEQUENCES, mayIntroduce, isResumed, isNewEpoch }
+  }
+
+  /** Notes a batch that the partition has accepted. */
+  written ({ id, epoch, sequence }: BatchProducer, count: number, stream: StreamId, place: Place): void {
+    const key = `${stream} ${place.peer} ${id}`
+    if (epoch >= (this.#last.get(key)?.epoch ?? 0)) {
+      const atMs = Math.floor(this.#clock.nowMicros() / 1000)
+      this.#last.set(key, { stream, id, epoch, sequence: (sequence + count - 1) % SEQUENCES, atMs })
+    }
+  }
+
+  /** Notes a batch that the client will send again: those behind it must not be written first. */
+  refused (batch: BatchProducer, place: Place): void {
+    if (!this.#overtakes(batch, place)) {
+      this.#refused.set(refusedKey(batch, place), { sequence: batch.sequence, atMs: this.#clock.nowMs() })
+    }
+  }
+
+  /** Returns the last batches of all producers by their partitions' streams. */
+  byStream (): ReadonlyMap<StreamId, readonly LastBatch[]> {
+    const all = new Map<StreamId, LastBatch[]>()
+    for (const last of this.#last.values()) {
+      const others = all.get(last.stream) ?? []
+      others.push(last)
+      all.set(last.stream, others)
+    }
+
+    return all
+  }
+
+  #producerOf (peer: string, kafkaId: number, epoch: number): Producer {
+    if (this.#latest?.kafkaId !== kafkaId || this.#latest.epoch !== epoch || this.#latest.peer !== peer) {
+      const name = `kafka\0${kafkaId}\0${epoch}`
+      const identity = (name: string): Identity => ({ name, producer: producerIdOf(peer, name) })
+      this.#latest = { peer, kafkaId, epoch, whole: identity(name), resumed: identity(`${name}\0resumed`) }
+    }
+
+    return this.#latest
+  }
+
+  /** Returns true if this is the oldest batch that was refused. From this batch on, that refusal no longer counts. */
+  #isRepeatOfOldest (batch: BatchProducer, place: Place): boolean {
+    const refused = this.#refused.size === 0 ? undefined : this.#refused.get(refusedKey(batch, place))
+    if (refused != null && refused.sequence >= batch.sequence) {
+      this.#refused.delete(refusedKey(batch, place))
+    }
+
+    return refused?.sequence === batch.sequence
+  }
+
+  #overtakes (batch: BatchProducer, place: Place): boolean {
+    const refused = this.#refused.size === 0 ? undefined : this.#refused.get(refusedKey(batch, place))
+
+    return refused != null && refused.sequence < batch.sequence && this.#clock.nowMs() - refused.atMs < RETRY_MS_MAX
+  }
+}
+
+/** The partition may not exist here yet, so it has no stream. */
+function refusedKey ({ id, epoch }: BatchProducer, { peer, topic, partition }: Place): string {
+  return `${peer} ${id} ${epoch} ${partition} ${topic}`
+}

@@ -1,0 +1,119 @@
+/** What the gateway uses of its node. */
+import type { Access } from '../../access/access.js'
+import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
+import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
+import type { SealHistory } from '../../actors/sealed/seal-history.js'
+import type { SegmentList } from '../../actors/sealed/segment-list.js'
+import type { Clock } from '../../base/clock.js'
+import type { Events } from '../../base/events.js'
+import type { Logger } from '../../base/log.js'
+import type { Members } from '../../base/members.js'
+import type { Meter } from '../../base/meter.js'
+import type { Height, StreamId, VerifySignature } from '../../chain/index.js'
+import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
+import type { Client } from '../../client/index.js'
+import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
+import type { CatalogWriter } from '../../cluster/catalog-writer.js'
+import type { Directory } from '../../directory/directory.js'
+import type { CommittedPosition } from '../groups/rules/types.js'
+import type { AdminService } from '../../protocols/admin/calls.js'
+import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../../protocols/admin/service.js'
+import type { AppendRequest, StoredFrame } from '../../protocols/append/service.js'
+import type { PeerAddresses } from '../../protocols/directory/service.js'
+import type { ReadEvent, ReadRequest } from '../../protocols/read/service.js'
+import type { CommitOffsetsRequest } from '../transactions/protocol/transaction.pb.js'
+import type { Storage } from '../../storage/segment-store.js'
+import type { Coordinating } from '../transactions/rules/ports.js'
+
+export interface GatewayRuntime {
+  /** peer id of this node */
+  readonly self: string
+  /** id of the cluster */
+  readonly cluster: StreamId
+  readonly members: Members
+  readonly access: Access
+  readonly catalog: Pick<
+    CatalogActor,
+    | 'end'
+    | 'streams'
+    | 'byName'
+    | 'byStream'
+    | 'whyGone'
+    | 'partitionCount'
+    | 'partitionsOf'
+    | 'member'
+    | 'rules'
+    | 'kafkaDefaults'
+    | 'archive' |
+    'archivedBelow'
+  >
+  readonly catalogStream: {
+    /** Reads the catalog up to the entries that were committed before the call. */
+    catchUp(): Promise<void>,
+    /** Like `catchUp`, but rate-limited, for clients that lack a permission. */
+    recheck(): Promise<void>,
+    /** Signs a command with this node's key, and resolves once this node has applied it. */
+    submit: CatalogWriter['submit']
+  }
+  readonly changeQuota: {
+    /** Counts a change of the catalog against a peer's quota. @throws {QuotaError} */
+    count(peer: string, stream: NamedStream, name: string, bytes: number): void
+  }
+  readonly storage: Pick<Storage, 'capacityBytes' | 'roomBytes'>
+  readonly shards: Pick<ShardManager, 'tail' | 'isLocked' | 'bytesOf'>
+  readonly segments: Pick<SegmentList, 'firstKept' | 'newest' | 'descriptorOf' | 'of'>
+  readonly sealHistory: Pick<SealHistory, 'find'>
+  readonly sealedSegments: Pick<SealedSegments, 'serves'>
+  readonly directory: Pick<Directory, 'masterOf' | 'cache'>
+  /** the node's own client */
+  readonly client: Client
+  readonly services: {
+    readonly transaction: {
+      /** Returns the stream of the coordinator with this number, and creates it if necessary. */
+      findCoordinator(number: number): Promise<StreamId>,
+      /** @throws {NotMasterError} if another node has the coordinator; {@link BusyError} while it is loading */
+      coordinator(stream: StreamId, peer: string): Promise<Coordinating>,
+      /** the gateway sets it */
+      offsetsCommitter: ((request: CommitOffsetsRequest) => Promise<void>) | undefined
+    },
+    readonly append: {
+      /**
+       * Appends a frame of `peer` like `append`, but returns the frame of blocks that were written before.
+       * The segment's owner has the frame before anything is awaited.
+       */
+      place(request: AppendRequest, peer: string): Promise<StoredFrame>
+    },
+    readonly read: {
+      /** @param archiveWaitMs - how long to wait for the archive, before `ArchiveSlowError` */
+      read(request: ReadRequest, peer: string, signal: AbortSignal, archiveWaitMs?: number): AsyncIterable<ReadEvent>,
+      /** Returns the last frames of a stream if that needs no waiting. The caller has checked the peer's permission. */
+      readTail(
+        stream: StreamId,
+        range: { readonly from: Height, readonly to: Height, readonly bytesMax: number },
+        peer: string
+      ): readonly Uint8Array[] | undefined
+    }
+  }
+  /** creates streams and partitions on behalf of a peer, whose permission the caller has checked */
+  readonly creator: {
+    create(request: CreateStreamRequest, peer: string, configs?: KafkaConfigs): Promise<StreamCreated>,
+    addPartitions: AdminService['addPartitions'],
+    /** Checks a request like `addPartitions`, and changes nothing. */
+    checkAddPartitions(request: AddPartitionsRequest, peer: string): Promise<void>
+  }
+  /** the streams to the other nodes */
+  readonly hub: {
+    isUp(peer: string): boolean,
+    /** Returns the addresses at which a node that is up serves Kafka clients. */
+    listenersOf(peer: string): readonly string[]
+  }
+  /** Finds a stream's master on behalf of a peer. */
+  findMaster(stream: StreamId, peer: string): Promise<PeerAddresses | undefined>
+  /** functions that return the positions of groups, for the metrics */
+  readonly positions: Set<() => Iterable<CommittedPosition>>
+  readonly events: Pick<Events<{ 'erasure:due': unknown, 'node:idle': unknown }>, 'on'>
+  readonly verify: VerifySignature
+  readonly clock: Clock
+  readonly meter: Meter
+  readonly logger: (name: string) => Logger
+}

@@ -1,0 +1,310 @@
+/** Creates, extends and removes topics for clients. */
+import { Backoff } from '../../base/backoff.js'
+import { withDeadline } from '../../base/deadline.js'
+import { BusyError, StreamUnavailableError } from '../../base/errors.js'
+import { SHARDS_MAX, whyNotPartitions } from '../../chain/index.js'
+import { resolveSettings } from '../../client/options.js'
+import { ANONYMOUS } from './anonymous.js'
+import { checkArchiveConfigs, setArchiveConfigs } from './archive-configs.js'
+import { distinct, repeatedKeys } from './distinct.js'
+import { adminFailure, KAFKA, KafkaError } from './errors.js'
+import { awaitTopic, demandAdmin } from './topic-access.js'
+import { checkConfigs, describeTopic, REPLICATION_DEFAULT, settingsFor, storedConfigs } from './topic-configs.js'
+import { isReserved, isTopicId, isTopicName, partitionsOf, topicId, topicsById } from './topics.js'
+import type { Settings, StreamId } from '../../chain/index.js'
+import type { RequestOf, ResponseOf } from './apis.js'
+import type { GatewayRuntime } from './runtime.js'
+import type { ItemOf } from './schema.js'
+import type { Handlers, Session } from './session.js'
+import type { Configs } from './topic-configs.js'
+
+/** how long a client that has only named a topic waits for it, in ms */
+const NAMED_TIMEOUT_MS = 2_000
+/** how long a change is repeated, in ms; less than the clients' usual timeouts */
+const RETRY_MS = 10_000
+const NONCE_BYTES = 16
+
+type Runtime = Pick<
+  GatewayRuntime,
+  'self' | 'access' | 'catalog' | 'catalogStream' | 'client' | 'clock' | 'creator' | 'members' | 'shards'
+>
+
+type NewTopic = ItemOf<RequestOf<'CreateTopics'>['topics']>
+type CreatedTopic = ItemOf<ResponseOf<'CreateTopics'>['topics']>
+type DeletedTopic = ItemOf<ResponseOf<'DeleteTopics'>['responses']>
+
+export class TopicAdmin {
+  readonly handlers: Handlers<'CreateTopics' | 'CreatePartitions' | 'DeleteTopics'> = {
+    CreateTopics: async (request, session) => await this.#createTopics(request, session),
+    CreatePartitions: async (request, session) => await this.#createPartitions(request, session),
+    DeleteTopics: async (request, session) => await this.#deleteTopics(request, session)
+  }
+
+  readonly #runtime: Runtime
+
+  constructor (runtime: Runtime) {
+    this.#runtime = runtime
+  }
+
+  /** Creates a topic that a client has named in a request for metadata. */
+  async createNamed (name: string, { peer }: Session): Promise<void> {
+    const { access, catalog, clock } = this.#runtime
+    const late = (): Error => new BusyError(`Topic ${name} is being created`)
+    await withDeadline(clock, NAMED_TIMEOUT_MS, { late }, async () => {
+      await access.check(peer, 'create', { name })
+      const configs = new Map<string, string>()
+      await this.#create(
+        settingsOf(name, configs, REPLICATION_DEFAULT, peer),
+        catalog.kafkaDefaults.partitions,
+        configs,
+        peer
+      )
+    })
+  }
+
+  async #createTopics (
+    { topics, validateOnly }: RequestOf<'CreateTopics'>,
+    session: Session
+  ): Promise<ResponseOf<'CreateTopics'>> {
+    const repeated = repeatedKeys(topics, ({ name }) => name)
+
+    return {
+      topics: await Promise.all(
+        distinct(topics, ({ name }) => name).map(async (topic): Promise<CreatedTopic> => {
+          const { name } = topic
+          try {
+            checkOnce(repeated, name)
+            return { name, ...await this.#createTopic(topic, validateOnly, session) }
+          } catch (err) {
+            return { name, ...adminFailure(err, KAFKA.invalidConfig) }
+          }
+        })
+      )
+    }
+  }
+
+  async #createTopic (topic: NewTopic, validateOnly: boolean, { peer }: Session): Promise<CreatedTopic> {
+    const { access, catalog, catalogStream, members } = this.#runtime
+    const { name } = topic
+    if (!isTopicName(name) || isReserved(name)) {
+      throw new KafkaError(
+        KAFKA.invalidTopic,
+        isReserved(name)
+          ? `${name} is reserved for one of Kafka's internal topics, which don't exist here`
+          : `${name} is not a valid name: use up to 249 letters, digits, dots, underscores and hyphens`
+      )
+    }
+    await access.check(peer, 'create', { name })
+    if (partitionsOf(catalog, name).length > 0) {
+      await catalogStream.catchUp() // another node may just have removed it
+    }
+    if (partitionsOf(catalog, name).length > 0) {
+      throw new KafkaError(KAFKA.topicAlreadyExists, `Topic ${name} exists`)
+    }
+    const { count, replication } = this.#layoutOf(topic)
+    const configs = checkConfigs(topic.configs)
+    checkArchiveConfigs(catalog, configs)
+    const settings = settingsOf(name, configs, replication, peer)
+    if (!validateOnly) {
+      await setArchiveConfigs(this.#runtime, await this.#create(settings, count, configs, peer), configs, [
+        ...configs.keys()
+      ])
+    }
+
+    return {
+      topicId: topicId(partitionsOf(catalog, name)),
+      numPartitions: count,
+      replicationFactor: Math.min(replication, members.all().length),
+      configs: describeTopic(configs, settings).map(({ name, value, configSource }) => ({ name, value, configSource }))
+    }
+  }
+
+  /** Returns the numbers of a new topic's partitions and replicas. @throws {KafkaError} */
+  #layoutOf (
+    { name, numPartitions, replicationFactor, assignments }: NewTopic
+  ): { count: number, replication: number } {
+    const { catalog, members } = this.#runtime
+    if (assignments.length > 0) {
+      if (numPartitions !== -1 || replicationFactor !== -1) {
+        throw new KafkaError(
+          KAFKA.invalidRequest,
+          'With an assignment, the numbers of partitions and replicas must be -1'
+        )
+      }
+      const indexes = new Set(assignments.map(({ partitionIndex }) => partitionIndex))
+      if (assignments.some((_, index) => !indexes.has(index))) {
+        throw new KafkaError(KAFKA.invalidReplicaAssignment, 'An assignment must number its partitions from 0')
+      }
+      ;[numPartitions, replicationFactor] = [assignments.length, assignments[0]!.brokerIds.length]
+      this.#checkAssignments(assignments, replicationFactor)
+    }
+    const count = numPartitions === -1 ? catalog.kafkaDefaults.partitions : numPartitions
+    const reason = whyNotPartitions(name, count, { withGroups: false })
+    if (reason != null) {
+      throw new KafkaError(KAFKA.invalidPartitions, `Can't create ${name}: ${reason}`)
+    }
+    const most = Math.min(SHARDS_MAX, members.all().length)
+    if (replicationFactor !== -1 && (replicationFactor < 1 || replicationFactor > most)) {
+      throw new KafkaError(
+        KAFKA.invalidReplicationFactor,
+        `A topic in this cluster has 1 to ${most} replicas, not ${replicationFactor}`
+      )
+    }
+
+    return { count, replication: replicationFactor === -1 ? REPLICATION_DEFAULT : replicationFactor }
+  }
+
+  /** Checks assignments as Kafka does. Only their counts have an effect, because the cluster places the replicas. */
+  #checkAssignments (assignments: ReadonlyArray<{ readonly brokerIds: readonly number[] }>, replicas: number): void {
+    const { catalog, members } = this.#runtime
+    const nodes = new Set(members.all().map(({ peerId }) => catalog.member(peerId)?.number))
+    const isValid = replicas > 0 &&
+      assignments.every(({ brokerIds }) =>
+        brokerIds.length === replicas && new Set(brokerIds.filter(id => nodes.has(id))).size === replicas
+      )
+    if (!isValid) {
+      throw new KafkaError(
+        KAFKA.invalidReplicaAssignment,
+        `Each partition needs ${Math.max(1, replicas)} different replicas among the nodes ${[...nodes].join(', ')}`
+      )
+    }
+  }
+
+  async #create (settings: Settings, count: number, configs: Configs, peer: string): Promise<StreamId> {
+    const { creator, clock } = this.#runtime
+    const nonce = clock.randomHex(NONCE_BYTES)
+    const request = { settings: { ...settings, ...count > 1 ? { partitions: count } : {} }, nonce }
+    const { stream } = await this.#retrying(async () =>
+      await creator.create(request, peer, configs.size === 0 ? undefined : storedConfigs(configs))
+    )
+
+    return stream
+  }
+
+  /** Repeats a change while other nodes are briefly unavailable, which most Kafka clients don't do themselves. */
+  async #retrying<T> (change: () => Promise<T>): Promise<T> {
+    const { clock } = this.#runtime
+    const backoff = new Backoff()
+    for (const endMs = clock.nowMs() + RETRY_MS;; await clock.delay(backoff.next())) {
+      try {
+        return await change()
+      } catch (err) {
+        if (!(err instanceof StreamUnavailableError) || clock.nowMs() >= endMs) {
+          throw err
+        }
+      }
+    }
+  }
+
+  async #createPartitions (
+    { topics, validateOnly }: RequestOf<'CreatePartitions'>,
+    session: Session
+  ): Promise<ResponseOf<'CreatePartitions'>> {
+    const repeated = repeatedKeys(topics, ({ name }) => name)
+
+    return {
+      results: await Promise.all(
+        distinct(topics, ({ name }) => name).map(async topic => {
+          const { name } = topic
+          try {
+            checkOnce(repeated, name)
+            await this.#addPartitions(topic, validateOnly, session)
+            return { name }
+          } catch (err) {
+            return { name, ...adminFailure(err, KAFKA.invalidPartitions) }
+          }
+        })
+      )
+    }
+  }
+
+  async #addPartitions (
+    { name, count, assignments }: ItemOf<RequestOf<'CreatePartitions'>['topics']>,
+    validateOnly: boolean,
+    { peer }: Session
+  ): Promise<void> {
+    const { catalog, creator, members, shards } = this.#runtime
+    const { stream, genesis } = await awaitTopic(this.#runtime, peer, name) // the catalog decides who may add
+    const added = count - catalog.partitionCount(stream)
+    if (added === 0) {
+      throw new KafkaError(KAFKA.invalidPartitions, `Topic ${name} already has ${count} partitions`)
+    }
+    await creator.checkAddPartitions({ stream, partitions: count }, peer)
+    if (assignments != null) {
+      if (assignments.length !== added) {
+        throw new KafkaError(
+          KAFKA.invalidReplicaAssignment,
+          `${added} partitions are added, but ${assignments.length} are assigned`
+        )
+      }
+      const { replication } = (shards.tail(stream) ?? genesis).descriptor.settings
+      this.#checkAssignments(assignments, Math.min(replication, members.all().length))
+    }
+    if (!validateOnly) {
+      await this.#retrying(async () => await creator.addPartitions({ stream, partitions: count }, peer))
+    }
+  }
+
+  async #deleteTopics (
+    { topics, topicNames }: RequestOf<'DeleteTopics'>,
+    { peer, version }: Session
+  ): Promise<ResponseOf<'DeleteTopics'>> {
+    const { access, catalog } = this.#runtime
+    const firstOf = topicsById(catalog)
+    const asked = version >= 6 ? topics : topicNames.map(name => ({ name, topicId: '' }))
+    const repeated = repeatedKeys(asked, ({ topicId, name }) => name ?? topicId)
+
+    return {
+      responses: await Promise.all(
+        distinct(asked, ({ topicId, name }) => name ?? topicId).map(
+          async ({ name, topicId }): Promise<DeletedTopic> => {
+            const first = name == null ? firstOf(topicId) : undefined
+            const topic = first != null && access.may(peer, 'find', { stream: first.stream }) ? first.name : name
+            try {
+              checkOnce(repeated, name ?? topicId)
+              if ((name != null) === isTopicId(topicId)) {
+                throw new KafkaError(KAFKA.invalidRequest, 'A topic must be given either by its name or by its id')
+              }
+              if (topic == null) {
+                throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
+              }
+              return { name: topic, topicId: await this.#delete(topic, topicId, peer) }
+            } catch (err) {
+              return { name: topic, topicId, ...adminFailure(err, KAFKA.invalidRequest) }
+            }
+          }
+        )
+      )
+    }
+  }
+
+  /** Removes a topic, and returns its id. @param id - the id that it must have, unless that is zero */
+  async #delete (topic: string, id: string, peer: string): Promise<string> {
+    const { catalogStream, client } = this.#runtime
+    const whole = await awaitTopic(this.#runtime, peer, topic)
+    if (isTopicId(id) && id !== topicId([whole])) {
+      throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
+    }
+    demandAdmin(this.#runtime, peer, whole, KAFKA.topicDeletionDisabled)
+    await (await client.openStream(whole.stream)).remove()
+    await catalogStream.catchUp() // another node may have taken the command
+
+    return topicId([whole])
+  }
+}
+
+/** Returns the settings of a new topic. The client becomes its admin, unless it has the key that everyone has. */
+function settingsOf (name: string, configs: Configs, replication: number, peer: string): Settings {
+  return resolveSettings(name, {
+    ...settingsFor(configs),
+    replication,
+    content: 'records',
+    ...peer === ANONYMOUS ? { admins: [] } : {}
+  }, peer)
+}
+
+function checkOnce (repeated: ReadonlySet<string>, topic: string): void {
+  if (repeated.has(topic)) {
+    throw new KafkaError(KAFKA.invalidRequest, `The request names ${topic} more than once`)
+  }
+}

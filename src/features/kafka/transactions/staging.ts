@@ -1,0 +1,153 @@
+/**
+ * Passes the batches of transactional producers to their coordinators. A connection has one call at a time, which keeps
+ * its batches in their order, and each call takes all that have arrived meanwhile.
+ */
+import { nextTurn } from '../../../base/clock.js'
+import { withTimeout } from '../../../base/deadline.js'
+import { TRANSACTION_STAGED_MAX } from '../../../chain/pb/options.pb.js'
+import { TRANSACTION_STREAMS } from '../../transactions/rules/coordinator-streams.js'
+import { KAFKA, KafkaError } from '../errors.js'
+import { allowedCoordinator, REFUSED } from './transactional-ids.js'
+import type { Frame, Height, StreamId } from '../../../chain/index.js'
+import type { StagedRecords, StageResult, TransactionReport } from '../../transactions/protocol/transaction.pb.js'
+import type { BatchProducer } from '../batch.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { Session } from '../session.js'
+import type { IdsRuntime } from './transactional-ids.js'
+
+/** with one more frame, a call stays below the protocol's limit */
+const CALL_BYTES = 3 * 1024 * 1024
+/** of a frame in a call, besides its bytes */
+const BATCH_EXTRA_BYTES = 64
+/** how long the coordinator may be unavailable before the client is told to repeat its batch, in ms */
+const CALL_TIMEOUT_MS = 10_000
+const SEQUENCES = 2 ** 31
+
+type Runtime = IdsRuntime & Pick<GatewayRuntime, 'catalog' | 'client' | 'clock'>
+
+export interface TransactionalBatch {
+  readonly id: string
+  readonly producer: BatchProducer
+  readonly target: StreamId
+  /** the committed end of the target */
+  readonly end: Height
+  readonly frames: readonly Frame[]
+}
+
+interface Waiting extends PromiseWithResolvers<StageResult> {
+  readonly id: string
+  readonly peer: string
+  readonly batch: StagedRecords
+}
+
+export class Staging {
+  readonly #runtime: Runtime
+  /** the frames of each connection that has a call in flight */
+  readonly #waiting = new Map<Session['connection'], Waiting[]>()
+
+  constructor (runtime: Runtime) {
+    this.#runtime = runtime
+  }
+
+  /**
+   * Stages a batch after the connection's earlier ones. Resolves with a lower bound for the offset that it will get.
+   *
+   * @throws {KafkaError} {@link QuotaError}
+   */
+  async stage (
+    { id, producer, target, end, frames }: TransactionalBatch,
+    { peer, connection }: Session
+  ): Promise<Height> {
+    const { rates } = this.#runtime.access
+    if (!Number.isSafeInteger(producer.id) || producer.epoch < 0 || producer.sequence < 0) {
+      throw new KafkaError(KAFKA.invalidRecord, 'A transactional batch has an invalid producer, epoch or sequence')
+    }
+    const over = rates.over(peer, 'append', target)
+    if (over != null) {
+      throw over
+    }
+    const isIdle = !this.#waiting.has(connection)
+    const queue = this.#waiting.get(connection) ?? []
+    this.#waiting.set(connection, queue)
+    let { sequence } = producer
+    const staging = frames.map(async ({ bytes, count }) => {
+      const batch = { target, producer: { id: producer.id, epoch: producer.epoch }, sequence, frame: bytes }
+      const waiting = { id, peer, batch, ...Promise.withResolvers<StageResult>() }
+      sequence = (sequence + count) % SEQUENCES
+      rates.count(peer, 'append', target, { bytes: bytes.length, blocks: count })
+      queue.push(waiting)
+      return await waiting.promise
+    })
+    if (isIdle) {
+      void this.#sendAll(connection, queue)
+    }
+    const results = await Promise.all(staging)
+    for (const { refused, message } of results) {
+      if (refused != null) {
+        throw new KafkaError(refused === 'busy' ? KAFKA.notEnoughReplicas : REFUSED[refused], message)
+      }
+    }
+
+    return end + results[0]!.before
+  }
+
+  /** Returns the unfinished transactions of all coordinators. */
+  async unfinished (signal: AbortSignal): Promise<TransactionReport[]> {
+    const { catalog, client, clock } = this.#runtime
+    const streams = TRANSACTION_STREAMS.flatMap(name => catalog.byName(name)?.stream ?? [])
+
+    return await withTimeout(
+      clock,
+      CALL_TIMEOUT_MS,
+      signal,
+      async signal =>
+        (await Promise.all(streams.map(async stream =>
+          await client.transactions.callMaster(
+            stream,
+            async (connector, peer, signal) => await connector.listTransactions(peer, stream, signal),
+            signal
+          )
+        ))).flat()
+    )
+  }
+
+  async #sendAll (connection: Session['connection'], queue: Waiting[]): Promise<void> {
+    await nextTurn(this.#runtime.clock) // the other batches of the request follow in this turn
+    while (queue.length > 0) {
+      const { id, peer } = queue[0]!
+      let bytes = 0
+      const count = queue.findIndex((next, index) => {
+        const isOver = index === TRANSACTION_STAGED_MAX || bytes >= CALL_BYTES || next.id !== id || next.peer !== peer
+        bytes += next.batch.frame.length + BATCH_EXTRA_BYTES
+        return isOver
+      })
+      const sent = queue.splice(0, count === -1 ? queue.length : count)
+      try {
+        const results = await this.#call(id, peer, sent.map(({ batch }) => batch))
+        sent.forEach(({ resolve }, index) => {
+          resolve(results[index]!)
+        })
+      } catch (err) {
+        const isFinal = err instanceof KafkaError && err.code !== KAFKA.coordinatorNotAvailable
+        const failure = isFinal ? err : new KafkaError(KAFKA.notEnoughReplicas, (err as Error).message)
+        // the later batches would only be refused as out of order
+        for (const { reject } of [...sent, ...isFinal ? [] : queue.splice(0)]) {
+          reject(failure)
+        }
+      }
+    }
+    this.#waiting.delete(connection)
+  }
+
+  async #call (id: string, peer: string, batches: readonly StagedRecords[]): Promise<readonly StageResult[]> {
+    const { client, clock } = this.#runtime
+    const coordinator = await allowedCoordinator(this.#runtime, id, peer)
+
+    return await withTimeout(clock, CALL_TIMEOUT_MS, undefined, async signal =>
+      await client.transactions.callMaster(
+        coordinator,
+        async (connector, master, signal) => await connector.stageRecords(master, { coordinator, id, batches }, signal),
+        signal
+      ))
+  }
+}

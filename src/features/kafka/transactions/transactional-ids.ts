@@ -1,0 +1,65 @@
+/** Checks transactional ids, and finds their coordinators. A client needs the right `append` on an id's name. */
+import { BusyError, NotMasterError } from '../../../base/errors.js'
+import { coordinatorOf } from '../../transactions/rules/coordinator-streams.js'
+import { ID_BYTES_MAX } from '../../transactions/rules/limits.js'
+import { Refusal } from '../../transactions/rules/refusal.js'
+import { KAFKA, KafkaError } from '../errors.js'
+import { knowsGrants } from '../topic-access.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { RefusalReason } from '../../transactions/rules/refusal.js'
+import type { GatewayRuntime } from '../runtime.js'
+
+/** the codes of a coordinator's refusals */
+export const REFUSED: Readonly<Record<RefusalReason, number>> = {
+  fenced: KAFKA.invalidProducerEpoch,
+  unknownProducer: KAFKA.invalidProducerIdMapping,
+  invalidState: KAFKA.invalidTxnState,
+  outOfOrder: KAFKA.outOfOrderSequence,
+  overLimit: KAFKA.policyViolation,
+  closed: KAFKA.policyViolation,
+  busy: KAFKA.coordinatorNotAvailable,
+  concurrent: KAFKA.concurrentTransactions
+}
+
+export type IdsRuntime = Pick<GatewayRuntime, 'access'> & {
+  readonly services: Pick<GatewayRuntime['services'], 'transaction'>
+}
+
+/**
+ * Returns the stream of an id's coordinator, and creates it if necessary.
+ *
+ * @throws {KafkaError} if the id is invalid, or the peer may not use it
+ */
+export async function allowedCoordinator (runtime: IdsRuntime, id: string, peer: string): Promise<StreamId> {
+  if (id === '' || Buffer.byteLength(id) > ID_BYTES_MAX) {
+    throw new KafkaError(KAFKA.invalidRequest, `A transactional id has 1 to ${ID_BYTES_MAX} bytes`)
+  }
+  if (!mayUseId(runtime, id, peer) && !await knowsGrants(runtime, peer, 'append', id)) {
+    throw new KafkaError(KAFKA.coordinatorNotAvailable, "This node can't read the catalog")
+  }
+  if (!mayUseId(runtime, id, peer)) {
+    throw new KafkaError(
+      KAFKA.transactionalIdAuthorizationFailed,
+      `${peer} may not use the transactional id ${id}. Grant it append on this name`
+    )
+  }
+
+  return await runtime.services.transaction.findCoordinator(coordinatorOf(id))
+}
+
+export function mayUseId ({ access }: Pick<IdsRuntime, 'access'>, id: string, peer: string): boolean {
+  return access.may(peer, 'append', { name: id })
+}
+
+/** Returns the code for a request to a coordinator that has failed. */
+export function transactionCode (err: unknown): number {
+  return err instanceof KafkaError
+    ? err.code
+    : err instanceof Refusal
+    ? REFUSED[err.reason]
+    : err instanceof NotMasterError
+    ? KAFKA.notCoordinator
+    : err instanceof BusyError
+    ? KAFKA.coordinatorLoadInProgress
+    : KAFKA.coordinatorNotAvailable
+}

@@ -1,0 +1,266 @@
+/** Serves the requests of transactional producers to their coordinators, and those of tools that describe them. */
+import { CatenaryError } from '../../../base/errors.js'
+import { TRANSACTION_STREAMS } from '../../transactions/rules/coordinator-streams.js'
+import { TIMEOUT_MS_MAX } from '../../transactions/rules/limits.js'
+import { Refusal } from '../../transactions/rules/refusal.js'
+import { idOfKey, kafkaKey } from '../../transactions/rules/transaction-state.js'
+import { KAFKA, KafkaError } from '../errors.js'
+import { streamNameOfGroup } from '../groups/group-streams.js'
+import { allowedPartition } from '../topic-access.js'
+import { topicOf } from '../topics.js'
+import { ConnectionRule } from './connection-rule.js'
+import { allowedCoordinator, mayUseId, transactionCode } from './transactional-ids.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { OffsetsGroup, StoredId } from '../../transactions/rules/pb/transaction-state.pb.js'
+import type { Coordinating } from '../../transactions/rules/ports.js'
+import type { ProducerRequest, TransactionState } from '../../transactions/rules/transaction-state.js'
+import type { RequestOf, ResponseOf } from '../apis.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { ItemOf } from '../schema.js'
+import type { Handlers, Session } from '../session.js'
+import type { IdsRuntime } from './transactional-ids.js'
+
+/** how long EndTxn waits for the records to be written, in ms: then it reports the decision alone */
+const WRITTEN_WAIT_MS = 5_000
+/** how long the id's next request waits for that, in ms */
+const NEXT_WAIT_MS = 2_000
+/** Kafka's names for the states of an id, of which only some occur here */
+const STATES = [
+  'Empty',
+  'Ongoing',
+  'PrepareCommit',
+  'PrepareAbort',
+  'CompleteCommit',
+  'CompleteAbort',
+  'Dead',
+  'PrepareEpochFence'
+] as const
+
+type Runtime = IdsRuntime & Pick<GatewayRuntime, 'catalog' | 'clock' | 'logger' | 'self' | 'shards'>
+type ProducerFields = Pick<RequestOf<'EndTxn'>, 'transactionalId' | 'producerId' | 'producerEpoch'>
+type Described = ItemOf<ResponseOf<'DescribeTransactions'>['transactionStates']>
+
+export class TransactionalProducers {
+  readonly handlers: Handlers<
+    'AddPartitionsToTxn' | 'AddOffsetsToTxn' | 'EndTxn' | 'DescribeTransactions' | 'ListTransactions'
+  > = {
+    AddPartitionsToTxn: async (request, session) => await this.#addPartitions(request, session),
+    AddOffsetsToTxn: async (request, session) => ({ errorCode: await this.#code(this.#addGroup(request, session)) }),
+    EndTxn: async (request, session) => ({ errorCode: await this.#code(this.#end(request, session)) }),
+    DescribeTransactions: async ({ transactionalIds }, session) => ({
+      transactionStates: await Promise.all(
+        [...new Set(transactionalIds)].map(async id => await this.#describe(id, session))
+      )
+    }),
+    ListTransactions: async (request, session) => await this.#list(request, session)
+  }
+
+  readonly #runtime: Runtime
+  readonly #checkGroup: (group: string, session: Session) => Promise<void>
+  readonly #rules = new WeakMap<Coordinating, ConnectionRule>()
+
+  /** @param checkGroup - rejects with a `KafkaError` if the client may not use a group */
+  constructor (runtime: Runtime, checkGroup: (group: string, session: Session) => Promise<void>) {
+    this.#runtime = runtime
+    this.#checkGroup = checkGroup
+  }
+
+  /** Handles InitProducerId with a transactional id. */
+  async init (
+    id: string,
+    request: RequestOf<'InitProducerId'>,
+    session: Session
+  ): Promise<ResponseOf<'InitProducerId'>> {
+    const { transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request
+    try {
+      const coordinator = await this.#coordinator(id, session)
+      if (timeoutMs < 1 || timeoutMs > TIMEOUT_MS_MAX) {
+        throw new KafkaError(KAFKA.invalidTransactionTimeout, `The timeout must be from 1 to ${TIMEOUT_MS_MAX} ms`)
+      }
+      if ((producerId < 0) !== (producerEpoch < 0) || !Number.isSafeInteger(producerId)) {
+        throw new KafkaError(KAFKA.invalidRequest, 'A producer needs both an id and an epoch, or neither')
+      }
+      await coordinator.finished(kafkaKey(id), NEXT_WAIT_MS)
+      const producer = await coordinator.answer(state => {
+        const before = producerId < 0 ? undefined : { id: producerId, epoch: producerEpoch }
+        const producer = state.init({ id, peer: session.peer, timeoutMs, producer: before }, coordinator.now)
+        this.#ruleOf(coordinator).note(id, producer, session)
+        return producer
+      })
+      return { producerId: producer.id, producerEpoch: producer.epoch }
+    } catch (err) {
+      const code = this.#codeOf(err)
+      const isFenced = code === KAFKA.invalidProducerEpoch && session.version >= 4
+      return { errorCode: isFenced ? KAFKA.producerFenced : code, producerEpoch: -1 }
+    }
+  }
+
+  async #addPartitions (
+    request: RequestOf<'AddPartitionsToTxn'>,
+    session: Session
+  ): Promise<ResponseOf<'AddPartitionsToTxn'>> {
+    const found = request.topics.map(({ name: topic, partitions }) =>
+      partitions.map(partition => allowedPartition(this.#runtime, session.peer, 'append', { topic, partition }))
+    )
+    const streams = found.flat().flatMap(named => typeof named === 'number' ? [] : named.stream)
+    // as in Kafka, either all are added or none
+    const errorCode = await this.#code(
+      streams.length === found.flat().length
+        ? this.#add(request, streams, undefined, session)
+        : this.#coordinator(request.transactionalId, session).then(() => {
+          throw new KafkaError(KAFKA.operationNotAttempted, 'Another partition was refused')
+        })
+    )
+
+    return {
+      results: request.topics.map(({ name, partitions }, topic) => ({
+        name,
+        results: partitions.map((partitionIndex, index) => {
+          const named = found[topic]![index]!
+          const isOwn = typeof named === 'number' && errorCode === KAFKA.operationNotAttempted
+          return { partitionIndex, errorCode: isOwn ? named : errorCode }
+        })
+      }))
+    }
+  }
+
+  async #addGroup (request: RequestOf<'AddOffsetsToTxn'>, session: Session): Promise<void> {
+    const { groupId: name } = request
+    await this.#checkGroup(name, session)
+    await this.#add(request, [], { name, streamName: streamNameOfGroup(name) }, session)
+  }
+
+  async #add (
+    fields: ProducerFields,
+    streams: readonly StreamId[],
+    group: OffsetsGroup | undefined,
+    session: Session
+  ): Promise<void> {
+    const request = producerRequestOf(fields)
+    const coordinator = await this.#coordinator(request.id, session)
+    await coordinator.finished(kafkaKey(request.id), NEXT_WAIT_MS)
+    await coordinator.answer(state => {
+      this.#checkSender(request, session, coordinator, state)
+      state.add(request, streams, group, coordinator.now)
+    })
+  }
+
+  async #end (fields: RequestOf<'EndTxn'>, session: Session): Promise<void> {
+    const request = producerRequestOf(fields)
+    const coordinator = await this.#coordinator(request.id, session)
+    await coordinator.answer(state => {
+      this.#checkSender(request, session, coordinator, state)
+      const decided = state.end(request, fields.committed ? 'commit' : 'abort', coordinator.now)
+      if (decided != null) {
+        coordinator.complete(decided)
+      }
+    })
+    await coordinator.finished(kafkaKey(request.id), WRITTEN_WAIT_MS)
+  }
+
+  /** The epoch comes first: a fenced producer must not make its successor's connection look old. */
+  #checkSender (request: ProducerRequest, session: Session, coordinator: Coordinating, state: TransactionState): void {
+    state.checkProducer(request)
+    this.#ruleOf(coordinator).check(request.id, request.producer, session)
+  }
+
+  async #describe (id: string, session: Session): Promise<Described> {
+    const { access, catalog } = this.#runtime
+    try {
+      const stored = await (await this.#coordinator(id, session)).answer(state => state.get(kafkaKey(id)))
+      if (stored == null) {
+        return { transactionalId: id, errorCode: KAFKA.transactionalIdNotFound }
+      }
+      const topics = new Map<string, number[]>()
+      for (const stream of stored.targets.filter(stream => access.may(session.peer, 'find', { stream }))) {
+        const found = topicOf(catalog, stream)
+        if (found != null) {
+          topics.set(found.topic, [...topics.get(found.topic) ?? [], found.partition])
+        }
+      }
+      return {
+        transactionalId: id,
+        transactionState: stateOf(stored),
+        transactionTimeoutMs: stored.timeoutMs,
+        transactionStartTimeMs: stateOf(stored) === 'Empty' ? -1 : stored.beganMs,
+        producerId: stored.producer!.id,
+        producerEpoch: stored.producer!.epoch,
+        topics: Array.from(topics, ([topic, partitions]) => ({ topic, partitions }))
+      }
+    } catch (err) {
+      return { transactionalId: id, errorCode: this.#codeOf(err) }
+    }
+  }
+
+  /** Lists the ids of this node's coordinators that the client may use. Other nodes list the others. */
+  async #list (
+    { stateFilters, producerIdFilters, durationFilter }: RequestOf<'ListTransactions'>,
+    { peer }: Session
+  ): Promise<ResponseOf<'ListTransactions'>> {
+    const { catalog, shards, services, self } = this.#runtime
+    const [states, producers] = [new Set(stateFilters), new Set(producerIdFilters)]
+    const here = TRANSACTION_STREAMS.flatMap(name => catalog.byName(name)?.stream ?? [])
+      .filter(stream => shards.tail(stream)?.role === 'master')
+    try {
+      const lists = await Promise.all(here.map(async stream => {
+        const coordinator = await services.transaction.coordinator(stream, self)
+        const { wallMs } = coordinator.now
+        return await coordinator.answer(({ kafkaIds }) =>
+          [...kafkaIds].filter(([key, stored]) =>
+            (states.size === 0 || states.has(stateOf(stored))) &&
+            (producers.size === 0 || producers.has(stored.producer!.id)) &&
+            (durationFilter < 0 || (stored.phase !== 'idle' && wallMs - stored.beganMs > durationFilter)) &&
+            mayUseId(this.#runtime, idOfKey(key), peer)
+          )
+        )
+      }))
+      return {
+        unknownStateFilters: [...states].filter(state => !(STATES as readonly string[]).includes(state)),
+        transactionStates: lists.flat().map(([key, stored]) => ({
+          transactionalId: idOfKey(key),
+          producerId: stored.producer!.id,
+          transactionState: stateOf(stored)
+        }))
+      }
+    } catch {
+      return { errorCode: KAFKA.coordinatorLoadInProgress }
+    }
+  }
+
+  async #coordinator (id: string, { peer }: Session): Promise<Coordinating> {
+    const stream = await allowedCoordinator(this.#runtime, id, peer)
+
+    return await this.#runtime.services.transaction.coordinator(stream, peer)
+  }
+
+  #ruleOf (coordinator: Coordinating): ConnectionRule {
+    const rule = this.#rules.get(coordinator) ?? new ConnectionRule(this.#runtime.clock, coordinator.loadedMs)
+    this.#rules.set(coordinator, rule)
+
+    return rule
+  }
+
+  async #code (handling: Promise<unknown>): Promise<number> {
+    return await handling.then(() => KAFKA.none, (err: unknown) => this.#codeOf(err))
+  }
+
+  #codeOf (err: unknown): number {
+    if (!(err instanceof KafkaError || err instanceof Refusal || (err instanceof CatenaryError && err.retryable))) {
+      this.#runtime.logger('kafka').error('could not process a request for a transaction: %e', err)
+    }
+
+    return transactionCode(err)
+  }
+}
+
+function producerRequestOf ({ transactionalId, producerId, producerEpoch }: ProducerFields): ProducerRequest {
+  return { id: transactionalId, producer: { id: producerId, epoch: producerEpoch } }
+}
+
+function stateOf ({ phase, outcome }: StoredId): typeof STATES[number] {
+  if (phase !== 'idle') {
+    return phase === 'open' ? 'Ongoing' : 'PrepareCommit'
+  }
+
+  return outcome == null ? 'Empty' : outcome === 'commit' ? 'CompleteCommit' : 'CompleteAbort'
+}

@@ -1,0 +1,175 @@
+/**
+ * Requests the erasure of what a pipeline or a group has made of blocks that were erased in its source. Forwards only
+ * erasures that are due, so that one which is canceled never reaches the target.
+ */
+import PQueue from 'p-queue'
+import { pause } from '../../../base/deadline.js'
+import { NotAllowedError } from '../../../base/errors.js'
+import { warn } from '../../../base/warn.js'
+import { countOf, isIn, without } from '../../../chain/heights.js'
+import { DELAY_MS, dueOf } from '../../../client/admin/erasures.js'
+import { rangesOfErasures } from '../../../client/read/erasure-pages.js'
+import { isRetryable } from '../../../client/routing/attempts.js'
+import { derivedFrom } from './derived.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Height, HeightRange } from '../../../chain/index.js'
+import type { Erasure } from '../../../protocols/admin/service.js'
+import type { DerivedBlock } from './derived.js'
+import type { PipedStream } from './streams.js'
+
+/** interval between two lists of the source's erasures, in ms */
+export const LOOK_EVERY_MS = 10_000
+/** pause after a failure that an operator has to mend, in ms: the next attempt reads the whole target again */
+const REFUSED_MS = 10 * 60_000
+/** most blocks in one request: well below the 10,000 per day that the permission `erase` allows */
+const BLOCKS_AT_ONCE = 2_048
+
+/** How far the erasures of a source were forwarded. */
+export interface ForwardedErasures {
+  /** height in the source's catalog: all erasures that became due below it are forwarded */
+  readonly erasedTo: Height
+  /** number of due erasures that aren't forwarded yet */
+  readonly openErasures: number
+}
+
+export interface ErasureForwarderOptions {
+  readonly source: Pick<PipedStream, 'id' | 'name' | 'erasures'>
+  readonly target: Pick<PipedStream, 'name' | 'batches' | 'erase' | 'erasures'>
+  /** name of the pipeline that writes the copies */
+  readonly name: string
+  /** returns the heights in the source whose copies may still be on their way to the target, ascending */
+  readonly unwritten: (signal: AbortSignal) => Promise<readonly HeightRange[]> | readonly HeightRange[]
+  readonly clock: Clock
+}
+
+export class ErasureForwarder {
+  readonly #options: ErasureForwarderOptions
+  readonly #passes = new PQueue({ concurrency: 1 })
+  #erasedTo: Height
+  #openErasures: number
+
+  constructor (options: ErasureForwarderOptions, { erasedTo = 0, openErasures = 0 }: Partial<ForwardedErasures> = {}) {
+    this.#options = options
+    this.#erasedTo = erasedTo
+    this.#openErasures = openErasures
+  }
+
+  get state (): ForwardedErasures {
+    return { erasedTo: this.#erasedTo, openErasures: this.#openErasures }
+  }
+
+  /** Forwards erasures now, and again and again until the signal aborts. */
+  async run (signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const isRefused = !await this.forwardOrWarn(signal)
+      await pause(this.#options.clock, isRefused ? REFUSED_MS : LOOK_EVERY_MS, signal).catch(() => {/* it ends */})
+    }
+  }
+
+  /** Like `forward`, but doesn't throw. Warns and returns false after a failure that an operator has to mend. */
+  async forwardOrWarn (signal: AbortSignal): Promise<boolean> {
+    const { source, target } = this.#options
+    try {
+      await this.#passes.add(async () => await this.forward(signal))
+    } catch (err) {
+      if (!signal.aborted && !isRetryable(err)) {
+        warn(
+          `could not erase in ${target.name} what was erased in ${source.name}, will retry: ${(err as Error).message}`,
+          'CATENARY_ERASURE_NOT_FORWARDED'
+        )
+        return false
+      }
+    }
+
+    return true
+  }
+
+  /**
+   * Forwards the due erasures whose copies are all written. If one is refused, the others are still forwarded.
+   *
+   * @throws {NotAllowedError} without the permissions `read` and `erase` on the target
+   * @throws {NotErasableError} if the target wasn't erasable when a copy was written
+   */
+  async forward (signal: AbortSignal): Promise<void> {
+    const { source, target, name, unwritten } = this.#options
+    const open = await this.#open(signal)
+    this.#openErasures = open.length
+    if (open.length === 0) {
+      return
+    }
+
+    // asked after the list: a block that is read from now on has no data
+    const coming = await unwritten(signal)
+    const waiting = open.find(({ ranges, blocks }) => countOf(without(ranges, coming)) < blocks)
+    const ready = open.filter(erasure => erasure.due! < (waiting?.due ?? Infinity))
+    if (ready.length === 0) {
+      return
+    }
+
+    const copies = await derivedFrom(
+      { source: source.id, ranges: rangesOfErasures(ready), pipelines: [name] },
+      target,
+      signal
+    )
+    const requests = await target.erasures.list({ signal })
+    const requested = rangesOfErasures(requests)
+    const canceled = new Set(requests.flatMap(request => request.canceled == null ? [] : [request.reference]))
+    const left = copies.filter(({ height }) => !isIn(requested, height))
+    let failure: { readonly err: unknown } | undefined
+    for (const [index, erasure] of ready.entries()) {
+      try {
+        if (!canceled.has(this.#referenceOf(erasure))) {
+          await this.#request(left.filter(({ sourceHeight }) => isIn(erasure.ranges, sourceHeight)), erasure, signal)
+        }
+        this.#openErasures--
+        // several erasures can become due at the same height
+        if (failure == null && ready[index + 1]?.due !== erasure.due) {
+          this.#erasedTo = erasure.due! + 1
+        }
+      } catch (err) {
+        signal.throwIfAborted()
+        failure ??= { err }
+      }
+    }
+    if (failure != null) {
+      throw failure.err
+    }
+  }
+
+  /** Returns the due erasures that aren't forwarded yet. A majority confirms them if one node lists any. */
+  async #open (signal: AbortSignal): Promise<Erasure[]> {
+    const { source } = this.#options
+    if ((dueOf(await source.erasures.list({ signal })).at(-1)?.due ?? -1) === this.#erasedTo - 1) {
+      return []
+    }
+    const due = await source.erasures.confirmedDue(signal)
+    if (!due.some(erasure => erasure.due === this.#erasedTo - 1)) {
+      this.#erasedTo = 0 // the source's nodes were restored from older disks, and its catalog uses the heights again
+    }
+
+    return due.filter(erasure => erasure.due! >= this.#erasedTo)
+  }
+
+  #referenceOf ({ height }: Erasure): string {
+    return `${this.#options.source.id.slice(0, 16)}/${height}`
+  }
+
+  /** Requests an erasure with the delay of the source's, or with the usual one if a shorter one isn't permitted. */
+  async #request (copies: readonly DerivedBlock[], erasure: Erasure, signal: AbortSignal): Promise<void> {
+    const { target } = this.#options
+    const reference = this.#referenceOf(erasure)
+    let delayMs = Math.min(DELAY_MS, (erasure.dueAt - erasure.requestedAt) / 1000)
+    for (let at = 0; at < copies.length;) {
+      const blocks = copies.slice(at, at + BLOCKS_AT_ONCE).map(({ height, token }) => ({ height, token }))
+      try {
+        await target.erase(blocks, { reference, delayMs, signal })
+        at += blocks.length
+      } catch (err) {
+        if (!(err instanceof NotAllowedError) || delayMs === DELAY_MS) {
+          throw err
+        }
+        delayMs = DELAY_MS
+      }
+    }
+  }
+}

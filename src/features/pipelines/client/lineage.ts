@@ -1,0 +1,189 @@
+import {
+  BlockCursor,
+  bytesEqual,
+  pipelineProducerId,
+  pipelineProducerName,
+  recoveryThatLost
+} from '../../../chain/index.js'
+import { BrokenChainError, TrimmedError } from '../../../base/errors.js'
+import { VerifiedBatch } from '../../../client/read/block.js'
+import { bytesFor } from '../../../client/write/block-data.js'
+import type { Height, Sequence } from '../../../chain/index.js'
+import type { StreamBlock } from '../../../client/read/block.js'
+import type { MapBlock } from './copied-data.js'
+import type { PipedStream } from './streams.js'
+
+export interface LineageOptions {
+  readonly source: PipedStream
+  readonly target: PipedStream
+  readonly name: string
+  /** called again for each block of the source, to verify the data and the omitted blocks */
+  readonly map?: MapBlock
+  /** height in the source where the pipeline began */
+  readonly begun: Height
+  /** height in the source below which all blocks are done, by the last checkpoint */
+  readonly upTo: Height
+  readonly signal?: AbortSignal
+}
+
+export interface LineageReport {
+  /** number of verified blocks of the target, each created from one block of the source */
+  readonly blocks: number
+  /** number of the source's blocks without a result in the target */
+  readonly leftOut: number
+  /** number of the target's blocks whose source blocks were trimmed or compacted since */
+  readonly notCheckable: number
+  /** number of the target's blocks whose source blocks a recovery has cut off since */
+  readonly ofLostBlocks: number
+  /** number of the target's blocks whose data, or that of their source blocks, was erased since */
+  readonly erased: number
+  /** `map` was called again for each block, with the same results */
+  readonly isMapChecked: boolean
+}
+
+/**
+ * Verifies that the pipeline created each of its blocks in the target from one block of the source, in order and
+ * without duplicates. Verifies both chains as well.
+ *
+ * @throws {BrokenChainError} naming the first invalid block of the target
+ */
+export async function checkLineage (
+  { source, target, name, map, begun, upTo, signal }: LineageOptions
+): Promise<LineageReport> {
+  const producer = pipelineProducerId(pipelineProducerName(name, source.id))
+  const originals = new Originals(source, Math.max(begun, await firstUncompacted(source, signal)), signal)
+  const made = async (block: StreamBlock): Promise<Uint8Array | undefined> => {
+    const data = await map!(block)
+    return data == null ? undefined : bytesFor(target.settings.content)(data)
+  }
+  const recoveries = await source.recoveries({ signal })
+  let [blocks, leftOut, notCheckable, ofLostBlocks, erased] = [0, 0, 0, 0, 0]
+  /** false if the target's first blocks were trimmed, and with them the results of the source's first ones */
+  let isWhole = await firstUncompacted(target, signal) === 0
+  let last: Sequence = 0
+  let at: Height = 0
+
+  /** Counts the source's blocks between two blocks of the target as left out. */
+  const passUpTo = async (height: Height): Promise<void> => {
+    for (let block = await originals.peek(); block != null && block.height < height; block = await originals.peek()) {
+      if (isWhole && map != null && !block.isErased && await made(block) != null) {
+        throw new BrokenChainError(`pipeline ${name} left out block ${block.token}, which something is made of`, at)
+      }
+      leftOut += isWhole ? 1 : 0
+      originals.take()
+    }
+    isWhole = true
+  }
+
+  try {
+    for await (const { frames } of target.frames({ signal })) {
+      for (const frame of frames) {
+        if (!bytesEqual(frame.producer, producer)) {
+          continue
+        }
+        for (const cursor = new BlockCursor(frame); cursor.next();) {
+          at = cursor.height
+          const height = cursor.sequence - 1
+          if (cursor.sequence <= last) {
+            throw new BrokenChainError(
+              `pipeline ${name} has made two blocks of the one at height ${height}, or not in order`,
+              at
+            )
+          }
+          last = cursor.sequence
+          if (height < originals.from) {
+            notCheckable++
+            continue
+          }
+          if (recoveryThatLost(recoveries, height) != null) {
+            ofLostBlocks++
+            continue
+          }
+          await passUpTo(height)
+          const block = await originals.peek()
+          if (block?.height !== height) {
+            throw new BrokenChainError(
+              `pipeline ${name} wrote it for height ${height}, where the source has no block`,
+              at
+            )
+          }
+          const isErased = block.isErased || cursor.isErased
+          erased += isErased ? 1 : 0
+          if (map != null && !isErased) {
+            const data = await made(block)
+            if (data == null || !bytesEqual(data, cursor.data)) {
+              throw new BrokenChainError(`pipeline ${name} has made something else of block ${block.token}`, at)
+            }
+          }
+          originals.take()
+          blocks++
+        }
+      }
+    }
+    await passUpTo(upTo)
+  } finally {
+    await originals.end()
+  }
+
+  return { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked: map != null }
+}
+
+export async function firstKept (source: PipedStream, signal: AbortSignal | undefined): Promise<Height> {
+  const blocks = source.stream({ from: 0, limit: 1, signal })
+  try {
+    await blocks.next()
+    return 0
+  } catch (err) {
+    if (err instanceof TrimmedError) {
+      return err.height
+    }
+    throw err
+  } finally {
+    await blocks.return()
+  }
+}
+
+/** Returns the height from which a stream has all its blocks. */
+async function firstUncompacted (stream: PipedStream, signal: AbortSignal | undefined): Promise<Height> {
+  return await horizonOf(stream, signal) || await firstKept(stream, signal)
+}
+
+/** Returns the height below which a stream is compacted; 0 if it isn't. */
+export async function horizonOf (stream: PipedStream, signal: AbortSignal | undefined): Promise<Height> {
+  return (stream.settings.content === 'records' ? await stream.compaction({ signal }) : undefined)?.horizon ?? 0
+}
+
+/** Iterates over the source's data blocks, including erased ones. */
+class Originals {
+  readonly from: Height
+  readonly #blocks: AsyncGenerator<StreamBlock, void, undefined>
+  #next: StreamBlock | undefined
+
+  constructor (source: PipedStream, from: Height, signal: AbortSignal | undefined) {
+    this.from = from
+    this.#blocks = blocksOf(source.frames({ from, signal }))
+  }
+
+  async peek (): Promise<StreamBlock | undefined> {
+    if (this.#next == null) {
+      const { value } = await this.#blocks.next()
+      this.#next = value ?? undefined
+    }
+
+    return this.#next
+  }
+
+  take (): void {
+    this.#next = undefined
+  }
+
+  async end (): Promise<void> {
+    await this.#blocks.return()
+  }
+}
+
+async function* blocksOf (batches: AsyncIterable<VerifiedBatch>): AsyncGenerator<StreamBlock, void, undefined> {
+  for await (const batch of batches) {
+    yield* new VerifiedBatch({ ...batch, withErased: true }).blocks()
+  }
+}

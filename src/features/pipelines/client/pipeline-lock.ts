@@ -1,0 +1,156 @@
+/**
+ * Selects the one instance of a pipeline that works, by the pipeline's own stream: its last checkpoint names the
+ * instance, and each checkpoint is conditional on the previous one. This only saves duplicate work: the target accepts
+ * each block once, whichever instances write.
+ */
+import { unlessAborted } from '../../../base/abort.js'
+import { InvalidArgumentError, StreamRemovedError, TailMismatchError } from '../../../base/errors.js'
+import { decodePipelineCheckpoint, isCheckpointOf, signPipelineCheckpoint } from './checkpoint.js'
+import type { Height, Signer, StreamId, VerifySignature } from '../../../chain/index.js'
+import type { PipelineCheckpoint, PipelinePlace } from './checkpoint.js'
+import type { ForwardedErasures } from './erasure-forwarder.js'
+import type { PipedStream } from './streams.js'
+
+/** maximum time between two checkpoints of the working instance, in ms */
+export const CHECKPOINT_EVERY_MS = 5_000
+/** time without a checkpoint after which another instance takes over, in ms */
+export const SILENT_MS = 15_000
+
+export interface Instance {
+  readonly run: string
+  /** key of the peer that runs it */
+  readonly signer: Signer
+  readonly verify: VerifySignature
+  readonly source: StreamId
+  readonly target: StreamId
+  /** returns the height at which the target continues after its last recovery; 0 if it has none */
+  readonly resumedAt: () => Promise<Height>
+  /** returns the positions in source and target where a new pipeline begins */
+  readonly start: () => Promise<Pick<PipelineCheckpoint, 'begun' | 'targetEnd'>>
+}
+
+/** Another instance is working now. */
+export class HeldElsewhere extends Error {}
+
+export class PipelineLock {
+  readonly #log: PipedStream
+  readonly #signer: Signer
+  #checkpoint: PipelineCheckpoint
+  #token: string
+  /** settles when the last checkpoint is written or has failed */
+  #writing: Promise<void> = Promise.resolve()
+
+  private constructor (log: PipedStream, signer: Signer, checkpoint: PipelineCheckpoint, token: string) {
+    this.#log = log
+    this.#signer = signer
+    this.#checkpoint = checkpoint
+    this.#token = token
+  }
+
+  /**
+   * Waits until no other instance works. Doesn't wait for an earlier instance with the same key, which has presumably
+   * been stopped or killed.
+   *
+   * @param isStart - false for an instance that has lost the lock to another: that one is working
+   * @throws {InvalidArgumentError} if the pipeline reads another stream
+   */
+  static async take (
+    log: PipedStream,
+    { run, signer, verify, source, target, resumedAt, start }: Instance,
+    isStart: boolean,
+    signal: AbortSignal
+  ): Promise<PipelineLock> {
+    const peer = signer.peerId
+    for (let isSilent = false;;) {
+      const { token } = await log.tail({ signal })
+      const last = token == null ? undefined : decodePipelineCheckpoint((await log.fetch(token, { signal })).data)
+      if (last != null && last.source !== source) {
+        throw new InvalidArgumentError(`${log.name} is of a pipeline that reads ${last.source}, not ${source}`)
+      }
+      if (last == null || last.released || isSilent || last.run === run || (isStart && last.peer === peer)) {
+        // the name may belong to another target now
+        const place = last?.target === target
+          ? last
+          : await start().then(begin => ({ ...begin, upTo: begin.begun, last: 0, runs: 0 }))
+        // a recovery may have cut off blocks that a checkpoint from before it counts as written
+        const doubted = place === last &&
+          (last.doubted || !await isCheckpointOf(peer, last, log.id, verify) || last.targetEnd < await resumedAt())
+        const { begun, upTo, targetEnd } = place
+        const checkpoint = {
+          begun,
+          horizon: place === last ? last.horizon : undefined,
+          upTo,
+          last: place.last,
+          targetEnd,
+          run,
+          peer,
+          source,
+          target,
+          runs: place.runs + 1,
+          released: false,
+          doubted,
+          // another peer's word could keep erased data in the target
+          erasedTo: place === last && !doubted ? last.erasedTo : 0,
+          openErasures: place === last ? last.openErasures : 0
+        }
+        try {
+          return new PipelineLock(
+            log,
+            signer,
+            checkpoint,
+            (await log.append(await signPipelineCheckpoint(checkpoint, log.id, signer), {
+              expectTail: token ?? 'empty',
+              signal
+            })).token
+          )
+        } catch (err) {
+          if (!(err instanceof TailMismatchError)) {
+            throw err
+          }
+          isStart = false
+        }
+      }
+      isSilent = (await log.longPoll({ after: token, limit: 1, waitMs: SILENT_MS, signal })).length === 0
+    }
+  }
+
+  get checkpoint (): PipelineCheckpoint {
+    return this.#checkpoint
+  }
+
+  /** Records the horizon at which the pipeline begins to read a compacted source. */
+  beginAt (horizon: Height): void {
+    this.#checkpoint = { ...this.#checkpoint, horizon: horizon === 0 ? undefined : horizon }
+  }
+
+  /** Corrects where the pipeline began. The next checkpoint is then marked as compared with the target. */
+  endDoubt (begun: Height): void {
+    this.#checkpoint = { ...this.#checkpoint, begun, doubted: false }
+  }
+
+  /**
+   * Writes a checkpoint. @throws {HeldElsewhere} also if the pipeline was deleted meanwhile, so that it begins again
+   */
+  async write (
+    place: PipelinePlace & Partial<ForwardedErasures>,
+    { released = false, signal }: { readonly released?: boolean, readonly signal: AbortSignal }
+  ): Promise<void> {
+    // an instance that is stopped during a write writes its last checkpoint after it, because the first may still
+    // succeed
+    const writing = this.#writing.then(async () => {
+      const checkpoint = { ...this.#checkpoint, ...place, released }
+      this.#token = (await this.#log.append(await signPipelineCheckpoint(checkpoint, this.#log.id, this.#signer), {
+        expectTail: this.#token
+      })).token
+      this.#checkpoint = checkpoint
+    })
+    this.#writing = writing.catch(() => {/* thrown below, if a caller still waits */})
+    try {
+      await unlessAborted(writing, signal)
+    } catch (err) {
+      throw err instanceof TailMismatchError || err instanceof StreamRemovedError
+        ? new HeldElsewhere('another instance works', { cause: err })
+        : err
+    }
+  }
+}

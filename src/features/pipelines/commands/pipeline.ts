@@ -1,0 +1,187 @@
+import { InvalidArgumentError, StreamNotFoundError, StreamRemovedError } from '../../../base/errors.js'
+import { PartitionedStream, PipelineHandle } from '../../../client/index.js'
+import { peerInTable } from '../../../cli/addresses.js'
+import { textOption } from '../../../cli/arguments.js'
+import { defineCommand } from '../../../cli/command.js'
+import { loadMap, mapOption } from './map-module.js'
+import { isPartition, openAny } from '../../../cli/open-stream.js'
+import { formatCount, formatDuration } from '../../../cli/sizes.js'
+import { makeTable } from '../../../cli/table.js'
+import type { Client, PairReport, PipelineReport, Stream } from '../../../client/index.js'
+import type { Output, Terminal } from '../../../cli/terminal.js'
+import type { Syntax } from '../../../cli/syntax.js'
+
+const withStream = (cli: Syntax): Syntax<{ stream: string }> =>
+  cli.positional('stream', { type: 'string', demandOption: true, describe: 'the target stream' })
+const withPipeline = (cli: Syntax): Syntax<{ stream: string, pipeline: string }> =>
+  withStream(cli).positional('pipeline', { type: 'string', demandOption: true, describe: 'name of the pipeline' })
+
+export const command = defineCommand('pipeline', 'list, verify and delete pipelines', {
+  commands: [
+    defineCommand('list <stream>', 'list the pipelines that write to a stream, with their positions', {
+      options: withStream,
+      run: ({ stream: name }) => async ({ client, terminal, output }) => {
+        const signal = terminal.interrupt
+        const target = await openTarget(client, name, signal)
+        const found = await Promise.all(
+          (await target.pipelines({ signal })).map(async pipeline =>
+            await target.pipeline(pipeline).info({ signal }).catch((err: unknown) => {
+              // it was stopped before it had started, or was just deleted
+              if (!(err instanceof StreamNotFoundError)) {
+                throw err
+              }
+            })
+          )
+        )
+        const reports: Array<PipelineReport & Partial<PairReport>> = found.flatMap(report => report ?? [])
+        const hasPairs = reports.some(({ sourcePartition = 0, targetPartition = 0 }) =>
+          sourcePartition + targetPartition > 0
+        )
+        const table = makeTable([
+          'pipeline',
+          ...hasPairs ? ['from partition', 'to partition'] : [],
+          'state',
+          'position',
+          'lag',
+          'open erasures',
+          'runs',
+          'peer',
+          'last seen'
+        ])
+        for (const report of reports) {
+          const pair = hasPairs ? [report.sourcePartition ?? 0, report.targetPartition ?? 0] : []
+          table.push([report.name, ...pair, ...rowOf(report, output)])
+        }
+        await output.result(reports, reports.length === 0 ? `no pipelines write to ${name}` : table.toString())
+      }
+    }),
+    defineCommand(
+      'verify <stream> <pipeline>',
+      'verify that each block comes from one block of the source, in order and without duplicates',
+      {
+        options: cli =>
+          withPipeline(cli)
+            .option('map', mapOption)
+            .option(
+              'of',
+              textOption(
+                "nodes of the source's cluster, if it is another one: HOST:PORT or multiaddrs, separated by commas"
+              )
+            ),
+        run: ({ stream, pipeline, map, of }) => async ({ client, withOther, terminal, output }) => {
+          await withOther(of, '--of', async other => {
+            await verifyPipeline(client, { stream, pipeline, map }, other, terminal, output)
+          })
+        }
+      }
+    ),
+    defineCommand(
+      'delete <stream> <pipeline>',
+      'delete a pipeline and its position; the blocks that it wrote are kept',
+      {
+        options: withPipeline,
+        run: ({ stream, pipeline }) => async ({ client, terminal: { interrupt: signal }, output }) => {
+          await (await openTarget(client, stream, signal)).pipeline(pipeline).delete({ signal })
+          await output.summary({ pipeline, deleted: true }, [
+            `deleted pipeline ${pipeline}; the blocks that it wrote were kept`
+          ])
+        }
+      }
+    )
+  ]
+})
+
+/** Opens a target as a whole, unless the name selects a partition: its pipelines may read several partitions. */
+async function openTarget (client: Client, name: string, signal: AbortSignal): Promise<Stream | PartitionedStream> {
+  const target = await openAny(client, name, signal)
+
+  return target instanceof PartitionedStream || isPartition(target)
+    ? target
+    : await client.openPartitioned(target.id, { signal })
+}
+
+function rowOf (
+  { isRunning, isDeadLetters, upTo, lag, openErasures, runs, peer, notedAt }: PipelineReport,
+  output: Output
+): Array<string | number> {
+  return [
+    ...isDeadLetters === true
+      ? ['dead letters', '-', '-']
+      : [isRunning ? 'running' : 'stopped', upTo, lag ?? '?'],
+    openErasures,
+    runs,
+    peerInTable(peer, output),
+    `${formatDuration(Math.max(0, Date.now() - notedAt / 1000))} ago`
+  ]
+}
+
+/** @param other - the source's cluster, if it is another one */
+async function verifyPipeline (
+  client: Client,
+  { stream, pipeline, map }: { readonly stream: string, readonly pipeline: string, readonly map?: string },
+  other: Client | undefined,
+  terminal: Terminal,
+  output: Output
+): Promise<void> {
+  const signal = terminal.interrupt
+  const handle = (await openTarget(client, stream, signal)).pipeline(pipeline)
+  const ids = other == null ? [] : new Set([await handle.info({ signal })].flat().map(({ source }) => source))
+  const partitions = await Promise.all([...ids].map(async id => await other!.openStream(id, { signal })))
+  const options = { signal, map: map == null ? undefined : await loadMap(map, terminal) }
+  const report = handle instanceof PipelineHandle
+    ? await handle.verify({ ...options, source: partitions[0] })
+    : await handle.verify({ ...options, source: { partitions } })
+  const { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked } = report
+  await output.result(
+    report,
+    [
+      `verified ${
+        formatCount(blocks, 'block')
+      } of ${stream}: each comes from one block of the source, in order and without duplicates`,
+      `${formatCount(leftOut, 'block')} of the source left out`,
+      ...erased > 0 ? [`the data of ${formatCount(erased, 'block')} was erased`] : [],
+      ...notCheckable > 0
+        ? [`${formatCount(notCheckable, 'block')} not checked, because their source blocks were trimmed`]
+        : [],
+      ...ofLostBlocks > 0
+        ? [`${formatCount(ofLostBlocks, 'block')} not checked, because a recovery has cut off their source blocks`]
+        : [],
+      isMapChecked ? 'the data matches the output of the map' : 'the data was not checked: give the map with --map'
+    ].join('\n')
+  )
+}
+
+/** Verifies all pipelines that write to a stream, one at a time. */
+export async function verifyPipelines (
+  client: Client,
+  stream: string,
+  terminal: Terminal,
+  output: Output
+): Promise<void> {
+  const pipelines = await (await openTarget(client, stream, terminal.interrupt)).pipelines({
+    signal: terminal.interrupt
+  })
+  if (pipelines.length === 0) {
+    output.note(`no pipelines write to ${stream}`)
+  }
+  const unchecked: string[] = []
+  for (const pipeline of pipelines) {
+    output.note(`pipeline ${pipeline}:`)
+    try {
+      await verifyPipeline(client, { stream, pipeline }, undefined, terminal, output)
+    } catch (err) {
+      if (!(err instanceof StreamNotFoundError) && !(err instanceof StreamRemovedError)) {
+        throw err
+      }
+      unchecked.push(pipeline)
+      output.note(
+        `not verified: ${err.message}. If the source is in another cluster: catenary pipeline verify ${stream} ${pipeline} --of <its nodes>`
+      )
+    }
+  }
+  if (unchecked.length > 0) {
+    throw new InvalidArgumentError(
+      `not verified, because the source is not in this cluster: ${unchecked.join(', ')}. All other pipelines are valid`
+    )
+  }
+}

@@ -1,0 +1,77 @@
+/** Finds the streams to which pipelines and groups have copied a stream, including those that the caller can't see. */
+import { InvalidArgumentError, StreamRemovedError } from '../../../base/errors.js'
+import { isGroupStreamName, targetOfPipelineStream } from '../../../chain/index.js'
+import { decodePipelineCheckpoint } from '../client/checkpoint.js'
+import type { Clock } from '../../../base/clock.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { Client } from '../../../client/index.js'
+import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
+import type { CopyingPipeline, StreamCopies } from '../../../protocols/admin/service.js'
+
+/** time for reading the checkpoints of all pipelines, in ms: less than a client waits for an answer */
+const READ_TIMEOUT_MS = 4_000
+
+export interface CopyFinderOptions {
+  readonly catalog: Pick<CatalogActor, 'streams' | 'byName'>
+  /** the node's own client */
+  readonly client: Client
+  readonly clock: Clock
+}
+
+export class CopyFinder {
+  readonly #options: CopyFinderOptions
+  /** the source of each pipeline, which never changes, by the pipeline's own stream */
+  readonly #sources = new WeakMap<NamedStream, StreamId>()
+
+  constructor (options: CopyFinderOptions) {
+    this.#options = options
+  }
+
+  /** Returns the pipelines that read the stream or, through any number of others, its copies. */
+  async copiesOf (stream: StreamId): Promise<StreamCopies> {
+    const { catalog, clock } = this.#options
+    const signal = clock.timeout(READ_TIMEOUT_MS)
+    const results = await Promise.allSettled(
+      Array.from(catalog.streams, async own => await this.#pipelineOf(own, signal))
+    )
+    const all = results.flatMap(result => result.status === 'fulfilled' ? result.value ?? [] : [])
+    const reached = new Set([stream])
+    const pipelines: CopyingPipeline[] = []
+    for (const source of reached) {
+      for (const pipeline of all.filter(pipeline => pipeline.source === source)) {
+        pipelines.push(pipeline)
+        reached.add(pipeline.target)
+      }
+    }
+
+    return { pipelines, unread: results.filter(({ status }) => status === 'rejected').length }
+  }
+
+  /** Returns undefined if it isn't the own stream of a pipeline that has begun. */
+  async #pipelineOf (own: NamedStream, signal: AbortSignal): Promise<CopyingPipeline | undefined> {
+    const targetName = isGroupStreamName(own.name) ? undefined : targetOfPipelineStream(own.name)
+    const target = targetName == null ? undefined : this.#options.catalog.byName(targetName)
+    const source = target && (this.#sources.get(own) ?? await this.#readSource(own.stream, signal))
+    if (target == null || source == null) {
+      return undefined
+    }
+    this.#sources.set(own, source)
+    const name = own.name.slice(target.name.length + '/pipelines/'.length)
+
+    return { name, source, target: target.stream, targetName: target.name }
+  }
+
+  async #readSource (id: StreamId, signal: AbortSignal): Promise<StreamId | undefined> {
+    try {
+      const own = await this.#options.client.openStream(id, { signal })
+      const { token } = await own.tail({ signal })
+      return token == null ? undefined : decodePipelineCheckpoint((await own.fetch(token, { signal })).data).source
+    } catch (err) {
+      // otherwise any writer of such a stream could make all searches incomplete
+      if (err instanceof InvalidArgumentError || err instanceof StreamRemovedError) {
+        return undefined
+      }
+      throw err
+    }
+  }
+}

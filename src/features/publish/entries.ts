@@ -1,0 +1,90 @@
+import { bytesEqual, parseFrame } from '../../chain/index.js'
+import { InvalidLogError } from '../../base/errors.js'
+import { readEntries, TILE_WIDTH } from './tiles.js'
+import type { CertifiedSeal, Height } from '../../chain/index.js'
+import type { Stream } from '../../client/index.js'
+import type { ReadLogFile, TileBuilder } from './tiles.js'
+
+export interface EntriesOptions {
+  /** height of the first block, and that to stop before. No gap may be in between */
+  readonly from: Height
+  readonly until: Height
+  /** wait for blocks that a node doesn't know yet */
+  readonly follow: boolean
+  readonly signal: AbortSignal | undefined
+  /** receives the files that are full, before more blocks are read */
+  readonly onFull: (files: ReadonlyMap<string, Uint8Array>) => Promise<void>
+}
+
+/** Adds the hashes of a stream's next blocks to a log. @throws {InvalidLogError} if they don't follow its last entry */
+export async function addEntries (
+  stream: Stream,
+  builder: TileBuilder,
+  { from, until, follow, signal, onFull }: EntriesOptions
+): Promise<void> {
+  if (from >= until) {
+    return
+  }
+  const offset = from - builder.size
+  for await (const { frames, number } of stream.frames({ from, until, follow, signal })) {
+    if (builder.size + offset < frames[0]!.height) {
+      addTrimmed(builder, offset, frames[0]!.height, await stream.seals(number - 1, number, signal))
+    }
+    for (const frame of frames) {
+      const first = builder.size + offset - frame.height
+      if (
+        first < 0 ||
+        (builder.lastEntry != null &&
+          !bytesEqual(first === 0 ? frame.prevHash : frame.hashOf(first - 1), builder.lastEntry))
+      ) {
+        throw new InvalidLogError(
+          `the block of stream ${stream.id} at height ${
+            builder.size + offset
+          } does not follow its last entry. It belongs to another stream`
+        )
+      }
+      builder.add(frame.hashesOf(first, Math.min(frame.count, until - frame.height)))
+    }
+    await onFull(builder.takeFull())
+  }
+  signal?.throwIfAborted()
+}
+
+/**
+ * Adds the control blocks before a height that ended a segment and were trimmed with it: a reader that had all data
+ * before them continues after them. The seal is known, and contains the hash of the block before it.
+ *
+ * @param offset - a block's height minus its index
+ */
+function addTrimmed (builder: TileBuilder, offset: number, until: Height, seals: readonly CertifiedSeal[]): void {
+  const hashes = new Map(
+    seals.map(({ frameBytes }) => parseFrame(frameBytes)).flatMap(seal =>
+      [[seal.height - offset - 1, seal.prevHash], [seal.height - offset, seal.lastHash]] as const
+    )
+  )
+  const last = hashes.get(builder.size - 1)
+  if (last != null && !bytesEqual(last, builder.lastEntry!)) {
+    return // the caller reports that the blocks don't follow
+  }
+  for (
+    let hash = hashes.get(builder.size);
+    builder.size + offset < until && hash != null;
+    hash = hashes.get(builder.size)
+  ) {
+    builder.add(hash)
+  }
+}
+
+/** Adds the entries below an index that are already in the log's files: those of lost blocks. */
+export async function addStored (
+  builder: TileBuilder,
+  read: ReadLogFile,
+  { until, size, onFull }: Pick<EntriesOptions, 'onFull'> & { readonly until: number, readonly size: number }
+): Promise<void> {
+  for await (const entry of readEntries(read, builder.size, until, size)) {
+    builder.add(entry)
+    if (builder.size % TILE_WIDTH === 0) {
+      await onFull(builder.takeFull())
+    }
+  }
+}

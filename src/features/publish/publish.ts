@@ -1,0 +1,407 @@
+import { bytesEqual, fromText, isHashId, publicKeyOf, recoveryOf, toText } from '../../chain/index.js'
+import { pause } from '../../base/deadline.js'
+import { systemClock } from '../../base/clock.js'
+import {
+  BusyError,
+  CatenaryError,
+  InvalidArgumentError,
+  InvalidLogError,
+  RecoveryNotAcceptedError,
+  TrimmedError
+} from '../../base/errors.js'
+import {
+  abortSignal,
+  callback,
+  custom,
+  flag,
+  listOf,
+  milliseconds,
+  objectWith,
+  Options,
+  text
+} from '../../base/options.js'
+import { loadOrMakeKey, signerOf } from '../../transport/keys.js'
+import {
+  checkpointBody,
+  findSignature,
+  formatCheckpoint,
+  formatNoteKey,
+  LOG_KEY,
+  parseCheckpoint,
+  signatureLine
+} from './checkpoint.js'
+import { addEntries, addStored } from './entries.js'
+import { parsePolicy } from './policy.js'
+import { readEntries, storedSize, TileBuilder, TileTree } from './tiles.js'
+import { cosign } from './witnesses.js'
+import { heightAfter, indexOf, readRecoveries, writeRecoveries } from './logged-recoveries.js'
+import type { Height, Recovery, Signer } from '../../chain/index.js'
+import type { OptionTable } from '../../base/options.js'
+import type { Stream } from '../../client/index.js'
+import type { Checkpoint, NoteKey } from './checkpoint.js'
+import type { LogFiles } from './log-files.js'
+import type { Policy } from './policy.js'
+import type { EntriesOptions } from './entries.js'
+import type { LoggedRecovery } from './logged-recoveries.js'
+
+/** file with the newest checkpoint */
+export const CHECKPOINT_FILE = 'checkpoint'
+/** file with the log's public key */
+export const KEY_FILE = 'log.vkey'
+
+/**
+ * about the number of blocks between checkpoints while the log is far behind: after a crash, the publisher repeats this
+ * much at most
+ */
+const ROUND_BLOCKS = 1_000_000
+/** the lowest `minLagMs` of a compacted stream that is published */
+const COMPACT_LAG_MS = 3_600_000
+const ORIGIN_BYTES_MAX = 255
+const PATH_LENGTH_MAX = 4096
+const POLICY_LENGTH_MAX = 1_000_000
+/** how often witnesses sign a checkpoint again if there are no new blocks, which shows that the log is maintained */
+const RENEW_MS = 10 * 60_000
+
+export interface PublishOptions {
+  /** where to store the log: `folder(path)`, `bucket(url)`, or your own functions */
+  readonly to: LogFiles
+  /**
+   * the log's unique name, by convention a URL without its scheme, such as `example.com/orders`. It can never change
+   */
+  readonly origin: string
+  /** file of the log's private key, created if it doesn't exist. Use it for this log only, and don't publish it */
+  readonly keyFile: string
+  /**
+   * the witnesses that are asked to sign each checkpoint, as the text of a tlog-policy file (c2sp.org/tlog-policy). A
+   * checkpoint is published once the policy's quorum has signed it @default none
+   */
+  readonly policy?: string | undefined
+  /**
+   * ids of the stream's recoveries that the log may follow, as the stream's owner has confirmed them. Those that its
+   * checkpoint already includes needn't be given again @default none
+   */
+  readonly recoveries?: readonly string[] | undefined
+  /** time between checkpoints, in ms @default 10000 */
+  readonly everyMs?: number | undefined
+  /** stop at the stream's current end @default false */
+  readonly once?: boolean | undefined
+  readonly signal?: AbortSignal | undefined
+  /** receives each new checkpoint */
+  readonly onCheckpoint?: ((checkpoint: Checkpoint) => void) | undefined
+  /** receives errors after which the publisher continues or tries again, such as those of single witnesses */
+  readonly onFailure?: ((error: Error) => void) | undefined
+}
+
+const PUBLISH_OPTIONS = new Options(
+  'publish',
+  {
+    to: objectWith<LogFiles>('the files of a log, as returned by folder(path)', 'read', 'write').needed,
+    origin: custom<string>(
+      `a name of 1 to ${ORIGIN_BYTES_MAX} bytes without spaces or +, such as example.com/orders`,
+      value =>
+        typeof value === 'string' && /^[^\s+]+$/.test(value) && value.isWellFormed() &&
+        fromText(value).length <= ORIGIN_BYTES_MAX
+    ).needed,
+    keyFile: text(PATH_LENGTH_MAX).needed,
+    policy: text(POLICY_LENGTH_MAX),
+    recoveries: listOf(custom<string>('the id of a recovery', value => typeof value === 'string' && isHashId(value)))
+      .or([]),
+    everyMs: milliseconds(1).or(10_000),
+    once: flag.or(false),
+    signal: abortSignal,
+    onCheckpoint: callback(),
+    onFailure: callback()
+  } satisfies OptionTable<PublishOptions>
+)
+
+/** What a round of publishing works with. */
+interface Publication {
+  readonly stream: Stream
+  readonly to: LogFiles
+  readonly key: NoteKey
+  readonly signer: Signer
+  readonly policy: Policy | undefined
+  /** ids of the recoveries that may be followed */
+  readonly accepted: readonly string[]
+  readonly signal: AbortSignal
+  readonly onCheckpoint: PublishOptions['onCheckpoint']
+  readonly onFailure: PublishOptions['onFailure']
+}
+
+/**
+ * Publishes a stream as a transparency log: the entries are the hashes of its blocks, in order. Continues an existing
+ * log, and only includes blocks that a majority of their shards has certified. Resolves when the stream is locked and
+ * completely published, when the signal aborts, or with `once` at the stream's end, with
+ * the log's newest checkpoint, if there are any blocks.
+ *
+ * @throws {InvalidLogError} if the files belong to another stream, origin or key, or are damaged
+ * @throws {RecoveryNotAcceptedError} if the stream has a new recovery whose id isn't in `recoveries`
+ * @throws {TrimmedError} if the stream's next block was deleted before it was published
+ * @throws {InvalidArgumentError} if an option is invalid, or the stream has the durability `interval`
+ */
+export async function publish (stream: Stream, options: PublishOptions): Promise<Checkpoint | undefined> {
+  const {
+    to,
+    origin,
+    keyFile,
+    policy: policyText,
+    recoveries: accepted,
+    everyMs,
+    once,
+    signal = new AbortController().signal,
+    onCheckpoint,
+    onFailure
+  } = PUBLISH_OPTIONS.of(options)
+  if (stream.settings.durability === 'interval') {
+    throw new InvalidArgumentError(
+      `publish: ${stream.name} has the durability interval, so a power failure could undo what was published. Change it to sync first`
+    )
+  }
+  if ((stream.settings.compact?.minLagMs ?? Infinity) < COMPACT_LAG_MS) {
+    throw new InvalidArgumentError(
+      `publish: ${stream.name} could be compacted before its blocks are published. First run: catenary stream alter ${stream.name} --min-lag 1h`
+    )
+  }
+  const policy = policyText == null ? undefined : parsePolicy(policyText)
+  const signer = signerOf(await loadOrMakeKey(keyFile))
+  const key: NoteKey = { name: origin, type: LOG_KEY, publicKey: publicKeyOf(signer.peerId)! }
+  let renewAtMs = 0
+  const publication: Publication = {
+    stream,
+    to,
+    signer,
+    policy,
+    accepted,
+    key,
+    signal,
+    onCheckpoint: checkpoint => {
+      renewAtMs = systemClock.nowMs() + RENEW_MS
+      onCheckpoint?.(checkpoint)
+    },
+    onFailure
+  }
+  await claim(publication)
+
+  let checkpoint: Checkpoint | undefined
+  let reached: Height = 0
+  while (!signal.aborted) {
+    let isBehind = false
+    try {
+      // asked first: no block follows the end of a locked stream
+      const isLast = once || (await stream.info({ last: 1, signal })).locked
+      const { end } = await stream.tail({ signal })
+      const round = end === 0
+        ? undefined
+        : await extend(publication, end, policy != null && systemClock.nowMs() >= renewAtMs)
+      checkpoint = round?.checkpoint
+      isBehind = round != null && round.end < end && round.end > reached
+      reached = round?.end ?? 0
+      if (!isBehind && isLast) {
+        break
+      }
+    } catch (err) {
+      if (signal.aborted) {
+        break
+      }
+      if (once || !(err instanceof CatenaryError && err.retryable)) {
+        throw err
+      }
+      onFailure?.(err)
+    }
+    if (!isBehind) {
+      await pause(systemClock, everyMs, signal).catch(() => {})
+    }
+  }
+
+  return checkpoint
+}
+
+/** Writes the log's public key, or checks that it is the same. @throws {InvalidLogError} */
+async function claim ({ to, key }: Publication): Promise<void> {
+  await to.tidy?.('')
+  const expected = formatNoteKey(key)
+  const found = await to.read(KEY_FILE)
+  if (found == null) {
+    await to.write(KEY_FILE, fromText(`${expected}\n`))
+  } else if (toText(found).trim() !== expected) {
+    throw new InvalidLogError(
+      `it has the key ${
+        toText(found).trim()
+      } instead of ${expected}. Use its origin and private key, or publish to another place`
+    )
+  }
+}
+
+/**
+ * Adds the stream's next certified blocks to the log. Returns its newest checkpoint, and the height after it.
+ *
+ * @param isRenewal - whether witnesses sign the checkpoint again if there are no new blocks
+ */
+async function extend (
+  publication: Publication,
+  end: Height,
+  isRenewal: boolean
+): Promise<{ readonly checkpoint: Checkpoint, readonly end: Height }> {
+  const { stream, to, key, signer, policy, accepted, signal, onCheckpoint, onFailure } = publication
+  const previous = await readCheckpoint(to, key)
+  const builder = await TileBuilder.resume(async path => await to.read(path), previous?.size ?? 0)
+  if (previous != null && !bytesEqual(await builder.root(), previous.root)) {
+    throw new InvalidLogError('its tiles do not have the root of its checkpoint. Restore it from a copy')
+  }
+  const recoveries = await stream.recoveries({ signal })
+  const listed = await readRecoveries(to)
+  // the list is written before the checkpoint
+  const logged = listed.filter(({ index }) => index < builder.size)
+  const added = recoveries.filter(({ id }) => logged.every(each => each.id !== id))
+  const unknown = added.find(({ id }) => !accepted.includes(id))
+  if (unknown != null) {
+    throw new RecoveryNotAcceptedError(stream.id, unknown.id, unknown.key, unknown.timestamp, unknown.cut)
+  }
+  const from = heightAfter(logged, builder.size)
+  if (added.length === 0 && from > end) {
+    throw new InvalidLogError(
+      `it has ${from} blocks, and stream ${stream.id} has ${end}. It belongs to another stream`
+    )
+  }
+
+  const until = added.at(-1)?.end ?? Math.min(end, from + ROUND_BLOCKS)
+  const height = (recoveries.find(({ resumeAt }) => resumeAt === until)?.end ?? until) - 1
+  const proof = await stream.prove({ height, signal }).catch(
+    (err: unknown) => {
+      if (err instanceof TrimmedError && err.height >= end && previous != null) {
+        return undefined // until the next block, nothing is left that shards could certify
+      }
+      throw err
+    }
+  )
+  if (proof == null) {
+    return { checkpoint: previous!, end: from }
+  }
+  const { receipt, recoveryFrame, seals } = proof
+  const used = [...seals, ...recoveryFrame == null ? [] : [{ frameBytes: recoveryFrame, certificate: receipt }]]
+  if (used.flatMap(seal => recoveryOf(seal) ?? []).some(({ id }) => recoveries.every(each => each.id !== id))) {
+    throw new BusyError(`Stream ${stream.id} has just been recovered`)
+  }
+  /** folders with new full tiles */
+  const grown = new Set<string>()
+  const adding: Adding = {
+    follow: true,
+    signal,
+    onFull: async files => {
+      await writeAll(to, files)
+      for (const path of files.keys()) {
+        grown.add(path.slice(0, path.lastIndexOf('/')))
+      }
+    }
+  }
+  const all = added.length === 0
+    ? logged
+    : await addRecoveries(publication, builder, { recoveries, added, listed }, adding)
+  await addEntries(stream, builder, { ...adding, from: heightAfter(all, builder.size), until: receipt.end })
+  if (!bytesEqual(builder.lastEntry!, receipt.hash)) {
+    throw new InvalidLogError(
+      `its last block is not that of stream ${stream.id} at height ${receipt.end - 1}. It belongs to another stream`
+    )
+  }
+  if (builder.size === previous?.size && !isRenewal) {
+    return { checkpoint: previous, end: from }
+  }
+
+  await writeAll(to, builder.partial())
+  // a power failure before this loses new files, which the next publisher writes again: it continues from the
+  // checkpoint
+  await to.sync?.()
+  for (const folder of grown) {
+    await to.tidy?.(folder)
+  }
+  const root = await builder.root()
+  const body = checkpointBody(key.name, builder.size, root)
+  const own: Checkpoint = {
+    origin: key.name,
+    size: builder.size,
+    root,
+    body,
+    signatures: [signatureLine(key, await signer.sign(fromText(body)))]
+  }
+  const tree = new TileTree(async path => await to.read(path), builder.size)
+  const checkpoint = policy == null
+    ? own
+    : await cosign(policy, { checkpoint: own, tree, known: previous?.size ?? 0, signal, onFailure })
+  await to.write(CHECKPOINT_FILE, fromText(formatCheckpoint(checkpoint)))
+  onCheckpoint?.(checkpoint)
+
+  return { checkpoint, end: heightAfter(all, builder.size) }
+}
+
+type Adding = Omit<EntriesOptions, 'from' | 'until'>
+
+interface NewRecoveries {
+  /** all of the stream's */
+  readonly recoveries: readonly Recovery[]
+  /** those that the checkpoint doesn't include */
+  readonly added: readonly Recovery[]
+  /** as in the log's file, which may have some of them from a round that wasn't completed */
+  readonly listed: readonly LoggedRecovery[]
+}
+
+/**
+ * Adds the blocks up to the seal of the last recovery, and returns the log's new list. Entries in the files that are
+ * beyond a cut stay, even if no checkpoint has them: a witness may have signed them.
+ */
+async function addRecoveries (
+  { stream, to }: Publication,
+  builder: TileBuilder,
+  { recoveries, added, listed }: NewRecoveries,
+  adding: Adding
+): Promise<LoggedRecovery[]> {
+  const read = async (path: string): Promise<Uint8Array | undefined> => await to.read(path)
+  const logged = listed.filter(({ index }) => index < builder.size)
+  const size = await storedSize(read, builder.size)
+
+  for (const { id, cut, end, resumeAt } of added) {
+    // a restore from another backup replaces the recoveries after that backup
+    const replaced = logged.slice(1 + logged.findLastIndex(each => recoveries.some(({ id }) => id === each.id)))
+    const from = Math.min(cut, ...replaced.map(each => each.from))
+    await addEntries(stream, builder, { ...adding, from: heightAfter(logged, builder.size), until: from })
+    let before = from === 0 ? undefined : builder.lastEntry
+    if (from > 0 && heightAfter(logged, builder.size) > from) {
+      const at = indexOf(logged, (logged.find(each => each.resumeAt === from)?.end ?? from) - 1)
+      before = (await readEntries(read, at, at + 1, size).next()).value
+    }
+
+    const begun = listed[logged.length]
+    await addStored(builder, read, { ...adding, until: begun?.id === id ? begun.index : size, size })
+    logged.push({ id, index: builder.size, from, end, resumeAt })
+    if (begun?.id !== id) {
+      await writeAll(to, builder.partial())
+      await to.sync?.()
+      await writeRecoveries(to, logged)
+    }
+    builder.lastEntry = before
+    await addEntries(stream, builder, { ...adding, from, until: end })
+  }
+
+  return logged
+}
+
+async function writeAll (to: LogFiles, files: ReadonlyMap<string, Uint8Array>): Promise<void> {
+  await Promise.all([...files].map(async ([path, bytes]) => {
+    await to.write(path, bytes)
+  }))
+}
+
+/**
+ * Returns a log's newest checkpoint; undefined if there is none. @throws {InvalidLogError} if the key didn't sign it
+ */
+export async function readCheckpoint (files: Pick<LogFiles, 'read'>, key: NoteKey): Promise<Checkpoint | undefined> {
+  const bytes = await files.read(CHECKPOINT_FILE)
+  if (bytes == null) {
+    return undefined
+  }
+  const checkpoint = parseCheckpoint(bytes)
+  if (checkpoint.origin !== key.name || findSignature(checkpoint.body, checkpoint.signatures, key) == null) {
+    throw new InvalidLogError(`its checkpoint is not signed by ${formatNoteKey(key)}`)
+  }
+
+  return checkpoint
+}

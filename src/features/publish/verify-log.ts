@@ -1,0 +1,105 @@
+import { bytesEqual } from '../../chain/index.js'
+import { InvalidLogError } from '../../base/errors.js'
+import { addEntries, addStored } from './entries.js'
+import { formatNoteKey } from './checkpoint.js'
+import { openLog } from './prove-in-log.js'
+import { TileBuilder } from './tiles.js'
+import { heightAfter, indexOf, readRecoveries, spansOf } from './logged-recoveries.js'
+import type { Height } from '../../chain/index.js'
+import type { Stream } from '../../client/index.js'
+import type { LogOptions } from './prove-in-log.js'
+import type { LoggedRecovery } from './logged-recoveries.js'
+
+export interface VerifiedLog {
+  readonly origin: string
+  /** the key that signed the log's checkpoint, as the log itself states it */
+  readonly key: string
+  /** number of blocks in the log */
+  readonly size: number
+  /** the first height that was compared: earlier blocks were trimmed */
+  readonly from: Height
+  /** number of entries whose blocks a recovery has cut off, and which couldn't be compared either */
+  readonly lost: number
+}
+
+/**
+ * Verifies that a published log contains the hashes of all blocks of this stream, up to the log's checkpoint, and
+ * nothing else, except for the entries that it counts as lost.
+ *
+ * @throws {InvalidLogError} if it doesn't
+ */
+export async function verifyLog (stream: Stream, options: LogOptions): Promise<VerifiedLog> {
+  const { signal } = options
+  const { files, key, checkpoint: { size, root, origin } } = await openLog(options)
+  const read = async (path: string): Promise<Uint8Array | undefined> => await files.read(path)
+  const logged = await withUnpublished(
+    stream,
+    (await readRecoveries(files)).filter(({ index }) => index < size),
+    size,
+    signal
+  )
+  const spans = spansOf(logged).filter(({ index }) => index < size)
+    .map(span => ({ ...span, to: Math.min(span.to, span.from + size - span.index) }))
+  const from = Math.min(await stream.heightOf('start', { signal }), spans.at(-1)?.to ?? 0)
+  const builder = await TileBuilder.resume(read, Math.min(size, indexOf(logged, from)), size)
+  const onFull = async (): Promise<void> => {}
+
+  for (const span of spans.filter(({ to }) => to > from)) {
+    if (builder.size < span.index) {
+      const { lastEntry } = builder
+      await addStored(builder, read, { until: span.index, size, onFull })
+      builder.lastEntry = lastEntry
+    } else if (span.from === from) {
+      builder.lastEntry = undefined // the entry before it may be lost
+    }
+    await addEntries(stream, builder, {
+      from: Math.max(from, span.from),
+      until: span.to,
+      follow: false,
+      signal,
+      onFull
+    })
+    if (builder.size < span.index + span.to - span.from) {
+      throw new InvalidLogError(`it has ${size} blocks, and stream ${stream.id} has ${builder.size}`)
+    }
+  }
+  await addStored(builder, read, { until: size, size, onFull })
+  if (!bytesEqual(await builder.root(), root)) {
+    throw new InvalidLogError(`its entries are not the blocks of stream ${stream.id}`)
+  }
+
+  return {
+    origin,
+    key: formatNoteKey(key),
+    size,
+    from,
+    lost: spans.reduce((lost, span) => lost - (span.to - span.from), size)
+  }
+}
+
+/**
+ * Returns the log's recoveries, and the first one that it doesn't have yet: the entries beyond its cut are lost, too.
+ *
+ * @throws {InvalidLogError} if the list doesn't match the stream's recoveries. No signature covers it
+ */
+async function withUnpublished (
+  stream: Stream,
+  logged: readonly LoggedRecovery[],
+  size: number,
+  signal: AbortSignal | undefined
+): Promise<readonly LoggedRecovery[]> {
+  const recoveries = await stream.recoveries({ signal })
+  const isTrue = ({ id, from, end, resumeAt }: LoggedRecovery): boolean =>
+    recoveries.some(each => each.id === id && from <= each.cut && each.end === end && each.resumeAt === resumeAt)
+  const replaced = logged.slice(1 + logged.findLastIndex(isTrue))
+  const next = recoveries.find(({ id }) => logged.every(each => each.id !== id))
+  if (next == null && replaced.length > 0) {
+    throw new InvalidLogError(
+      `it lists recovery ${replaced[0]!.id}, which stream ${stream.id} doesn't have in that form`
+    )
+  }
+
+  const from = Math.min(next?.cut ?? Infinity, ...replaced.map(each => each.from))
+
+  return next == null || from >= heightAfter(logged, size) ? logged : [...logged, { ...next, index: size, from }]
+}

@@ -1,0 +1,281 @@
+/**
+ * Asks nodes for the records of a key. No certificate can show that a record is the latest one, or that none is
+ * missing, so a majority of the newest segment's shards must give the same answer.
+ */
+import { AnySignal } from '../../../base/abort.js'
+import {
+  BrokenChainError,
+  BusyError,
+  ClosedError,
+  NotMasterError,
+  StreamLockedError,
+  StreamUnavailableError,
+  UnconfirmedError
+} from '../../../base/errors.js'
+import { bytesEqual, decodeDescriptor, hasKey, sha256, Survivor } from '../../../chain/index.js'
+import { fingerprintOf } from '../protocol/service.js'
+import { StreamBlock } from '../../../client/read/block.js'
+import { reportInvalidData } from '../../../client/read/invalid-data.js'
+import { Attempts, isRetryable, isRetryableForKnownStream, retryAfterOf } from '../../../client/routing/attempts.js'
+import { dissentersOf } from '../../../client/routing/majority-votes.js'
+import type { DescribedSegment, Height } from '../../../chain/index.js'
+import type { FindAnswer } from '../protocol/service.js'
+import type { ReaderContext } from '../../../client/read/read-plan.js'
+import type { VoteResult } from '../../../client/routing/majority-votes.js'
+import type { Trust } from '../../../client/validators.js'
+
+export interface KeyQuery {
+  readonly key: Uint8Array
+  readonly from: Height
+  /** a committed height to stop before @default the stream's end */
+  readonly to?: Height
+  readonly limit: number
+  readonly newestFirst: boolean
+  /** as for reads */
+  readonly fresh: boolean | undefined
+  readonly trust: Trust
+  /** peer id of the node to ask first, unless that is the master */
+  readonly node?: string | undefined
+}
+
+export interface KeyPage extends Pick<FindAnswer, 'horizon' | 'end' | 'hasMore'> {
+  readonly blocks: readonly StreamBlock[]
+}
+
+/** A node's answer. */
+interface Found extends FindAnswer {
+  readonly node: string
+  readonly survivors: readonly Survivor[]
+  readonly fingerprint: string
+}
+
+/** One search. Its voters may have to be asked several times. */
+export class KeyFinder {
+  readonly #context: ReaderContext
+  readonly #query: KeyQuery
+  readonly #digest: Uint8Array
+  /** the end that each shard has reported */
+  readonly #ends = new Map<string, Height>()
+
+  constructor (context: ReaderContext, query: KeyQuery) {
+    this.#context = context
+    this.#query = query
+    this.#digest = sha256(query.key)
+  }
+
+  /** @throws {UnconfirmedError} {@link StreamUnavailableError} {@link BusyError} at the client's deadline */
+  async find (signal: AbortSignal): Promise<KeyPage> {
+    const { router, metadata, proven, stream } = this.#context
+
+    return await router.complete(signal, () => metadata.unavailable(stream), async signal => {
+      const known = proven.lastKnown(stream) ?? await proven.first(this.#context, signal)
+      let found: Found | undefined
+      this.#ends.clear()
+      // each repeat follows the first answer of one more shard
+      while (found == null) {
+        found = await this.#attempt(known, signal)
+      }
+      const { survivors, horizon, end, hasMore } = found
+      const { descriptorBytes } = proven.lastKnown(stream) ?? known
+
+      return { blocks: survivors.map(survivor => StreamBlock.of(survivor, descriptorBytes)), horizon, end, hasMore }
+    })
+  }
+
+  /** Returns undefined if a shard has newer records than the first node had, which has to be asked again. */
+  async #attempt (known: DescribedSegment, signal: AbortSignal): Promise<Found | undefined> {
+    const { votes } = this.#context
+    const { to, trust } = this.#query
+    const earlierEnds = new Map(this.#ends)
+    const early = new Map<string, Promise<Found>>()
+    const first = await this.#askFirst(known, signal, node => {
+      for (const peerId of trust === 'node' ? [] : votes.firstVoters(known.descriptor.shards, node)) {
+        if (!earlierEnds.has(peerId) && !early.has(peerId)) {
+          early.set(peerId, this.#ask(peerId, { to }, signal))
+          early.get(peerId)!.catch(() => {/* the vote gets the error, if it needs this shard */})
+        }
+      }
+    })
+    if (trust === 'node') {
+      return first
+    }
+
+    const segment = await this.#segmentOf(first, known, signal)
+    const answers = new Map([[first.node, first]])
+    const voting = new AnySignal(signal)
+    const askAsOfFirst = async (peerId: string): Promise<Found> => {
+      const found = await this.#ask(peerId, { to: first.end }, signal)
+      if (to == null && found.horizon > first.end) {
+        // the record of that time may be gone, and a later one is there instead
+        throw new BusyError(`The stream was compacted beyond height ${first.end} meanwhile`)
+      }
+      return found
+    }
+    const opinionOf = async (peerId: string): Promise<Found> => {
+      const earlierEnd = earlierEnds.get(peerId)
+      if (earlierEnd != null) {
+        // a first node whose end is lower than one that was reported before it was asked hides records, or lags
+        return await (earlierEnd > first.end ? this.#ask(peerId, { to }, signal) : askAsOfFirst(peerId))
+      }
+      const own = await (early.get(peerId) ?? this.#ask(peerId, { to }, signal))
+      this.#ends.set(peerId, own.end)
+      if (own.fingerprint !== first.fingerprint && own.end > first.end) {
+        voting.abort(new ClosedError('a shard is ahead'))
+      }
+      return own.fingerprint === first.fingerprint || own.end >= first.end
+        ? own
+        : await askAsOfFirst(peerId)
+    }
+
+    try {
+      const result = await votes.take({
+        shards: segment.descriptor.shards,
+        given: { peerId: first.node, answer: first.fingerprint },
+        preferred: [...early.keys()],
+        ask: async peerId => {
+          const opinion = await opinionOf(peerId)
+          answers.set(peerId, opinion)
+          return opinion.fingerprint
+        },
+        signal: voting.signal
+      })
+      return this.#decide(segment, first, result, answers)
+    } catch (err) {
+      if (signal.aborted || err !== voting.signal.reason) {
+        throw err
+      }
+      return undefined
+    } finally {
+      voting.release()
+    }
+  }
+
+  /** Returns the majority's answer, and reports the nodes that contradict it. */
+  #decide (
+    { segment, descriptor: { shards } }: DescribedSegment,
+    first: Found,
+    result: VoteResult<string>,
+    answers: ReadonlyMap<string, Found>
+  ): Found {
+    const { stream, options } = this.#context
+    const agreeing = [...answers.values()].filter(({ fingerprint }) => fingerprint === result.answer)
+    const [winner] = agreeing
+    if (winner == null) {
+      throw [...result.failures.values()].find(err => isPause(err)) as Error ??
+        new UnconfirmedError(
+          stream,
+          ...dissentersOf(shards, result, first.fingerprint),
+          shards.length,
+          Math.max(0, first.end - 1),
+          segment
+        )
+    }
+    for (const { node, fingerprint, horizon, end, erased } of answers.values()) {
+      // honest nodes differ while an erasure, a trim or a compaction spreads
+      if (
+        fingerprint !== winner.fingerprint && horizon === winner.horizon && end === winner.end &&
+        erased === winner.erased
+      ) {
+        reportInvalidData(options, node, new BrokenChainError('most shards have other records of a key', end))
+      }
+    }
+
+    // one of them is honest, so the horizon is no lower than that of its search
+    return { ...winner, horizon: Math.max(...agreeing.map(({ horizon }) => horizon)) }
+  }
+
+  /** Asks the master, or any node if the search needs none. @param onAsk - called with each node before it is asked */
+  async #askFirst (known: DescribedSegment, signal: AbortSignal, onAsk: (node: string) => void): Promise<Found> {
+    const { router, metadata, options, stream } = this.#context
+    const { to, fresh, trust, node } = this.#query
+    const failures = new Map<string, unknown>()
+    if (to == null && fresh !== false) {
+      const attempts = new Attempts(options)
+      try {
+        return await router.withMaster(stream, attempts, signal, async ({ peer: { peerId } }) => {
+          onAsk(peerId)
+          return await this.#ask(peerId, { fresh: true }, signal)
+        })
+      } catch (err) {
+        const isOptional = fresh == null && trust === 'node' && isRetryable(err) && !(err instanceof NotMasterError)
+        if (!(err instanceof StreamLockedError) && !isOptional) {
+          const isOfOneNode = err instanceof BrokenChainError || (isRetryableForKnownStream(err) && !isPause(err))
+          throw isOfOneNode && !(err instanceof StreamUnavailableError)
+            ? metadata.unavailable(stream, attempts.failures, err)
+            : err
+        }
+      }
+    }
+
+    const holders = await metadata.holders(stream, undefined, known.descriptor.shards, signal)
+    for (const peerId of new Set([...node == null ? [] : [node], ...holders.map(({ peerId }) => peerId)])) {
+      try {
+        onAsk(peerId)
+        return await this.#ask(peerId, { to }, signal)
+      } catch (err) {
+        signal.throwIfAborted()
+        failures.set(peerId, err)
+      }
+    }
+    const errors = [...failures.values()]
+
+    throw errors.find(err => isPause(err) || !isRetryable(err)) as Error ??
+      metadata.unavailable(stream, failures, errors[0])
+  }
+
+  /** Returns the newest proven segment, once the one that a node names is proven. */
+  async #segmentOf (
+    { descriptorBytes }: Found,
+    known: DescribedSegment,
+    signal: AbortSignal
+  ): Promise<DescribedSegment> {
+    const { proven, stream } = this.#context
+    if (descriptorBytes != null && !bytesEqual(descriptorBytes, known.descriptorBytes)) {
+      const claimed = decodeDescriptor(descriptorBytes)
+      await proven.followRecovery(this.#context, claimed, signal)
+      await proven.at(this.#context, claimed.number, signal)
+    }
+
+    return proven.lastKnown(stream) ?? known
+  }
+
+  /** @throws {BrokenChainError} if the node returns anything that wasn't asked for */
+  async #ask (
+    node: string,
+    { to, fresh = false }: { readonly to?: Height | undefined, readonly fresh?: boolean },
+    signal: AbortSignal
+  ): Promise<Found> {
+    const { connector, router, metadata, options, stream } = this.#context
+    const { key, from, limit, newestFirst } = this.#query
+    const request = { stream, key: this.#digest, from, to, limit, newestFirst, fresh, isForwarded: false }
+    const answer = await router.ask(
+      metadata.peer(node),
+      async (peer, signal) => await connector.find(peer, request, signal),
+      signal
+    )
+
+    try {
+      const survivors = answer.records.map(({ survivor, height }) => new Survivor(survivor, height))
+      const ascending = newestFirst ? survivors.toReversed() : survivors
+      const isRight = ({ height, data }: Survivor, index: number): boolean =>
+        height >= (index === 0 ? from : ascending[index - 1]!.height + 1) && height < answer.end &&
+        hasKey(data, key)
+      if (
+        answer.end !== (to ?? answer.end) || survivors.length > limit || (answer.hasMore && survivors.length === 0) ||
+        !ascending.every(isRight)
+      ) {
+        throw new BrokenChainError('they are not the requested ones', answer.end)
+      }
+      return { ...answer, node, survivors, fingerprint: fingerprintOf(answer) }
+    } catch (cause) {
+      const err = new BrokenChainError(`invalid records of a key: ${(cause as Error).message}`, answer.end)
+      reportInvalidData(options, node, err)
+      throw err
+    }
+  }
+}
+
+/** Returns true for an error that asks the client to wait: a quota is used up, or keys are being indexed. */
+function isPause (err: unknown): boolean {
+  return retryAfterOf([err]) > 0
+}

@@ -1,0 +1,108 @@
+/** Reads the records of one key, with the options of any other read. */
+import { MissedDeletesError, TrimmedError } from '../../../base/errors.js'
+import { firstKeptBy, hasKey, startHeightOf } from '../../../chain/index.js'
+import { FOUND_MAX } from '../../../chain/pb/options.pb.js'
+import { checkOrder } from '../../../client/read/read-options.js'
+import { KeyFinder } from './key-finder.js'
+import type { Height } from '../../../chain/index.js'
+import type { StreamBlock } from '../../../client/read/block.js'
+import type { ReadOptions, STREAM_OPTIONS } from '../../../client/read/read-options.js'
+import type { ReaderContext } from '../../../client/read/read-plan.js'
+import type { From } from '../../../client/validators.js'
+import type { KeyPage, KeyQuery } from './key-finder.js'
+
+/** What a read by key needs from its stream. */
+export interface KeyedSource {
+  heightOf(position: From, options: { readonly signal: AbortSignal }): Promise<Height>
+  stream(options: ReadOptions): AsyncIterable<StreamBlock>
+}
+
+/**
+ * Yields the records of a key: those that exist by the nodes' indexes, and with `follow` later ones by an ordinary
+ * read.
+ *
+ * @throws {TrimmedError} if the read begins below the stream's start, or the start overtakes it
+ * @throws {MissedDeletesError} if it resumes, and a compaction has dropped tombstones after its position
+ */
+export async function* readByKey (
+  context: ReaderContext,
+  source: KeyedSource,
+  options: ReturnType<typeof STREAM_OPTIONS.of> & { readonly key: Uint8Array },
+  signal: AbortSignal
+): AsyncGenerator<StreamBlock, void, undefined> {
+  const { key, from = 'start', after, last, follow, fresh, node, trust = context.options.trust } = options
+  const find = async (query: Pick<KeyQuery, 'from' | 'to' | 'limit' | 'newestFirst'>): Promise<KeyPage> =>
+    await new KeyFinder(context, { key, fresh, trust, node, ...query }).find(signal)
+  const until = options.until == null ? Infinity : await source.heightOf(options.until, { signal })
+  /** undefined: wherever the stream starts */
+  let next = after != null
+    ? await source.heightOf(after, { signal }) + 1
+    : from === 'start'
+    ? undefined
+    : await source.heightOf(from, { signal })
+  checkOrder(after == null ? next : undefined, until, 'until')
+
+  // a majority confirms the latest record, and so that nothing before this end is hidden
+  const findLatest = async (): Promise<KeyPage> => await find({ from: 0, limit: 1, newestFirst: true })
+  const latest = await findLatest()
+  let to = Math.min(until, latest.end)
+  const isResumed = after != null || (next != null && from !== 0 && !(from instanceof Date))
+  const began = options.horizon ?? (isResumed ? 0 : latest.horizon)
+  if (last != null) {
+    next = to
+    for (let missing = last, hasMore = true; missing > 0 && hasMore;) {
+      const page = await find({ from: 0, to: next, limit: Math.min(missing, FOUND_MAX), newestFirst: true })
+      next = page.blocks.at(-1)?.height ?? next
+      missing -= page.blocks.length
+      hasMore = page.hasMore
+    }
+  }
+
+  let left = options.limit === 0 ? Infinity : options.limit
+  for (let hasMore = true; hasMore && left > 0 && (next ?? 0) < to;) {
+    const page = await find({ from: next ?? 0, to, limit: Math.min(left, FOUND_MAX), newestFirst: false })
+    if (next != null && next < page.horizon) {
+      await checkKept(context, next, began, signal)
+    }
+    if (to < Math.min(until, page.horizon)) {
+      // a record after the end may have replaced those before it
+      const { end } = await findLatest()
+      if (end > to) {
+        to = Math.min(until, end)
+        continue
+      }
+    }
+    yield* page.blocks
+    left -= page.blocks.length
+    hasMore = page.hasMore
+    next = hasMore ? page.blocks.at(-1)!.height + 1 : to
+  }
+
+  if (follow && left > 0 && until > to) {
+    const rest = { from: Math.max(next ?? 0, to), until: options.until == null ? undefined : until }
+    for await (const block of source.stream({ ...rest, follow, node, trust, signal })) {
+      if (hasKey(block.data, key)) {
+        yield block
+        if (--left === 0) {
+          return
+        }
+      }
+    }
+  }
+}
+
+/**
+ * Checks a position below the horizon against the stream's seals.
+ *
+ * @param began - the horizon when the reader began
+ * @throws {TrimmedError} {@link MissedDeletesError}
+ */
+async function checkKept (context: ReaderContext, height: Height, began: Height, signal: AbortSignal): Promise<void> {
+  const { descriptor, segment } = await context.proven.newest(context, signal)
+  if (height < startHeightOf(descriptor)) {
+    throw new TrimmedError(context.stream, startHeightOf(descriptor), firstKeptBy(descriptor, segment)!.id)
+  }
+  if ((descriptor.compacted?.deletesEnd ?? 0) > Math.max(began, height)) {
+    throw new MissedDeletesError(context.stream, height)
+  }
+}

@@ -1,0 +1,125 @@
+import { AnySignal } from '../../../base/abort.js'
+import { ClosedError } from '../../../base/errors.js'
+import { toHex } from '../../../chain/index.js'
+import { tableKeyOf } from './table-watch.js'
+import type { StreamBlock } from '../../../client/read/block.js'
+import type { TableChange, TableKey } from './table-watch.js'
+
+/** Begins the names of keys that aren't UTF-8: no decoded text has half of a surrogate pair. */
+const BYTES_MARK = '\ud800'
+
+/**
+ * A table in memory: a read-only map from each key to its latest record. It follows the stream, so it lags a moment
+ * behind writes, and longer while the stream is unavailable. If it can't follow any longer, every use throws the
+ * reason.
+ */
+export class TableView implements Iterable<[TableKey, StreamBlock]> {
+  readonly #following: AnySignal
+  #records = new Map<string, StreamBlock>()
+  #ended: Promise<void> = Promise.resolve()
+  #failure: { readonly err: unknown } | undefined
+
+  private constructor (signal: AbortSignal | undefined) {
+    this.#following = new AnySignal(signal)
+  }
+
+  /** Resolves at the first `ready`. @internal */
+  static async open (
+    watch: (signal: AbortSignal) => AsyncIterable<TableChange>,
+    signal: AbortSignal | undefined
+  ): Promise<TableView> {
+    const view = new TableView(signal)
+    const ready = Promise.withResolvers<void>()
+    view.#ended = view.#follow(watch(view.#following.signal), ready.resolve).catch((err: unknown) => {
+      view.#failure = { err }
+      ready.reject(err)
+    }).finally(() => {
+      view.#following.release()
+    })
+    await ready.promise
+
+    return view
+  }
+
+  get size (): number {
+    return this.#current.size
+  }
+
+  get (key: TableKey): StreamBlock | undefined {
+    return this.#current.get(nameOf(key))
+  }
+
+  has (key: TableKey): boolean {
+    return this.#current.has(nameOf(key))
+  }
+
+  *keys (): Generator<TableKey, void, undefined> {
+    for (const [key] of this.entries()) {
+      yield key
+    }
+  }
+
+  values (): IterableIterator<StreamBlock> {
+    return this.#current.values()
+  }
+
+  *entries (): Generator<[TableKey, StreamBlock], void, undefined> {
+    for (const [name, block] of this.#current) {
+      yield [name.startsWith(BYTES_MARK) ? block.record().key! : name, block]
+    }
+  }
+
+  forEach (call: (block: StreamBlock, key: TableKey, view: this) => void): void {
+    for (const [key, block] of this.entries()) {
+      call(block, key, this)
+    }
+  }
+
+  [Symbol.iterator] (): Generator<[TableKey, StreamBlock], void, undefined> {
+    return this.entries()
+  }
+
+  /** Stops following the stream. */
+  async close (): Promise<void> {
+    const err = new ClosedError('the view is closed', { retryable: false })
+    this.#following.abort(err)
+    await this.#ended
+    this.#failure ??= { err }
+    this.#records = new Map()
+  }
+
+  get #current (): ReadonlyMap<string, StreamBlock> {
+    if (this.#failure != null) {
+      throw this.#failure.err
+    }
+
+    return this.#records
+  }
+
+  /** After a reset, the old content stays visible until the new one is complete. */
+  async #follow (changes: AsyncIterable<TableChange>, onReady: () => void): Promise<void> {
+    let records = new Map<string, StreamBlock>()
+    for await (const change of changes) {
+      switch (change.type) {
+        case 'put':
+          records.set(nameOf(change.key), change.block.detached())
+          break
+        case 'delete':
+          records.delete(nameOf(change.key))
+          break
+        case 'reset':
+          records = new Map()
+          break
+        case 'ready':
+          this.#records = records
+          onReady()
+      }
+    }
+  }
+}
+
+function nameOf (given: TableKey): string {
+  const key = typeof given === 'string' ? given : tableKeyOf(given)
+
+  return typeof key === 'string' ? key : BYTES_MARK + toHex(key)
+}

@@ -1,0 +1,80 @@
+/** The command that compacts a stream, and the flags of the setting `compact`. */
+import { formatRetention } from '../../../cli/retention.js'
+import { durationOption } from '../../../cli/arguments.js'
+import { defineCommand } from '../../../cli/command.js'
+import { nameOf, openAny } from '../../../cli/open-stream.js'
+import { formatCount, formatSize, formatTime } from '../../../cli/sizes.js'
+import { UsageError } from '../../../cli/usage-error.js'
+import type { Compact } from '../../../chain/index.js'
+import type { CompactionState, CompactOptions } from '../../../client/index.js'
+import type { Syntax } from '../../../cli/syntax.js'
+
+export interface CompactArguments {
+  readonly compact?: boolean | undefined
+  readonly minLag?: number | undefined
+  readonly maxLag?: number | undefined
+  readonly tombstones?: number | undefined
+}
+
+export const compactCommand = defineCommand(
+  'compact <name>',
+  'compact a stream now: keep only the latest record of each key',
+  {
+    options: cli => cli.positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" }),
+    run: ({ name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
+      const stream = await openAny(client, name, signal)
+      const results = [await stream.compact({ signal })].flat()
+      const [bytesBefore, bytesAfter, records] = (['bytesBefore', 'bytesAfter', 'records'] as const)
+        .map(field => results.reduce((sum, result) => sum + result[field], 0)) as [number, number, number]
+      await output.summary({ name: nameOf(stream), stream: stream.id, bytesBefore, bytesAfter, records }, [
+        `compacted ${nameOf(stream)} to ${formatCount(records, 'record')}: ${formatSize(bytesBefore)} before, ${
+          formatSize(bytesAfter)
+        } now`
+      ])
+    }
+  }
+)
+
+/** Adds the flags of the setting `compact`. */
+export function withCompact<T> (cli: Syntax<T>): Syntax<T & CompactArguments> {
+  const lag = { min: '2m', max: '3650d', unit: 'h' } as const
+
+  return cli
+    .option('compact', { type: 'boolean', describe: 'keep only the latest record of each key; implies --key-index' })
+    .option('min-lag', durationOption(lag, "with compaction: younger records aren't compacted. The default is 2m"))
+    .option('max-lag', durationOption(lag, 'with compaction: the longest wait for it. The default is 7d'))
+    .option(
+      'tombstones',
+      durationOption(
+        { ...lag, min: '0s' },
+        'with compaction: how long tombstones stay after their first one. The default is 1d'
+      )
+    )
+}
+
+/** Returns the setting that the flags give; undefined without any. @param present - the stream's setting so far */
+export function compactOf (
+  { compact, minLag, maxLag, tombstones }: CompactArguments,
+  present?: Compact
+): boolean | CompactOptions | undefined {
+  const given = Object.entries({ minLagMs: minLag, maxLagMs: maxLag, tombstoneMs: tombstones }).filter(([, ms]) =>
+    ms != null
+  )
+  if (given.length > 0 && !(compact ?? present != null)) {
+    throw new UsageError('--min-lag, --max-lag and --tombstones need --compact')
+  }
+
+  return given.length > 0 || compact === true ? { ...present, ...Object.fromEntries(given) } : compact
+}
+
+export function describeCompact ({ minLagMs, maxLagMs, tombstoneMs }: Compact): string {
+  const [min, max, kept] = [minLagMs, maxLagMs, tombstoneMs].map(ageMs =>
+    ageMs === 0 ? '0s' : formatRetention({ ageMs, bytes: 0, segments: 0 })
+  )
+
+  return `after ${min} to ${max}, tombstones stay for ${kept}`
+}
+
+export function describeCompaction ({ horizon, records, bytes, time }: CompactionState): string {
+  return `below height ${horizon}, at ${formatTime(time)}: ${formatCount(records, 'record')} in ${formatSize(bytes)}`
+}

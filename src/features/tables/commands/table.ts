@@ -1,0 +1,151 @@
+/** The commands that use a stream as a table: the latest record of each key. */
+import { writeFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { encodeProof } from '../../../chain/index.js'
+import { numberOption, textOption } from '../../../cli/arguments.js'
+import { defineCommand } from '../../../cli/command.js'
+import { checkWhole, openAny } from '../../../cli/open-stream.js'
+import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../../../cli/records.js'
+import { UsageError } from '../../../cli/usage-error.js'
+import { blockAsObject } from '../../../cli/commands/read.js'
+import type { AppendResult, StreamBlock, Table } from '../../../client/index.js'
+import type { ClusterContext } from '../../../cli/command.js'
+import type { Syntax } from '../../../cli/syntax.js'
+import type { Output } from '../../../cli/terminal.js'
+
+const NEWLINE = Buffer.from('\n')
+/** number of records that `list` prints with one write */
+const LINES_AT_ONCE = 1024
+
+const nameArgument = { type: 'string', demandOption: true, describe: "the stream's name or id" } as const
+const ifHeightOption = numberOption(
+  { min: 0, max: Number.MAX_SAFE_INTEGER, whole: true },
+  "fail unless the key's latest record has this height"
+)
+
+function withKey (cli: Syntax): Syntax<{ name: string, recordKey: string }> {
+  return cli
+    .positional('name', nameArgument)
+    .positional('record-key', { type: 'string', demandOption: true, describe: 'the key' })
+}
+
+export const command = defineCommand('table', 'get, put and watch the latest value of each key', {
+  commands: [
+    defineCommand('get <name> <record-key>', 'print the value of a key; fails if it has none', {
+      options: cli =>
+        withKey(cli).option('proof', textOption('file for a proof that the record is in the stream, for verify-proof')),
+      run: ({ name, recordKey, proof: file }) => async context => {
+        const { terminal: { cwd, interrupt: signal }, output } = context
+        const table = await openTable(context, name)
+        const proven = file == null ? undefined : await table.get(recordKey, { proof: true, signal })
+        const block = file == null ? await table.get(recordKey, { signal }) : proven
+        if (block == null) {
+          throw new Error(`${name} has no value for the key ${recordKey}`)
+        }
+        if (proven != null) {
+          await writeFile(resolve(cwd, file!), encodeProof(proven.proof)).catch((err: unknown) => {
+            throw new InvalidArgumentError(`--proof: could not write the file: ${(err as Error).message}`, {
+              cause: err
+            })
+          })
+        }
+        await output.write(output.isJson ? jsonLine(block) : Buffer.concat([valueOf(block, true), NEWLINE]))
+      }
+    }),
+    defineCommand('put <name> <record-key> <value>', 'set the value of a key', {
+      options: cli =>
+        withKey(cli)
+          .positional('value', { type: 'string', demandOption: true, describe: 'the value' })
+          .option('if-absent', { type: 'boolean', default: false, describe: 'fail if the key has a value' })
+          .option('if-height', ifHeightOption),
+      run: ({ name, recordKey, value, ifAbsent, ifHeight }) => {
+        if (ifAbsent && ifHeight != null) {
+          throw new UsageError("--if-absent can't be combined with --if-height")
+        }
+        return async context => {
+          const options = { ...ifHeight == null ? { ifAbsent } : { ifHeight }, signal: context.terminal.interrupt }
+          await report(await (await openTable(context, name)).put(recordKey, value, options), context.output)
+        }
+      }
+    }),
+    defineCommand('delete <name> <record-key>', 'delete a key by writing a tombstone', {
+      options: cli => withKey(cli).option('if-height', ifHeightOption),
+      run: ({ name, recordKey, ifHeight }) => async context => {
+        const options = { ...ifHeight == null ? {} : { ifHeight }, signal: context.terminal.interrupt }
+        await report(await (await openTable(context, name)).delete(recordKey, options), context.output)
+      }
+    }),
+    defineCommand('list <name>', 'print all keys with their values, ordered by key', {
+      options: cli =>
+        cli
+          .positional('name', nameArgument)
+          .option('format', {
+            ...textOption(`format of a line: ${FORMAT_WORDS}`, checkFormat),
+            defaultDescription: '%k\\t%v'
+          }),
+      run: ({ name, format, json }) => {
+        if (format != null && json) {
+          throw new UsageError("--format can't be combined with --json")
+        }
+        return async context => {
+          await list(await openTable(context, name), format ?? '%k\\t%v', context)
+        }
+      }
+    }),
+    defineCommand('watch <name>', 'print the changes that lead to the table, then "ready", then each new change', {
+      options: cli => cli.positional('name', nameArgument),
+      run: ({ name }) => async context => {
+        const { interrupt: signal } = context.terminal
+        await watch(await openTable(context, name), context).catch((err: unknown) => {
+          if (!signal.aborted) {
+            throw err
+          }
+        })
+      }
+    })
+  ]
+})
+
+async function openTable ({ client, terminal }: ClusterContext, name: string): Promise<Table> {
+  const stream = await openAny(client, name, terminal.interrupt)
+  checkWhole(stream, 'a table')
+
+  return stream.table()
+}
+
+/** Prints the height of a new record, which the next `--if-height` needs. */
+async function report ({ height, token, timestamp }: AppendResult, output: Output): Promise<void> {
+  await output.result({ height, token, timestamp }, String(height))
+}
+
+async function list (table: Table, format: string, { terminal, output }: ClusterContext): Promise<void> {
+  const view = await table.view({ signal: terminal.interrupt })
+  const records = Array.from(view.values(), block => ({ block, key: block.record().key! }))
+  await view.close()
+  records.sort((a, b) => Buffer.compare(a.key, b.key))
+
+  const print = parseFormat(format)
+  for (let at = 0; at < records.length && !terminal.stdout.destroyed; at += LINES_AT_ONCE) {
+    const lines = records.slice(at, at + LINES_AT_ONCE)
+      .flatMap(({ block }) => output.isJson ? [jsonLine(block)] : [print(block, true) as Uint8Array, NEWLINE])
+    await output.write(Buffer.concat(lines))
+  }
+}
+
+async function watch (table: Table, { terminal, output }: ClusterContext): Promise<void> {
+  const formats = { put: parseFormat('put\\t%k\\t%v\\n'), delete: parseFormat('delete\\t%k\\n') }
+  for await (const change of table.watch({ signal: terminal.interrupt })) {
+    const { type } = change
+    await ('block' in change
+      ? output.write(output.isJson ? jsonLine(change.block, { type }) : formats[change.type](change.block, true))
+      : output.result({ type }, type))
+    if (terminal.stdout.destroyed) {
+      return
+    }
+  }
+}
+
+function jsonLine (block: StreamBlock, more = {}): Buffer {
+  return Buffer.from(`${JSON.stringify({ ...more, ...blockAsObject(block, true) })}\n`)
+}

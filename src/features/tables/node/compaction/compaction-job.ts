@@ -1,0 +1,160 @@
+import { CompactionError } from '../../../../base/errors.js'
+import { BlockKind, bytesEqual, decodeCompanionBlock, decodeDescriptor, hashToId, idToHash } from '../../../../chain/index.js'
+import { audit } from '../../rules/audit.js'
+import { Marks } from '../../rules/marks.js'
+import { checkCompactable } from '../../../../node/services/erasable.js'
+import type { Clock } from '../../../../base/clock.js'
+import type { CompactionPlan, DescribedSegment, Frame, GenerationManifest, Height } from '../../../../chain/index.js'
+import type { Stream } from '../../../../client/index.js'
+import type { Audit } from '../../rules/audit.js'
+import type { CompactionInput } from '../../rules/marks.js'
+
+/** A compaction works for this long, in ms, and then pauses as long: it takes at most half of the event loop. */
+const SLICE_MS = 5
+/** the longest pause, in ms: a longer slice has mostly waited for others */
+const PAUSE_MS_MAX = 20
+
+/** A plan or a manifest with its place in the companion. */
+export interface CompanionEntry {
+  readonly height: Height
+  readonly hash: Uint8Array
+  readonly plan?: CompactionPlan
+  readonly manifest?: GenerationManifest
+}
+
+/** Returns the plan or the manifest at a height of a companion; undefined if another block or none is there. */
+export async function entryAt (
+  companion: Stream,
+  height: Height,
+  signal: AbortSignal
+): Promise<CompanionEntry | undefined> {
+  for await (const batch of companion.frames({ from: height, until: height + 1, fresh: true, signal })) {
+    const [block] = batch.blocks()
+    if (block?.sequence === 0) {
+      const entry = { height, hash: Uint8Array.from(block.hash), ...decodeCompanionBlock(block.data, height) }
+      // trimming only protects the plans that begin a segment
+      return entry.plan == null || decodeDescriptor(batch.descriptorBytes!).baseHeight === height ? entry : undefined
+    }
+  }
+
+  return undefined
+}
+
+/** The passes over a stream and its companion that the master and the voters of a compaction have in common. */
+export class CompactionJob {
+  readonly #node: { readonly self: string, readonly clock: Clock }
+  readonly #source: Stream
+  readonly #base: DescribedSegment
+  readonly #signal: AbortSignal
+  #sliceMs: number
+
+  /** @param base - a proven segment of the source, whose descriptor the plan is for */
+  constructor (
+    node: { readonly self: string, readonly clock: Clock },
+    source: Stream,
+    base: DescribedSegment,
+    signal: AbortSignal
+  ) {
+    this.#node = node
+    this.#source = source
+    this.#base = base
+    this.#signal = signal
+    this.#sliceMs = node.clock.nowMs()
+  }
+
+  /**
+   * @throws {CompactionError} if the plan's horizon isn't a segment of the stream
+   * @throws {InvalidArgumentError} if a record below it isn't erasable
+   */
+  async mark (plan: CompactionPlan): Promise<Marks> {
+    const { descriptor: { firstKept, compacted, number } } = this.#base
+    const { horizon } = plan
+    const isInRange = horizon.number >= Math.max(1, firstKept?.number ?? 0) && horizon.number <= number
+    const proven = isInRange ? await this.#source.provenSegment(this.#signal, horizon.number) : undefined
+    if (proven?.segment !== horizon.id || proven.descriptor.baseHeight !== horizon.height) {
+      throw new CompactionError(`the plan's horizon at height ${horizon.height} is not a segment of the stream`)
+    }
+    await checkCompactable(this.#source, this.#base.descriptor, horizon.number, this.#signal)
+    const generation = compacted == null ? undefined : this.#source.generationOf(this.#base)
+    const input: CompactionInput = {
+      generation: () => this.#framesOf(generation?.parts(0, Infinity, this.#signal) ?? []),
+      dirty: () => this.#dirty(firstKept?.height ?? 0, plan)
+    }
+
+    return await Marks.of(input, plan)
+  }
+
+  /** Compares the blocks after a plan with its survivors. @throws {CompactionError} */
+  async audit (marks: Marks, companion: Stream, { height, hash }: CompanionEntry, until: Height): Promise<Audit> {
+    const batches = companion.frames({
+      from: height + 1,
+      until,
+      fresh: true,
+      node: this.#node.self,
+      signal: this.#signal
+    })
+
+    return await audit(marks, hash, this.#linked(this.#framesOf(batches), { end: height + 1, lastHash: hash }, until))
+  }
+
+  /** Yields the frames that continue a chain. */
+  async *#linked (
+    frames: AsyncIterable<Frame>,
+    before: Pick<Frame, 'end' | 'lastHash'>,
+    until: Height
+  ): AsyncGenerator<Frame, void, undefined> {
+    let last = before
+    for await (const frame of frames) {
+      if (frame.end > last.end && frame.height < until) {
+        if (!bytesEqual(frame.prevHash, last.lastHash)) {
+          throw new CompactionError(`the companion's chain is broken at height ${frame.height}`)
+        }
+        yield last = frame
+      }
+    }
+  }
+
+  async *#framesOf (
+    groups: AsyncIterable<{ readonly frames: readonly Frame[] }> | readonly never[]
+  ): AsyncGenerator<Frame, void, undefined> {
+    for await (const { frames } of groups) {
+      yield* frames
+      await this.#pace()
+    }
+  }
+
+  async *#dirty (
+    from: Height,
+    { horizon }: CompactionPlan
+  ): AsyncGenerator<{ frame: Frame, segment: Uint8Array }, void, undefined> {
+    if (from === horizon.height) {
+      return
+    }
+    let last: Frame | undefined
+    const range = { from, until: horizon.height, node: this.#node.self, signal: this.#signal }
+    for await (const batch of this.#source.frames(range)) {
+      const segment = idToHash(batch.segment)
+      for (
+        const frame of batch.frames.filter(({ height }) => height >= (last?.end ?? from) && height < horizon.height)
+      ) {
+        last = frame
+        if (frame.kind === BlockKind.data) {
+          yield { frame, segment }
+        }
+      }
+      await this.#pace()
+    }
+    if (last == null || hashToId(last.lastHash) !== horizon.id) {
+      throw new CompactionError(`the stream could not be read up to the horizon at height ${horizon.height}`)
+    }
+  }
+
+  async #pace (): Promise<void> {
+    const { clock } = this.#node
+    const workedMs = clock.nowMs() - this.#sliceMs
+    if (workedMs >= SLICE_MS) {
+      await clock.delay(Math.min(PAUSE_MS_MAX, Math.floor(workedMs)), this.#signal)
+      this.#sliceMs = clock.nowMs()
+    }
+  }
+}

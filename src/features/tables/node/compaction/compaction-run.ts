@@ -1,0 +1,333 @@
+/** One compaction on the stream's master, from the marking to the seal that commits it. */
+import { unlessAborted } from '../../../../base/abort.js'
+import { withDeadline } from '../../../../base/deadline.js'
+import { BusyError, CatenaryError, CompactionError, DeadlineError, NotMasterError } from '../../../../base/errors.js'
+import {
+  baseOfPlan,
+  BLOCK_BYTES_MAX,
+  bytesEqual,
+  companionName,
+  decodeSealFrame,
+  isPlanFor,
+  majority,
+  SealReason,
+  voteBytes
+} from '../../../../chain/index.js'
+import { generationOf } from '../../rules/audit.js'
+import { expiredAt } from '../../rules/schedule.js'
+import { companionSettings, plansIn } from './companion.js'
+import { CompactionJob, entryAt } from './compaction-job.js'
+import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
+import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
+import type { Clock } from '../../../../base/clock.js'
+import type {
+  CheckedGeneration,
+  CompactionPlan,
+  DescribedSegment,
+  FirstKept,
+  Height,
+  Shard,
+  ShardSignature,
+  Signer,
+  StreamId,
+  VerifySignature
+} from '../../../../chain/index.js'
+import type { Client, Stream } from '../../../../client/index.js'
+import type { CatalogActor } from '../../../../cluster/catalog.js'
+import type { Marks } from '../../rules/marks.js'
+import type { Storage } from '../../../../storage/segment-store.js'
+import type { NodePeers } from '../../../../node/node-peers.js'
+import type { StreamCreator } from '../../../../node/services/stream-creator.js'
+import type { CompanionEntry } from './compaction-job.js'
+import type { CompanionWriter } from './companion-writer.js'
+
+/** most bytes of survivors that aren't acknowledged */
+const IN_FLIGHT_BYTES = 4 * 1024 * 1024
+const REQUEST_MS = 5_000
+/** how long a voter may be unable to answer, and how long the next segment may take to open here, in ms */
+const PATIENCE_MS = 10_000
+const RETRY_MS = 50
+
+export interface CompactionRunOptions {
+  readonly self: string
+  readonly signer: Signer
+  readonly verify: VerifySignature
+  readonly storage: Pick<Storage, 'incarnation' | 'roomBytes'>
+  readonly shards: Pick<ShardManager, 'tail' | 'untilSealIsKnown'>
+  readonly catalog: Pick<CatalogActor, 'byName'>
+  readonly creator: Pick<StreamCreator, 'createCompanion'>
+  readonly peers: Pick<NodePeers, 'checkCompaction' | 'room' | 'isUp'>
+  readonly client: Client
+  readonly clock: Clock
+}
+
+/** What the compactor asks of a run. */
+export interface CompactionOrder {
+  readonly horizon: FirstKept
+  /** a plan that an earlier master has begun is only finished if it reaches this height */
+  readonly horizonMin: Height
+  /** the plans up to this height in the companion have failed */
+  readonly failedTo: Height
+  /** returns false if the result isn't worth writing it */
+  readonly isWorth: (marks: Marks) => boolean
+  /** @throws if the stream must not be compacted now */
+  readonly checkAllowed: () => void
+}
+
+/** Returns the owner of a stream's open segment. Waits for it after a seal. @throws {NotMasterError} */
+export async function masteredTail (
+  { shards, clock }: Pick<CompactionRunOptions, 'shards' | 'clock'>,
+  stream: StreamId,
+  signal: AbortSignal
+): Promise<SegmentOwner> {
+  for (const untilMs = clock.nowMs() + PATIENCE_MS;; await clock.delay(RETRY_MS, signal)) {
+    const owner = shards.tail(stream)
+    if (owner?.role === 'master' && owner.certificate == null && !owner.status.sealAppended) {
+      return owner
+    }
+    if (owner == null || (owner.role !== 'master' && owner.master != null) || clock.nowMs() >= untilMs) {
+      throw new NotMasterError(stream, owner?.master)
+    }
+  }
+}
+
+export class CompactionRun {
+  /** the height of its plan in the companion, once there is one */
+  planHeight: Height | undefined
+  readonly #options: CompactionRunOptions
+  readonly #base: DescribedSegment
+  readonly #order: CompactionOrder
+  readonly #signal: AbortSignal
+
+  constructor (options: CompactionRunOptions, owner: SegmentOwner, order: CompactionOrder, signal: AbortSignal) {
+    const { stream, segment, descriptor, store: { header: { descriptorBytes } } } = owner
+    this.#options = options
+    this.#base = { stream, segment, descriptor, descriptorBytes }
+    this.#order = order
+    this.#signal = signal
+  }
+
+  /**
+   * Returns the generation that it has committed; undefined if it wasn't worth it.
+   *
+   * @throws {CompactionError} if the plan can't be finished; other errors if it can be resumed
+   */
+  async run (): Promise<CheckedGeneration | undefined> {
+    const { client, clock } = this.#options
+    const { stream, descriptor } = this.#base
+    const signal = this.#signal
+    const job = new CompactionJob(this.#options, await client.openStream(stream, { signal }), this.#base, signal)
+    const begun = await this.#begunPlan()
+    const plan = begun?.plan ??
+      { ...baseOfPlan(descriptor), horizon: this.#order.horizon, ...expiredAt(descriptor, clock.nowMicros()) }
+    this.planHeight = begun?.height
+    const marks = await job.mark(plan)
+    if (begun == null && !this.#order.isWorth(marks)) {
+      return undefined
+    }
+
+    const companion = await this.#companion()
+    const first = begun ?? await this.#writePlan(companion, plan, marks)
+    this.planHeight = first.height
+    await this.#copy(companion, first, marks)
+    // it checks like every voter, because another node may have written under the plan's producer
+    const audit = await job.audit(marks, companion, first, (await companion.tail({ signal })).end)
+    const { height: manifestHeight, hash: manifestHash } = await this.#append(companion, { manifest: audit.manifest })
+    const place = { companion: companion.id, planHeight: first.height, manifestHeight, manifestHash }
+    const generation = generationOf(descriptor, plan, audit, place)
+    await this.#commit(plan, generation)
+
+    return generation
+  }
+
+  /** Returns the last plan in the companion, if it can still be finished. */
+  async #begunPlan (): Promise<CompanionEntry | undefined> {
+    const { catalog, client, clock } = this.#options
+    const { descriptor } = this.#base
+    const named = catalog.byName(companionName(descriptor.settings.name))
+    const from = Math.max(this.#order.failedTo, descriptor.compacted?.manifestHeight ?? -1) + 1
+    const signal = this.#signal
+    const companion = named && await client.openStream(named.stream, { signal })
+    const segments = (await companion?.info({ signal }))?.segments.filter(({ baseHeight }) => baseHeight >= from) ?? []
+    const last = companion && (await plansIn(companion, segments, signal)).at(-1)
+    const { dropBelow, expiredBefore } = expiredAt(descriptor, clock.nowMicros())
+    const { plan } = last ?? {}
+
+    // any node can write a plan
+    return plan != null && isPlanFor(plan, descriptor) && plan.dropBelow <= dropBelow &&
+        plan.expiredBefore <= expiredBefore && plan.horizon.height >= this.#order.horizonMin &&
+        plan.horizon.height <= this.#order.horizon.height
+      ? last
+      : undefined
+  }
+
+  async #companion (): Promise<Stream> {
+    const { creator, client } = this.#options
+    const { stream, descriptor: { settings } } = this.#base
+
+    return await client.openStream(await creator.createCompanion(stream, companionSettings(settings)), {
+      signal: this.#signal
+    })
+  }
+
+  async #writePlan (companion: Stream, plan: CompactionPlan, { bytes }: Marks): Promise<CompanionEntry> {
+    const signal = this.#signal
+    await companion.tendCompanion(true, signal)
+    await this.#checkRoom((await companion.provenDescriptor(signal)).shards, bytes)
+
+    return await this.#append(companion, { plan })
+  }
+
+  async #append (companion: Stream, block: Parameters<CompanionWriter['append']>[0]): Promise<CompanionEntry> {
+    const entry = await entryAt(companion, await companion.companionWriter().append(block, this.#signal), this.#signal)
+    if (entry == null) {
+      throw new BusyError(`Another node is writing to ${companion.name}`)
+    }
+
+    return entry
+  }
+
+  /** @throws {CompactionError} unless a majority of the companion's shards has room for the whole generation */
+  async #checkRoom (shards: readonly Shard[], bytes: number): Promise<void> {
+    const { self, storage, peers, clock } = this.#options
+    const rooms = await Promise.allSettled(
+      shards.map(async ({ peerId }) => peerId === self ? storage : await peers.room(peerId, clock.timeout(REQUEST_MS)))
+    )
+    const full = shards.filter((_, index) => {
+      const room = rooms[index]!
+      return room.status === 'fulfilled' && room.value.roomBytes < bytes
+    })
+    if (shards.length - full.length < majority(shards.length)) {
+      const nodes = full.map(({ peerId }) => peerId).join(', ')
+      throw new CompactionError(`the survivors need ${bytes} bytes of free disk space, which ${nodes} lack. Free some`)
+    }
+  }
+
+  /** Writes the survivors that the companion doesn't have yet. */
+  async #copy (companion: Stream, { hash }: CompanionEntry, marks: Marks): Promise<void> {
+    const { writer, last } = await companion.companionWriter().survivors(hash, this.#signal)
+    try {
+      for await (const survivors of marks.encoded()) {
+        for (const { height, bytes } of survivors) {
+          if (bytes.length > BLOCK_BYTES_MAX) {
+            throw new CompactionError(
+              `the record at height ${height} is too large to survive. Write a smaller one with its key, or erase it`
+            )
+          }
+          if (height >= last) {
+            writer.write(bytes, height + 1)
+          }
+        }
+        await unlessAborted(writer.drained(IN_FLIGHT_BYTES), this.#signal)
+        this.#checkMaster()
+      }
+      writer.flush()
+      await unlessAborted(writer.drained(), this.#signal)
+    } finally {
+      writer.close()
+    }
+  }
+
+  #checkMaster (): void {
+    const { stream } = this.#base
+    const owner = this.#options.shards.tail(stream)
+    if (owner == null || (owner.role !== 'master' && owner.master != null)) {
+      throw new NotMasterError(stream, owner?.master)
+    }
+  }
+
+  /** Seals the open segment with the votes of its shards. Repeats that if another seal comes first. */
+  async #commit (plan: CompactionPlan, generation: CheckedGeneration): Promise<void> {
+    const { signer, self, storage: { incarnation } } = this.#options
+    const signature = await signer.sign(voteBytes(this.#base, generation, incarnation))
+    const votes: ShardSignature[] = [{ peerId: self, incarnation, signature }]
+    while (true) {
+      const owner = await masteredTail(this.#options, this.#base.stream, this.#signal)
+      const { shards, settings } = owner.descriptor
+      if (!isPlanFor(plan, owner.descriptor) || settings.compact == null) {
+        throw new OvertakenError('the stream was trimmed, recovered or changed meanwhile')
+      }
+      const valid = votes.filter(vote => shards.some(shard => isSameShard(shard, vote)))
+      const missing = majority(shards.length) - valid.length
+      if (missing > 0) {
+        const others = shards.filter(shard => !valid.some(vote => isSameShard(shard, vote)))
+        votes.push(...await this.#collect(others, missing, generation))
+        continue
+      }
+      this.#order.checkAllowed()
+      await owner.sealEarly(SealReason.compacted, { generation: { ...generation, votes: valid } })
+      const [seal] = owner.store.frames(owner.store.end - 1)
+      const committed = decodeSealFrame(seal!).successor?.compacted?.manifestHash
+      if (committed != null && bytesEqual(committed, generation.compacted.manifestHash)) {
+        await this.#options.shards.untilSealIsKnown(owner)
+        return
+      }
+    }
+  }
+
+  /** Asks only as many shards as are needed, because each repeats the work. Another one replaces each that fails. */
+  async #collect (shards: readonly Shard[], count: number, generation: CheckedGeneration): Promise<ShardSignature[]> {
+    const { peers } = this.#options
+    const waiting = shards.toSorted((a, b) => Number(peers.isUp(b.peerId)) - Number(peers.isUp(a.peerId)))
+    const failures: Array<{ readonly peerId: string, readonly err: Error }> = []
+    const votes = await Promise.all(Array.from({ length: count }, async () => {
+      for (let shard = waiting.shift(); shard != null; shard = waiting.shift()) {
+        try {
+          return [await this.#voteOf(shard, generation)]
+        } catch (err) {
+          failures.push({ peerId: shard.peerId, err: err as Error })
+        }
+      }
+      return []
+    }))
+    this.#signal.throwIfAborted()
+    this.#checkMaster()
+    if (votes.flat().length < count) {
+      const reasons = failures.map(({ peerId, err }) =>
+        `${peerId}: ${err instanceof CompactionError ? err.reason : err.message}`
+      )
+      const Failure = failures.some(({ err }) => err instanceof CompactionError) ? CompactionError : BusyError
+      throw new Failure(`no majority of the shards has voted for the compaction (${reasons.join('; ')})`)
+    }
+
+    return votes.flat()
+  }
+
+  async #voteOf ({ peerId, incarnation }: Shard, generation: CheckedGeneration): Promise<ShardSignature> {
+    const { peers, clock, verify } = this.#options
+    const { planHeight, manifestHeight } = generation.compacted
+    const request = { stream: this.#base.stream, planHeight, manifestHeight }
+    const limit = { signal: this.#signal, late: () => new DeadlineError('it has not answered') }
+    for (let answeredMs = clock.nowMs();;) {
+      this.#checkMaster()
+      try {
+        const vote = await withDeadline(
+          clock,
+          REQUEST_MS,
+          limit,
+          async signal => await peers.checkCompaction(peerId, request, signal)
+        )
+        if (vote != null && !await verify(peerId, voteBytes(this.#base, generation, incarnation), vote.signature)) {
+          throw new CompactionError('it has voted for another result')
+        }
+        if (vote != null) {
+          return { peerId, incarnation, signature: vote.signature }
+        }
+        answeredMs = clock.nowMs()
+      } catch (err) {
+        const mayPass = err instanceof CatenaryError && err.retryable && peers.isUp(peerId)
+        if (!mayPass || clock.nowMs() - answeredMs >= PATIENCE_MS) {
+          throw err
+        }
+      }
+      await clock.delay(RETRY_MS, this.#signal)
+    }
+  }
+}
+
+function isSameShard (shard: Shard, vote: ShardSignature): boolean {
+  return shard.peerId === vote.peerId && shard.incarnation === vote.incarnation
+}
+
+/** Another change of the stream has come first, which is no fault. */
+export class OvertakenError extends CompactionError {}

@@ -1,0 +1,151 @@
+/** Checks generations for the masters of other nodes: it repeats the marking, and compares the companion. */
+import PQueue from 'p-queue'
+import { BusyError, CompactionError, InvalidArgumentError } from '../../../../base/errors.js'
+import { bytesEqual, companionName, encodeCompanionBlock, isPlanFor, voteBytes } from '../../../../chain/index.js'
+import { generationOf } from '../../rules/audit.js'
+import { expiredAt } from '../../rules/schedule.js'
+import { CompactionJob, entryAt } from './compaction-job.js'
+import { resultSoon } from './result-soon.js'
+import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
+import type { Clock } from '../../../../base/clock.js'
+import type { CompactionPlan, Descriptor, ShardSignature, Signer, StreamId } from '../../../../chain/index.js'
+import type { Client } from '../../../../client/index.js'
+import type { CatalogActor } from '../../../../cluster/catalog.js'
+import type { CheckCompactionRequest } from '../../../../protocols/admin/service.js'
+import type { CatalogStream } from '../../../../node/catalog-stream.js'
+
+/** how far the master's clock may be ahead, in ms: the voter waits until its own clock agrees with the plan */
+const CLOCK_APART_MS = 60_000
+/** A check is given up if its master hasn't asked for this long, in ms. */
+const ABANDONED_MS = 60_000
+
+export interface CompactionVoterOptions {
+  readonly self: string
+  readonly signer: Signer
+  readonly storage: { readonly incarnation: string }
+  readonly shards: Pick<ShardManager, 'tail'>
+  readonly catalog: Pick<CatalogActor, 'byName'>
+  readonly catalogStream: Pick<CatalogStream, 'catchUp'>
+  readonly client: Client
+  readonly clock: Clock
+}
+
+interface Check extends CheckCompactionRequest {
+  readonly vote: Promise<ShardSignature>
+  readonly ending: AbortController
+  stopTimer?: () => void
+}
+
+export class CompactionVoter {
+  readonly name = 'votes for compactions'
+  readonly #options: CompactionVoterOptions
+  readonly #checks = new Map<StreamId, Check>()
+  readonly #queue = new PQueue({ concurrency: 1 })
+
+  constructor (options: CompactionVoterOptions) {
+    this.#options = options
+  }
+
+  async stop (): Promise<void> {
+    for (const check of this.#checks.values()) {
+      this.#end(check)
+    }
+    await this.#queue.onIdle()
+  }
+
+  /** Returns this node's vote; undefined if the check still runs. @throws {CompactionError} if it refuses */
+  async vote (request: CheckCompactionRequest): Promise<ShardSignature | undefined> {
+    const { shards, clock } = this.#options
+    const { stream, planHeight, manifestHeight } = request
+    if (shards.tail(stream) == null) {
+      throw new BusyError(`This node has no shard of the open segment of stream ${stream}`)
+    }
+    const known = this.#checks.get(stream)
+    const check = known?.planHeight === planHeight && known.manifestHeight === manifestHeight
+      ? known
+      : this.#begin(request)
+    check.stopTimer?.()
+    check.stopTimer = clock.after(ABANDONED_MS, () => {
+      this.#end(check)
+    })
+
+    return await resultSoon(check.vote, clock).catch((err: unknown) => {
+      this.#end(check)
+      throw err
+    })
+  }
+
+  #begin (request: CheckCompactionRequest): Check {
+    const replaced = this.#checks.get(request.stream)
+    if (replaced != null) {
+      this.#end(replaced)
+    }
+    const ending = new AbortController()
+    const check = { ...request, ending, vote: this.#queue.add(async () => await this.#check(request, ending.signal)) }
+    this.#checks.set(request.stream, check)
+
+    return check
+  }
+
+  #end (check: Check): void {
+    check.stopTimer?.()
+    check.ending.abort(new BusyError('The check of the compaction was given up'))
+    if (this.#checks.get(check.stream) === check) {
+      this.#checks.delete(check.stream)
+    }
+  }
+
+  async #check (
+    { stream, planHeight, manifestHeight }: CheckCompactionRequest,
+    signal: AbortSignal
+  ): Promise<ShardSignature> {
+    const { client, catalog, catalogStream, signer, self, storage: { incarnation } } = this.#options
+    signal.throwIfAborted()
+    // so that it knows the erasures that the master knew
+    await catalogStream.catchUp()
+    const source = await client.openStream(stream, { signal })
+    const base = await source.provenSegment(signal)
+    const named = catalog.byName(companionName(source.name))
+    if (base.descriptor.settings.compact == null || named?.genesis.companionOf !== stream) {
+      throw new InvalidArgumentError(`${source.name} doesn't have the setting compact, or no companion`)
+    }
+    const companion = await client.openStream(named.stream, { signal })
+    const first = await entryAt(companion, planHeight, signal)
+    const last = planHeight < manifestHeight ? await entryAt(companion, manifestHeight, signal) : undefined
+    if (first?.plan == null || last?.manifest == null || !isPlanFor(first.plan, base.descriptor)) {
+      throw new CompactionError("the companion has no plan and manifest there for the stream's present state")
+    }
+    const { settings: { replication, durability } } = await companion.provenDescriptor(signal)
+    if (replication < base.descriptor.settings.replication || durability !== 'sync') {
+      throw new CompactionError('the companion has fewer copies than the stream, or they are less durable')
+    }
+    await this.#awaitExpiry(first.plan, base.descriptor, signal)
+
+    const job = new CompactionJob(this.#options, source, base, signal)
+    const audit = await job.audit(await job.mark(first.plan), companion, first, manifestHeight)
+    if (
+      !bytesEqual(encodeCompanionBlock({ manifest: audit.manifest }), encodeCompanionBlock({ manifest: last.manifest }))
+    ) {
+      throw new CompactionError("the manifest doesn't describe the survivors")
+    }
+    const place = { companion: companion.id, planHeight, manifestHeight, manifestHash: last.hash }
+    const generation = generationOf(base.descriptor, first.plan, audit, place)
+
+    return { peerId: self, incarnation, signature: await signer.sign(voteBytes(base, generation, incarnation)) }
+  }
+
+  /** Resolves once everything that the plan drops has expired by this node's clock. @throws {CompactionError} */
+  async #awaitExpiry (plan: CompactionPlan, descriptor: Descriptor, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options
+    const isAllowedIn = (ms: number): boolean => {
+      const { dropBelow, expiredBefore } = expiredAt(descriptor, clock.nowMicros() + ms * 1000)
+      return plan.dropBelow <= dropBelow && plan.expiredBefore <= expiredBefore
+    }
+    while (!isAllowedIn(0)) {
+      if (!isAllowedIn(CLOCK_APART_MS)) {
+        throw new CompactionError("the plan drops tombstones or records that haven't expired by this node's clock")
+      }
+      await clock.delay(100, signal)
+    }
+  }
+}

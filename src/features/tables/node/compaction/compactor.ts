@@ -1,0 +1,376 @@
+/** Compacts the streams that this node masters, one at a time, when that is due or a client asks for it. */
+import { Job } from '../../../../actors/runtime/job.js'
+import { BusyError, CompactionError, InvalidArgumentError, isTemporary, NotMasterError } from '../../../../base/errors.js'
+import { companionName, firstKeptBy, SealReason, toHex } from '../../../../chain/index.js'
+import { decide, hasExpired, overdueMs } from '../../rules/schedule.js'
+import { hasData } from '../../../../node/services/stream-changes.js'
+import { CompactionRun, masteredTail, OvertakenError } from './compaction-run.js'
+import { resultSoon } from './result-soon.js'
+import type { SegmentList } from '../../../../actors/sealed/segment-list.js'
+import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
+import type { ClockCheck } from '../../../../actors/maintenance/clock-check.js'
+import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
+import type { Events } from '../../../../base/events.js'
+import type { Logger } from '../../../../base/log.js'
+import type { Counter, Meter } from '../../../../base/meter.js'
+import type { CheckedGeneration, Height, StreamId } from '../../../../chain/index.js'
+import type { DirtyPart, DirtySegment } from '../../rules/schedule.js'
+import type { CompactionResult } from '../../../../protocols/admin/service.js'
+import type { Storage } from '../../../../storage/segment-store.js'
+import type { CompactionOrder, CompactionRunOptions } from './compaction-run.js'
+
+const LOOK_EVERY_MS = 10_000
+/** minimum and maximum pause after a failure, in ms; it doubles each time */
+const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [10_000, 24 * 3_600_000]
+/** how long a hold lasts unless it is renewed, in ms */
+const HOLD_MS = 3 * 60_000
+/** number of plans that a client's request tries: an erasure at the wrong moment spoils one */
+const PLANS_MAX = 3
+/** most requests of clients whose results a stream remembers */
+const REQUESTS_MAX = 16
+/** A compaction that isn't overdue must shrink its input to this share. */
+const SHRINKS_TO = 0.75
+
+export interface CompactorOptions extends CompactionRunOptions {
+  readonly storage: CompactionRunOptions['storage'] & Pick<Storage, 'fileBytes'>
+  readonly shards: Pick<ShardManager, 'tail' | 'owners' | 'owner' | 'untilSealIsKnown'>
+  readonly segments: Pick<SegmentList, 'of'>
+  readonly clockCheck: Pick<ClockCheck, 'confirm'>
+  readonly events: Events<{ 'master:elected': SegmentOwner }>
+  readonly meter: Meter
+  readonly log: Logger
+}
+
+/** What the master remembers of a stream. The next master can do without it. */
+class Progress {
+  /** requests of clients by their nonces, and those that wait */
+  readonly results = new Map<string, Promise<CompactionResult>>()
+  readonly waiting: Array<PromiseWithResolvers<CompactionResult>> = []
+  /** when each peer's hold ends */
+  readonly holds = new Map<string, number>()
+  /** no record below this height needs a compaction */
+  cleanTo: Height = 0
+  first: DirtyPart['first']
+  triedBytes = 0
+  failedTo: Height = -1
+  pauseMs = 0
+  retryAtMs = 0
+  /** the state of the stream for which its companion was trimmed */
+  tended: string | undefined
+}
+
+export class Compactor extends Job {
+  readonly #options: CompactorOptions
+  readonly #streams = new Map<StreamId, Progress>()
+  readonly #done: Counter
+  readonly #failed: Counter
+
+  constructor (options: CompactorOptions) {
+    super('compaction', LOOK_EVERY_MS, options)
+    const { meter, events, clock } = this.#options = options
+    this.#done = meter.counter('catenary_compactions_total', 'Compactions that this node has committed')
+    this.#failed = meter.counter('catenary_compaction_failures_total', 'Compactions that have failed on this node')
+    const compacted = (): SegmentOwner[] =>
+      this.#mastered().filter(({ descriptor }) => descriptor.settings.compact != null)
+    meter.gauge(
+      'catenary_compaction_dirty_bytes',
+      'Bytes above the horizons of the compacted streams that this node is master of',
+      () => compacted().reduce((sum, owner) => sum + this.#dirtyBytes(owner), 0)
+    )
+    meter.gauge(
+      'catenary_compaction_overdue_seconds',
+      'The longest time since maxLagMs has required a compaction of a stream that this node is master of',
+      () =>
+        Math.max(
+          0,
+          ...compacted().map(({ descriptor, stream }) =>
+            overdueMs(descriptor, this.#streams.get(stream)?.first, clock.nowMicros()) / 1000
+          )
+        )
+    )
+    events.on('master:elected', ({ descriptor: { compacted, firstKept, settings } }) => {
+      // a trim may have removed the generation
+      if (compacted == null && firstKept != null && settings.keyIndex === true) {
+        clock.defer(() => {
+          this.wake()
+        })
+      }
+    })
+  }
+
+  override async stop (): Promise<void> {
+    await super.stop()
+    for (const stream of this.#streams.keys()) {
+      this.#forget(stream)
+    }
+  }
+
+  /** Compacts a stream now. Returns undefined if that takes long: the same nonce then asks for the result. */
+  async compact (owner: SegmentOwner, nonce: string): Promise<CompactionResult | undefined> {
+    const { name, compact } = owner.descriptor.settings
+    if (compact == null) {
+      throw new InvalidArgumentError(
+        `${name} is not a compacted stream. To make it one: catenary stream alter ${name} --compact`
+      )
+    }
+    const { results, waiting } = this.#progressOf(owner.stream)
+    if (!results.has(nonce)) {
+      if (waiting.length >= REQUESTS_MAX) {
+        throw new BusyError(`${REQUESTS_MAX} requests are waiting for a compaction of ${name}`)
+      }
+      waiting.push(Promise.withResolvers())
+      results.set(nonce, waiting.at(-1)!.promise)
+      ;[...results.keys()].slice(0, -2 * REQUESTS_MAX).forEach(old => results.delete(old))
+    }
+    if (waiting.length > 0) {
+      this.wake() // also on a repetition: a run skips a stream that is between two segments
+    }
+
+    return await resultSoon(results.get(nonce)!, this.#options.clock).catch((err: unknown) => {
+      results.delete(nonce)
+      throw err
+    })
+  }
+
+  /** Keeps a stream's generation for a peer, as a backup needs it, or ends that. */
+  hold ({ stream }: SegmentOwner, peer: string, release: boolean): void {
+    const { holds } = this.#progressOf(stream)
+    if (release) {
+      holds.delete(peer)
+    } else {
+      holds.set(peer, this.#options.clock.nowMs() + HOLD_MS)
+    }
+  }
+
+  protected async run (signal: AbortSignal): Promise<void> {
+    const { shards, clock, log } = this.#options
+    for (const stream of this.#streams.keys()) {
+      if (shards.tail(stream)?.role !== 'master') {
+        this.#forget(stream)
+      }
+    }
+    for (const { stream, descriptor: { settings: { name } } } of this.#mastered()) {
+      const progress = this.#progressOf(stream)
+      const asked = progress.waiting.splice(0)
+      try {
+        if (asked.length > 0) {
+          const result = await this.#compactAll(stream, progress, signal)
+          asked.forEach(({ resolve }) => resolve(result))
+        } else if (clock.nowMs() >= progress.retryAtMs) {
+          await this.#compactIfDue(stream, progress, signal)
+        }
+      } catch (err) {
+        asked.forEach(({ reject }) => reject(signal.aborted ? new NotMasterError(stream, undefined) : err))
+        if (signal.aborted) {
+          return
+        }
+        if (!(err instanceof NotMasterError) && !this.#isHeld(progress)) {
+          // only a plan that has failed leaves blocks behind
+          progress.pauseMs = Math.min(
+            err instanceof CompactionError ? PAUSE_MS_MAX : HOLD_MS,
+            Math.max(PAUSE_MS_MIN, 2 * progress.pauseMs)
+          )
+          progress.retryAtMs = clock.nowMs() + progress.pauseMs
+          if (err instanceof OvertakenError || isTemporary(err)) {
+            log('will compact %s again in %d s: %e', name, progress.pauseMs / 1000, err)
+          } else {
+            this.#failed.add()
+            log.error('could not compact %s, will retry in %d s: %e', name, progress.pauseMs / 1000, err)
+          }
+        }
+      }
+    }
+  }
+
+  /** Returns the open segments that this node masters of streams that are compacted, or were. */
+  #mastered (): SegmentOwner[] {
+    const { shards, catalog } = this.#options
+
+    return [...shards.owners].filter(owner => {
+      const { name, compact, content } = owner.descriptor.settings
+      return owner.role === 'master' && content === 'records' && shards.tail(owner.stream) === owner &&
+        (compact != null || catalog.byName(companionName(name))?.genesis.companionOf === owner.stream) &&
+        catalog.byName(name)?.stream === owner.stream
+    })
+  }
+
+  async #compactIfDue (stream: StreamId, progress: Progress, signal: AbortSignal): Promise<void> {
+    const { clock, clockCheck, log } = this.#options
+    await this.#tend(stream, progress, signal)
+    const owner = await masteredTail(this.#options, stream, signal)
+    const { descriptor } = owner
+    if (descriptor.settings.compact == null) {
+      return
+    }
+    const first = await this.#firstDirty(owner, progress, signal)
+    const segments = this.#dirtySegments(owner)
+    const decision = decide(descriptor, { segments, first, triedBytes: progress.triedBytes }, clock.nowMicros())
+    if (decision === 'wait' || this.#isHeld(progress) || !await clockCheck.confirm()) {
+      return
+    }
+    if (decision === 'seal') {
+      log('sealing segment %d of %s early, so that it can be compacted', descriptor.number, descriptor.settings.name)
+      await owner.sealEarly(SealReason.compacting)
+      return
+    }
+
+    const { horizon, bytes } = decision
+    const isOverdue = overdueMs(descriptor, first, clock.nowMicros()) >= 0
+    const isWorth: CompactionOrder['isWorth'] = marks => {
+      const isClean = marks.survivors === marks.records && !marks.hasNewTombstones
+      if (isClean && overdueMs(descriptor, undefined, clock.nowMicros()) < 0) {
+        Object.assign(progress, { cleanTo: horizon.height, first: undefined })
+        return false
+      }
+      return isOverdue || marks.bytes <= SHRINKS_TO * (bytes + (descriptor.compacted?.bytes ?? 0))
+    }
+    if (await this.#run(owner, progress, { horizon, horizonMin: 0, isWorth }, signal) == null) {
+      progress.triedBytes = bytes
+    }
+  }
+
+  async #compactAll (stream: StreamId, progress: Progress, signal: AbortSignal): Promise<CompactionResult> {
+    this.#checkNotHeld(progress)
+    let owner = await masteredTail(this.#options, stream, signal)
+    const bytesBefore = this.#dirtyBytes(owner) + (owner.descriptor.compacted?.bytes ?? 0)
+    if (hasData(owner) && !owner.sealing.isOn) {
+      await owner.sealEarly(SealReason.compacting)
+      owner = await masteredTail(this.#options, stream, signal)
+    }
+    const { number, baseHeight: height } = owner.descriptor
+    const horizon = { number, id: owner.segment, height }
+    const bytes = this.#dirtyBytes(owner) + (owner.descriptor.compacted?.bytes ?? 0)
+    // every commit adds a segment, so a stream beyond its quota must shrink by it
+    const isWorth: CompactionOrder['isWorth'] = marks => !owner.sealing.isOn || marks.bytes <= SHRINKS_TO * bytes
+
+    let generation: CheckedGeneration | undefined
+    for (let plans = 1;; plans++) {
+      Object.assign(progress, { cleanTo: 0, first: undefined })
+      const first = await this.#firstDirty(owner, progress, signal)
+      try {
+        if ((first?.height ?? height) < height || hasExpired(owner.descriptor, this.#options.clock.nowMicros())) {
+          generation = await this.#run(owner, progress, { horizon, horizonMin: height, isWorth }, signal)
+        }
+        break
+      } catch (err) {
+        if (!(err instanceof CompactionError) || plans === PLANS_MAX) {
+          throw err
+        }
+        owner = await masteredTail(this.#options, stream, signal)
+      }
+    }
+    const { horizon: firstKept, compacted } = generation ?? { ...owner.descriptor, horizon: owner.descriptor.firstKept }
+    // it may have moved to another node with the seal
+    const tail = this.#options.shards.tail(stream)
+    const bytesAfter = (tail == null ? 0 : this.#dirtyBytes(tail)) + (compacted?.bytes ?? 0)
+
+    return { bytesBefore, bytesAfter, horizon: firstKept?.height ?? 0, records: compacted?.records ?? 0 }
+  }
+
+  async #run (
+    owner: SegmentOwner,
+    progress: Progress,
+    order: Omit<CompactionOrder, 'failedTo' | 'checkAllowed'>,
+    signal: AbortSignal
+  ): Promise<CheckedGeneration | undefined> {
+    const { log, client } = this.#options
+    const checkAllowed = (): void => {
+      this.#checkNotHeld(progress)
+    }
+    const run = new CompactionRun(this.#options, owner, { ...order, failedTo: progress.failedTo, checkAllowed }, signal)
+    const generation = await run.run().catch((err: unknown) => {
+      progress.failedTo = (err instanceof CompactionError ? run.planHeight : undefined) ?? progress.failedTo
+      throw err
+    })
+    if (generation != null) {
+      const { horizon, compacted: { records, bytes, companion } } = generation
+      Object.assign(progress, { cleanTo: 0, first: undefined, triedBytes: 0, pauseMs: 0, retryAtMs: 0 })
+      this.#done.add()
+      log(
+        'compacted %s below height %d to %d records in %d bytes',
+        owner.descriptor.settings.name,
+        horizon.height,
+        records,
+        bytes
+      )
+      await client.openStream(companion, { signal }).then(async opened => await opened.tendCompanion(false, signal))
+        .catch((err: unknown) => {
+          log('could not trim the companion of %s, will retry: %e', owner.descriptor.settings.name, err)
+        })
+    }
+
+    return generation
+  }
+
+  /** Has the companion trimmed once for each generation: the master that has committed it may have failed before. */
+  async #tend (stream: StreamId, progress: Progress, signal: AbortSignal): Promise<void> {
+    const { catalog, client } = this.#options
+    const { settings: { name }, firstKept, compacted } = (await masteredTail(this.#options, stream, signal)).descriptor
+    const named = catalog.byName(companionName(name))
+    const state = compacted == null ? `${firstKept?.number}` : toHex(compacted.manifestHash)
+    if (named != null && firstKept != null && progress.tended !== state) {
+      await (await client.openStream(named.stream, { signal })).tendCompanion(false, signal)
+      progress.tended = state
+    }
+  }
+
+  /** Returns the first record that no compaction has looked at. It reads the stream only if that may have changed. */
+  async #firstDirty (owner: SegmentOwner, progress: Progress, signal: AbortSignal): Promise<DirtyPart['first']> {
+    const from = Math.max(progress.cleanTo, owner.descriptor.firstKept?.height ?? 0)
+    const until = Math.max(owner.commitEnd, owner.descriptor.baseHeight)
+    if ((progress.first?.height ?? -1) < from) {
+      progress.first = undefined
+      const source = await this.#options.client.openStream(owner.stream, { signal })
+      for await (const batch of from < until ? source.frames({ from, until, limit: 1, fresh: true, signal }) : []) {
+        const [block] = batch.blocks()
+        progress.first ??= block && { height: block.height, timestamp: block.timestamp }
+        progress.cleanTo = progress.first?.height ?? batch.to
+      }
+    }
+
+    return progress.first
+  }
+
+  /** Returns the segments from the horizon on, as far as this node knows them. */
+  #dirtySegments (owner: SegmentOwner): DirtySegment[] {
+    const { segments, shards, storage } = this.#options
+    const { stream, segment, descriptor, store } = owner
+    const kept = firstKeptBy(descriptor, segment) ?? { number: 0, id: stream, height: 0 }
+    const known = [
+      ...segments.of(stream).filter(({ number }) => number >= kept.number && number < descriptor.number),
+      { ...descriptor, segment }
+    ].map(({ number, segment: id, baseHeight: height, baseTimestamp }) => ({
+      number,
+      id,
+      height,
+      baseTimestamp,
+      bytes: (id === segment ? store : shards.owner(id)?.store)?.usedBytes ?? storage.fileBytes(id) ??
+        descriptor.settings.segmentBytes
+    }))
+
+    return known[0]!.number === kept.number ? known : [{ ...kept, baseTimestamp: 0, bytes: 0 }, ...known]
+  }
+
+  #dirtyBytes (owner: SegmentOwner): number {
+    return this.#dirtySegments(owner).reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  #isHeld ({ holds }: Progress): boolean {
+    return [...holds.values()].some(untilMs => untilMs > this.#options.clock.nowMs())
+  }
+
+  #checkNotHeld (progress: Progress): void {
+    if (this.#isHeld(progress)) {
+      throw new BusyError('A backup is copying the stream, which is not compacted until that has ended')
+    }
+  }
+
+  #progressOf (stream: StreamId): Progress {
+    return this.#streams.get(stream) ?? this.#streams.set(stream, new Progress()).get(stream)!
+  }
+
+  #forget (stream: StreamId): void {
+    this.#streams.get(stream)?.waiting.forEach(({ reject }) => reject(new NotMasterError(stream, undefined)))
+    this.#streams.delete(stream)
+  }
+}

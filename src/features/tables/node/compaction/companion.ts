@@ -1,0 +1,109 @@
+/** Creates companions, finds their plans, and trims the generations that are no longer needed. */
+import { SEAL_TIMEOUT_MS } from '../../../../actors/shard/segment-owner.js'
+import { InvalidArgumentError } from '../../../../base/errors.js'
+import { companionName, FIRST_SEGMENT_BYTES, FRAME_BYTES_MAX, SealReason } from '../../../../chain/index.js'
+import { changeSettings, hasData, trimBefore } from '../../../../node/services/stream-changes.js'
+import { entryAt } from './compaction-job.js'
+import type { SegmentList } from '../../../../actors/sealed/segment-list.js'
+import type { SealHistory } from '../../../../actors/sealed/seal-history.js'
+import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
+import type { Clock } from '../../../../base/clock.js'
+import type { Descriptor, Height, Settings } from '../../../../chain/index.js'
+import type { Client, Stream } from '../../../../client/index.js'
+import type { CatalogActor } from '../../../../cluster/catalog.js'
+import type { CompanionEntry } from './compaction-job.js'
+
+export interface CompanionOptions {
+  readonly catalog: Pick<CatalogActor, 'byStream'>
+  readonly client: Client
+  readonly segments: SegmentList
+  readonly sealHistory: Pick<SealHistory, 'findLast'>
+  readonly clock: Clock
+}
+
+/** Returns the settings of a stream's companion, whose frames are large enough for any survivor. */
+export function companionSettings ({ name, replication, segmentBytes }: Settings): Settings {
+  return {
+    name: companionName(name),
+    replication,
+    // its open segment is mostly empty, and reserves all of its space
+    segmentBytes: Math.max(FIRST_SEGMENT_BYTES, Math.floor(segmentBytes / 4)),
+    frameBytesMax: FRAME_BYTES_MAX,
+    durability: 'sync',
+    erasable: true,
+    writers: [],
+    readers: [],
+    admins: []
+  }
+}
+
+/** Returns the plans with which these segments of a companion begin. */
+export async function plansIn (
+  companion: Stream,
+  segments: ReadonlyArray<{ readonly baseHeight: Height }>,
+  signal: AbortSignal
+): Promise<CompanionEntry[]> {
+  const plans: CompanionEntry[] = []
+  for (const { baseHeight } of segments) {
+    const entry = await entryAt(companion, baseHeight, signal)
+    if (entry?.plan != null) {
+      plans.push(entry)
+    }
+  }
+
+  return plans
+}
+
+/**
+ * Trims a companion up to the generation of its stream. It relies on a proven descriptor, and not on the caller. An
+ * outdated descriptor only keeps more.
+ *
+ * @param owner - the master of the companion's open segment
+ * @param beforePlan - also ends that segment, and adopts the stream's replication
+ */
+export async function tendCompanion (
+  owner: SegmentOwner,
+  beforePlan: boolean,
+  options: CompanionOptions
+): Promise<void> {
+  const { catalog, client, clock } = options
+  const signal = clock.timeout(SEAL_TIMEOUT_MS)
+  const companionOf = catalog.byStream(owner.stream)?.genesis.companionOf
+  if (companionOf == null) {
+    throw new InvalidArgumentError(`Stream ${owner.stream} is not a companion`)
+  }
+  // first: what is appended later stays
+  const { end } = owner.store
+  const source = await (await client.openStream(companionOf, { signal })).provenDescriptor(signal)
+  const { replication } = source.settings
+  const before = source.compacted?.planHeight ??
+    await firstUsablePlan(owner, source, options, signal) ?? end
+
+  await trimBefore(owner, before, options)
+  if (beforePlan && owner.certificate == null && replication !== owner.descriptor.settings.replication) {
+    await changeSettings(owner, { replication })
+  }
+  if (beforePlan && owner.certificate == null && hasData(owner)) {
+    await owner.seal(SealReason.compacting)
+  }
+}
+
+/** Returns the height of the first plan that may still become the generation of a stream that has none. */
+async function firstUsablePlan (
+  { stream, descriptor }: SegmentOwner,
+  source: Descriptor,
+  { client, segments }: CompanionOptions,
+  signal: AbortSignal
+): Promise<Height | undefined> {
+  if (!segments.isWhole(stream)) {
+    return 0 // any of the unknown segments may have one
+  }
+  const plans = await plansIn(await client.openStream(stream, { signal }), [...segments.of(stream), descriptor], signal)
+  const number = source.firstKept?.number ?? 0
+
+  // a plan with a previous generation is from before the trim that has removed it, or this descriptor is outdated
+  return plans.find(({ plan }) =>
+    plan!.baseNumber > number || (plan!.baseNumber === number && plan!.baseManifest == null)
+  )
+    ?.height
+}

@@ -1,0 +1,102 @@
+import { NotAllowedError, NotKnownYetError, UnknownSegmentError } from '../../../../base/errors.js'
+import { checkKeyIndex } from '../../protocol/service.js'
+import type { Access } from '../../../../access/access.js'
+import type { SegmentList } from '../../../../actors/sealed/segment-list.js'
+import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
+import type { ShardCatalog } from '../../../../actors/ports.js'
+import type { Clock } from '../../../../base/clock.js'
+import type { Members } from '../../../../base/members.js'
+import type { Height, StreamId } from '../../../../chain/index.js'
+import type { FindService } from '../../protocol/calls.js'
+import type { FindAnswer, FindRequest } from '../../protocol/service.js'
+import type { NodeReadService } from '../../../../node/services/read-service.js'
+import type { KeySearch } from './key-search.js'
+
+/** how long a request waits for the height at which it stops, in ms */
+const COMMIT_WAIT_MS = 1_000
+/** how often it looks for a next segment meanwhile, in ms */
+const LOOK_EVERY_MS = 10
+const NEVER = new AbortController().signal
+
+export interface NodeFindServiceOptions {
+  readonly keySearch: Pick<KeySearch, 'find'>
+  readonly services: { readonly read: Pick<NodeReadService, 'read' | 'knowErasures'> }
+  readonly shards: Pick<ShardManager, 'readable'>
+  readonly segments: Pick<SegmentList, 'of' | 'newest'>
+  readonly catalog: Pick<ShardCatalog, 'dueErasures'>
+  readonly members: Pick<Members, 'has'>
+  readonly access: Pick<Access, 'rates'>
+  readonly clock: Clock
+}
+
+/** Serves `find/1`. What it returns counts against the caller's quota for reads. */
+export class NodeFindService implements FindService {
+  readonly #options: NodeFindServiceOptions
+
+  constructor (options: NodeFindServiceOptions) {
+    this.#options = options
+  }
+
+  async find (request: FindRequest, peer: string): Promise<FindAnswer> {
+    const { keySearch, services, segments, catalog, members, access: { rates } } = this.#options
+    const { stream, isForwarded } = request
+    if (isForwarded && !members.has(peer)) {
+      throw new NotAllowedError(peer, 'forward a search of', stream)
+    }
+    const over = rates.over(peer, 'read', stream)
+    if (over != null) {
+      throw over
+    }
+    await services.read.knowErasures()
+    const { end, descriptorBytes } = request.to == null
+      ? await this.#tail(request, peer)
+      : await this.#reached(stream, request.to)
+    if (!isForwarded) {
+      checkKeyIndex(segments.newest(stream)!.settings)
+    }
+
+    const erased = (catalog.dueErasures(stream) ?? []).reduce((sum, { from, to }) => sum + to - from, 0)
+    const found = await keySearch.find({ ...request, to: end })
+    const { records } = found
+    const bytes = records.reduce((sum, { survivor }) => sum + survivor.length, 0)
+    rates.count(peer, 'read', stream, { bytes, blocks: Math.max(1, records.length) })
+
+    return { ...found, descriptorBytes, end, erased }
+  }
+
+  /** Returns the stream's end, as a read finds it. */
+  async #tail ({ stream, fresh }: FindRequest, peer: string): Promise<Pick<FindAnswer, 'end' | 'descriptorBytes'>> {
+    const request = { stream, from: { type: 'end' }, limit: 0, waitMs: 0, fresh } as const
+    for await (const event of this.#options.services.read.read(request, peer, NEVER)) {
+      if (event.type === 'segment') {
+        return { end: event.height, descriptorBytes: event.descriptorBytes }
+      }
+    }
+
+    throw new UnknownSegmentError(`of stream ${stream}`)
+  }
+
+  /** Waits until this node knows that everything below a height is committed. @throws {NotKnownYetError} */
+  async #reached (stream: StreamId, end: Height): Promise<Pick<FindAnswer, 'end' | 'descriptorBytes'>> {
+    const { shards, segments, clock } = this.#options
+    for (const untilMs = clock.nowMs() + COMMIT_WAIT_MS;;) {
+      const last = segments.of(stream).at(-1)
+      if (last == null) {
+        throw new UnknownSegmentError(`of stream ${stream}`)
+      }
+      const readable = last.baseHeight >= end ? undefined : await shards.readable(last.segment)
+      if (readable == null || readable.commitEnd >= end) {
+        return { end }
+      }
+      if (clock.nowMs() >= untilMs) {
+        throw new NotKnownYetError(last.segment, readable.commitEnd)
+      }
+      const changed = Promise.withResolvers<void>()
+      const stops = [readable.onChange(changed.resolve), clock.after(LOOK_EVERY_MS, changed.resolve)]
+      await changed.promise
+      stops.forEach(stop => {
+        stop()
+      })
+    }
+  }
+}

@@ -1,0 +1,133 @@
+/**
+ * Compare-and-set for one key. The master decides in the turn in which it places the frame, by its open segment
+ * including uncommitted blocks. If the key isn't there, the earlier segments decide, which can't change.
+ */
+import { readableOf } from '../../../../actors/sealed/readable.js'
+import { BusyError, InvalidArgumentError } from '../../../../base/errors.js'
+import {
+  BlockCursor,
+  decodeRecord,
+  hashOfDigest,
+  keyOfRecord,
+  parseFrame,
+  sha256,
+  Survivor
+} from '../../../../chain/index.js'
+import { checkKeyIndex } from '../../protocol/service.js'
+import { hasKeyDigest } from './record-key.js'
+import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
+import type { ShardCatalog } from '../../../../actors/ports.js'
+import type { SegmentOwner, ShardAppendResult } from '../../../../actors/shard/segment-owner.js'
+import type { Block, Height, SegmentId } from '../../../../chain/index.js'
+import type { AppendRequest } from '../../../../protocols/append/service.js'
+import type { KeyConflict } from '../../../../replication/types.js'
+import type { KeyIndexer } from './key-indexer.js'
+import type { KeySearch } from './key-search.js'
+
+/** Each attempt but the last waits for one thing: an index, a frame on disk, or a search of earlier segments. */
+const ATTEMPTS_MAX = 16
+
+export interface KeyConditionsOptions {
+  readonly keyIndexer: Pick<KeyIndexer, 'open'>
+  readonly keySearch: Pick<KeySearch, 'find'>
+  readonly shards: Pick<ShardManager, 'tail' | 'owner'>
+  readonly catalog: Pick<ShardCatalog, 'dueErasures'>
+}
+
+type Latest = Pick<Block, 'height' | 'data'> | undefined
+
+export class KeyConditions {
+  readonly #options: KeyConditionsOptions
+
+  constructor (options: KeyConditionsOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Appends a record if the latest one of its key is as the request expects.
+   *
+   * @throws {KeyConflictError} if it isn't; {@link InvalidArgumentError} {@link BusyError}; as `SegmentOwner.append`
+   */
+  async append (first: SegmentOwner, request: AppendRequest): Promise<ShardAppendResult> {
+    const { stream, frame, expectKey } = request
+    checkKeyIndex(first.descriptor.settings)
+    const name = frame.count === 1 ? keyOfRecord(frame.data().next().value!) : undefined
+    if (name == null) {
+      throw new InvalidArgumentError('An append with ifHeight or ifAbsent needs exactly one record, with a key')
+    }
+    const key = sha256(name)
+    let earlier: { readonly before: SegmentId, readonly latest: Latest } | undefined
+    const searchBefore = async ({ segment, descriptor: { baseHeight: to } }: SegmentOwner): Promise<void> => {
+      const query = { stream, key, from: 0, to, limit: 1, newestFirst: true, isForwarded: false }
+      const { records: [found] } = await this.#options.keySearch.find(query)
+      earlier = { before: segment, latest: found && new Survivor(found.survivor, found.height) }
+    }
+
+    for (let owner = first, attempt = 1;; attempt++) {
+      let waiting: Promise<void> | undefined
+      // the owner of a later segment calls this if the frame doesn't fit
+      const judge = (judging: SegmentOwner): KeyConflict | undefined => {
+        const latest = this.#latestIn(judging, key) ??
+          (earlier?.before === judging.segment ? earlier.latest : searchBefore(judging))
+        if (latest instanceof Promise) {
+          waiting = latest
+          waiting.catch(() => {/* awaited below */})
+          throw new BusyError(`The latest record of a key in ${stream} is still being looked up`)
+        }
+        return conflictOf(expectKey!, latest)
+      }
+      try {
+        return await owner.append({ ...request, judge })
+      } catch (err) {
+        if (waiting == null || attempt === ATTEMPTS_MAX) {
+          throw err
+        }
+      }
+      await waiting
+      owner = this.#options.shards.tail(stream) ?? owner
+    }
+  }
+
+  /** Returns the latest record of a key in an open segment, or a promise after which it can be returned. */
+  #latestIn (owner: SegmentOwner, key: Uint8Array): Latest | Promise<void> {
+    const { keyIndexer: { open }, catalog } = this.#options
+    const { store, read } = readableOf(owner, catalog)
+    const extending = open.extend(owner, store.end)
+    if (extending != null) {
+      return this.#extended(owner, extending)
+    }
+    for (const height of open.heightsOf(owner, hashOfDigest(key))) {
+      const loading = store.load(height, store.end, 1)
+      if (loading != null) {
+        return loading
+      }
+      const cursor = new BlockCursor(parseFrame(read(height, store.end, 1)[0]!))
+      while (cursor.next() && cursor.height < height) {
+        // continue to the block
+      }
+      if (!cursor.isErased && hasKeyDigest(cursor.data, key, owner.descriptor.settings)) {
+        return { height, data: cursor.data }
+      }
+    }
+
+    return undefined
+  }
+
+  /** Resolves once the index of an open segment has reached the end that the segment has now. */
+  async #extended (owner: SegmentOwner, started: Promise<void>): Promise<void> {
+    const { end } = owner.store
+    for (let extending: Promise<void> | undefined = started; extending != null;) {
+      await extending
+      const isMaster = this.#options.shards.owner(owner.segment) === owner && owner.role === 'master'
+      extending = isMaster ? this.#options.keyIndexer.open.extend(owner, end) : undefined
+    }
+  }
+}
+
+function conflictOf (expected: Height | 'absent', latest: Latest): KeyConflict | undefined {
+  const height = latest == null || decodeRecord(latest.data).value == null ? undefined : latest.height
+
+  return (expected === 'absent' ? height == null : expected === latest?.height)
+    ? undefined
+    : { reason: 'keyConflict', height }
+}

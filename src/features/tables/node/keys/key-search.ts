@@ -1,0 +1,466 @@
+/** Searches a stream's segments for a key: those on this node by their indexes, and the others at their holders. */
+import { nextTurn } from '../../../../base/clock.js'
+import { withTimeout } from '../../../../base/deadline.js'
+import { BusyError, CorruptSegmentError, TrimmedError, UnknownSegmentError } from '../../../../base/errors.js'
+import { lruCache } from '../../../../base/lru-cache.js'
+import {
+  BlockCursor,
+  bytesEqual,
+  encodeSurvivor,
+  hashOfDigest,
+  idToHash,
+  parseFrame,
+  Survivor,
+  survivorProducerOf,
+  toHex,
+  verifyFrameWithHashes
+} from '../../../../chain/index.js'
+import { FOUND_MAX } from '../../../../chain/pb/options.pb.js'
+import { GenerationReader } from '../../../../client/read/generation-reader.js'
+import { holdersOf } from '../../../../placement/holders.js'
+import { fingerprintOf } from '../../protocol/service.js'
+import { hasKeyDigest } from './record-key.js'
+import { listedOf } from '../../../../actors/sealed/segment-list.js'
+import type { Scrubber } from '../../../../actors/sealed/scrubber.js'
+import type { SealedSegments } from '../../../../actors/sealed/sealed-segments.js'
+import type { ListedSegment, SegmentList } from '../../../../actors/sealed/segment-list.js'
+import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
+import type { Clock } from '../../../../base/clock.js'
+import type { Members } from '../../../../base/members.js'
+import type { Descriptor, Frame, Height, SegmentId, Settings, StreamId } from '../../../../chain/index.js'
+import type { Client } from '../../../../client/index.js'
+import type { FindAnswer, FoundRecord } from '../../protocol/service.js'
+import type { KeyIndexer } from './key-indexer.js'
+
+/** an answer ends with the record that makes it this large */
+const ANSWER_BYTES = 1024 * 1024
+/** how long a search waits for indexes, and for other nodes, in ms: less than a client waits for its answer */
+const WAIT_MS = 2_000
+const FORWARD_TIMEOUT_MS = 3_000
+/** a search lets other work run after this time, in ms */
+const SLICE_MS = 5
+/** number of frames whose hashes are kept, at most 512 KiB each */
+const HASHED_FRAMES = 32
+/** number of remembered segments that aren't in this node's list */
+const UNLISTED_MAX = 65_536
+const GENERATIONS_MAX = 4_096
+/** a search starts again if the stream is trimmed or compacted meanwhile */
+const ATTEMPTS_MAX = 3
+
+export interface KeySearchOptions {
+  readonly self: string
+  readonly keyIndexer: Pick<KeyIndexer, 'open' | 'search' | 'noteSearch'>
+  readonly shards: Pick<ShardManager, 'owner' | 'readable'>
+  readonly segments: Pick<SegmentList, 'of' | 'newest' | 'firstKept'>
+  readonly sealedSegments: Pick<SealedSegments, 'serves'>
+  readonly scrubber: Pick<Scrubber, 'reportDamage'>
+  readonly members: Pick<Members, 'all'>
+  /** the node's own client */
+  readonly client: Pick<Client, 'context'>
+  readonly clock: Clock
+}
+
+/** What to search for. The heights in `[from, to)` must be committed. */
+export interface Query {
+  readonly stream: StreamId
+  /** the key's SHA-256 */
+  readonly key: Uint8Array
+  readonly from: Height
+  readonly to: Height
+  readonly limit: number
+  readonly newestFirst: boolean
+  /** another node has sent it, so it isn't passed on */
+  readonly isForwarded: boolean
+}
+
+/** The records that a search has found so far, and its limits. */
+class Results {
+  readonly records: FoundRecord[] = []
+  readonly untilMs: number
+  readonly #limit: number
+  readonly #clock: Clock
+  #bytes = 0
+  #sliceMs: number
+
+  constructor (limit: number, clock: Clock, untilMs = clock.nowMs() + WAIT_MS) {
+    this.#limit = limit
+    this.#clock = clock
+    this.#sliceMs = clock.nowMs()
+    this.untilMs = untilMs
+  }
+
+  /** the number of records that may still be added */
+  get left (): number {
+    return this.#bytes >= ANSWER_BYTES ? 0 : this.#limit - this.records.length
+  }
+
+  add (records: readonly FoundRecord[]): void {
+    for (const record of records) {
+      if (this.left > 0) {
+        this.records.push(record)
+        this.#bytes += record.survivor.length
+      }
+    }
+  }
+
+  /** Lets other work run if the search has had its share of this turn. */
+  async yield (): Promise<void> {
+    if (this.#clock.nowMs() - this.#sliceMs >= SLICE_MS) {
+      await nextTurn(this.#clock)
+      this.#sliceMs = this.#clock.nowMs()
+    }
+  }
+}
+
+/** The heights of a query in consecutive segments that the same other nodes hold. */
+interface RemoteRange {
+  readonly holders: readonly string[]
+  readonly from: Height
+  readonly to: Height
+}
+
+/** The numbers of the first and the last segment to search. */
+interface Numbers {
+  readonly first: number
+  readonly last: number
+}
+
+interface Generation {
+  /** of its survivors: any node can append other blocks to a companion */
+  readonly producer: Uint8Array
+  /** the companion's segments */
+  readonly numbers: Numbers
+}
+
+export class KeySearch {
+  readonly #options: KeySearchOptions
+  /** by the hash of the manifest */
+  readonly #generations = lruCache<string, Promise<Generation>>(GENERATIONS_MAX)
+  /** by segment and height */
+  readonly #hashed = lruCache<string, Pick<Frame, 'prefixes' | 'hashes'>>(HASHED_FRAMES)
+  /** by stream, recovery and number */
+  readonly #unlisted = lruCache<string, ListedSegment>(UNLISTED_MAX)
+
+  constructor (options: KeySearchOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Returns the records of a key. The result depends only on the query, the erasures, and what is trimmed or compacted.
+   *
+   * @throws {BusyError} while indexes are built, if the holders of a segment don't agree, or if the stream is compacted
+   * again and again meanwhile
+   * @throws {CorruptSegmentError} {@link UnknownSegmentError}
+   */
+  async find (query: Query): Promise<Pick<FindAnswer, 'records' | 'hasMore' | 'horizon'>> {
+    const { segments, clock } = this.#options
+    const { stream, from, newestFirst, isForwarded } = query
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const [newest, kept] = [segments.newest(stream), segments.firstKept(stream)]
+      if (newest == null) {
+        throw new UnknownSegmentError(`of stream ${stream}`)
+      }
+      const results = new Results(query.limit, clock)
+      const horizon = kept?.height ?? 0
+      const hasGeneration = newest.compacted != null && from < horizon && !isForwarded
+      const steps = [
+        async () => await this.#inSegments(query, { first: kept?.number ?? 0, last: newest.number }, results),
+        ...hasGeneration ? [async () => await this.#inGeneration(query, newest, results)] : []
+      ]
+      const isCurrent = (): boolean => segments.firstKept(stream) === kept
+      try {
+        for (const step of newestFirst ? steps : steps.reverse()) {
+          await (results.left > 0 ? step() : undefined)
+        }
+        if (isCurrent()) {
+          return { records: results.records, hasMore: results.left === 0, horizon }
+        }
+      } catch (err) {
+        if (isCurrent() && !(err instanceof TrimmedError)) {
+          throw err
+        }
+      }
+    }
+
+    throw new BusyError(`Stream ${stream} was trimmed or compacted during the search`)
+  }
+
+  /** Adds the survivors of a key, of which there is one at most. They are the data of the companion's blocks. */
+  async #inGeneration (query: Query, descriptor: Descriptor, results: Results): Promise<void> {
+    const { companion: stream, planHeight, manifestHeight: to } = descriptor.compacted!
+    const { producer, numbers } = await this.#generationOf(query.stream, descriptor)
+    for (let from = planHeight + 1; from < to;) {
+      const page = new Results(FOUND_MAX, this.#options.clock, results.untilMs)
+      await this.#inSegments({ ...query, stream, from, to, newestFirst: false }, numbers, page)
+      for (const found of page.records) {
+        const { producer: own, sequence, data } = new Survivor(found.survivor, found.height)
+        if (bytesEqual(own, producer) && sequence > query.from && sequence <= query.to) {
+          results.add([{ height: sequence - 1, survivor: data }])
+        }
+      }
+      from = page.left > 0 ? to : page.records.at(-1)!.height + 1
+    }
+  }
+
+  /** Reads what a search needs to know of a stream's generation, once for all searches. */
+  async #generationOf (stream: StreamId, { number, compacted }: Descriptor): Promise<Generation> {
+    const { client: { context }, clock } = this.#options
+    const name = toHex(compacted!.manifestHash)
+    const generation = this.#generations.get(name) ??
+      withTimeout(clock, FORWARD_TIMEOUT_MS, undefined, async signal => {
+        const source = { ...context, stream, genesisBytes: undefined }
+        const reader = new GenerationReader(source, await context.proven.at(source, number, signal))
+        const { planHash } = await reader.manifest(signal)
+        const { descriptor } = await context.proven.newest({ ...source, stream: compacted!.companion }, signal)
+        const numbers = { first: descriptor.firstKept?.number ?? 0, last: descriptor.number }
+        if ((descriptor.firstKept?.height ?? 0) > compacted!.planHeight) {
+          throw new BusyError(`Stream ${stream} has a newer generation`)
+        }
+        return { producer: survivorProducerOf(planHash).producer, numbers }
+      })
+    this.#generations.set(name, generation)
+
+    return await generation.catch((err: unknown) => {
+      this.#generations.delete(name)
+      throw err
+    })
+  }
+
+  async #inSegments (query: Query, numbers: Numbers, results: Results): Promise<void> {
+    const { shards, sealedSegments, keyIndexer } = this.#options
+    keyIndexer.noteSearch(query.stream)
+    let remote: RemoteRange | undefined
+    const askHolders = async (): Promise<void> => {
+      if (remote != null) {
+        await this.#atHolders({ ...query, ...remote }, remote.holders, results)
+        remote = undefined
+      }
+    }
+
+    for await (const { listed, from, to } of this.#segmentsOf(query, numbers)) {
+      const owner = shards.owner(listed.segment)
+      const isHere = owner == null
+        ? sealedSegments.serves(listed.segment)
+        : owner.certificate != null || owner.commitEnd >= to
+      const holders = isHere ? [] : this.#holdersOf(listed, query)
+      if (isHere || holders.join() !== remote?.holders.join()) {
+        await askHolders()
+      }
+      if (!isHere) {
+        remote = { holders, from: Math.min(from, remote?.from ?? from), to: Math.max(to, remote?.to ?? to) }
+      } else if (results.left > 0) {
+        await this.#inSegment(listed, { ...query, from, to }, results)
+      }
+      if (results.left === 0) {
+        return
+      }
+      await results.yield()
+    }
+    await askHolders()
+  }
+
+  /** Yields the kept segments of a query in its order, each with its part of the heights. */
+  async *#segmentsOf (
+    { stream, from, to, newestFirst }: Query,
+    { first, last }: Numbers
+  ): AsyncGenerator<{ readonly listed: ListedSegment, readonly from: Height, readonly to: Height }, void, undefined> {
+    const at = async (number: number): Promise<ListedSegment> => await this.#listed(stream, number)
+    const start = newestFirst ? to - 1 : from
+    // the last segment that begins at the start or below it, which is mostly the newest or the first one
+    let [low, high] = [first, last]
+    if (from >= to) {
+      return
+    }
+    for (let probe = newestFirst ? last : first + 1; low < high; probe = (low + high + 1) >>> 1) {
+      ;[low, high] = (await at(probe)).baseHeight <= start ? [probe, high] : [low, probe - 1]
+    }
+
+    for (let number = low; number >= first && number <= last; number += newestFirst ? -1 : 1) {
+      const listed = await at(number)
+      const end = number === last ? to : (await at(number + 1)).baseHeight
+      if (listed.baseHeight >= to || end <= from) {
+        return
+      }
+      yield { listed, from: Math.max(from, listed.baseHeight), to: Math.min(to, end) }
+    }
+  }
+
+  /** Returns a segment from this node's list, or else as the stream's seals prove it. */
+  async #listed (stream: StreamId, number: number): Promise<ListedSegment> {
+    const { segments, client, clock } = this.#options
+    const list = segments.of(stream)
+    const guess = list.at(Math.min(-1, number - (list.at(-1)?.number ?? 0) - 1))
+    const name = (): string => `${stream} ${segments.newest(stream)?.lastRecovery?.gaps} ${number}`
+    const known = guess?.number === number
+      ? guess
+      : this.#unlisted.get(name()) ?? list.find(listed => listed.number === number)
+    if (known != null) {
+      return known
+    }
+
+    const proven = listedOf(
+      await withTimeout(
+        clock,
+        FORWARD_TIMEOUT_MS,
+        undefined,
+        async signal => await client.context.proven.at({ stream, genesisBytes: undefined }, number, signal)
+      )
+    )
+    this.#unlisted.set(name(), proven)
+
+    return proven
+  }
+
+  async #inSegment ({ segment, baseHeight }: ListedSegment, query: Query, results: Results): Promise<void> {
+    const { from, to, newestFirst } = query
+    const heights = (await this.#candidates(segment, baseHeight, query, results))[Symbol.iterator]()
+    const nextHeight = (): Height | undefined => {
+      for (let next = heights.next(); next.done !== true; next = heights.next()) {
+        if (next.value >= from && next.value < to) {
+          return next.value
+        }
+      }
+      return undefined
+    }
+
+    try {
+      for (let height = nextHeight(); height != null && results.left > 0;) {
+        const { frame, settings } = await this.#frameWith(segment, height)
+        const wanted = new Set<Height>()
+        for (; height != null && height >= frame.height && height < frame.end && wanted.size < results.left;) {
+          wanted.add(height)
+          height = nextHeight()
+        }
+        const found = this.#recordsIn(segment, frame, wanted, data => hasKeyDigest(data, query.key, settings))
+        results.add(newestFirst ? found.reverse() : found)
+        await results.yield()
+      }
+    } catch (err) {
+      if (err instanceof CorruptSegmentError) {
+        this.#options.scrubber.reportDamage(segment)
+      }
+      throw err
+    }
+  }
+
+  /** Returns the heights of a segment's blocks whose keys have the hash of the query's key, in the query's order. */
+  async #candidates (
+    segment: SegmentId,
+    baseHeight: Height,
+    { key, to, newestFirst }: Query,
+    { untilMs }: Results
+  ): Promise<Iterable<Height>> {
+    const { shards, keyIndexer } = this.#options
+    const hash = hashOfDigest(key)
+    for (let owner = shards.owner(segment); owner != null; owner = shards.owner(segment)) {
+      const extending = keyIndexer.open.extend(owner, Math.min(to, owner.commitEnd))
+      if (extending == null) {
+        const heights = keyIndexer.open.heightsOf(owner, hash)
+        return newestFirst ? heights : [...heights].reverse()
+      }
+      await extending
+    }
+
+    return plus(await keyIndexer.search(segment, hash, newestFirst, untilMs), baseHeight)
+  }
+
+  /** Returns the frame that contains a height, without data whose erasure is due. */
+  async #frameWith (segment: SegmentId, height: Height): Promise<{ frame: Frame, settings: Settings }> {
+    for (;;) {
+      const { store, read, commitEnd } = await this.#options.shards.readable(segment)
+      if (height >= commitEnd) {
+        throw new BusyError(`Segment ${segment} is being opened again`)
+      }
+      const loading = store.load(height, commitEnd, 1)
+      if (loading == null) {
+        const frame = parseFrame(read(height, commitEnd, 1)[0]!)
+        if (height < frame.height || height >= frame.end) {
+          throw new CorruptSegmentError(`segment ${segment}`, `its index leads to no frame for height ${height}`, 0)
+        }
+        return { frame, settings: store.header.descriptor.settings }
+      }
+      await loading
+    }
+  }
+
+  /** Returns those blocks at the wanted heights that have the key. Verifies their frame. */
+  #recordsIn (
+    segment: SegmentId,
+    frame: Frame,
+    wanted: ReadonlySet<Height>,
+    hasKey: (data: Uint8Array) => boolean
+  ): FoundRecord[] {
+    const name = `${segment} ${frame.height}`
+    Object.assign(frame, this.#hashed.get(name))
+    if (frame.hashes == null && !verifyFrameWithHashes(frame)) {
+      throw new CorruptSegmentError(`segment ${segment}`, `the frame at height ${frame.height} is damaged`, 0)
+    }
+    this.#hashed.set(name, { prefixes: frame.prefixes, hashes: frame.hashes })
+
+    const found: FoundRecord[] = []
+    const id = idToHash(segment)
+    for (let left = wanted.size, cursor = new BlockCursor(frame); left > 0 && cursor.next();) {
+      if (wanted.has(cursor.height)) {
+        left--
+        if (!cursor.isErased && hasKey(cursor.data)) {
+          found.push({ height: cursor.height, survivor: encodeSurvivor(id, cursor) })
+        }
+      }
+    }
+
+    return found
+  }
+
+  /** Returns the other nodes that should have a segment. @throws {UnknownSegmentError} if none may be asked */
+  #holdersOf (listed: ListedSegment, { isForwarded }: Query): string[] {
+    const { members, self } = this.#options
+    const holders = holdersOf(listed, members.all()).map(({ peerId }) => peerId).filter(peerId => peerId !== self)
+    if (isForwarded || holders.length === 0) {
+      throw new UnknownSegmentError(listed.segment)
+    }
+
+    return holders.sort()
+  }
+
+  /** Adds the records that a majority of the holders reports. */
+  async #atHolders (query: Query, holders: readonly string[], results: Results): Promise<void> {
+    const { client: { context: { connector, metadata, votes } }, clock } = this.#options
+    const { stream, key, from, to, newestFirst } = query
+    const request = { stream, key, from, to, limit: results.left, newestFirst, fresh: false, isForwarded: true }
+    const answers = new Map<string, FindAnswer>()
+    const { answer, failures } = await withTimeout(
+      clock,
+      FORWARD_TIMEOUT_MS,
+      undefined,
+      async signal =>
+        await votes.take({
+          shards: holders.map(peerId => ({ peerId })),
+          ask: async peerId => {
+            const found = await connector.find(metadata.peer(peerId), request, signal)
+            if (found.horizon > from) {
+              throw new BusyError(`Stream ${stream} was trimmed`)
+            }
+            const fingerprint = fingerprintOf(found)
+            answers.set(fingerprint, found)
+            return fingerprint
+          },
+          signal
+        })
+    )
+    if (answer == null) {
+      const [cause] = failures.values()
+      throw new BusyError(
+        `Too few holders of the heights ${from} to ${to - 1} of ${stream} agree${
+          cause instanceof Error ? `: ${cause.message}` : ''
+        }`
+      )
+    }
+    results.add(answers.get(answer)!.records)
+  }
+}
+
+function* plus (ordinals: Iterable<number>, baseHeight: Height): Generator<Height, void, undefined> {
+  for (const ordinal of ordinals) {
+    yield baseHeight + ordinal
+  }
+}

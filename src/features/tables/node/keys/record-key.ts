@@ -1,0 +1,44 @@
+/** The keys of blocks, as the indexes and searches see them. In a companion, they are those of the survivors. */
+import { BrokenChainError, MalformedRecordError } from '../../../../base/errors.js'
+import {
+  BlockKind,
+  bytesEqual,
+  hashOfKey,
+  isCompanionName,
+  keyOfRecord,
+  keysOf,
+  sha256,
+  Survivor
+} from '../../../../chain/index.js'
+import type { Frame, Settings } from '../../../../chain/index.js'
+
+/** Returns the key hash of each block of a frame, 0 for blocks without a key. */
+export function keyHashesOf (frame: Frame, { name }: Settings): Int32Array {
+  if (frame.kind !== BlockKind.data) {
+    return new Int32Array(frame.count)
+  }
+
+  return !isCompanionName(name) ? keysOf(frame) : Int32Array.from(frame.data(), data => {
+    const key = keyOfSurvivor(data)
+    return key == null ? 0 : hashOfKey(key)
+  })
+}
+
+/** Returns true if the key of a block that isn't erased has this SHA-256. */
+export function hasKeyDigest (data: Uint8Array, digest: Uint8Array, { name }: Settings): boolean {
+  const key = isCompanionName(name) ? keyOfSurvivor(data) : keyOfRecord(data)
+
+  return key != null && bytesEqual(sha256(key), digest)
+}
+
+/** Returns undefined for plans, manifests, erased blocks and anything else that isn't the survivor of a record. */
+function keyOfSurvivor (data: Uint8Array): Uint8Array | undefined {
+  try {
+    return data.length === 0 ? undefined : keyOfRecord(new Survivor(data, 0).data)
+  } catch (err) {
+    if (err instanceof BrokenChainError || err instanceof MalformedRecordError) {
+      return undefined
+    }
+    throw err
+  }
+}

@@ -1,0 +1,157 @@
+/** Compares a companion with the survivors of a plan, block by block, and derives what the shards vote for. */
+import { CompactionError } from '../../../base/errors.js'
+import {
+  BlockCursor,
+  BlockKind,
+  bytesEqual,
+  isTombstone,
+  keyOfRecord,
+  MANIFEST_PARTS_MAX,
+  Survivor,
+  survivorProducerOf
+} from '../../../chain/index.js'
+import type {
+  CheckedGeneration,
+  Compacted,
+  CompactionPlan,
+  Descriptor,
+  Frame,
+  GenerationManifest,
+  Height,
+  ManifestPart
+} from '../../../chain/index.js'
+import type { EncodedSurvivor, Marks } from './marks.js'
+
+/** Parts have at least 1 MiB at first. That doubles after every so many parts, up to 16 MiB. */
+const PARTS_OF_ONE_SIZE = 1024
+const [PART_BYTES_MIN, DOUBLINGS_MAX] = [1024 * 1024, 4]
+
+/** A companion's blocks that are exactly the survivors of a plan. */
+export interface Audit
+  extends Pick<Compacted, 'records' | 'bytes' | 'firstTombstone' | 'oldest' | 'start' | 'deletesEnd'>
+{
+  readonly manifest: GenerationManifest
+}
+
+/**
+ * Returns the manifest and the figures of a generation. An erasure that becomes due meanwhile can make it fail: a voter
+ * couldn't tell the copy of an erased record from a forged one.
+ *
+ * @param companion - all frames after the plan
+ * @throws {CompactionError} naming the first height that differs
+ */
+export async function audit (marks: Marks, planHash: Uint8Array, companion: AsyncIterable<Frame>): Promise<Audit> {
+  const { producer } = survivorProducerOf(planHash)
+  const tally = new Tally()
+  const expected = marks.encoded()
+  let [pending, at]: [readonly EncodedSurvivor[], number] = [[], 0]
+  /** Returns false if no survivor is left. */
+  const refill = async (): Promise<boolean> => {
+    for (let next; at === pending.length; [pending, at] = [next.value, 0]) {
+      next = await expected.next()
+      if (next.done === true) {
+        return false
+      }
+    }
+    return true
+  }
+
+  try {
+    for await (const frame of companion) {
+      if (frame.kind !== BlockKind.data || !bytesEqual(frame.producer, producer)) {
+        continue
+      }
+      for (const cursor = new BlockCursor(frame); cursor.next(); at++) {
+        const height = cursor.sequence - 1
+        if ((at === pending.length && !await refill()) || height < pending[at]!.height) {
+          throw new CompactionError(`the companion has a record at height ${height}, which doesn't survive`)
+        }
+        if (height > pending[at]!.height) {
+          throw lacks(pending[at]!.height)
+        }
+        if (!bytesEqual(cursor.data, pending[at]!.bytes)) {
+          throw new CompactionError(`the companion's copy of the record at height ${height} differs from it`)
+        }
+        tally.addSurvivor(new Survivor(cursor.data, height))
+      }
+      tally.addFrame(frame)
+    }
+    if (await refill()) {
+      throw lacks(pending[at]!.height)
+    }
+  } finally {
+    await expected.return()
+  }
+  const { parts, ...figures } = tally.result()
+
+  return { ...figures, start: marks.start, deletesEnd: marks.deletesEnd, manifest: { planHash, parts } }
+}
+
+function lacks (height: Height): CompactionError {
+  return new CompactionError(`the companion lacks the record at height ${height}, which survives`)
+}
+
+/** Divides the survivors into parts, and counts them. */
+class Tally {
+  readonly #parts: ManifestPart[] = []
+  #records = 0
+  #bytes = 0
+  #partBytes = 0
+  #oldest: number | undefined
+  #firstTombstone: Height | undefined
+  #last: Survivor | undefined
+
+  addSurvivor (survivor: Survivor): void {
+    const { data, height } = this.#last = survivor
+    this.#records++
+    this.#oldest ??= survivor.timestamp
+    this.#firstTombstone ??= isTombstone(data) && keyOfRecord(data) != null ? height : undefined
+  }
+
+  /** Call it after adding the frame's survivors. */
+  addFrame ({ length, end, lastHash }: Frame): void {
+    const { height: lastHeight, timestamp: lastTime } = this.#last!
+    const index = this.#parts.length - Number(this.#partBytes > 0)
+    if (index >= MANIFEST_PARTS_MAX) {
+      throw new CompactionError(`the survivors take more than ${this.#bytes} bytes. Use a stream with more partitions`)
+    }
+    this.#parts[index] = { lastHeight, lastTime, end, hash: Uint8Array.from(lastHash) }
+    this.#bytes += length
+    this.#partBytes += length
+    if (this.#partBytes >= PART_BYTES_MIN * 2 ** Math.min(DOUBLINGS_MAX, Math.floor(index / PARTS_OF_ONE_SIZE))) {
+      this.#partBytes = 0
+    }
+  }
+
+  result (): Pick<Audit, 'records' | 'bytes' | 'firstTombstone' | 'oldest'> & { readonly parts: ManifestPart[] } {
+    const firstTombstone = this.#firstTombstone === this.#last?.height ? undefined : this.#firstTombstone
+
+    return { parts: this.#parts, records: this.#records, bytes: this.#bytes, oldest: this.#oldest, firstTombstone }
+  }
+}
+
+/** Returns the generation that follows from an audit. @param base - a descriptor that the plan is for */
+export function generationOf (
+  { compacted: before, firstKept }: Descriptor,
+  plan: CompactionPlan,
+  { manifest: { planHash }, start, deletesEnd, ...figures }: Audit,
+  place: Pick<Compacted, 'companion' | 'planHeight' | 'manifestHeight' | 'manifestHash'>
+): CheckedGeneration {
+  const horizon = firstKept?.height ?? 0
+  // the earlier generation counts until its tombstones are dropped: otherwise frequent compactions would keep all
+  const aged = before != null && before.agedBelow > plan.dropBelow
+    ? { agedBelow: before.agedBelow, agedSince: before.agedSince }
+    : { agedBelow: before == null ? 0 : horizon, agedSince: before?.time ?? 0 }
+
+  return {
+    horizon: plan.horizon,
+    compacted: {
+      ...place,
+      planHash,
+      ...figures,
+      ...aged,
+      start: Math.max(start, before?.start ?? horizon),
+      deletesEnd: Math.max(deletesEnd, before?.deletesEnd ?? 0)
+    }
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * Finds the survivors of a plan. A survivor is the last record of its key below the horizon, unless it is erased or has
+ * expired. Records without a key survive, and so does a tombstone that is the last record of all: Kafka clients that
+ * never receive the last offset don't reach the end.
+ */
+import { BlockCursor, encodeSurvivor, isTombstone, keyOfRecord, Survivor, survivorBytesOf } from '../../../chain/index.js'
+import { allocate } from '../../../chain/native.js'
+import { KeyTable } from './key-table.js'
+import type { CompactionPlan, Frame, Height } from '../../../chain/index.js'
+
+/** most bytes of the table of keys. With more keys, marking takes several passes */
+const TABLE_BYTES_MAX = 64 * 1024 * 1024
+/** most bytes that a block takes in a frame besides its data: length, sequence and salt */
+const BLOCK_BYTES = 28
+
+/** The verified frames of records that a plan compacts, in order. Each call starts a new pass. */
+export interface CompactionInput {
+  /** those of the previous generation, as the companion has them */
+  generation(): AsyncIterable<Frame>
+  /** those from the previous horizon up to the new one, each with the id of its segment */
+  dirty(): AsyncIterable<{ readonly frame: Frame, readonly segment: Uint8Array }>
+}
+
+/** A survivor in the form in which the companion has it. */
+export interface EncodedSurvivor {
+  readonly height: Height
+  readonly bytes: Uint8Array
+}
+
+/** The survivors of a plan, by their ordinals in the input. */
+export class Marks {
+  /** about the size of the survivors' frames */
+  bytes = 0
+  /** numbers of records in the input, including erased ones, and of survivors */
+  records = 0
+  survivors = 0
+  /** true if a dirty record is a tombstone, which only ages once it is compacted */
+  hasNewTombstones = false
+  /** the heights after the last record that has expired by age, and after the last tombstone that is dropped */
+  start: Height = 0
+  deletesEnd: Height = 0
+  readonly #input: CompactionInput
+  readonly #plan: CompactionPlan
+  readonly #old = new Bits()
+  readonly #dirty = new Bits()
+
+  private constructor (input: CompactionInput, plan: CompactionPlan) {
+    this.#input = input
+    this.#plan = plan
+  }
+
+  /** Marks the survivors. The result doesn't depend on the size of the table. */
+  static async of (input: CompactionInput, plan: CompactionPlan, tableBytesMax = TABLE_BYTES_MAX): Promise<Marks> {
+    for (let shares = 1;; shares *= 2) {
+      const marks = new Marks(input, plan)
+      let share = 0
+      while (share < shares && await marks.#mark(new KeyTable(tableBytesMax, share, shares), share === 0)) {
+        share++
+      }
+      if (share === shares) {
+        return marks
+      }
+    }
+  }
+
+  /** Yields the survivors in order, those of one frame at a time. Leaves out what was erased since the marking. */
+  async *encoded (): AsyncGenerator<EncodedSurvivor[], void, undefined> {
+    let ordinal = 0
+    for await (const frame of this.#input.generation()) {
+      const found: EncodedSurvivor[] = []
+      for (const cursor = new BlockCursor(frame); cursor.next();) {
+        if (this.#old.has(ordinal++) && !cursor.isErased) {
+          found.push({ height: cursor.sequence - 1, bytes: cursor.data })
+        }
+      }
+      yield found
+    }
+    ordinal = 0
+    for await (const { frame, segment } of this.#input.dirty()) {
+      const found: EncodedSurvivor[] = []
+      const count = this.#dirty.count(ordinal, ordinal + frame.count)
+      let memory = count === 0 ? undefined : allocate(frame.length + count * survivorBytesOf(0))
+      for (const cursor = new BlockCursor(frame); memory != null && cursor.next();) {
+        if (this.#dirty.has(ordinal + cursor.index) && !cursor.isErased) {
+          const bytes = encodeSurvivor(segment, cursor, memory)
+          found.push({ height: cursor.height, bytes })
+          memory = memory.subarray(bytes.length)
+        }
+      }
+      ordinal += frame.count
+      yield found
+    }
+  }
+
+  /**
+   * Marks the records whose keys are in the table's share. Returns false if they don't fit.
+   *
+   * @param isFirst - this pass also counts the records, and marks those without a key
+   */
+  async #mark (table: KeyTable, isFirst: boolean): Promise<boolean> {
+    let dirty = 0
+    for await (const { frame } of this.#input.dirty()) {
+      if (!this.#markDirty(frame, dirty, table, isFirst)) {
+        return false
+      }
+      dirty += frame.count
+    }
+    let old = 0
+    let previous: Frame | undefined
+    // one frame behind, so that the last one is known
+    for await (const frame of this.#input.generation()) {
+      old += previous == null ? 0 : this.#markOld(previous, old, table, { isFirst, isLast: false })
+      previous = frame
+    }
+    old += previous == null ? 0 : this.#markOld(previous, old, table, { isFirst, isLast: dirty === 0 })
+    this.records = old + dirty
+
+    return true
+  }
+
+  #markDirty (frame: Frame, first: number, table: KeyTable, isFirst: boolean): boolean {
+    if (frame.timestamp < this.#plan.expiredBefore) {
+      this.start = frame.end
+      return true
+    }
+    for (const cursor = new BlockCursor(frame); cursor.next();) {
+      const { data, isErased, index } = cursor
+      const key = isErased ? undefined : keyOfRecord(data)
+      if (isErased || (key == null ? !isFirst : !table.select(key))) {
+        continue
+      }
+      const bytes = survivorBytesOf(data.length) + BLOCK_BYTES
+      this.#keep(this.#dirty, first + index, bytes)
+      if (key != null) {
+        this.hasNewTombstones ||= isTombstone(data)
+        if (table.ordinal !== -1) {
+          this.#dirty.flip(table.ordinal)
+          this.survivors--
+          this.bytes -= table.bytes
+        }
+        if (!table.set(first + index, bytes)) {
+          return false
+        }
+      }
+    }
+
+    return true
+  }
+
+  /** Returns the number of the frame's blocks. */
+  #markOld (
+    frame: Frame,
+    first: number,
+    table: KeyTable,
+    { isFirst, isLast }: Record<'isFirst' | 'isLast', boolean>
+  ): number {
+    const { expiredBefore, dropBelow } = this.#plan
+    for (const cursor = new BlockCursor(frame); cursor.next();) {
+      if (cursor.isErased) {
+        continue
+      }
+      const { height, timestamp, data, bytes } = new Survivor(cursor.data, cursor.sequence - 1)
+      const key = keyOfRecord(data)
+      if (timestamp < expiredBefore) {
+        this.start = Math.max(this.start, height + 1)
+      } else if (key == null ? isFirst : table.select(key) && table.ordinal === -1) {
+        if (key != null && height < dropBelow && isTombstone(data) && !(isLast && cursor.index === frame.count - 1)) {
+          this.deletesEnd = Math.max(this.deletesEnd, height + 1)
+        } else {
+          this.#keep(this.#old, first + cursor.index, bytes.length + BLOCK_BYTES)
+        }
+      }
+    }
+
+    return frame.count
+  }
+
+  #keep (bits: Bits, ordinal: number, bytes: number): void {
+    bits.flip(ordinal)
+    this.survivors++
+    this.bytes += bytes
+  }
+}
+
+/** One bit for each ordinal, initially clear. */
+class Bits {
+  #bytes = new Uint8Array(1024)
+
+  has (ordinal: number): boolean {
+    return ((this.#bytes[ordinal >>> 3] ?? 0) & 1 << (ordinal & 7)) !== 0
+  }
+
+  count (from: number, to: number): number {
+    let count = 0
+    for (let ordinal = from; ordinal < to; ordinal++) {
+      count += Number(this.has(ordinal))
+    }
+
+    return count
+  }
+
+  flip (ordinal: number): void {
+    if (ordinal >>> 3 >= this.#bytes.length) {
+      const grown = new Uint8Array(2 * (ordinal >>> 3))
+      grown.set(this.#bytes)
+      this.#bytes = grown
+    }
+    this.#bytes[ordinal >>> 3]! ^= 1 << (ordinal & 7)
+  }
+}

@@ -1,0 +1,91 @@
+/** Decides when a stream is compacted, up to which horizon, and what has expired by then. */
+import type { CompactionPlan, Descriptor, FirstKept, Height, Timestamp } from '../../../chain/index.js'
+
+/** A compaction for the sake of space needs more dirty bytes than this, and than the generation has. */
+const DIRTY_BYTES_MIN = 1024 * 1024
+/** These bytes must also fill so many segments, or have waited so long, in ms. */
+const [DIRTY_SEGMENTS, DIRTY_MS] = [4, 3_600_000]
+
+/** A segment from the horizon on. The last one is open. */
+export interface DirtySegment extends FirstKept {
+  readonly baseTimestamp: Timestamp
+  readonly bytes: number
+}
+
+export interface DirtyPart {
+  readonly segments: readonly DirtySegment[]
+  /** the first record that no compaction has looked at; undefined if there is none */
+  readonly first: { readonly height: Height, readonly timestamp: Timestamp } | undefined
+  /** the dirty bytes at which a compaction wasn't worth its cost; 0 if none was tried */
+  readonly triedBytes: number
+}
+
+/** `seal`: the open segment has waited for long enough, and must be sealed first. */
+export type Decision = 'wait' | 'seal' | { readonly horizon: FirstKept, readonly bytes: number }
+
+/** Returns what has expired in a stream at a time. */
+export function expiredAt (
+  { settings: { compact, retention }, compacted, firstKept }: Descriptor,
+  now: Timestamp
+): Pick<CompactionPlan, 'dropBelow' | 'expiredBefore'> {
+  const before = now - (compact?.tombstoneMs ?? Infinity) * 1000
+  // any other bound of the retention keeps more
+  const isAging = retention != null && retention.ageMs > 0 && retention.bytes === 0 && retention.segments === 0
+
+  return {
+    dropBelow: compacted == null || compacted.agedSince > before
+      ? 0
+      : compacted.time <= before
+      ? firstKept!.height
+      : compacted.agedBelow,
+    expiredBefore: isAging ? Math.max(0, now - retention.ageMs * 1000) : 0
+  }
+}
+
+/** Returns for how many ms a compaction has been required by `maxLagMs`; a negative number if it isn't yet. */
+export function overdueMs (descriptor: Descriptor, first: DirtyPart['first'], now: Timestamp): number {
+  const { settings: { compact, retention }, compacted } = descriptor
+  const { maxLagMs, tombstoneMs } = compact!
+  const { firstTombstone, oldest, agedBelow = 0, agedSince = 0, time = 0 } = compacted ?? {}
+  const ageMs = expiredAt(descriptor, now).expiredBefore > 0 ? retention!.ageMs : Infinity
+  const dueMs = Math.min(
+    (first?.timestamp ?? Infinity) / 1000 + maxLagMs,
+    (firstTombstone == null ? Infinity : firstTombstone < agedBelow ? agedSince : time) / 1000 + tombstoneMs + maxLagMs,
+    (oldest ?? Infinity) / 1000 + ageMs + Math.min(ageMs, maxLagMs)
+  )
+
+  return now / 1000 - dueMs
+}
+
+/** Returns true if a compaction would remove something from the generation, even without a new record. */
+export function hasExpired (descriptor: Descriptor, now: Timestamp): boolean {
+  const { firstTombstone = Infinity, oldest = Infinity } = descriptor.compacted ?? {}
+  const { dropBelow, expiredBefore } = expiredAt(descriptor, now)
+
+  return firstTombstone < dropBelow || oldest < expiredBefore
+}
+
+/** Decides what the master of a stream with the setting `compact` does now. */
+export function decide (descriptor: Descriptor, { segments, first, triedBytes }: DirtyPart, now: Timestamp): Decision {
+  const { settings: { compact, segmentBytes }, compacted } = descriptor
+  const bytesBefore = (index: number): number => segments.slice(0, index).reduce((sum, { bytes }) => sum + bytes, 0)
+  const waitedMs = (now - (first?.timestamp ?? now)) / 1000
+  const isDue = (bytes: number): boolean =>
+    waitedMs >= compact!.maxLagMs ||
+    (bytes > Math.max(DIRTY_BYTES_MIN, compacted?.bytes ?? 0, 2 * triedBytes) &&
+      (bytes >= DIRTY_SEGMENTS * segmentBytes || waitedMs >= DIRTY_MS))
+  // no record before a segment is younger than its base
+  const index = Math.max(
+    0,
+    segments.findLastIndex(({ baseTimestamp }) => baseTimestamp <= now - compact!.minLagMs * 1000)
+  )
+  const { number, id, height } = segments[index]!
+  if (
+    (first != null && first.height < height && isDue(bytesBefore(index))) || overdueMs(descriptor, undefined, now) >= 0
+  ) {
+    return { horizon: { number, id, height }, bytes: bytesBefore(index) }
+  }
+  const isOpenNeeded = index === segments.length - 1 && waitedMs >= Math.min(DIRTY_MS, compact!.maxLagMs)
+
+  return isOpenNeeded && isDue(bytesBefore(segments.length)) ? 'seal' : 'wait'
+}

@@ -1,0 +1,172 @@
+import { InvalidArgumentError, TooLargeError } from '../../../base/errors.js'
+import { Options, shown } from '../../../base/options.js'
+import { isInternalStreamName } from '../../../chain/index.js'
+import { TRANSACTION_ACKS_MAX, TRANSACTION_RECORDS_MAX, TRANSACTION_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
+import { COMMIT_BYTES_MAX, RECORD_BYTES_MAX } from '../rules/limits.js'
+import { Delivery } from '../../groups/client/delivery.js'
+import { PartitionedStream } from '../../../client/partitions/partitioned-stream.js'
+import { partitionNumber } from '../../../client/partitions/partitioned-writer.js'
+import { partitionOfRecord } from '../../../client/partitions/partitioner.js'
+import { Stream } from '../../../client/stream.js'
+import { bytesFor } from '../../../client/write/block-data.js'
+import type { PartitionsChangedError } from '../../../base/errors.js'
+import type { OptionTable } from '../../../base/options.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { TargetRecords } from '../protocol/transaction.pb.js'
+import type { AckedBlock, GroupAcks } from '../rules/pb/transaction-state.pb.js'
+import type { BlockData } from '../../../client/write/block-data.js'
+
+export interface TransactionAppendOptions {
+  /** only for a `PartitionedStream` @default that of the record's key */
+  readonly partition?: number | undefined
+}
+
+const APPEND_OPTIONS = new Options(
+  'tx.append',
+  { partition: partitionNumber } satisfies OptionTable<TransactionAppendOptions>
+)
+
+interface Appended {
+  readonly stream: Stream | PartitionedStream
+  readonly data: Uint8Array
+  readonly partition: number | undefined
+}
+
+/** Collects what a transaction does. Nothing is sent before the function that has received it returns. */
+export class Transaction {
+  readonly #appended: Appended[] = []
+  readonly #deliveries = new Map<Delivery, AckedBlock>()
+  #bytes = 0
+  #hasEnded = false
+
+  /**
+   * Adds a copy of a block. The blocks for one stream are written in the order of the calls.
+   *
+   * @throws {InvalidArgumentError} for invalid data, an internal stream, or more than 65,536 blocks
+   * @throws {TooLargeError} if the block has more than 1,047,000 bytes, or all together more than 4 MiB
+   */
+  append (stream: Stream | PartitionedStream, data: BlockData, options?: TransactionAppendOptions): void {
+    this.#checkOpen('append')
+    const { partition } = APPEND_OPTIONS.of(options)
+    if (!(stream instanceof Stream || stream instanceof PartitionedStream)) {
+      throw new InvalidArgumentError(`tx.append: expected an open stream, got ${shown(stream)}`)
+    }
+    if (isInternalStreamName(stream.name)) {
+      throw new InvalidArgumentError(`tx.append: a transaction can't write to the internal stream ${stream.name}`)
+    }
+    if (partition != null && (stream instanceof Stream || partition >= stream.partitions.length)) {
+      throw new InvalidArgumentError(`tx.append: the handle of ${stream.name} has no partition ${partition}`)
+    }
+    const bytes = bytesFor(stream.settings.content)(data)
+    if (bytes.length > RECORD_BYTES_MAX) {
+      throw new TooLargeError('A record of a transaction', bytes.length, RECORD_BYTES_MAX)
+    }
+    if (this.#bytes + bytes.length > COMMIT_BYTES_MAX) {
+      throw new TooLargeError('A transaction', this.#bytes + bytes.length, COMMIT_BYTES_MAX)
+    }
+    if (this.#appended.length === TRANSACTION_RECORDS_MAX) {
+      throw new InvalidArgumentError(`tx.append: a transaction can have at most ${TRANSACTION_RECORDS_MAX} records`)
+    }
+    this.#bytes += bytes.length
+    this.#appended.push({ stream, data: new Uint8Array(bytes), partition })
+  }
+
+  /**
+   * Acknowledges a group's block with the commit. At most one transaction commits for a block: the others fail with a
+   * `LeaseLostError`, and write nothing.
+   *
+   * @throws {InvalidArgumentError} if the block is already settled, or is of another group or partition than the others
+   * @throws {LeaseLostError} if another member may have the block
+   */
+  ack (delivery: Delivery): void {
+    this.#checkOpen('ack')
+    if (!(delivery instanceof Delivery)) {
+      throw new InvalidArgumentError(`tx.ack: expected a group's delivery, got ${shown(delivery)}`)
+    }
+    if (delivery.isLost) {
+      throw delivery.lossReason
+    }
+    if (delivery.isSettled) {
+      throw new InvalidArgumentError(`tx.ack: block ${delivery.block.height} is already settled`)
+    }
+    const [first = delivery] = this.#deliveries.keys()
+    if (first.holder.groupStream !== delivery.holder.groupStream) {
+      throw new InvalidArgumentError('tx.ack: all blocks of a transaction must be of one group, on one partition')
+    }
+    if (this.#deliveries.size === TRANSACTION_ACKS_MAX) {
+      throw new InvalidArgumentError(`tx.ack: a transaction can acknowledge at most ${TRANSACTION_ACKS_MAX} blocks`)
+    }
+    this.#deliveries.set(delivery, { height: delivery.block.height, fence: delivery.fence, key: delivery.key >>> 0 })
+  }
+
+  /** Rejects all further calls. @internal */
+  end (): void {
+    this.#hasEnded = true
+  }
+
+  /** @internal */
+  get isEmpty (): boolean {
+    return this.#appended.length + this.#deliveries.size === 0
+  }
+
+  /** @internal */
+  get acks (): GroupAcks | undefined {
+    const [first] = this.#deliveries.keys()
+
+    return first == null ? undefined : { group: first.holder.groupStream, blocks: [...this.#deliveries.values()] }
+  }
+
+  /** Tells the members that their blocks are done. @internal */
+  settle (): void {
+    const deliveries = [...this.#deliveries.keys()]
+    for (const holder of new Set(deliveries.map(({ holder }) => holder))) {
+      holder.settle(deliveries.filter(delivery => delivery.holder === holder), 'done').catch(() => {
+        // the group already has the acknowledgement
+      })
+    }
+  }
+
+  /** Looks for the added partitions of a stream. Returns false if one of its handles can't have any. @internal */
+  async refresh ({ stream: id }: PartitionsChangedError, signal: AbortSignal): Promise<boolean> {
+    const handles = [...new Set(this.#appended.map(({ stream }) => stream))].filter(stream => stream.id === id)
+    if (handles.some(stream => stream instanceof Stream && stream.appendContext.partitions != null)) {
+      return false
+    }
+    await Promise.all(
+      handles.map(async stream => stream instanceof PartitionedStream && await stream.refresh({ signal }))
+    )
+
+    return true
+  }
+
+  /**
+   * Returns the records by their targets, with the partitions that the handles know now.
+   *
+   * @param random - from 0 to below 1: chooses the partition of records without a key
+   * @internal
+   */
+  route (random: number): TargetRecords[] {
+    const targets = new Map<StreamId, { stream: StreamId, records: Uint8Array[], partitions: number }>()
+    for (const { stream, data, partition } of this.#appended) {
+      const all = stream instanceof Stream ? [stream] : stream.partitions
+      const ofKey = stream.settings.content === 'records' ? partitionOfRecord(data, all.length) : undefined
+      const { id } = all[partition ?? ofKey ?? Math.floor(random * all.length)]!
+      const target = targets.get(id) ?? { stream: id, records: [], partitions: 0 }
+      targets.set(id, target)
+      target.records.push(data)
+      const routedBy = stream instanceof Stream ? stream.appendContext.partitions : all.length
+      target.partitions ||= partition == null ? routedBy ?? 0 : 0
+    }
+    if (targets.size > TRANSACTION_TARGETS_MAX) {
+      throw new InvalidArgumentError(`transaction: it writes to more than ${TRANSACTION_TARGETS_MAX} partitions`)
+    }
+
+    return [...targets.values()]
+  }
+
+  #checkOpen (method: string): void {
+    if (this.#hasEnded) {
+      throw new InvalidArgumentError(`tx.${method}: the transaction's function has ended. Await all its work in it`)
+    }
+  }
+}

@@ -1,0 +1,242 @@
+/** Commits the transaction of a native client, which arrives in one call. */
+import { withDeadline } from '../../../base/deadline.js'
+import {
+  BusyError,
+  DeadlineError,
+  InvalidArgumentError,
+  PartitionsChangedError,
+  ProducerForgottenError,
+  StreamLockedError,
+  StreamNotFoundError,
+  StreamRemovedError,
+  TooLargeError
+} from '../../../base/errors.js'
+import { checkRecordFrame, FRAME_HEADER_BYTES, FrameBuilder, isInternalStreamName } from '../../../chain/index.js'
+import { TRANSACTION_RECORDS_MAX } from '../../../chain/pb/options.pb.js'
+import { coordinatorOf, TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
+import { COMMIT_BYTES_MAX, RECORD_BYTES_MAX, stagedFrameBytesMax } from '../rules/limits.js'
+import { Refusal } from '../rules/refusal.js'
+import { idOfKey, nativeKey } from '../rules/transaction-state.js'
+import type { Access } from '../../../access/access.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Frame, Height, StreamId } from '../../../chain/index.js'
+import type { Client } from '../../../client/index.js'
+import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
+import type { CommitRequest, TargetRecords } from '../protocol/transaction.pb.js'
+import type { GroupAcks } from '../rules/pb/transaction-state.pb.js'
+import type { FrameToStage } from '../rules/transaction-state.js'
+import type { CatalogStream } from '../../../node/catalog-stream.js'
+import type { TransactionCoordinator } from './transaction-coordinator.js'
+
+/** how long a call waits for other transactions, and for its own to be written, in ms: then the client repeats it */
+const WAIT_MS = 5_000
+const REPEAT_AFTER_MS = 50
+/** most bytes that a block takes in a frame besides its data: its length and its salt */
+const BLOCK_EXTRA_BYTES = 36
+/** the same for a block that fills a frame */
+const LARGE_BLOCK_EXTRA_BYTES = 20
+
+export interface NativeCommitOptions {
+  readonly access: Access
+  readonly catalog: Pick<CatalogActor, 'byStream' | 'nameOf' | 'partitionCount'>
+  readonly catalogStream: Pick<CatalogStream, 'recheck'>
+  /** id of the catalog */
+  readonly cluster: StreamId
+  readonly client: Client
+  readonly clock: Clock
+}
+
+/**
+ * Decides a transaction unless the call is a repeat, and resolves with its targets' ends once it is written.
+ *
+ * @throws {DeadlineError} if that takes long: the client repeats the call
+ * @throws {BusyError} if the coordinator can't decide it now
+ * @throws {ProducerForgottenError} if it can't tell whether the call is a repeat
+ */
+export async function commitNative (
+  request: CommitRequest,
+  peer: string,
+  coordinator: TransactionCoordinator,
+  options: NativeCommitOptions
+): Promise<Height[]> {
+  const key = nativeKey(peer, request.name)
+  await coordinator.answer(async state => {
+    const lastCall = (): number => state.get(key)?.call ?? 0
+    if (request.call === 0 || request.call < lastCall()) {
+      throw new InvalidArgumentError(`A transaction has the number ${request.call}, after ${lastCall()}`)
+    }
+    // another attempt of the same call may be decided at any await
+    const isRepeat = (): boolean => {
+      if (state.mayHaveForgotten(key, request.since)) {
+        throw new ProducerForgottenError(idOfKey(key))
+      }
+      return request.call <= lastCall()
+    }
+    try {
+      if (!isRepeat()) {
+        await decide({ request, peer, key, coordinator, isRepeat }, options)
+      }
+    } catch (err) {
+      if (!isRepeat()) {
+        throw err instanceof Refusal ? new BusyError(err.message, REPEAT_AFTER_MS) : err
+      }
+    }
+  })
+  const ends = await coordinator.finished(key, WAIT_MS)
+  if (ends == null) {
+    const { waitsFor, error } = coordinator.reports().find(({ id }) => id === idOfKey(key)) ?? {}
+    throw new DeadlineError(
+      `The coordinator has committed it, and is still writing to ${waitsFor ?? 'its streams'}${
+        error == null ? '' : `: ${error}`
+      }`
+    )
+  }
+
+  return await Promise.all(request.targets.map(async ({ stream }) => ends.get(stream) ?? await endOf(stream, options)))
+}
+
+interface Call {
+  readonly request: CommitRequest
+  readonly peer: string
+  readonly key: string
+  readonly coordinator: TransactionCoordinator
+  readonly isRepeat: () => boolean
+}
+
+async function decide (call: Call, options: NativeCommitOptions): Promise<void> {
+  const { request: { targets, acks, call: number }, peer, key, coordinator, isRepeat } = call
+  const { access, clock } = options
+  checkSize(targets)
+  if (acks != null) {
+    await checkGroup(acks, call, options)
+  }
+  const frames = (await Promise.all(targets.map(async target => await framesOf(target, call, options)))).flat()
+  await coordinator.finished(key, WAIT_MS)
+
+  let release = (): void => {}
+  try {
+    if (acks != null) {
+      const late = (): Error => new BusyError('Another transaction is acknowledging one of the blocks', REPEAT_AFTER_MS)
+      const { reserved, signal } = coordinator
+      for (let other = reserved.conflictOf(acks); other != null; other = reserved.conflictOf(acks)) {
+        await withDeadline(clock, WAIT_MS, { signal, late }, async () => {
+          await other
+        })
+      }
+      release = reserved.reserve(acks)
+      await coordinator.checkUnhandled(acks)
+    }
+    const closed = targets.find(({ stream }) => coordinator.state.isClosed(stream))
+    if (closed != null) {
+      throw new StreamLockedError(closed.stream)
+    }
+    if (!isRepeat()) {
+      coordinator.complete(coordinator.state.commit({ key, peer, call: number, frames, acks }, coordinator.now))
+      for (const { target, bytes, count } of frames) {
+        access.rates.count(peer, 'append', target, { bytes: bytes.length, blocks: count })
+      }
+    }
+  } finally {
+    release()
+  }
+}
+
+function checkSize (targets: readonly TargetRecords[]): void {
+  const all = targets.flatMap(({ records }) => records)
+  const bytes = all.reduce((sum, { length }) => sum + length, 0)
+  if (bytes > COMMIT_BYTES_MAX) {
+    throw new TooLargeError('A transaction', bytes, COMMIT_BYTES_MAX)
+  }
+  if (all.length > TRANSACTION_RECORDS_MAX) {
+    throw new InvalidArgumentError(
+      `A transaction has ${all.length} records, and the limit is ${TRANSACTION_RECORDS_MAX}`
+    )
+  }
+}
+
+async function checkGroup (
+  { group }: GroupAcks,
+  { peer, coordinator }: Call,
+  options: NativeCommitOptions
+): Promise<void> {
+  await options.access.check(peer, 'consume', { stream: group })
+  const name = TRANSACTION_STREAMS[coordinatorOf(group)]!
+  if (options.catalog.nameOf(coordinator.stream) !== name) {
+    throw new InvalidArgumentError(`The coordinator for the blocks of group ${group} is ${name}`)
+  }
+}
+
+/** Checks the records for one target as its master would, and packs them. */
+async function framesOf (
+  { stream: target, records, partitions }: TargetRecords,
+  { peer, coordinator }: Call,
+  options: NativeCommitOptions
+): Promise<FrameToStage[]> {
+  const { access, catalog, clock } = options
+  await access.check(peer, 'append', { stream: target })
+  const { name, genesis } = await namedTarget(target, options)
+  const count = catalog.partitionCount(target)
+  if (partitions > 0 && partitions < count) {
+    throw new PartitionsChangedError(genesis.partitionOf ?? target, count)
+  }
+  const over = access.rates.over(peer, 'append', target)
+  if (over != null) {
+    throw over
+  }
+  const largest = records.reduce((most, { length }) => Math.max(most, length), 0)
+  const { frameBytesMax, isCompacted } = await coordinator.targets.admit(target)
+  const bytesMax = stagedFrameBytesMax(frameBytesMax)
+  const recordBytesMax = Math.min(RECORD_BYTES_MAX, bytesMax - FRAME_HEADER_BYTES - LARGE_BLOCK_EXTRA_BYTES)
+  if (largest > recordBytesMax) {
+    throw new TooLargeError(`A record of a transaction for ${name}`, largest, recordBytesMax)
+  }
+
+  const frames: Frame[] = []
+  let leftBytes = records.reduce((sum, { length }) => sum + BLOCK_EXTRA_BYTES + length, FRAME_HEADER_BYTES)
+  for (let index = 0; index < records.length;) {
+    const builder = new FrameBuilder({ bytesMax, bytesExpected: leftBytes, clock })
+    for (; index < records.length && builder.add(records[index]!); index++) {
+      leftBytes -= records[index]!.length
+    }
+    frames.push(builder.finish())
+  }
+
+  for (const frame of genesis.descriptor.settings.content === 'records' ? frames : []) {
+    checkRecordFrame(frame, isCompacted)
+  }
+
+  return frames.map(({ count, bytes }) => ({ target, count, bytes }))
+}
+
+async function namedTarget (
+  target: StreamId,
+  { catalog, catalogStream, cluster }: NativeCommitOptions
+): Promise<NamedStream> {
+  if (catalog.byStream(target) == null) {
+    await catalogStream.recheck()
+  }
+  const named = catalog.byStream(target)
+  if (named == null) {
+    throw new StreamNotFoundError(target)
+  }
+  if (isInternalStreamName(named.name) || target === cluster) {
+    throw new InvalidArgumentError(`A transaction can't write to the internal stream ${named.name}`)
+  }
+
+  return named
+}
+
+/** Returns the end of a target that an earlier coordinator has written; 0 if it was removed. */
+async function endOf (target: StreamId, { client, clock }: NativeCommitOptions): Promise<Height> {
+  const signal = clock.timeout(WAIT_MS)
+  try {
+    return (await (await client.openStream(target, { signal })).tail({ signal })).end
+  } catch (err) {
+    if (err instanceof StreamRemovedError) {
+      return 0
+    }
+    throw new DeadlineError(
+      `The transaction is written, but the end of ${target} is unknown: ${(err as Error).message}`
+    )
+  }
+}

@@ -1,0 +1,145 @@
+/**
+ * Deletes this node's trimmed segments of the coordinators' streams, which contain copies of other streams' records.
+ * When an erasure is due, it asks each coordinator to trim, and reports the data as left until its older segments are
+ * gone from this node.
+ */
+import { Job } from '../../../actors/runtime/job.js'
+import { isTransactionStreamName } from '../../../chain/index.js'
+import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
+import type { SealedSegments } from '../../../actors/sealed/sealed-segments.js'
+import type { SegmentList } from '../../../actors/sealed/segment-list.js'
+import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
+import type { Eraser } from '../../../actors/maintenance/eraser.js'
+import type { Trimmer } from '../../../actors/maintenance/trimmer.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Events } from '../../../base/events.js'
+import type { Logger } from '../../../base/log.js'
+import type { SegmentId, StreamId } from '../../../chain/index.js'
+import type { Client } from '../../../client/index.js'
+import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
+import type { CleanPart } from '../protocol/transaction.pb.js'
+import type { Storage } from '../../../storage/segment-store.js'
+
+const LOOK_EVERY_MS = 5_000
+
+export interface ResidueEraserOptions {
+  readonly catalog: Pick<CatalogActor, 'byName' | 'nameOf' | 'end' | 'lastDue'>
+  readonly client: Client
+  readonly storage: Pick<Storage, 'quarantined' | 'removeQuarantined' | 'wipeJournal'>
+  readonly sealedSegments: Pick<SealedSegments, 'records'>
+  readonly segments: Pick<SegmentList, 'get'>
+  readonly shards: Pick<ShardManager, 'owners'>
+  readonly trimmer: Pick<Trimmer, 'removeTrimmed'>
+  readonly eraser: Pick<Eraser, 'addCopies'>
+  readonly events: Pick<Events<{ 'erasure:due': unknown, 'segment:held': { readonly segment: SegmentId } }>, 'on'>
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+export class ResidueEraser extends Job {
+  readonly #options: ResidueEraserOptions
+  /** for each coordinator's stream: this node has destroyed what came before that part */
+  readonly #erased = new Map<StreamId, CleanPart>()
+  readonly #asking = new Set<StreamId>()
+
+  constructor (options: ResidueEraserOptions) {
+    super('staged records', LOOK_EVERY_MS, options)
+    this.#options = options
+    options.eraser.addCopies(async () =>
+      (await this.#left()).flatMap(({ named, targets }) => targets.map(target => `${target}/copies in ${named.name}`))
+    )
+    options.events.on('erasure:due', () => {
+      this.wake()
+    })
+    options.events.on('segment:held', ({ segment }) => {
+      if (isTransactionStreamName(options.catalog.nameOf(options.segments.get(segment)?.stream ?? '') ?? '')) {
+        // its owner ends in this turn
+        options.clock.defer(() => {
+          this.wake()
+        })
+      }
+    })
+  }
+
+  protected async run (): Promise<void> {
+    const streams = this.#streams()
+    if (streams.length === 0) {
+      return
+    }
+    await this.#options.trimmer.removeTrimmed(new Set(streams.map(({ stream }) => stream)))
+    for (const { named: { stream } } of await this.#left()) {
+      if (!this.#asking.has(stream)) {
+        this.#asking.add(stream)
+        this.beside(
+          this.#erase(stream).finally(() => {
+            this.#asking.delete(stream)
+          })
+        )
+      }
+    }
+  }
+
+  async #erase (coordinator: StreamId): Promise<void> {
+    const { catalog, client, storage, trimmer, log } = this.#options
+    const asOf = catalog.end
+    try {
+      const part = (await this.#oldestSegments()).has(coordinator)
+        ? await client.transactions.callMaster(
+          coordinator,
+          async (connector, peer, signal) => await connector.cleanCoordinator(peer, { coordinator, asOf }, signal),
+          this.signal
+        )
+        : { asOf, from: Infinity }
+      await trimmer.removeTrimmed(new Set([coordinator]))
+      for (const { name, header } of await storage.quarantined()) {
+        if (header?.stream === coordinator && header.descriptor.number < part.from && part.from < Infinity) {
+          await storage.removeQuarantined(name)
+        }
+      }
+      if (((await this.#oldestSegments()).get(coordinator) ?? Infinity) >= part.from && await storage.wipeJournal()) {
+        this.#erased.set(coordinator, part)
+      }
+    } catch (err) {
+      if (!this.signal.aborted) {
+        log('could not erase the staged records in %s, will retry: %e', catalog.nameOf(coordinator), err)
+      }
+    }
+  }
+
+  /** Returns the coordinators' streams that may have data here that is due, each with the streams that it is of. */
+  async #left (): Promise<Array<{ readonly named: NamedStream, readonly targets: readonly StreamId[] }>> {
+    const { lastDue } = this.#options.catalog
+    const streams = lastDue.size === 0 ? [] : this.#streams()
+    const oldest = streams.length === 0 ? undefined : await this.#oldestSegments()
+
+    return streams.flatMap(named => {
+      const part = this.#erased.get(named.stream)
+      const asOf = part == null || (oldest!.get(named.stream) ?? Infinity) < part.from ? named.height : part.asOf
+      const targets = [...lastDue].flatMap(([target, due]) => due >= asOf ? target : [])
+      return targets.length === 0 ? [] : { named, targets }
+    })
+  }
+
+  /** Returns the number of the oldest segment of each coordinator's stream of which this node has a file. */
+  async #oldestSegments (): Promise<Map<StreamId, number>> {
+    const { storage, sealedSegments, shards } = this.#options
+    const quarantined = (await storage.quarantined()).flatMap(({ header }) =>
+      header == null ? [] : { stream: header.stream, number: header.descriptor.number }
+    )
+    const streams = new Set(this.#streams().map(({ stream }) => stream))
+    const oldest = new Map<StreamId, number>()
+    for (const files of [quarantined, sealedSegments.records, Array.from(shards.owners, ({ record }) => record)]) {
+      for (const { stream, number } of files) {
+        if (streams.has(stream)) {
+          oldest.set(stream, Math.min(number, oldest.get(stream) ?? Infinity))
+        }
+      }
+    }
+
+    return oldest
+  }
+
+  #streams (): NamedStream[] {
+    return TRANSACTION_STREAMS.flatMap(name => this.#options.catalog.byName(name) ?? [])
+  }
+}

@@ -1,0 +1,104 @@
+/** Stages the record batches of a Kafka producer, which the masters of their partitions have checked. */
+import { CatenaryError, StreamLockedError } from '../../../base/errors.js'
+import { BlockCursor, bytesEqual, decodeRecord, encodeRecord, Frame, parseFrame } from '../../../chain/index.js'
+import { Refusal } from '../rules/refusal.js'
+import { kafkaKey } from '../rules/transaction-state.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { CatalogActor } from '../../../cluster/catalog.js'
+import type { StagedRecords, StageRequest, StageResult } from '../protocol/transaction.pb.js'
+import type { TransactionCoordinator } from './transaction-coordinator.js'
+
+type Catalog = Pick<CatalogActor, 'byStream' | 'whyGone'>
+
+/** Stages batches in their order. Resolves with the result of each, once all are committed. */
+export async function stageRecords (
+  { id, batches }: StageRequest,
+  coordinator: TransactionCoordinator,
+  catalog: Catalog
+): Promise<StageResult[]> {
+  return await coordinator.answer(async () => {
+    const admissions = batches.map(async ({ target }) => await coordinator.targets.admit(target))
+    await Promise.allSettled(admissions)
+    const results: StageResult[] = []
+    // what follows a refused batch must not be staged, even if its sequence fits
+    const refusals = new Map<StreamId, StageResult>()
+    for (const [index, batch] of batches.entries()) {
+      const { target, producer } = batch
+      try {
+        coordinator.state.checkProducer({ id, producer })
+        await admissions[index]
+        results.push(
+          refusals.get(target) ?? { before: await stageBatch(id, batch, coordinator, catalog), message: '' }
+        )
+      } catch (err) {
+        if (!(err instanceof Refusal || err instanceof CatenaryError)) {
+          throw err
+        }
+        const reason = err instanceof Refusal ? err.reason : err instanceof StreamLockedError ? 'closed' : 'busy'
+        refusals.set(target, { before: 0, refused: reason === 'concurrent' ? 'busy' : reason, message: err.message })
+        results.push(refusals.get(target)!)
+      }
+    }
+
+    return results
+  })
+}
+
+/** Returns the number of the transaction's records for the target before the batch. */
+async function stageBatch (
+  id: string,
+  { target, producer, sequence, frame: bytes }: StagedRecords,
+  coordinator: TransactionCoordinator,
+  catalog: Catalog
+): Promise<number> {
+  const frame = parseFrame(bytes)
+  // copied, because a view would keep the whole request in the cache
+  const staged = { target, count: frame.count, bytes: new Uint8Array(bytes) }
+  const isRemoved = (stream: StreamId): boolean => catalog.whyGone(stream) != null
+  const { before, isRepeat } = coordinator.state.stage({ id, producer }, sequence, staged, coordinator.now, isRemoved)
+  const hasRecords = catalog.byStream(target)?.genesis.descriptor.settings.content === 'records'
+  // a client may use the sequences of a send that it has given up for other records
+  if (isRepeat && !await hasSameRecords({ id, target, before, frame, hasRecords }, coordinator)) {
+    throw new Refusal('outOfOrder', `The transaction has other records with sequence ${sequence}`)
+  }
+
+  return before
+}
+
+interface Repeat {
+  readonly id: string
+  readonly target: StreamId
+  /** index of the frame's first record among those for the target */
+  readonly before: number
+  readonly frame: Frame
+  readonly hasRecords: boolean
+}
+
+/** Compares a frame with the records that are staged in its place, apart from their times. */
+async function hasSameRecords (
+  { id, target, before, frame, hasRecords }: Repeat,
+  coordinator: TransactionCoordinator
+): Promise<boolean> {
+  const { batches } = coordinator.state.unfinished.get(kafkaKey(id))!.byTarget.get(target)!
+  const timeless = (data: Uint8Array): Uint8Array =>
+    hasRecords ? encodeRecord({ ...decodeRecord(data), time: undefined }) : data
+  await coordinator.save()
+  const given = new BlockCursor(frame)
+  let from = 0
+  for (const { key, count } of batches) {
+    if (from + count > before && from < before + frame.count) {
+      const bytes = await coordinator.log.get(key)
+      if (bytes == null) {
+        throw new Refusal('invalidState', `The transaction of ${id} has ended`)
+      }
+      for (const staged = new BlockCursor(new Frame(bytes)); staged.next();) {
+        if (from + staged.index >= before && given.next() && !bytesEqual(timeless(staged.data), timeless(given.data))) {
+          return false
+        }
+      }
+    }
+    from += count
+  }
+
+  return true
+}

@@ -1,0 +1,205 @@
+/**
+ * Writes the records of decided transactions to one target, in the order of the decisions. Each record has the sequence
+ * that its decision gave it, so another coordinator can continue at any point, or write at the same time.
+ */
+import { Backoff } from '../../../base/backoff.js'
+import { invariant, StreamLockedError, StreamRemovedError } from '../../../base/errors.js'
+import { BlockCursor, coordinatorProducerName, Frame, FrameBuilder, fromHex } from '../../../chain/index.js'
+import { lastSequenceOf } from '../../pipelines/client/idempotent-writer.js'
+import { AppendQueue } from '../../../client/write/append-queue.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Height, Sequence, StreamId } from '../../../chain/index.js'
+import type { Client } from '../../../client/index.js'
+import type { StagedBatch } from '../rules/unfinished.js'
+
+/** after this time without an acknowledgement, the writer reports the error and starts again, in ms */
+const DEADLINE_MS = 10_000
+const ANSWER_TIMEOUT_MS = 5_000
+const RETRY_MS_MAX = 2_000
+/** a node's window for appends: more would only wait in memory */
+const IN_FLIGHT_BYTES = 2 * 1024 * 1024
+const FRAME_BYTES = 256 * 1024
+const SEQUENCE_BYTES = 8
+
+/** The records of one transaction for the target. */
+export interface TargetPart {
+  /** of the transaction's first record, for any target */
+  readonly firstSequence: Sequence
+  readonly batches: readonly StagedBatch[]
+}
+
+/** `end` is a height after the records; undefined if they were written before. */
+export type PartResult = { readonly end: Height | undefined } | { readonly dropped: Error }
+
+export interface TargetWriterOptions {
+  readonly target: StreamId
+  /** the coordinator's, as hex digits */
+  readonly producer: string
+  readonly client: Pick<Client, 'openStream'>
+  readonly clock: Clock
+  /** returns a staged frame */
+  readonly read: (key: string) => Promise<Uint8Array | undefined>
+  /** returns the error of a target that was removed */
+  readonly whyGone: () => Error | undefined
+  /** called with the first error of a series of attempts */
+  readonly onFailure: (err: Error) => void
+  /** ends the writer, and rejects what isn't written */
+  readonly signal: AbortSignal
+}
+
+interface Link {
+  readonly queue: AppendQueue
+  readonly frameBytesMax: number
+  /** the last sequence that the target has, once the frames in flight are written */
+  last: Sequence
+}
+
+export class TargetWriter {
+  /** why the last attempt has failed; undefined if it has succeeded */
+  failure: Error | undefined
+  readonly #options: TargetWriterOptions
+  readonly #waiting: Array<TargetPart & PromiseWithResolvers<PartResult>> = []
+  #link: Link | undefined
+  #idleSinceMs: number | undefined
+
+  constructor (options: TargetWriterOptions) {
+    this.#options = options
+    this.#idleSinceMs = options.clock.nowMs()
+  }
+
+  /** how long it has had nothing to write, in ms */
+  get idleMs (): number {
+    return this.#idleSinceMs == null ? 0 : this.#options.clock.nowMs() - this.#idleSinceMs
+  }
+
+  /**
+   * Writes the part of a transaction whose decision is committed. Retries until that succeeds, or the target is gone.
+   *
+   * @throws the signal's reason
+   */
+  async write (part: TargetPart): Promise<PartResult> {
+    const waiting = { ...part, ...Promise.withResolvers<PartResult>() }
+    this.#waiting.push(waiting)
+    if (this.#idleSinceMs != null) {
+      this.#idleSinceMs = undefined
+      this.#writeAll().catch((err: unknown) => {
+        this.#waiting.splice(0).forEach(({ reject }) => {
+          reject(err)
+        })
+      })
+    }
+
+    return await waiting.promise
+  }
+
+  close (): void {
+    this.#link?.queue.close()
+    this.#link = undefined
+  }
+
+  async #writeAll (): Promise<void> {
+    const { clock, signal, whyGone, onFailure } = this.#options
+    const backoff = new Backoff({ maxMs: RETRY_MS_MAX })
+    while (this.#waiting.length > 0) {
+      const parts = [...this.#waiting]
+      let result: PartResult
+      try {
+        const gone = whyGone()
+        result = gone == null ? { end: await this.#writeParts(parts) } : { dropped: gone }
+      } catch (err) {
+        this.close()
+        signal.throwIfAborted()
+        // a stream is locked with unwritten records only if a recovery has made a coordinator forget them
+        if (!(err instanceof StreamRemovedError || err instanceof StreamLockedError)) {
+          if (this.failure == null) {
+            onFailure(err as Error)
+          }
+          this.failure = err as Error
+          await backoff.wait(clock, signal)
+          continue
+        }
+        result = { dropped: err }
+      }
+      this.failure = undefined
+      backoff.reset()
+      for (const { resolve } of this.#waiting.splice(0, parts.length)) {
+        resolve(result)
+      }
+    }
+    this.#idleSinceMs = clock.nowMs()
+  }
+
+  async #writeParts (parts: readonly TargetPart[]): Promise<Height | undefined> {
+    const link = this.#link ??= await this.#open()
+    const inFlight: Array<Promise<Height>> = []
+    let end: Height | undefined
+    for await (const frame of this.#frames(parts, link)) {
+      const { acked } = link.queue.push({ frame, follows: link.last, ack: 'quorum', ackTimeoutMs: DEADLINE_MS })
+      const written = acked.then(places => places.at(-1)!.height + places.at(-1)!.count)
+      written.catch(() => {/* it is awaited in its turn, unless an earlier one has failed */})
+      link.last = frame.lastSequence
+      inFlight.push(written)
+      while (link.queue.bytes > IN_FLIGHT_BYTES && inFlight.length > 0) {
+        end = await inFlight.shift()
+      }
+    }
+
+    return (await Promise.all(inFlight)).at(-1) ?? end
+  }
+
+  /** Yields the records that the target lacks, in frames with their sequences. */
+  async *#frames (parts: readonly TargetPart[], { last, frameBytesMax }: Link): AsyncGenerator<Frame, void, undefined> {
+    const { read, signal } = this.#options
+    const producer = fromHex(this.#options.producer)
+    const missing = parts.flatMap(({ firstSequence, batches }) =>
+      batches.map(batch => ({ ...batch, first: firstSequence + batch.position }))
+    ).filter(({ first, count }) => first + count - 1 > last)
+    let leftBytes = missing.reduce((sum, { bytes, count }) => sum + bytes + count * SEQUENCE_BYTES, 0)
+    let builder: FrameBuilder | undefined
+    for (const { key, first, bytes, count } of missing) {
+      const staged = await read(key)
+      signal.throwIfAborted()
+      invariant(staged != null, () => `${key} is written, and isn't staged`)
+      for (const cursor = new BlockCursor(new Frame(staged)); cursor.next();) {
+        const sequence = first + cursor.index
+        if (sequence <= last) {
+          continue
+        }
+        if (builder == null || builder.length >= FRAME_BYTES || !builder.add(cursor.data, sequence, cursor.salt)) {
+          if (builder != null) {
+            yield builder.finish()
+          }
+          const bytesExpected = Math.min(leftBytes, FRAME_BYTES + 4096)
+          builder = new FrameBuilder({ producer, sequences: true, bytesMax: frameBytesMax, bytesExpected })
+          invariant(builder.add(cursor.data, sequence, cursor.salt), () => `a record of ${key} doesn't fit its target`)
+        }
+      }
+      leftBytes -= bytes + count * SEQUENCE_BYTES
+    }
+    if (builder != null) {
+      yield builder.finish()
+    }
+  }
+
+  async #open (): Promise<Link> {
+    const { target, client, clock, signal } = this.#options
+    const stream = await client.openStream(target, { signal })
+    const { appendContext: context } = stream
+    const producerName = coordinatorProducerName(this.#options.producer)
+    const limits = {
+      deadlineMs: DEADLINE_MS,
+      answerTimeoutMs: ANSWER_TIMEOUT_MS,
+      backoff: context.options.backoff,
+      clock
+    }
+    const producer = fromHex(this.#options.producer)
+    const last = await lastSequenceOf({ ...limits, context, producerName, producer }, signal)
+    signal.throwIfAborted()
+
+    return {
+      queue: new AppendQueue(context, producerName, limits, () => {}),
+      frameBytesMax: stream.frameBytesMax,
+      last
+    }
+  }
+}

@@ -1,0 +1,410 @@
+/**
+ * Serves `transaction/1`, with the coordinators of the streams `/groups/transactions-N` that this node is master of.
+ */
+import { LRUCache } from 'lru-cache'
+import { unlessAborted } from '../../../base/abort.js'
+import { withDeadline, withTimeout } from '../../../base/deadline.js'
+import {
+  BusyError,
+  InvalidArgumentError,
+  NotMasterError,
+  StreamExistsError,
+  StreamLockedError,
+  StreamNotFoundError
+} from '../../../base/errors.js'
+import { frameBytesMax, isInternalStreamName } from '../../../chain/index.js'
+import { KeyedLog } from '../../../client/keyed-log.js'
+import { Coordinators } from '../../../cluster/coordinators.js'
+import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
+import { idOfKey, kafkaKey } from '../rules/transaction-state.js'
+import { isBatchKey } from '../rules/unfinished.js'
+import { CoordinatorTrimmer } from './coordinator-trimmer.js'
+import { commitNative } from './native-commit.js'
+import { stageRecords } from './stage-records.js'
+import { TransactionCoordinator } from './transaction-coordinator.js'
+import { registerTransactionMetrics } from './transaction-metrics.js'
+import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
+import type { Logger } from '../../../base/log.js'
+import type { Meter } from '../../../base/meter.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { CatalogActor } from '../../../cluster/catalog.js'
+import type { PeerAddresses } from '../../../protocols/directory/service.js'
+import type { TransactionService } from '../protocol/calls.js'
+import type {
+  AbortRequest,
+  CleanPart,
+  CleanRequest,
+  CloseTargetRequest,
+  CommitOffsetsRequest,
+  CommitRequest,
+  InquireRequest,
+  Inquiry,
+  StageRequest,
+  StageResult,
+  TargetFormat,
+  TransactionNumber,
+  TransactionReport
+} from '../protocol/transaction.pb.js'
+import type { GroupAcks } from '../rules/pb/transaction-state.pb.js'
+import type { CatalogStream } from '../../../node/catalog-stream.js'
+import type { NodeGroupService } from '../../groups/node/group-service.js'
+import type { CoordinatorTrimmerOptions } from './coordinator-trimmer.js'
+import type { NativeCommitOptions } from './native-commit.js'
+import type { TransactionCoordinatorOptions } from './transaction-coordinator.js'
+
+const SEGMENT_BYTES = 32 * 1024 * 1024
+/** staged frames that a node keeps in memory; the others are read from their stream when they are written */
+const CACHE_BYTES = 64 * 1024 * 1024
+/** what a frame takes in the cache besides its bytes */
+const CACHED_EXTRA_BYTES = 1024
+/** with frames of any size, a block stays below 1 MiB */
+const BLOCK_BYTES = 512 * 1024
+/** large enough that the frames of short transactions are never repeated */
+const SLACK_BYTES = 16 * 1024 * 1024
+/** a load may have to read several times as much as a coordinator can stage */
+const LOAD_TIMEOUT_MS = 10 * 60_000
+/** how long a call waits for a load, or for transactions to be written, in ms: then its caller repeats it */
+const PATIENCE_MS = 5_000
+const REPEAT_AFTER_MS = 50
+/** how long a change of settings waits for the coordinators, in ms */
+const FORGET_MS = 2_000
+/** how often this node looks for streams whose master it has become, in ms */
+const TAKE_OVER_EVERY_MS = 1_000
+
+export type NodeTransactionServiceOptions = NativeCommitOptions & CoordinatorTrimmerOptions & {
+  readonly catalog: Pick<CatalogActor, 'byName' | 'whyGone' | 'reached' | 'lastDue'>,
+  readonly catalogStream: Pick<CatalogStream, 'catchUp'>,
+  readonly shards: Pick<ShardManager, 'isLocked'>,
+  readonly services: { readonly group: Pick<NodeGroupService, 'checkUnhandled' | 'acknowledgeBlocks'> },
+  /** finds a stream's master on behalf of a peer */
+  readonly findMaster: (stream: StreamId, peer: string) => Promise<PeerAddresses | undefined>,
+  readonly meter: Meter,
+  readonly logger: (name: string) => Logger
+}
+
+export class NodeTransactionService implements TransactionService {
+  readonly name = 'transactions'
+  /** commits the pending offsets of a Kafka group; undefined on a node without a gateway */
+  offsetsCommitter: ((request: CommitOffsetsRequest) => Promise<void>) | undefined
+  readonly #options: NodeTransactionServiceOptions
+  readonly #coordinators: Coordinators<TransactionCoordinator>
+  readonly #counters: TransactionCoordinatorOptions['counters']
+  readonly #trimmers = new WeakMap<TransactionCoordinator, CoordinatorTrimmer>()
+  /** the streams whose coordinators are being loaded or trimmed in the background */
+  readonly #maintaining = new Set<StreamId>()
+  /** the streams of which this node has begun a lock that isn't complete */
+  readonly #locking = new Set<StreamId>()
+  readonly #creating = new Map<string, Promise<StreamId>>()
+  readonly #cache = new LRUCache<object, Uint8Array>({
+    maxSize: CACHE_BYTES,
+    sizeCalculation: ({ length }) => length + CACHED_EXTRA_BYTES
+  })
+
+  #stopTakingOver = (): void => {}
+
+  constructor (options: NodeTransactionServiceOptions) {
+    const { shards, clock, meter, logger } = options
+    this.#options = options
+    this.#coordinators = new Coordinators({
+      shards,
+      clock,
+      loadTimeoutMs: LOAD_TIMEOUT_MS,
+      load: async (stream, signal) => await this.#load(stream, signal),
+      onError: (err, stream) => {
+        logger('transactions').error('could not load the transactions of stream %s: %e', stream, err)
+      }
+    })
+    this.#counters = registerTransactionMetrics(meter, () => this.#coordinators.running.map(([, running]) => running))
+  }
+
+  /** Loads a coordinator as soon as this node is its master: no client may ask for its decided transactions. */
+  start (): void {
+    const { catalog, clock } = this.#options
+    this.#stopTakingOver = clock.every(TAKE_OVER_EVERY_MS, () => {
+      for (const { stream } of TRANSACTION_STREAMS.flatMap(name => catalog.byName(name) ?? [])) {
+        void this.#maintain(stream)
+      }
+    })
+  }
+
+  stop (): void {
+    this.#stopTakingOver()
+    this.#coordinators.stop()
+  }
+
+  async findCoordinator (number: number): Promise<StreamId> {
+    const name = TRANSACTION_STREAMS[number]
+    if (name == null) {
+      throw new InvalidArgumentError(`There is no coordinator ${number}: there are ${TRANSACTION_STREAMS.length}`)
+    }
+    const known = this.#options.catalog.byName(name)?.stream ?? this.#creating.get(name)
+    if (known != null) {
+      return await known
+    }
+    const creating = this.#create(name).finally(() => {
+      this.#creating.delete(name)
+    })
+    this.#creating.set(name, creating)
+
+    return await creating
+  }
+
+  /**
+   * Returns the coordinator of a stream.
+   *
+   * @throws {NotMasterError} naming the node that has it, if that is known
+   * @throws {BusyError} while it is loading
+   */
+  async coordinator (stream: StreamId, peer: string): Promise<TransactionCoordinator> {
+    const { catalog, catalogStream, clock } = this.#options
+    if (catalog.nameOf(stream) == null) {
+      await catalogStream.recheck()
+    }
+    if (!TRANSACTION_STREAMS.includes(catalog.nameOf(stream) ?? '')) {
+      throw new StreamNotFoundError(stream)
+    }
+    const late = (): Error => new BusyError('The coordinator is loading its transactions', REPEAT_AFTER_MS)
+    try {
+      return await withDeadline(clock, PATIENCE_MS, { late }, async () => await this.#coordinators.get(stream))
+    } catch (err) {
+      throw err instanceof NotMasterError ? await this.#notMaster(stream, peer) : err
+    }
+  }
+
+  async commitTransaction (request: CommitRequest, peer: string): Promise<Height[]> {
+    return await commitNative(request, peer, await this.coordinator(request.coordinator, peer), this.#options)
+  }
+
+  async nextTransaction (stream: StreamId, peer: string): Promise<TransactionNumber> {
+    const coordinator = await this.coordinator(stream, peer)
+
+    return await coordinator.answer(state => state.next())
+  }
+
+  async listTransactions (stream: StreamId, peer: string): Promise<TransactionReport[]> {
+    const coordinator = await this.coordinator(stream, peer)
+
+    return await coordinator.answer(() => coordinator.reports())
+  }
+
+  async abortTransaction ({ coordinator: stream, id }: AbortRequest, peer: string): Promise<void> {
+    const coordinator = await this.coordinator(stream, peer)
+    await coordinator.answer(state => {
+      if (!coordinator.abort(kafkaKey(id), `${peer} asked for it`)) {
+        throw new InvalidArgumentError(
+          state.get(kafkaKey(id))?.phase === 'decided'
+            ? `The transaction of ${id} can't be aborted: it is committed, and is still being written`
+            : `${id} has no open transaction`
+        )
+      }
+    })
+  }
+
+  async stageRecords (request: StageRequest, peer: string): Promise<StageResult[]> {
+    return await stageRecords(request, await this.coordinator(request.coordinator, peer), this.#options.catalog)
+  }
+
+  async inquireTransaction ({ coordinator: stream, id, abort }: InquireRequest, peer: string): Promise<Inquiry> {
+    const coordinator = await this.coordinator(stream, peer)
+    const key = kafkaKey(id)
+
+    return await coordinator.answer(state => {
+      const writer = state.self.producer
+      if (abort?.writer === writer && abort.number === state.get(key)?.number) {
+        coordinator.abort(key, 'its offsets have delayed a rebalance')
+      }
+      const { phase = 'idle', producer, number = 0, groups = [] } = state.get(key) ?? {}
+
+      return {
+        producer,
+        unfinished: phase === 'idle' ? undefined : { writer, number },
+        groups: phase === 'open' ? groups.map(({ name }) => name) : []
+      }
+    })
+  }
+
+  async closeTarget ({ coordinator: stream, target }: CloseTargetRequest, peer: string): Promise<void> {
+    const coordinator = await this.coordinator(stream, peer)
+    const decided = await coordinator.answer(state => state.close(target, coordinator.now))
+    for (const { key } of decided) {
+      if (await coordinator.finished(key, PATIENCE_MS) == null) {
+        throw new BusyError(`The committed transaction of ${idOfKey(key)} is still being written`, REPEAT_AFTER_MS)
+      }
+    }
+    await coordinator.save() // otherwise the next coordinator would ask the locked stream what it has
+  }
+
+  async forgetTarget ({ coordinator: stream, target }: CloseTargetRequest, peer: string): Promise<void> {
+    const coordinator = await this.coordinator(stream, peer)
+    coordinator.targets.forget(target)
+  }
+
+  async cleanCoordinator ({ coordinator: stream, asOf }: CleanRequest, peer: string): Promise<CleanPart> {
+    const { catalog, clock } = this.#options
+    const coordinator = await this.coordinator(stream, peer)
+    const { state } = coordinator
+    await catalog.reached(asOf - 1, PATIENCE_MS)
+    if (state.self.cleanAsOf < asOf && [...catalog.lastDue.values()].some(due => due >= state.self.cleanAsOf)) {
+      const late = (): Error => new BusyError('The coordinator is still trimming its stream', REPEAT_AFTER_MS)
+      await withDeadline(clock, PATIENCE_MS, { late }, async () => {
+        await this.#trimmers.get(coordinator)!.clean(asOf)
+      })
+    }
+
+    return await coordinator.answer(() => ({ asOf, from: state.self.cleanFrom }))
+  }
+
+  async checkTarget (stream: StreamId, peer: string): Promise<TargetFormat> {
+    const { shards } = this.#options
+    const owner = shards.tail(stream)
+    if (owner?.role === 'master') {
+      await owner.confirm(PATIENCE_MS) // another master may have begun a lock
+    }
+    if (shards.isLocked(stream) || this.#locking.has(stream)) {
+      throw new StreamLockedError(stream)
+    }
+    if (owner?.role !== 'master') {
+      throw await this.#notMaster(stream, peer)
+    }
+
+    return { frameBytesMax: frameBytesMax(owner.descriptor), isCompacted: owner.descriptor.settings.compact != null }
+  }
+
+  async commitOffsets (request: CommitOffsetsRequest, peer: string): Promise<void> {
+    if (this.#options.shards.tail(request.stream)?.role !== 'master') {
+      throw await this.#notMaster(request.stream, peer)
+    }
+    if (this.offsetsCommitter == null) {
+      throw new BusyError(`The coordinator of group ${request.group} doesn't serve Kafka clients`)
+    }
+    await this.offsetsCommitter(request)
+  }
+
+  async checkUnhandled (acks: GroupAcks, peer: string): Promise<void> {
+    await this.#options.services.group.checkUnhandled(acks, peer)
+  }
+
+  async acknowledgeBlocks (acks: GroupAcks, peer: string): Promise<void> {
+    await this.#options.services.group.acknowledgeBlocks(acks, peer)
+  }
+
+  /**
+   * Runs `lock` once no transaction can write to a stream any longer. If that fails, coordinators may still refuse the
+   * stream, so it has to be repeated.
+   *
+   * @throws {NotMasterError} if this node wasn't the stream's master throughout
+   */
+  async closingFor (target: StreamId, lock: () => Promise<void>): Promise<void> {
+    const { shards } = this.#options
+    const { segment, epoch } = shards.tail(target) ?? {}
+    this.#locking.add(target)
+    await this.#callCoordinators('closeTarget', target)
+    const owner = shards.tail(target)
+    if (owner?.segment !== segment || owner?.epoch !== epoch) {
+      throw new NotMasterError(target)
+    }
+    await lock()
+    if (shards.isLocked(target)) {
+      this.#locking.delete(target)
+    }
+  }
+
+  /** Makes the coordinators ask for a stream's format again. One that doesn't answer does so within a few seconds. */
+  async formatChanged (target: StreamId): Promise<void> {
+    const { clock, logger } = this.#options
+    await withTimeout(clock, FORGET_MS, undefined, async signal => {
+      await unlessAborted(this.#callCoordinators('forgetTarget', target, signal), signal)
+    }).catch((err: unknown) => {
+      logger('transactions')('could not notify all coordinators of the new settings of %s: %e', target, err)
+    })
+  }
+
+  async #callCoordinators (
+    call: 'closeTarget' | 'forgetTarget',
+    target: StreamId,
+    signal?: AbortSignal
+  ): Promise<void> {
+    const { catalog, catalogStream, client } = this.#options
+    if (isInternalStreamName(catalog.nameOf(target) ?? '')) {
+      return
+    }
+    // a coordinator that is created later asks this node first
+    await catalogStream.catchUp()
+    await Promise.all(
+      TRANSACTION_STREAMS.flatMap(name => catalog.byName(name) ?? []).map(async ({ stream: coordinator }) => {
+        await client.transactions.callMaster(coordinator, async (connector, peer, signal) => {
+          await connector[call](peer, { coordinator, target }, signal)
+        }, signal)
+      })
+    )
+  }
+
+  async #create (name: string): Promise<StreamId> {
+    const { client } = this.#options
+    try {
+      return (await client.createStream(name, { segmentBytes: SEGMENT_BYTES, writers: [], readers: [], admins: [] })).id
+    } catch (err) {
+      if (err instanceof StreamExistsError) {
+        return err.stream
+      }
+      throw err
+    }
+  }
+
+  async #load (stream: StreamId, signal: AbortSignal): Promise<TransactionCoordinator> {
+    const { client, catalog, catalogStream, clock, logger } = this.#options
+    const opened = await client.openStream(stream, { signal })
+    const log = await KeyedLog.load(opened, clock, signal, {
+      blockBytes: BLOCK_BYTES,
+      slackBytes: SLACK_BYTES,
+      large: { has: isBatchKey, cache: this.#cache },
+      // what a recovery has left may be outdated, and its numbers may have been used since
+      since: (await opened.recoveries({ signal })).at(-1)?.resumeAt
+    })
+    const coordinator = new TransactionCoordinator({
+      stream,
+      number: TRANSACTION_STREAMS.indexOf(opened.name),
+      log,
+      client,
+      catalog,
+      confirm: async () => {
+        await this.#coordinators.confirm(stream, log)
+      },
+      call: async (stream, call, signal) => await client.transactions.callMaster(stream, call, signal),
+      findStream: async name => {
+        if (catalog.byName(name) == null) {
+          await catalogStream.catchUp()
+        }
+        return catalog.byName(name)?.stream
+      },
+      counters: this.#counters,
+      clock,
+      logger: logger('transactions')
+    })
+    this.#trimmers.set(coordinator, new CoordinatorTrimmer(coordinator, this.#options))
+
+    return coordinator
+  }
+
+  async #maintain (stream: StreamId): Promise<void> {
+    try {
+      const coordinator = await this.#coordinators.get(stream)
+      if (!this.#maintaining.has(stream)) {
+        this.#maintaining.add(stream)
+        await this.#trimmers.get(coordinator)!.maintain().finally(() => {
+          this.#maintaining.delete(stream)
+        })
+      }
+    } catch (err) {
+      if (!(err instanceof NotMasterError)) {
+        this.#options.logger('transactions')('could not trim stream %s, will retry: %e', stream, err)
+      }
+    }
+  }
+
+  async #notMaster (stream: StreamId, peer: string): Promise<NotMasterError> {
+    const master = await this.#options.findMaster(stream, peer)
+
+    return new NotMasterError(stream, master?.peerId, master?.addresses)
+  }
+}

@@ -1,0 +1,569 @@
+/**
+ * The state of one coordinator. Each method takes effect immediately, and adds the changes of keys that store it, in an
+ * order in which each prefix is valid. The caller writes them, and answers only once they are committed.
+ *
+ * An id has one transaction at a time, which is `open` while it stages records, and `decided` from its commit until all
+ * is written. A method that refuses a request throws a {@link Refusal}.
+ */
+import { invariant } from '../../../base/errors.js'
+import { TRANSACTION_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
+import { TRANSACTION_GROUPS_MAX } from '../../../chain/pb/options.pb.js'
+import { COORDINATOR_BYTES_MAX, IDS_MAX, TRANSACTION_BYTES_MAX } from './limits.js'
+import { StoredCoordinator, StoredId } from './pb/transaction-state.pb.js'
+import { Refusal } from './refusal.js'
+import { chargedBytes, parseBatchKey, Unfinished } from './unfinished.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { GroupAcks, OffsetsGroup, ProducerEpoch } from './pb/transaction-state.pb.js'
+
+const SELF = 'self'
+const KAFKA = 'kafka '
+const NATIVE = 'native '
+const CLOSED = 'closed '
+/** Kafka's epochs have 15 bits, and its sequences 31 */
+const EPOCH_MAX = 2 ** 15 - 2
+const SEQUENCES = 2 ** 31
+const KAFKA_ID_KEPT_MS = 7 * 24 * 3_600_000
+/** how long any idle id is kept, in ms: far longer than a native client repeats a call */
+const ID_KEPT_MS_MIN = 3_600_000
+/** how long an id is kept after a load in any case, in ms: its age is then only known from the wall clock */
+const LOADED_KEPT_MS = 600_000
+
+const IDLE = { phase: 'idle', firstSequence: 0, targets: [], groups: [], acks: undefined } as const
+const UNUSED = { ...IDLE, number: 0, beganMs: 0, timeoutMs: 0, sequences: [], call: 0 } as const
+
+export type KeyChange = readonly [key: string, value: Uint8Array | undefined]
+export type Outcome = NonNullable<StoredId['outcome']>
+
+export interface Now {
+  /** monotonic, for timeouts */
+  readonly ms: number
+  /** since 1970 */
+  readonly wallMs: number
+}
+
+/** A Kafka producer, as its requests name it. */
+export interface ProducerRequest {
+  readonly id: string
+  readonly producer: ProducerEpoch
+}
+
+export interface InitRequest {
+  readonly id: string
+  readonly peer: string
+  readonly timeoutMs: number
+  /** what the client has had until now; undefined for a new client, which fences the old one */
+  readonly producer?: ProducerEpoch | undefined
+}
+
+/** The part of a frame that the state needs. */
+export interface FrameToStage {
+  readonly target: StreamId
+  readonly count: number
+  readonly bytes: Uint8Array
+}
+
+export interface NativeTransaction {
+  readonly key: string
+  readonly peer: string
+  readonly call: number
+  readonly frames: readonly FrameToStage[]
+  readonly acks?: GroupAcks | undefined
+}
+
+/** A point in the order of a coordinator's transactions. Its numbers start again under another writer. */
+export interface Mark {
+  readonly writer: string
+  readonly number: number
+}
+
+export interface TransactionStateOptions {
+  readonly entries: Iterable<readonly [key: string, value: Uint8Array]>
+  readonly batches: Iterable<readonly [key: string, bytes: number]>
+  /** is used unless the entries have one, as hex digits */
+  readonly producer: string
+  readonly newProducerId: () => number
+  readonly now: Now
+}
+
+export function kafkaKey (id: string): string {
+  return KAFKA + id
+}
+
+export function nativeKey (peer: string, name: string): string {
+  return `${NATIVE}${peer}/${name}`
+}
+
+/** Returns the id that users see for a key. */
+export function idOfKey (key: string): string {
+  return key.slice(key.indexOf(' ') + 1)
+}
+
+export class TransactionState {
+  /** number of transactions that were aborted since the load */
+  aborts = 0
+  readonly #newProducerId: () => number
+  #self: StoredCoordinator
+  /** each in the order of their last use */
+  readonly #kafkaIds = new Map<string, StoredId>()
+  readonly #nativeIds = new Map<string, StoredId>()
+  /** when each id was last used, by the monotonic clock: a step of the wall clock must not delete it */
+  readonly #usedMs = new Map<string, number>()
+  readonly #unfinished = new Map<string, Unfinished>()
+  readonly #closed = new Set<StreamId>()
+  readonly #idShares = new Shares(IDS_MAX)
+  readonly #byteShares = new Shares(COORDINATOR_BYTES_MAX)
+  #changes: KeyChange[] = []
+  /** number of frames that were staged since the load */
+  #stagings = 0
+
+  constructor ({ entries, batches, producer, newProducerId, now }: TransactionStateOptions) {
+    this.#newProducerId = newProducerId
+    const clean = { hasResidue: true, cleanAsOf: 0, cleanFrom: 0, cleanedMs: now.wallMs }
+    this.#self = { producer, counter: 1, forgotten: 0, ...clean }
+    const ids: Array<readonly [string, StoredId]> = []
+    for (const [key, value] of entries) {
+      if (key === SELF) {
+        this.#self = StoredCoordinator.decode(value)
+      } else if (key.startsWith(CLOSED)) {
+        this.#closed.add(key.slice(CLOSED.length))
+      } else {
+        ids.push([key, StoredId.decode(value)])
+      }
+    }
+    const byNumber = new Map<number, Unfinished>()
+    for (const [key, stored] of ids.sort(([, a], [, b]) => a.usedMs - b.usedMs)) {
+      const ageMsMax = (key.startsWith(KAFKA) ? KAFKA_ID_KEPT_MS : ID_KEPT_MS_MIN) - LOADED_KEPT_MS
+      this.#idsLike(key).set(key, stored)
+      this.#usedMs.set(key, now.ms - Math.min(Math.max(0, now.wallMs - stored.usedMs), ageMsMax))
+      this.#idShares.add(stored.peer, 1)
+      if (stored.phase !== 'idle') {
+        byNumber.set(stored.number, this.#begin(key, stored, now))
+      }
+    }
+    const staged = Array.from(batches, ([key, bytes]) => parseBatchKey(key, bytes))
+    for (const { key, number, target, count, bytes } of staged.sort((a, b) => a.position - b.position)) {
+      const transaction = byNumber.get(number)
+      if (transaction == null) {
+        this.#changes.push([key, undefined])
+      } else {
+        invariant(transaction.add(target, count, bytes).key === key, () => `a batch before ${key} is missing`)
+        this.#byteShares.add(transaction.peer, chargedBytes(bytes))
+      }
+    }
+  }
+
+  get self (): StoredCoordinator {
+    return this.#self
+  }
+
+  get unfinished (): ReadonlyMap<string, Unfinished> {
+    return this.#unfinished
+  }
+
+  /** the ids of Kafka's producers, by key */
+  get kafkaIds (): ReadonlyMap<string, StoredId> {
+    return this.#kafkaIds
+  }
+
+  /** changes whenever a frame is staged; undefined while any is */
+  get quietSince (): number | undefined {
+    return this.#byteShares.total === 0 ? this.#stagings : undefined
+  }
+
+  get (key: string): StoredId | undefined {
+    return this.#idsLike(key).get(key)
+  }
+
+  isClosed (target: StreamId): boolean {
+    return this.#closed.has(target)
+  }
+
+  /** Returns the changes since the last call. */
+  takeChanges (): KeyChange[] {
+    const changes = this.#changes
+    this.#changes = []
+
+    return changes
+  }
+
+  /** Aborts the id's open transaction, and returns its next epoch. */
+  init ({ id, peer, timeoutMs, producer }: InitRequest, now: Now): ProducerEpoch {
+    const key = kafkaKey(id)
+    const stored = this.get(key)
+    if (stored == null) {
+      const first = { id: this.#newProducerId(), epoch: 0 }
+      this.#admitId(peer, now)
+      this.#put(key, { ...UNUSED, peer, timeoutMs, producer: first, previous: producer }, now)
+      return first
+    }
+    if (producer != null && isSame(producer, stored.previous)) {
+      return stored.producer!
+    }
+    if (producer != null && !isSame(producer, stored.producer)) {
+      throw new Refusal('fenced', `Another producer has taken over the transactional id ${id}`)
+    }
+    checkNotDecided(id, stored)
+    this.#raise(key, { ...stored, peer, timeoutMs }, producer, now)
+
+    return this.get(key)!.producer!
+  }
+
+  /** Returns the id of a request with the current epoch. */
+  checkProducer ({ id, producer }: ProducerRequest): StoredId {
+    const stored = this.get(kafkaKey(id))
+    if (stored != null && isSame(producer, stored.producer)) {
+      return stored
+    }
+    throw stored?.producer!.id === producer.id || isSame(producer, stored?.previous)
+      ? new Refusal('fenced', `Epoch ${producer.epoch} of ${id} has ended, by a timeout or because of a newer producer`)
+      : new Refusal('unknownProducer', `The transactional id ${id} doesn't have producer ${producer.id}`)
+  }
+
+  /** Adds streams or a group to the id's open transaction, and opens one if there is none. */
+  add (request: ProducerRequest, streams: readonly StreamId[], group: OffsetsGroup | undefined, now: Now): void {
+    const stored = this.checkProducer(request)
+    checkNotDecided(request.id, stored)
+    const key = kafkaKey(request.id)
+    const targets = [...new Set([...stored.targets, ...streams])]
+    const isNewGroup = group != null && !stored.groups.some(({ name }) => name === group.name)
+    const groups = isNewGroup ? [...stored.groups, group] : stored.groups
+    try {
+      streams.forEach(stream => {
+        this.#checkNotClosed(stream)
+      })
+      checkLimits({ ...stored, targets, groups })
+    } catch (err) {
+      // librdkafka aborts the transaction that it could not open, and stops if that fails
+      if (stored.phase === 'idle' && stored.outcome !== 'abort') {
+        this.#put(key, { ...stored, outcome: 'abort' }, now)
+      }
+      throw err
+    }
+    if (stored.phase === 'idle') {
+      const opened = { ...stored, phase: 'open', number: this.#count(1), beganMs: now.wallMs, targets, groups } as const
+      this.#put(key, opened, now)
+      this.#begin(key, opened, now)
+    } else if (isNewGroup || targets.length > stored.targets.length) {
+      this.#put(key, { ...stored, targets, groups }, now)
+    }
+  }
+
+  /**
+   * Stages a frame, unless the open transaction already has its sequences: then the caller must compare the records.
+   *
+   * @param sequence - Kafka's, of the first record
+   * @param isRemoved - a producer continues the sequences of a removed stream in the next one with its name
+   * @returns the number of the transaction's records for this target before the frame's
+   */
+  stage (
+    request: ProducerRequest,
+    sequence: number,
+    frame: FrameToStage,
+    now: Now,
+    isRemoved: (stream: StreamId) => boolean = () => false
+  ): { readonly before: number, readonly isRepeat: boolean } {
+    const { target, count, bytes } = frame
+    const stored = this.checkProducer(request)
+    if (stored.phase !== 'open' || !stored.targets.includes(target)) {
+      throw new Refusal('invalidState', `The partition wasn't added to an open transaction of ${request.id}`)
+    }
+    const transaction = this.#unfinished.get(kafkaKey(request.id))!
+    const staged = transaction.byTarget.get(target)?.count ?? 0
+    const known = stored.sequences.find(next => next.target === target)
+    const isFree = staged === 0 && (known == null
+      ? stored.sequences.some(other => other.sequence === sequence && isRemoved(other.target))
+      : known.sequence == null)
+    const next = isFree ? sequence : ((known?.sequence ?? 0) + staged) % SEQUENCES
+    const behind = (next - sequence % SEQUENCES + SEQUENCES) % SEQUENCES
+    if (behind > 0) {
+      if (behind < count || behind > staged) {
+        throw new Refusal('outOfOrder', `Expected sequence ${next}, got ${sequence}`)
+      }
+      return { before: staged - behind, isRepeat: true }
+    }
+    if (transaction.chargedBytes + chargedBytes(bytes.length) > TRANSACTION_BYTES_MAX) {
+      throw new Refusal('overLimit', `A transaction can have at most ${TRANSACTION_BYTES_MAX} bytes`)
+    }
+    this.#admitBytes(transaction.peer, chargedBytes(bytes.length))
+    if (isFree) {
+      const sequences = [...stored.sequences.filter(next => next !== known), { target, sequence }]
+      this.#put(transaction.key, { ...stored, sequences }, now)
+    }
+    this.#stage(transaction, frame)
+
+    return { before: staged, isRepeat: false }
+  }
+
+  /** Ends the id's open transaction, or checks a repeat. Returns the transaction if this has decided its commit. */
+  end (request: ProducerRequest, outcome: Outcome, now: Now): Unfinished | undefined {
+    const stored = this.checkProducer(request)
+    const key = kafkaKey(request.id)
+    if (stored.phase !== 'open') {
+      if (stored.outcome !== outcome) {
+        const last = stored.outcome == null ? '' : `: the last one ended with ${stored.outcome}`
+        throw new Refusal('invalidState', `${request.id} has no open transaction to ${outcome}${last}`)
+      }
+      return undefined
+    }
+    const transaction = this.#unfinished.get(key)!
+    const known = new Map(stored.sequences.map(next => [next.target, next]))
+    for (const [target, { count }] of transaction.byTarget) {
+      known.set(target, { target, sequence: ((known.get(target)?.sequence ?? 0) + count) % SEQUENCES })
+    }
+    for (const target of outcome === 'abort' ? stored.targets.filter(target => !known.has(target)) : []) {
+      known.set(target, { target })
+    }
+    const ended = { ...stored, outcome, sequences: [...known.values()] }
+    if (outcome === 'abort') {
+      this.#putIdle(key, ended, now)
+      return undefined
+    }
+    this.#put(key, { ...ended, phase: 'decided', firstSequence: this.#count(transaction.count) }, now)
+
+    return transaction
+  }
+
+  /** Returns a mark that no later transaction is below. */
+  next (): Mark {
+    if (this.#self.counter === 1) {
+      this.#count(1) // stores the writer, so that the next coordinator has the same one
+    }
+
+    return { writer: this.#self.producer, number: this.#self.counter }
+  }
+
+  /** Returns true if a native id is unknown, but may have committed a transaction since a mark, or ever without one. */
+  mayHaveForgotten (key: string, since: Mark | undefined): boolean {
+    const { producer, forgotten } = this.#self
+
+    return this.get(key) == null &&
+      (since == null ? forgotten > 0 : since.writer !== producer || since.number <= forgotten)
+  }
+
+  /** Stages a native transaction, and decides its commit. */
+  commit ({ key, peer, call, frames, acks }: NativeTransaction, now: Now): Unfinished {
+    const stored = this.get(key)
+    invariant(call > (stored?.call ?? 0), () => `call ${call} of ${key} is decided twice`)
+    checkNotDecided(idOfKey(key), stored)
+    const targets = [...new Set(frames.map(({ target }) => target))]
+    targets.forEach(target => {
+      this.#checkNotClosed(target)
+    })
+    this.#admitBytes(peer, frames.reduce((sum, { bytes }) => sum + chargedBytes(bytes.length), 0))
+    if (stored == null) {
+      this.#admitId(peer, now)
+    }
+    const number = this.#count(frames.reduce((sum, { count }) => sum + count, 1))
+    const transaction = this.#begin(key, { number, peer }, now)
+    for (const frame of frames) {
+      this.#stage(transaction, frame)
+    }
+    const decision = { phase: 'decided', outcome: 'commit', firstSequence: number + 1 } as const
+    this.#put(key, { ...UNUSED, ...decision, peer, number, beganMs: now.wallMs, targets, call, acks }, now)
+
+    return transaction
+  }
+
+  /** Ends a decided transaction whose records and positions are all written. */
+  finish (key: string, now: Now): void {
+    const stored = this.get(key)
+    invariant(stored?.phase === 'decided', () => `${key} is finished, and is ${stored?.phase}`)
+    this.#putIdle(key, stored, now)
+  }
+
+  /**
+   * Aborts an id's open transaction against its producer's will, and so ends its epoch. Returns false if it has none.
+   */
+  abort (key: string, now: Now): boolean {
+    const stored = this.get(key)
+    if (stored?.phase === 'open') {
+      this.#raise(key, stored, stored.producer, now)
+    }
+
+    return stored?.phase === 'open'
+  }
+
+  /** Refuses a target from now on, and aborts the open transactions that have it. Returns the decided ones that do. */
+  close (target: StreamId, now: Now): Unfinished[] {
+    if (!this.#closed.has(target)) {
+      this.#closed.add(target)
+      this.#changes.push([CLOSED + target, new Uint8Array(0)])
+    }
+
+    return [...this.#unfinished.values()].filter(({ key }) =>
+      this.get(key)!.targets.includes(target) && !this.abort(key, now)
+    )
+  }
+
+  /** Aborts the transactions whose time is over, and deletes what is no longer needed. Returns the aborted ids. */
+  expire (now: Now, isPurged: (stream: StreamId) => boolean): string[] {
+    const late = [...this.#unfinished.values()].filter(({ key, sinceMs }) =>
+      now.ms - sinceMs >= this.get(key)!.timeoutMs && this.abort(key, now)
+    )
+    while (this.#dropOldest(this.#kafkaIds, now.ms - KAFKA_ID_KEPT_MS));
+    while (this.#dropOldest(this.#nativeIds, now.ms - ID_KEPT_MS_MIN));
+    for (const stream of [...this.#closed].filter(isPurged)) {
+      this.#closed.delete(stream)
+      this.#changes.push([CLOSED + stream, undefined])
+    }
+
+    return late.map(({ key }) => idOfKey(key))
+  }
+
+  /** Records that the stream was trimmed of everything that wasn't staged any longer. */
+  cleaned (clean: Pick<StoredCoordinator, 'cleanAsOf' | 'cleanFrom' | 'hasResidue'>, now: Now): void {
+    this.#putSelf({ ...this.#self, ...clean, cleanedMs: now.wallMs })
+  }
+
+  #idsLike (key: string): Map<string, StoredId> {
+    return key.startsWith(KAFKA) ? this.#kafkaIds : this.#nativeIds
+  }
+
+  #checkNotClosed (target: StreamId): void {
+    if (this.#closed.has(target)) {
+      throw new Refusal('closed', `Stream ${target} is locked, or a lock of it has begun`)
+    }
+  }
+
+  #admitId (peer: string, now: Now): void {
+    while (!this.#idShares.admits(peer, 1)) {
+      if (!this.#dropOldest(this.#kafkaIds, now.ms - ID_KEPT_MS_MIN)) {
+        throw new Refusal('busy', 'The coordinator has too many transactional ids that were used within an hour')
+      }
+    }
+  }
+
+  #admitBytes (peer: string, bytes: number): void {
+    if (!this.#byteShares.admits(peer, bytes)) {
+      throw new Refusal('busy', `The coordinator has ${this.#byteShares.total} bytes of unfinished transactions`)
+    }
+  }
+
+  /** Deletes the id that is idle for the longest time, if it was last used before a time. */
+  #dropOldest (ids: Map<string, StoredId>, beforeMs: number): boolean {
+    for (const [key, { peer, phase, number }] of ids) {
+      if (this.#usedMs.get(key)! >= beforeMs) {
+        break
+      }
+      if (phase === 'idle') {
+        if (ids === this.#nativeIds && number > this.#self.forgotten) {
+          this.#putSelf({ ...this.#self, forgotten: number })
+        }
+        ids.delete(key)
+        this.#usedMs.delete(key)
+        this.#idShares.add(peer, -1)
+        this.#changes.push([key, undefined])
+        return true
+      }
+    }
+
+    return false
+  }
+
+  /** Returns the first of so many numbers that were never used. */
+  #count (amount: number): number {
+    const first = this.#self.counter
+    this.#putSelf({ ...this.#self, counter: first + Math.max(1, amount) })
+
+    return first
+  }
+
+  #begin (key: string, { number, peer }: Pick<StoredId, 'number' | 'peer'>, now: Now): Unfinished {
+    const transaction = new Unfinished(key, number, peer, now.ms)
+    this.#unfinished.set(key, transaction)
+
+    return transaction
+  }
+
+  #stage (transaction: Unfinished, { target, count, bytes }: FrameToStage): void {
+    if (!this.#self.hasResidue) {
+      this.#putSelf({ ...this.#self, hasResidue: true })
+    }
+    this.#stagings++
+    this.#byteShares.add(transaction.peer, chargedBytes(bytes.length))
+    this.#changes.push([transaction.add(target, count, bytes.length).key, bytes])
+  }
+
+  #raise (key: string, stored: StoredId, previous: ProducerEpoch | undefined, now: Now): void {
+    const { id, epoch } = stored.producer!
+    const producer = epoch < EPOCH_MAX ? { id, epoch: epoch + 1 } : { id: this.#newProducerId(), epoch: 0 }
+    this.#putIdle(key, { ...stored, producer, previous, outcome: undefined, sequences: [] }, now)
+  }
+
+  /** The id comes first: a load deletes the batches that it no longer has. */
+  #putIdle (key: string, stored: StoredId, now: Now): void {
+    this.aborts += Number(stored.phase === 'open')
+    this.#put(key, { ...stored, ...IDLE }, now)
+    const transaction = this.#unfinished.get(key)
+    if (transaction != null) {
+      this.#unfinished.delete(key)
+      this.#byteShares.add(transaction.peer, -transaction.chargedBytes)
+      for (const batch of transaction.batches) {
+        this.#changes.push([batch.key, undefined])
+      }
+    }
+  }
+
+  #put (key: string, changed: Omit<StoredId, 'usedMs'>, now: Now): void {
+    const ids = this.#idsLike(key)
+    const before = ids.get(key)
+    const stored = { ...changed, usedMs: now.wallMs }
+    if (before != null) {
+      ids.delete(key)
+      this.#idShares.add(before.peer, -1)
+    }
+    ids.set(key, stored)
+    this.#usedMs.set(key, now.ms)
+    this.#idShares.add(stored.peer, 1)
+    this.#changes.push([key, StoredId.encode(stored)])
+  }
+
+  #putSelf (self: StoredCoordinator): void {
+    this.#self = self
+    this.#changes.push([SELF, StoredCoordinator.encode(self)])
+  }
+}
+
+/** Divides a capacity among peers: each gets more only while it has less than what is left, so none can take all. */
+class Shares {
+  total = 0
+  readonly #held = new Map<string, number>()
+
+  constructor (readonly capacity: number) {}
+
+  admits (peer: string, amount: number): boolean {
+    return (this.#held.get(peer) ?? 0) + amount <= this.capacity - this.total
+  }
+
+  add (peer: string, amount: number): void {
+    const held = (this.#held.get(peer) ?? 0) + amount
+    this.total += amount
+    if (held === 0) {
+      this.#held.delete(peer)
+    } else {
+      this.#held.set(peer, held)
+    }
+  }
+}
+
+function isSame (a: ProducerEpoch, b: ProducerEpoch | undefined): boolean {
+  return a.id === b?.id && a.epoch === b.epoch
+}
+
+function checkLimits ({ targets, sequences, groups }: StoredId): void {
+  if (new Set([...targets, ...sequences.map(({ target }) => target)]).size > TRANSACTION_TARGETS_MAX) {
+    throw new Refusal(
+      'overLimit',
+      `A transactional producer can write to at most ${TRANSACTION_TARGETS_MAX} partitions`
+    )
+  }
+  if (groups.length > TRANSACTION_GROUPS_MAX) {
+    throw new Refusal('overLimit', `A transaction can have the offsets of at most ${TRANSACTION_GROUPS_MAX} groups`)
+  }
+}
+
+function checkNotDecided (id: string, stored: StoredId | undefined): void {
+  if (stored?.phase === 'decided') {
+    throw new Refusal('concurrent', `The last transaction of ${id} is still being written`)
+  }
+}

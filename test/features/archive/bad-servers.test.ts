@@ -1,0 +1,244 @@
+/** The S3 store against a server that answers as each test says. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { expect } from 'chai'
+import { openStore } from '../../../src/features/archive/store/open-store.js'
+import { harmfulRulesIn } from '../../../src/features/archive/store/s3-xml.js'
+import { systemClock } from '../../../src/base/clock.js'
+import { ArchiveUnavailableError } from '../../../src/base/errors.js'
+import { fromText, toText } from '../../../src/chain/index.js'
+import { keysIn, rejectionOf } from './store-contract.js'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import type { ObjectStore } from '../../../src/features/archive/store/object-store.js'
+import type { Clock } from '../../../src/base/clock.js'
+
+type Answer = (response: ServerResponse, request: IncomingMessage) => void
+
+const RANGE = { range: { from: 2, to: 5 } }
+
+function answer (status: number, body = '', headers: Record<string, string> = {}): Answer {
+  return response => response.writeHead(status, headers).end(body)
+}
+
+function error (status: number, code: string, headers?: Record<string, string>): Answer {
+  return answer(status, `<Error><Code>${code}</Code><Message>the key is secret</Message></Error>`, headers)
+}
+
+function page (keys: readonly string[], token?: string): Answer {
+  const contents = keys.map(key =>
+    `<Contents><Key>${key}</Key><Size>1</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>`
+  )
+  const next = token == null
+    ? ''
+    : `<IsTruncated>true</IsTruncated><NextContinuationToken>${token}</NextContinuationToken>`
+
+  return answer(200, `<ListBucketResult>${next}${contents.join('')}</ListBucketResult>`)
+}
+
+describe('a bucket whose server misbehaves', () => {
+  let server: Server
+  let endpoint: string
+  let store: ObjectStore
+  /** the last one is repeated */
+  let answers: Answer[]
+  let requests: IncomingMessage[]
+  let endSilence = (): void => {}
+  /** Retries don't wait, and the time for an answer only ends when the test says so. */
+  const clock: Clock = {
+    ...systemClock,
+    after: (ms, call) => {
+      endSilence = ms === 30_000 ? call : endSilence
+      return ms === 30_000 ? () => {} : systemClock.defer(call)
+    }
+  }
+
+  beforeEach(async () => {
+    requests = []
+    server = createServer((request, response) => {
+      requests.push(request)
+      answers[Math.min(requests.length, answers.length) - 1]!(response, request)
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    const env = { AWS_ENDPOINT_URL: endpoint, AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' }
+    store = openStore('s3://logs/prod', { env, clock })
+  })
+  afterEach(async () => {
+    store.close()
+    server.closeAllConnections()
+    await once(server.close(), 'close')
+  })
+
+  async function reasonOf (call: Promise<unknown>): Promise<string> {
+    const err = await rejectionOf(call)
+    expect(err).to.be.instanceOf(ArchiveUnavailableError).with.property('message').that.does.not.contain('secret')
+    return (err as ArchiveUnavailableError).reason
+  }
+
+  it('repeats a read after a server error, throttling and a reset', async () => {
+    answers = [error(503, 'SlowDown'), answer(429), response => response.destroy(), answer(200, 'data')]
+
+    expect(toText((await store.get('a'))!)).to.equal('data')
+  })
+
+  it('repeats a read after silence, before the answer and within it', async () => {
+    answers = [() => endSilence(), response => response.write('da', () => endSilence()), answer(200, 'data')]
+
+    expect([toText((await store.get('a'))!), requests.length]).to.deep.equal(['data', 3])
+  })
+
+  it('gives up after four attempts, and never repeats a write', async () => {
+    answers = [error(500, 'InternalError')]
+
+    expect(await reasonOf(store.get('a'))).to.equal(
+      'could not read a: the server answered with status 500 (InternalError)'
+    )
+    await reasonOf(store.put('a', fromText('a')))
+    expect(requests.map(({ method }) => method)).to.deep.equal(['GET', 'GET', 'GET', 'GET', 'PUT'])
+  })
+
+  it('reports a refusal that arrives during an upload', async () => {
+    answers = [error(403, 'AccessDenied')]
+
+    expect(await reasonOf(store.put('a', new Uint8Array(32 * 1024 * 1024)))).to.contain('AccessDenied')
+  })
+
+  it('uses one connection for consecutive requests', async () => {
+    answers = [(response, request) => request.resume().on('end', () => response.end('a'))]
+    await store.put('a', fromText('a'))
+    await store.get('a')
+    await store.remove('a')
+
+    expect(new Set(requests.map(({ socket }) => socket)).size).to.equal(1)
+  })
+
+  for (
+    const [refusal, remedy] of [
+      [error(403, 'AccessDenied'), "(AccessDenied). Check the credentials, and that the bucket's policy"],
+      [error(403, 'RequestTimeTooSkewed'), "Correct this machine's clock"],
+      [error(403, 'InvalidObjectState'), 'Restore the object from its storage class'],
+      [error(307, 'TemporaryRedirect', { location: '/elsewhere' }), 'Set AWS_REGION'],
+      [error(404, 'NoSuchBucket'), 'Check the name of the bucket'],
+      [answer(404, 'Not found'), 'status 404']
+    ] as const
+  ) {
+    it(`reports a refusal after one request, and not as a missing object: ${remedy}`, async () => {
+      answers = [refusal]
+
+      expect(await reasonOf(store.get('a'))).to.contain(remedy)
+      expect(await reasonOf(openStore(`${endpoint}/logs`).get('a'))).to.contain(remedy)
+      expect(requests).to.have.length(2)
+    })
+  }
+
+  it('accepts status 200 for a range only with exactly its bytes', async () => {
+    const range = { 'content-range': 'bytes 2-4/9' }
+    const wrong = [
+      answer(200, 'abc'),
+      answer(206, 'abc', { 'content-range': 'bytes 1-3/9' }),
+      answer(206, 'cd', range),
+      // it never ends
+      (response: ServerResponse) => response.writeHead(206, range).write('cdef')
+    ]
+    answers = [answer(200, 'cde', range), ...wrong]
+
+    expect(toText((await store.get('a', RANGE))!)).to.equal('cde')
+    for (let left = wrong.length; left > 0; left--) {
+      expect(await reasonOf(store.get('a', RANGE))).to.equal(
+        'could not read a: the server sent other bytes than 2 to 4'
+      )
+    }
+    expect(requests.map(({ headers }) => headers.range)).to.deep.equal(new Array(5).fill('bytes=2-4'))
+  })
+
+  it('rejects a listing that repeats its token, is cut off, or never ends', async () => {
+    answers = [page(['prod/s/1'], 'a'), page(['prod/s/2'], 'b'), page(['prod/s/3'], 'a')]
+    expect(await reasonOf(keysIn(store, 's/')))
+      .to.equal('could not list the objects of s/: the server repeats a page of the listing')
+    answers = [answer(200, '<ListBucketResult><Contents>')]
+    expect(await reasonOf(keysIn(store, 's/'))).to.contain('not a listing')
+    answers = [response => response.write(new Uint8Array(9 * 1024 * 1024))]
+    expect(await reasonOf(keysIn(store, 's/'))).to.contain('more than 8388608 bytes')
+  })
+
+  it('ignores listed folders, and keys outside of the prefix', async () => {
+    answers = [page(['prod/s/', 'prod/s/a&amp;&#34;&#x27;', 'prod/t', 'other/s/1'])]
+
+    expect(await keysIn(store, 's/')).to.deep.equal(['s/a&"\''])
+  })
+
+  it("fails if it may not list versions, but not if the server doesn't have any", async () => {
+    answers = [page(['prod/a']), error(501, 'NotImplemented'), page(['prod/a']), error(403, 'AccessDenied')]
+
+    expect(await keysIn(store, '', { versions: true })).to.deep.equal(['a'])
+    expect(await reasonOf(keysIn(store, '', { versions: true }))).to.contain('could not list the versions')
+  })
+
+  it('lists a public bucket that its host names', async () => {
+    answers = [error(404, 'NoSuchKey'), page(['prod/s/1'])]
+    const open = openStore(`${endpoint}/prod`)
+
+    expect([await keysIn(open), await keysIn(open, 's/')]).to.deep.equal([['s/1'], ['s/1']])
+    expect(requests.map(({ url }) => url)).to.deep.equal([
+      '/prod?list-type=2&prefix=',
+      '/?list-type=2&prefix=prod%2F',
+      '/?list-type=2&prefix=prod%2Fs%2F'
+    ])
+  })
+
+  it("signs with the credentials of a container's role if the environment has no keys", async () => {
+    const role = {
+      AccessKeyId: 'role-id',
+      SecretAccessKey: 's',
+      Token: 'role-token',
+      Expiration: '2999-01-01T00:00:00Z'
+    }
+    answers = [answer(200, JSON.stringify(role), { connection: 'close' }), answer(200, 'data')]
+    const own = process.env
+    process.env = {
+      AWS_ENDPOINT_URL: endpoint,
+      AWS_CONTAINER_CREDENTIALS_FULL_URI: `${endpoint}/role`,
+      AWS_CONFIG_FILE: import.meta.dirname,
+      AWS_SHARED_CREDENTIALS_FILE: import.meta.dirname,
+      AWS_EC2_METADATA_DISABLED: 'true'
+    }
+    try {
+      store = openStore('s3://logs')
+      await store.get('a')
+      await store.get('b')
+    } finally {
+      process.env = own
+    }
+
+    expect(requests.map(({ url }) => url)).to.deep.equal(['/role', '/logs/a', '/logs/b'])
+    expect(requests[2]!.headers).to.include({ 'x-amz-security-token': 'role-token' })
+      .and.have.property('authorization').that.contains('Credential=role-id/')
+  })
+})
+
+describe('the lifecycle rules of a bucket', () => {
+  it('are harmful if they are enabled, cover the location, and expire or hide current objects', () => {
+    const expires = '<Expiration><Days>7</Days></Expiration>'
+    const moves = (to: string): string => `<Transition><Days>9</Days><StorageClass>${to}</StorageClass></Transition>`
+    const rules = Object.entries({
+      all: `<Filter/>${expires}`,
+      within: '<Prefix>prod/streams/</Prefix><Expiration><Date>2030-01-01T00:00:00Z</Date></Expiration>',
+      cold: `<Filter><Prefix>pr</Prefix></Filter>${moves('STANDARD_IA')}${moves('DEEP_ARCHIVE')}`,
+      readable: moves('GLACIER_IR'),
+      elsewhere: `<Filter><Prefix>prod2/</Prefix></Filter>${expires}`,
+      tagged: `<Filter><Tag><Key>a</Key><Value>b</Value></Tag></Filter>${expires}`,
+      markers: '<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>',
+      versions: '<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>',
+      off: expires
+    }).map(([id, rule]) =>
+      `<Rule><ID>${id}</ID><Status>${id === 'off' ? 'Disabled' : 'Enabled'}</Status>${rule}</Rule>`
+    )
+
+    expect(harmfulRulesIn(rules.join(''), 'prod/')).to.deep.equal([
+      'rule "all" deletes objects after 7 days',
+      'rule "within" deletes objects from 2030-01-01 on',
+      'rule "cold" moves objects to DEEP_ARCHIVE after 9 days'
+    ])
+  })
+})

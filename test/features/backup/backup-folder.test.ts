@@ -1,0 +1,136 @@
+import { mkdtemp, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { DirectoryStore } from '../../../src/features/archive/store/directory-store.js'
+import { createMarker } from '../../../src/features/archive/store/layout.js'
+import { BackupFolder } from '../../../src/features/backup/backup-folder.js'
+import { lockFolder } from '../../../src/features/backup/folder-lock.js'
+import { ArchiveUnavailableError, InvalidArgumentError, InvalidBackupError } from '../../../src/base/errors.js'
+import { MemoryStore } from '../archive/memory-store.js'
+import { failureOf } from '../../cluster/eventually.js'
+import { needs } from '../../needs.js'
+import type { FolderLock } from '../../../src/features/backup/folder-lock.js'
+import type { Manifest } from '../../../src/features/backup/manifest.js'
+
+const CLUSTER = `b${'a'.repeat(52)}`
+const OTHER = `b${'a'.repeat(50)}ca`
+
+function manifest (run: number): Manifest {
+  return {
+    version: 2,
+    run,
+    cluster: CLUSTER,
+    moment: new Date(0).toISOString(),
+    finished: new Date(1).toISOString(),
+    streams: [],
+    catalog: { id: CLUSTER, firstSegment: 0 } as Manifest['catalog']
+  }
+}
+
+describe("a backup's directory", () => {
+  let path: string
+
+  beforeEach(async () => {
+    path = await mkdtemp(join(tmpdir(), 'catenary-folder-'))
+  })
+  afterEach(async () => {
+    await rm(path, { recursive: true })
+  })
+
+  it('belongs to one cluster', async () => {
+    await BackupFolder.claim(path, CLUSTER)
+    expect(await failureOf(BackupFolder.claim(path, OTHER))).to.be.instanceOf(InvalidArgumentError)
+  })
+
+  it('is locked by one of several concurrent callers, also after the lock of another host has expired', async () => {
+    const store = new DirectoryStore(path)
+    const abandoned = join(path, 'in-use-1.json')
+    await writeFile(abandoned, JSON.stringify({ host: 'another pod', pid: 7, isHeld: true }))
+    expect((await failureOf(lockFolder(store))).message).to.include('process 7 on another pod is writing')
+
+    const earlier = Date.now() / 1000 - 46
+    await utimes(abandoned, earlier, earlier)
+    for (let round = 0; round < 3; round++) {
+      const attempts = await Promise.allSettled(Array.from({ length: 8 }, async () => await lockFolder(store)))
+      const locks = attempts.flatMap(attempt => attempt.status === 'fulfilled' ? [attempt.value] : [])
+      expect(locks).to.have.length(1)
+      expect(await readdir(path)).to.have.length(1).and.not.include('in-use-1.json')
+      expect((await failureOf(lockFolder(store))).message).to.include(`process ${process.pid}`)
+      await locks[0]!.release()
+    }
+  })
+
+  it("tells a process that its lock was taken over, which leaves the new holder's lock alone", async () => {
+    const store = new DirectoryStore(path)
+    const first = await lockFolder(store)
+    await rm(join(path, (await readdir(path))[0]!))
+    const second = await lockFolder(store)
+
+    expect(await failureOf(first.renew())).to.be.instanceOf(InvalidArgumentError).and.equal(first.lost.reason)
+    await first.release()
+    await second.renew()
+    await second.release()
+    expect(await readdir(path)).to.deep.equal([])
+  })
+
+  it('tells a process that its lock was taken over while it was renewing it', async () => {
+    const store = new MemoryStore()
+    const first = await lockFolder(store)
+    let second: FolderLock | undefined
+    store.before = async (operation, key) => {
+      if (operation === 'put') {
+        store.before = () => {}
+        store.objects.delete(key)
+        second = await lockFolder(store)
+      }
+    }
+
+    expect(await failureOf(first.renew())).to.be.instanceOf(InvalidArgumentError)
+    await first.release()
+    await second!.renew()
+    await second!.release()
+  })
+
+  it('keeps the newest runs, and names a damaged manifest', async () => {
+    const folder = await BackupFolder.claim(path, CLUSTER)
+    for (const run of [1, 2, 3]) {
+      await folder.writeManifest(manifest(run))
+    }
+    await folder.prune(2)
+    expect(await folder.runs()).to.deep.equal([2, 3])
+    expect(await folder.manifest()).to.deep.equal(manifest(3))
+
+    const file = join(path, 'runs/000003.json')
+    await writeFile(file, (await readFile(file, 'utf8')).replace('"run": 3', '"run": 4'))
+    expect(await failureOf(folder.manifest())).to.be.instanceOf(InvalidBackupError).with.property('message').that
+      .includes(file)
+    expect(await folder.manifest(2)).to.deep.equal(manifest(2))
+  })
+
+  it('fails with the path where no directory can be created', async function () {
+    needs(this, '/proc')
+    const file = join(path, 'file')
+    await writeFile(file, '')
+    for (const wrong of [file, join(file, 'backup'), '/proc/catenary/backup']) {
+      expect(await failureOf(BackupFolder.claim(wrong, CLUSTER))).to.be.instanceOf(ArchiveUnavailableError)
+        .with.property('message').that.includes('Check the path')
+    }
+  })
+
+  it('of a newer format is refused, and one without a backup', async () => {
+    expect(await failureOf(BackupFolder.open(path))).to.be.instanceOf(InvalidBackupError)
+    await BackupFolder.claim(path, CLUSTER)
+    const file = join(path, 'catenary.json')
+    await writeFile(file, (await readFile(file, 'utf8')).replace('"version": 1', '"version": 3'))
+    expect((await failureOf(BackupFolder.open(path))).message).to.include('version 3')
+  })
+
+  it('is never an archive', async () => {
+    await createMarker(new DirectoryStore(path), { format: 'archive', cluster: CLUSTER })
+
+    for (const call of [BackupFolder.open(path), BackupFolder.claim(path, CLUSTER)].map(failureOf)) {
+      expect((await call).message).to.include('contains an archive, not a backup')
+    }
+  })
+})

@@ -1,0 +1,6 @@
+import { testScripts } from '../../play-scripts.js'
+import { GroupScript } from './group-script.js'
+
+describe('scripts of a group', () => {
+  testScripts('groups', () => new GroupScript())
+})

@@ -1,0 +1,157 @@
+/** What Kafka's admin clients rely on, on real nodes. `scripts/kafka-differential` compares much more with Kafka. */
+import { isDeepStrictEqual } from 'node:util'
+import { expect } from 'chai'
+import { InvalidArgumentError } from '../../../src/base/errors.js'
+import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { freePorts } from '../../../src/node/free-ports.js'
+import { eventually } from '../../cluster/eventually.js'
+import { LocalCluster } from '../../cluster/local-cluster.js'
+import { batchOf, RawClient } from './raw-client.js'
+import type { Client, Stream, StreamInfo } from '../../../src/client/index.js'
+
+const TOPIC = 2
+const SET_ON_TOPIC = 1
+
+/** Waits for the segment that a change has begun. */
+async function currentInfo (stream: Stream): Promise<StreamInfo> {
+  await stream.tail({ fresh: true })
+
+  return await stream.info()
+}
+
+describe('the administration of topics by Kafka clients', () => {
+  let cluster: LocalCluster
+  let operator: Client
+  let port: number
+  let kafka: RawClient
+
+  const listOf = (configs: Record<string, string>): object[] =>
+    Object.entries(configs).map(([name, value]) => ({ name, value }))
+  const create = async (name: string, configs: Record<string, string> = {}, numPartitions = 1): Promise<number> => {
+    const topics = [{ name, numPartitions, replicationFactor: -1, configs: listOf(configs) }]
+    return (await kafka.ask('CreateTopics', 7, { topics })).topics![0]!.errorCode!
+  }
+  const alter = async (resourceName: string, configs: Record<string, string>): Promise<number> => {
+    const resources = [{ resourceType: TOPIC, resourceName, configs: listOf(configs) }]
+    return (await kafka.ask('IncrementalAlterConfigs', 1, { resources })).responses![0]!.errorCode!
+  }
+  const setOn = async (resourceName: string): Promise<object> => {
+    const { results } = await kafka.ask('DescribeConfigs', 4, { resources: [{ resourceType: TOPIC, resourceName }] })
+    const set = results![0]!.configs!.filter(({ configSource }) => configSource === SET_ON_TOPIC)
+    return Object.fromEntries(set.map(({ name, value }) => [name!, value]))
+  }
+  /** Returns the offset, or minus the error code. */
+  const produce = async (name: string, value: string, time = Date.now()): Promise<number> => {
+    const topicData = [{ name, partitionData: [{ index: 0, records: [batchOf([value], undefined, [time])] }] }]
+    const { errorCode, baseOffset } = await eventually('a leader', async () => {
+      const { responses } = await kafka.ask('Produce', 7, { acks: -1, timeoutMs: 30_000, topicData })
+      const response = responses![0]!.partitionResponses![0]!
+      return response.errorCode !== KAFKA.notLeader && response
+    })
+    return errorCode === KAFKA.none ? baseOffset! : -errorCode!
+  }
+  /** Returns the new start, or minus the error code. */
+  const deleteBefore = async (name: string, offset: number): Promise<number> => {
+    const { topics } = await kafka.ask('DeleteRecords', 2, { topics: [{ name, partitions: [{ offset }] }] })
+    const { errorCode, lowWatermark } = topics![0]!.partitions![0]!
+    return errorCode === KAFKA.none ? lowWatermark! : -errorCode!
+  }
+  const offsetAt = async (name: string, timestamp: number): Promise<{ offset?: number, timestamp?: number }> =>
+    (await kafka.ask('ListOffsets', 5, { topics: [{ name, partitions: [{ timestamp }] }] })).topics![0]!.partitions![0]!
+  const remove = async (name: string): Promise<number> =>
+    (await kafka.ask('DeleteTopics', 5, { topicNames: [name] })).responses![0]!.errorCode!
+
+  before(async () => {
+    ;[port] = await freePorts(1) as [number]
+    cluster = await LocalCluster.start(1, { kafkaPorts: [port] })
+    operator = await cluster.operator()
+    kafka = await RawClient.connect(port)
+  })
+  after(async () => {
+    kafka.close()
+    await cluster.stop()
+  })
+
+  it('changes the retention of all partitions, and describes what native clients change', async () => {
+    const retentions = async (): Promise<unknown[]> =>
+      await Promise.all(
+        ['changelog/0', 'changelog/1'].map(async name =>
+          (await currentInfo(await operator.openStream(name))).settings.retention?.ageMs
+        )
+      )
+    await create('changelog', { 'cleanup.policy': 'compact', 'retention.ms': '3600000' }, 2)
+    expect(await retentions()).to.deep.equal([undefined, undefined])
+    expect(await produce('changelog', 'no key')).to.equal(-KAFKA.invalidRecord)
+
+    expect(await alter('changelog', { 'cleanup.policy': 'compact,delete' })).to.equal(KAFKA.none)
+    expect(await retentions()).to.deep.equal([3_600_000, 3_600_000])
+
+    await (await operator.openStream('changelog/0')).alter({ retention: { ageMs: 7_200_000 } })
+    await eventually(
+      'the new retention',
+      async () =>
+        isDeepStrictEqual(await setOn('changelog'), { 'cleanup.policy': 'compact,delete', 'retention.ms': '7200000' })
+    )
+  })
+
+  it("applies a topic's limits and its type of timestamps", async () => {
+    await create('strict', { 'max.message.bytes': '200', 'message.timestamp.before.max.ms': '600000' })
+    expect(await produce('strict', 'x'.repeat(200))).to.equal(-KAFKA.messageTooLarge)
+    expect(await produce('strict', 'old', 1000)).to.equal(-KAFKA.invalidTimestamp)
+
+    await alter('strict', { 'message.timestamp.type': 'LogAppendTime' })
+    expect(await produce('strict', 'old', 1000)).to.equal(0)
+    expect((await offsetAt('strict', 2000)).offset).to.equal(0)
+  })
+
+  it('keeps configs and the exact start across a restart, and seals only to trim a full segment', async () => {
+    const configs = { 'retention.ms': '9223372036854775807', 'segment.bytes': '65536' }
+    await create('repartition', configs)
+    const stream = await operator.openStream('repartition')
+    const segments = async (): Promise<number[]> => (await currentInfo(stream)).segments.map(({ number }) => number)
+    let last = 0
+    for (let count = 0; count < 12; count++) {
+      last = await produce('repartition', 'x'.repeat(7_000))
+    }
+    expect(await deleteBefore('repartition', 3)).to.equal(3)
+    expect(await segments()).to.deep.equal([0, 1])
+    expect(await deleteBefore('repartition', last)).to.equal(last)
+    expect(await segments()).to.deep.equal([1, 2])
+    await produce('repartition', 'y')
+    const end = await deleteBefore('repartition', -1)
+    const settled = await segments()
+    await produce('repartition', 'z')
+    const start = await deleteBefore('repartition', -1)
+    expect(start).to.be.greaterThan(end)
+    expect(await segments()).to.deep.equal(settled)
+
+    kafka.close()
+    await cluster.stopNode(0)
+    await cluster.startNode(0)
+    kafka = await RawClient.connect(port)
+    await eventually('a leader', async () => (await offsetAt('repartition', -1)).offset !== -1)
+    expect((await offsetAt('repartition', -2)).offset).to.equal(start)
+    expect(await setOn('repartition')).to.deep.equal(configs)
+  })
+
+  it('needs a grant to the nodes, which one command gives for a pattern', async () => {
+    for (const subject of ['@nodes', '*']) {
+      await operator.access.revoke({ subject, rights: ['admin'], streams: '*' })
+    }
+    await operator.createStream('team-native', { content: 'records' })
+    await Promise.all([create('team-a'), create('other', { 'segment.ms': '1000' })])
+    await operator.access.grant({ subject: '@nodes', rights: ['admin'], streams: 'team-*' })
+
+    expect(await alter('other', { 'segment.ms': '2000' })).to.equal(KAFKA.policyViolation)
+    expect(await deleteBefore('other', 0)).to.equal(-KAFKA.policyViolation)
+    expect(await remove('other')).to.equal(KAFKA.topicDeletionDisabled)
+    expect(await setOn('other')).to.deep.equal({ 'segment.ms': '1000' })
+    expect([await alter('team-native', {}), -await deleteBefore('team-native', 0), await remove('team-native')])
+      .to.deep.equal(Array(3).fill(KAFKA.topicAuthorizationFailed))
+    expect(await deleteBefore('team-a', 0)).to.equal(0)
+    expect(await alter('team-a', { 'segment.ms': '2000' })).to.equal(KAFKA.none)
+    expect(await remove('team-a')).to.equal(KAFKA.none)
+    const grant = operator.access.grant({ subject: '@nodes', rights: ['operate'], streams: '*' })
+    expect(await grant.catch((err: unknown) => err)).to.be.instanceOf(InvalidArgumentError)
+  })
+})

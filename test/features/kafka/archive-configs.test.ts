@@ -1,0 +1,64 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { freePorts } from '../../../src/node/free-ports.js'
+import { LocalCluster } from '../../cluster/local-cluster.js'
+import { RawClient } from './raw-client.js'
+
+const TOPIC = 2
+const [ENABLE, LOCAL_MS] = ['remote.storage.enable', 'local.retention.ms']
+
+describe("Kafka's configs for tiered storage", () => {
+  let archive: string
+  let cluster: LocalCluster
+  let kafka: RawClient
+
+  const listOf = (configs: Record<string, string>) => Object.entries(configs).map(([name, value]) => ({ name, value }))
+  const create = async (name: string, configs: Record<string, string>): Promise<number> => {
+    const topics = [{ name, numPartitions: 2, replicationFactor: -1, configs: listOf(configs) }]
+    return (await kafka.ask('CreateTopics', 7, { topics })).topics![0]!.errorCode!
+  }
+  const alter = async (resourceName: string, configs: Record<string, string>): Promise<number> => {
+    const resources = [{ resourceType: TOPIC, resourceName, configs: listOf(configs) }]
+    return (await kafka.ask('AlterConfigs', 2, { resources })).responses![0]!.errorCode!
+  }
+  const described = async (resourceName: string): Promise<unknown[]> => {
+    const { results } = await kafka.ask('DescribeConfigs', 4, { resources: [{ resourceType: TOPIC, resourceName }] })
+    return [ENABLE, LOCAL_MS].map(wanted => results![0]!.configs!.find(({ name }) => name === wanted)!.value)
+  }
+
+  before(async () => {
+    archive = await mkdtemp(join(tmpdir(), 'catenary-archive-'))
+    const kafkaPorts = await freePorts(1)
+    cluster = await LocalCluster.start(1, { archive, kafkaPorts })
+    kafka = await RawClient.connect(kafkaPorts[0]!)
+  })
+  after(async () => {
+    kafka.close()
+    await cluster.stop()
+    await rm(archive, { recursive: true })
+  })
+
+  it('need an archive, set the options of the stream, and show what others have set', async () => {
+    const client = await cluster.operator()
+    const policy = async (): Promise<unknown[]> =>
+      (await client.cluster.archive.status({ inspect: false })).streams.filter(({ name }) => name === 'tiered/1')
+        .flatMap(({ mode, keepLocalMs }) => [mode, keepLocalMs])
+    expect(await create('tiered', { [ENABLE]: 'true' })).to.equal(KAFKA.invalidConfig)
+    await client.cluster.archive.enable({ keepLocalMs: 7_000 })
+    expect(await create('table', { [ENABLE]: 'true', 'cleanup.policy': 'compact' })).to.equal(KAFKA.invalidConfig)
+
+    expect(await create('tiered', { [ENABLE]: 'true', [LOCAL_MS]: '1000' })).to.equal(KAFKA.none)
+    expect([await described('tiered'), await policy()]).to.deep.equal([['true', '1000'], ['on', 1_000]])
+    expect(await alter('tiered', { [ENABLE]: 'false' })).to.equal(KAFKA.none)
+    expect([await described('tiered'), await policy()]).to.deep.equal([['false', '7000'], ['off', 7_000]])
+    expect(await alter('tiered', { [LOCAL_MS]: '-1' })).to.equal(KAFKA.none)
+    expect(await described('tiered')).to.deep.equal(['true', '-1'])
+
+    const [first] = (await client.openPartitioned('tiered')).partitions
+    await client.cluster.archive.configureStream(first!.id, { archive: false, keepLocalMs: 5 })
+    expect(await described('tiered')).to.deep.equal(['false', '5'])
+  })
+})

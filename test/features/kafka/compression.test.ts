@@ -1,0 +1,74 @@
+import { gzipSync } from 'node:zlib'
+import { expect } from 'chai'
+import { fromHex, toText } from '../../../src/chain/index.js'
+import { unpack, UNPACKED_BYTES_MAX } from '../../../src/features/kafka/compression.js'
+import { KAFKA } from '../../../src/features/kafka/errors.js'
+import type { KafkaError } from '../../../src/features/kafka/errors.js'
+
+const [GZIP, SNAPPY, LZ4, ZSTD] = [1, 2, 3, 4] as const
+
+function codeOf (codec: number, bytes: Uint8Array): number | undefined {
+  try {
+    unpack(codec, bytes)
+    return undefined
+  } catch (err) {
+    return (err as KafkaError).code
+  }
+}
+
+describe('a compressed batch', () => {
+  it('is rejected if it would become larger than allowed', () => {
+    const bomb = gzipSync(new Uint8Array(UNPACKED_BYTES_MAX + 1))
+    expect(bomb.length).to.be.lessThan(10_000)
+    expect(codeOf(GZIP, bomb)).to.equal(KAFKA.messageTooLarge)
+    // a snappy block that announces 4 GiB
+    expect(codeOf(SNAPPY, fromHex('ffffffff0f00'))).to.equal(KAFKA.messageTooLarge)
+    // an LZ4 block that repeats one byte 16 MiB times
+    const block = Buffer.concat([fromHex('1f610100'), Buffer.alloc(65_793, 0xff), fromHex('00')])
+    const size = Buffer.alloc(4)
+    size.writeUInt32LE(block.length)
+    expect(codeOf(LZ4, Buffer.concat([fromHex('04224d18604082'), size, block, fromHex('00000000')]))).to.equal(
+      KAFKA.messageTooLarge
+    )
+  })
+
+  it('is rejected if its zstd frames would take much memory or time', () => {
+    // a window of 2 GiB, and a thousand blocks of one byte with a window of 8 MiB
+    expect(codeOf(ZSTD, fromHex('28b52ffd00a80b000061'))).to.equal(KAFKA.messageTooLarge)
+    expect(codeOf(ZSTD, fromHex(`28b52ffd0068${'0a000061'.repeat(1_000)}0b000061`))).to.equal(KAFKA.messageTooLarge)
+    expect(toText(unpack(ZSTD, fromHex('28b52ffd0058190000616263')))).to.equal('abc')
+  })
+
+  it("is read in the Java client's snappy format, which has several blocks", () => {
+    const block = (text: string): string =>
+      `000000${(text.length + 2).toString(16).padStart(2, '0')}${text.length.toString(16).padStart(2, '0')}${
+        ((text.length - 1) << 2).toString(16).padStart(2, '0')
+      }${Buffer.from(text).toString('hex')}`
+    expect(toText(unpack(SNAPPY, fromHex(`82534e41505059000000000100000001${block('Hello, ')}${block('world')}`)))).to
+      .equal('Hello, world')
+  })
+
+  it('is rejected if a snappy block has another length than it announces, and shows nothing of the one before', () => {
+    expect(toText(unpack(SNAPPY, fromHex('0614736563726574')))).to.equal('secret')
+    // one byte where six are announced, six where one is, a copy from before the start, and lengths that don't end
+    for (const block of ['060061', '0114736563726574', '0500610106', '', '80', 'ffffffffff00']) {
+      expect(codeOf(SNAPPY, fromHex(block)), block).to.equal(KAFKA.corruptMessage)
+    }
+  })
+
+  it('is read from several LZ4 frames, with and without checksums', () => {
+    // the first has a checksum per block and for its content, the second is stored as it is
+    const first = `04224d1874408205000000${'40'}${Buffer.from('ping').toString('hex')}0000000000000000${'00000000'}`
+    const second = `04224d1860408204000080${Buffer.from('pong').toString('hex')}00000000`
+    expect(toText(unpack(LZ4, fromHex(first + second)))).to.equal('pingpong')
+  })
+
+  it('is rejected if it is cut off, or of an unknown kind', () => {
+    const whole = gzipSync('some text that is long enough')
+    expect(codeOf(GZIP, whole.subarray(0, 20))).to.equal(KAFKA.corruptMessage)
+    expect(codeOf(SNAPPY, fromHex('0510'))).to.equal(KAFKA.corruptMessage)
+    expect(codeOf(LZ4, fromHex('04224d1860408204000080'))).to.equal(KAFKA.corruptMessage)
+    expect(codeOf(ZSTD, fromHex('28b52ffd00584d01'))).to.equal(KAFKA.corruptMessage)
+    expect(codeOf(5, whole)).to.equal(KAFKA.invalidRecord)
+  })
+})

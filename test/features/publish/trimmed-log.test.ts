@@ -1,0 +1,51 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { TrimmedError } from '../../../src/base/errors.js'
+import { folder, proveInLog, publish, verifyLog } from '../../../src/features/publish/index.js'
+import { rejection } from '../../client/support.js'
+import { eventually } from '../../cluster/eventually.js'
+import { LocalCluster } from '../../cluster/local-cluster.js'
+import { dyingFiles } from './published-files.js'
+import type { Checkpoint } from '../../../src/features/publish/index.js'
+
+describe('the log of a trimmed stream', () => {
+  let cluster: LocalCluster
+  let directory: string
+
+  before(async () => {
+    cluster = await LocalCluster.start(1, { trimDelayMs: 1 })
+    directory = await mkdtemp(join(tmpdir(), 'catenary-trimmed-'))
+  })
+  after(async () => {
+    await cluster.stop()
+    await rm(directory, { recursive: true })
+  })
+
+  it('continues if all data was published before, and keeps its entries', async () => {
+    const client = await cluster.connect()
+    const stream = await client.createStream('orders', { segmentBytes: 64 * 1024 })
+    const fill = async (): Promise<void> => {
+      await Promise.all(Array.from({ length: 20 }, async () => await stream.append('x'.repeat(5000))))
+    }
+    const log = join(directory, 'log')
+    const options = { origin: 'example.com/orders', keyFile: join(directory, 'key'), once: true }
+    const publishTo = async (path: string): Promise<Checkpoint | undefined> =>
+      await publish(stream, { ...options, to: folder(path) })
+
+    await fill()
+    const { size } = (await publishTo(log))!
+    const kept = await stream.trim({ before: 'end' })
+    expect(kept).to.be.above(size)
+    await eventually('the blocks are deleted', async () => (await stream.info()).segments[0]!.baseHeight === kept)
+    expect(await publishTo(log)).to.include({ size })
+
+    const { token, height } = await stream.append('new')
+    await publish(stream, { ...options, to: dyingFiles(log, 1) }).catch(() => {})
+    expect(await publishTo(log)).to.include({ size: height + 1 })
+    expect(await verifyLog(stream, { log })).to.include({ size: height + 1, from: kept })
+    expect(Buffer.from((await proveInLog(stream, token, { log })).data).toString()).to.equal('new')
+    expect(await rejection(publishTo(join(directory, 'late')))).to.be.instanceOf(TrimmedError)
+  })
+})

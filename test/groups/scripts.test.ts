@@ -1,6 +1,0 @@
-import { testScripts } from '../play-scripts.js'
-import { GroupScript } from './group-script.js'
-
-describe('scripts of a group', () => {
-  testScripts('groups', () => new GroupScript())
-})

@@ -1,7 +1,7 @@
 /** The nodes as the nemesis's own Kafka clients see them. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { KAFKA } from '../../src/features/kafka/errors.js'
-import { splitAddress } from '../../src/features/kafka/listener.js'
+import { splitAddress } from '../../src/node/listener.js'
 import { RawClient } from '../../test/features/kafka/raw-client.js'
 import type { ApiName, ResponseOf } from '../../src/features/kafka/apis.js'
 

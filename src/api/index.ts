@@ -47,11 +47,10 @@ export type {
   Token,
   VerifyProofOptions
 } from '../chain/index.js'
+export type { CopyingPipeline, StreamCopies } from '../features/pipelines/protocol/copies.pb.js'
 export type {
   AccessEntry,
-  CopyingPipeline,
   Erasure,
-  StreamCopies,
   NodeSeen,
   NodeStatus,
   RemovedStream,

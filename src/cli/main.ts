@@ -96,7 +96,7 @@ const backend: Backend = {
   async runNode ({ cluster, data, init, join, expect, zone, operator, log, logLevel, ...rest }, terminal, output) {
     const { trustKeys, ...options } = rest
     const [{ createNode }, { clusterFileOf, ownClusterFile }, { logLines }] = await Promise.all([
-      import('../node/node.js'),
+      import('../api/node/create-node.js'),
       import('./files.js'),
       import('../observe/log-lines.js')
     ])

@@ -1,4 +1,4 @@
-import { PROTOCOLS } from '../protocols/ids.js'
+import { PROTOCOLS } from '../api/protocol-ids.js'
 import type { Output } from './terminal.js'
 
 /** Prints what a bug report needs: the versions of Catenary, Node.js and the protocols. */

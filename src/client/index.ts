@@ -8,7 +8,7 @@ export { SurvivorBatch } from './read/survivor-batch.js'
 export type { ReadBatch } from './read/survivor-batch.js'
 export type { CompactOptions } from './options.js'
 export type { CompactionState } from './stream.js'
-export type { CompactionResult } from '../protocols/admin/service.js'
+export type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
 export { Client } from './client.js'
 export { ClusterArchive } from '../features/archive/client/cluster-archive.js'
 export type {
@@ -18,7 +18,7 @@ export type {
   EnableArchiveOptions,
   StreamArchivingOptions
 } from '../features/archive/client/cluster-archive.js'
-export type { DamagedObject, StreamArchiveReport } from '../protocols/admin/service.js'
+export type { DamagedObject, StreamArchiveReport } from '../features/archive/protocol/archive.pb.js'
 export { Cluster } from './admin/cluster.js'
 export { Delivery } from '../features/groups/client/delivery.js'
 export { Group } from '../features/groups/client/group.js'
@@ -65,7 +65,13 @@ export type { Position } from './partitions/position.js'
 export { Stream } from './stream.js'
 export { Table } from '../features/tables/client/table.js'
 export type { ProvenRecord, TableData } from '../features/tables/client/table.js'
-export type { DeleteOptions, GetOptions, PutOptions, UpdateOptions, WatchOptions } from '../features/tables/client/table-options.js'
+export type {
+  DeleteOptions,
+  GetOptions,
+  PutOptions,
+  UpdateOptions,
+  WatchOptions
+} from '../features/tables/client/table-options.js'
 export type { TableView } from '../features/tables/client/table-view.js'
 export type { TableChange, TableKey } from '../features/tables/client/table-watch.js'
 export { StreamErasures } from './admin/erasures.js'

@@ -3,25 +3,21 @@ import type { Signer, VerifySignature } from '../chain/index.js'
 import type { AdminDialer } from '../protocols/admin/calls.js'
 import type { AppendSession } from '../protocols/append/service.js'
 import type { DirectoryDialer } from '../protocols/directory/calls.js'
-import type { FindDialer } from '../features/tables/protocol/calls.js'
-import type { GroupDialer } from '../features/groups/protocol/calls.js'
-import type { SubscriptionEvent, SubscriberMessage, CreditRequest } from '../features/groups/protocol/service.js'
 import type { ObserveDialer } from '../protocols/observe/calls.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { ReadEvent, ReadRequest } from '../protocols/read/service.js'
 import type { RecoverDialer } from '../protocols/recover/calls.js'
-import type { TransactionDialer } from '../features/transactions/protocol/calls.js'
+import type { Calls, Dialer } from '../protocols/wire/calls.js'
+import type { BidiStream } from '../protocols/wire/streaming-rpc.js'
 
 /**
- * Connects a client to nodes: the calls of `directory/1` and `admin/1`, appends and reads. A node that is its own
- * client answers in-process. A peer without addresses may still be reachable, because the transport knows it.
+ * Connects a client to nodes: the core's calls, appends and reads, and any protocol of a feature. A node that is its
+ * own client answers in-process. A peer without addresses may still be reachable, because the transport knows it.
  *
  * Every call ends when its signal aborts, with the signal's reason. Errors that a node reports arrive as the classes of
  * `errors.ts`; transport failures (refused, reset, unreachable) may be any `Error`.
  */
-export interface NodeConnector
-  extends DirectoryDialer, AdminDialer, FindDialer, GroupDialer, ObserveDialer, RecoverDialer, TransactionDialer
-{
+export interface NodeConnector extends DirectoryDialer, AdminDialer, ObserveDialer, RecoverDialer {
   /** the client's identity */
   readonly peerId: string
   /** signs the client's commands with the key of `peerId` */
@@ -47,16 +43,19 @@ export interface NodeConnector
   appendSession(peer: PeerAddresses, signal: AbortSignal): Promise<AppendSession>
   /** Reads frames. Ending the iteration early ends the read at the node. */
   read(peer: PeerAddresses, request: ReadRequest, signal: AbortSignal): AsyncIterable<ReadEvent>
+  /** Returns the calls of a protocol. */
+  dialer<Q, A>(protocol: Calls<Q, A>): Dialer<Q, A>
   /**
-   * Joins a group and yields the events of its coordinator until the iteration ends. Calls `onOpen` with the function
-   * that sends messages to the coordinator.
+   * Opens a stream of a protocol, and yields the node's events until the iteration ends. Calls `onOpen` with the
+   * function that sends messages to the node.
    */
-  subscribe(
+  subscribe<Request, Event, Message>(
+    protocol: BidiStream<Request, Event, Message>,
     peer: PeerAddresses,
-    request: CreditRequest,
+    request: Request,
     signal: AbortSignal,
-    onOpen: (say: (said: SubscriberMessage) => void) => void
-  ): AsyncIterable<SubscriptionEvent>
+    onOpen: (say: (message: Message) => void) => void
+  ): AsyncIterable<Event>
   /** Closes all connections, gracefully until the signal aborts. Afterwards nothing keeps the process alive. */
   close(signal?: AbortSignal): Promise<void>
 }

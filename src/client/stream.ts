@@ -63,6 +63,7 @@ import { RecordReads } from './read/record-reads.js'
 import { GenerationReader } from './read/generation-reader.js'
 import { CompanionWriter } from '../features/tables/node/compaction/companion-writer.js'
 import { proveSurvivor } from './read/survivor-proof.js'
+import { COMPACTION } from '../features/tables/protocol/calls.js'
 import type {
   CatalogChange,
   CertifiedSeal,
@@ -77,7 +78,7 @@ import type {
   StreamId,
   Timestamp
 } from '../chain/index.js'
-import type { CompactionResult, Erasure } from '../protocols/admin/service.js'
+import type { Erasure } from '../protocols/admin/service.js'
 import type { PeerAddresses, SegmentInfo } from '../protocols/directory/service.js'
 import type { EraseOptions } from './admin/erasures.js'
 import type { Calls } from './calls.js'
@@ -112,6 +113,7 @@ import type { VerifyResult } from './read/verify.js'
 import type { AppendOptions, WriterOptions } from './write/write-options.js'
 import type { Routing } from './write/writer.js'
 import type { ReadBatch } from './read/survivor-batch.js'
+import type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
 
 /**
  * limit of unacknowledged bytes for single appends: unlike a writer's, these calls can be slowed down only by an error
@@ -621,7 +623,7 @@ export class Stream {
     while (true) {
       const result = await this.#change(
         signal,
-        async (master, signal) => connector.compactStream(master, request, signal)
+        async (master, signal) => connector.dialer(COMPACTION).compactStream(master, request, signal)
       )
       if (result != null) {
         return result
@@ -649,7 +651,8 @@ export class Stream {
     const { connector } = this.#context
     await this.#change(
       signal,
-      async (master, signal) => connector.holdCompaction(master, { stream: this.id, release }, signal)
+      async (master, signal) =>
+        connector.dialer(COMPACTION).holdCompaction(master, { stream: this.id, release }, signal)
     )
   }
 
@@ -658,7 +661,8 @@ export class Stream {
     const { connector } = this.#context
     await this.#change(
       signal,
-      async (master, signal) => connector.tendCompanion(master, { stream: this.id, beforePlan }, signal)
+      async (master, signal) =>
+        connector.dialer(COMPACTION).tendCompanion(master, { stream: this.id, beforePlan }, signal)
     )
   }
 

@@ -1,12 +1,9 @@
 import { ADMIN } from '../protocols/admin/calls.js'
 import { dialAppend } from '../protocols/append/dialer.js'
 import { DIRECTORY } from '../protocols/directory/calls.js'
-import { FIND } from '../features/tables/protocol/calls.js'
-import { SUBSCRIBE, GROUP } from '../features/groups/protocol/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
 import { HASHES, READ } from '../protocols/read/calls.js'
 import { RECOVER } from '../protocols/recover/calls.js'
-import { TRANSACTION } from '../features/transactions/protocol/calls.js'
 import { dialCalls } from '../protocols/wire/calls.js'
 import { callStreaming } from '../protocols/wire/streaming-rpc.js'
 import { IdleStreamPool } from '../protocols/wire/idle-stream-pool.js'
@@ -14,6 +11,7 @@ import type { Tracer } from '../base/tracer.js'
 import type { NodeConnector } from './ports.js'
 import type { Signer, VerifySignature } from '../chain/index.js'
 import type { Network } from '../protocols/wire/network.js'
+import type { Calls, Dialer } from '../protocols/wire/calls.js'
 
 /**
  * Connects a client to nodes over the network.
@@ -28,6 +26,8 @@ export function wireConnector (
   close: (signal?: AbortSignal) => Promise<void>,
   tracer?: Tracer
 ): NodeConnector {
+  const dialers = new Map<object, object>()
+
   return {
     peerId: signer.peerId,
     signer,
@@ -37,14 +37,18 @@ export function wireConnector (
     appendSession: async (peer, signal) => await dialAppend(network, peer, signal),
     read: (peer, request, signal) =>
       callStreaming(network, request.hashesOnly === true ? HASHES : READ, peer, request, signal),
-    ...dialCalls(network, FIND),
     ...dialCalls(network, DIRECTORY),
     ...dialCalls(network, ADMIN),
-    ...dialCalls(network, GROUP),
     ...dialCalls(network, OBSERVE),
     ...dialCalls(network, RECOVER),
-    ...dialCalls(network, TRANSACTION),
-    subscribe: (peer, request, signal, onOpen) => callStreaming(network, SUBSCRIBE, peer, request, signal, onOpen),
+    dialer: <Q, A>(protocol: Calls<Q, A>) => {
+      if (!dialers.has(protocol)) {
+        dialers.set(protocol, dialCalls(network, protocol))
+      }
+      return dialers.get(protocol) as Dialer<Q, A>
+    },
+    subscribe: (protocol, peer, request, signal, onOpen) =>
+      callStreaming(network, protocol, peer, request, signal, onOpen),
     close: async signal => {
       IdleStreamPool.of(network).endAll()
       await close(signal)

@@ -1,11 +1,8 @@
 import { ClosedError } from '../base/errors.js'
 import { ADMIN } from '../protocols/admin/calls.js'
 import { DIRECTORY } from '../protocols/directory/calls.js'
-import { FIND } from '../features/tables/protocol/calls.js'
-import { GROUP } from '../features/groups/protocol/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
 import { RECOVER } from '../protocols/recover/calls.js'
-import { TRANSACTION } from '../features/transactions/protocol/calls.js'
 import { callsBy, localCalls } from '../protocols/wire/calls.js'
 import { Client } from '../client/index.js'
 import { wireConnector } from '../client/wire-connector.js'
@@ -19,29 +16,28 @@ import type { AppendService, AppendSession } from '../protocols/append/service.j
 import type { InvalidDataLog } from './invalid-data-log.js'
 import type { NodeAppendService } from './services/append-service.js'
 import type { DirectoryService } from '../protocols/directory/calls.js'
-import type { FindService } from '../features/tables/protocol/calls.js'
-import type { NodeGroupService } from '../features/groups/node/group-service.js'
 import type { NodeObserveService } from './services/observe-service.js'
 import type { NodeReadService } from './services/read-service.js'
-import type { NodeTransactionService } from '../features/transactions/node/transaction-service.js'
 import type { RecoverService } from '../protocols/recover/calls.js'
-import type { Guard } from '../protocols/wire/calls.js'
+import type { Dialer, Calls, Guard } from '../protocols/wire/calls.js'
 import type { Network } from '../protocols/wire/network.js'
+import type { FeatureList } from './feature-list.js'
+import type { Answers, Served } from './served.js'
+import type { BidiStream } from '../protocols/wire/streaming-rpc.js'
+import type { PeerAddresses } from '../protocols/directory/service.js'
 
 export interface NodeServices {
   readonly append: Pick<NodeAppendService, 'append' | 'place'>
   readonly read: Pick<NodeReadService, 'read' | 'readTail' | 'knowErasures'>
-  readonly find: FindService
   readonly directory: DirectoryService
   readonly admin: AdminService
-  readonly group: NodeGroupService
   readonly observe: NodeObserveService
   readonly recover: RecoverService
-  readonly transaction: NodeTransactionService
 }
 
 export interface OwnClientOptions {
   readonly services: NodeServices
+  readonly features: Pick<FeatureList, 'protocols'>
   readonly guard: Guard
   readonly members: Members
   readonly signer: Signer
@@ -58,13 +54,14 @@ export interface OwnClientOptions {
  * @param asksOnce - for the node's internal calls, whose callers should soon learn that a request can't be served now
  */
 export function clientOf (
-  { services, guard, members, signer, network, verify, tracer, invalidData, clock }: OwnClientOptions,
+  options: OwnClientOptions,
   asksOnce: boolean
 ): Client {
+  const { members, signer, network, verify, tracer, invalidData, clock } = options
   const wire = wireConnector(signer, network, verify, async () => {}, tracer)
   const others = members.all().filter(({ peerId }) => peerId !== signer.peerId)
 
-  return new Client(localConnector(services, guard, members, wire, asksOnce), {
+  return new Client(localConnector(options, wire, asksOnce), {
     peers: [{ peerId: signer.peerId, addresses: [] }, ...others],
     onInvalidData: (peerId, err) => {
       invalidData.report(peerId, err)
@@ -77,14 +74,14 @@ export function clientOf (
  * Connects a node's own client: calls to this node skip the network, calls to other nodes use it.
  */
 function localConnector (
-  { append, read, find, directory, admin, group, observe, recover, transaction }: NodeServices,
-  guard: Guard,
-  members: Members,
+  { services: { append, read, directory, admin, observe, recover }, features, guard, members }: OwnClientOptions,
   wire: NodeConnector,
   asksOnce: boolean
 ): NodeConnector {
   const self = wire.peerId
   const isLocal = (peer: string): boolean => peer === self
+  const servedAs = (id: string): Served | undefined => features.protocols.find(({ protocol }) => protocol === id)
+  const dialers = new Map<object, object>()
 
   return {
     ...wire,
@@ -95,19 +92,29 @@ function localConnector (
       isLocal(peer.peerId) ? new LocalAppendSession(append, self) : await wire.appendSession(peer, signal),
     read: (peer, request, signal) =>
       isLocal(peer.peerId) ? read.read(request, self, signal) : wire.read(peer, request, signal),
-    ...callsBy(localCalls(FIND, find, self, guard), wire, isLocal),
     ...callsBy(localCalls(DIRECTORY, directory, self, guard), wire, isLocal),
     ...callsBy(localCalls(ADMIN, admin, self, guard), wire, isLocal),
-    ...callsBy(localCalls(GROUP, group, self, guard), wire, isLocal),
     ...callsBy(localCalls(OBSERVE, observe, self, guard), wire, isLocal),
     ...callsBy(localCalls(RECOVER, recover, self, guard), wire, isLocal),
-    ...callsBy(localCalls(TRANSACTION, transaction, self, guard), wire, isLocal),
-    subscribe: (peer, request, signal, onOpen) =>
-      isLocal(peer.peerId)
-        ? group.subscribe(request, self, signal, hear => {
-          onOpen(hear)
-        })
-        : wire.subscribe(peer, request, signal, onOpen)
+    dialer: <Q, A>(table: Calls<Q, A>) => {
+      if (!dialers.has(table)) {
+        const here = servedAs(table.protocol)?.dialer?.(self, guard)
+        dialers.set(table, here == null ? wire.dialer(table) : callsBy(here, wire.dialer(table), isLocal))
+      }
+      return dialers.get(table) as Dialer<Q, A>
+    },
+    subscribe: <Request, Event, Message>(
+      definition: BidiStream<Request, Event, Message>,
+      peer: PeerAddresses,
+      request: Request,
+      signal: AbortSignal,
+      onOpen: (say: (message: Message) => void) => void
+    ) => {
+      const answers = servedAs(definition.protocol)?.answers as Answers<Request, Event, Message> | undefined
+      return isLocal(peer.peerId) && answers != null
+        ? answers(request, self, signal, onOpen)
+        : wire.subscribe(definition, peer, request, signal, onOpen)
+    }
   }
 }
 

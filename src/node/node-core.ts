@@ -12,12 +12,12 @@ import { registerMetrics } from './node-metrics.js'
 import { serveProtocols } from './protocols.js'
 import { NodeRuntime } from './runtime.js'
 import { ServiceList } from './service-list.js'
-import { GroupMonitor } from '../features/groups/node/group-monitor.js'
-import { ResidueEraser } from '../features/transactions/node/residue-eraser.js'
+import { invariant } from '../base/errors.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { Client } from '../client/index.js'
 import type { NodeParts } from './node-parts.js'
 import type { Service } from './service-list.js'
+import type { Feature, NodeFeature } from './feature.js'
 
 /** limit for reading the catalog during a readiness check, in ms: probes time out after a second */
 const READ_TIMEOUT_MS = 500
@@ -26,10 +26,9 @@ const LAST_WORDS_MS = 500
 
 /** Everything with a start or a stop. Services are started in this order, and stopped in reverse. */
 const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
-  ({ storage, archiveStore }) => ({
+  ({ storage }) => ({
     name: 'storage',
     stop: async () => {
-      archiveStore?.close()
       await storage.close()
     }
   }),
@@ -107,18 +106,8 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
       await client.close({ timeoutMs: LAST_WORDS_MS })
     }
   }),
-  ({ services: { group } }) => ({
-    name: 'groups',
-    stop: async () => {
-      await group.stop()
-    }
-  }),
-  ({ services: { transaction } }) => transaction,
-  runtime => new ResidueEraser(runtime),
-  runtime => new GroupMonitor(runtime),
   ({ services: { observe } }) => observe,
   ({ finder }) => finder,
-  ({ keyIndexer }) => keyIndexer,
   ({ catalog }) => ({
     name: 'catalog',
     start: () => {
@@ -132,16 +121,7 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
   ({ takeover }) => takeover,
   runtime => new LostWatch(runtime),
   runtime => new OutageLog(runtime),
-  ({ removal }) => removal,
-  ({ archiving }) => archiving,
-  ({ compactionVoter }) => compactionVoter,
-  ({ compactor }) => compactor,
-  ({ gate }) => ({
-    name: 'gate',
-    stop: async () => {
-      await gate.close()
-    }
-  })
+  ({ removal }) => removal
 ]
 
 export class NodeCore {
@@ -153,9 +133,11 @@ export class NodeCore {
   readonly #services: ServiceList
   #hasStarted = false
 
-  constructor (parts: NodeParts) {
-    const runtime = new NodeRuntime(parts)
-    const { events, shards } = runtime
+  /** @param features - each after those that it uses */
+  constructor (parts: NodeParts, features: readonly Feature[]) {
+    const runtime = new NodeRuntime(parts, features.flatMap(({ listeners = [] }) => listeners))
+    addFeatures(runtime, features)
+    const { events, gate, shards } = runtime
     this.#parts = parts
     this.#runtime = runtime
     this.peerId = runtime.self
@@ -169,9 +151,14 @@ export class NodeCore {
     this.#services = new ServiceList([
       ...parts.endpoint == null ? [] : [parts.endpoint],
       ...SERVICES.map(create => create(runtime)),
+      ...runtime.features.services,
+      {
+        name: 'gate',
+        stop: async () => {
+          await gate.close()
+        }
+      },
       ...parts.beside?.(runtime) ?? [],
-      ...parts.console == null ? [] : [parts.console(runtime)],
-      ...parts.kafka == null ? [] : [parts.kafka.create(runtime)],
       {
         name: 'readiness',
         start: () => {
@@ -270,6 +257,23 @@ export class NodeCore {
     this.#runtime.log('stopping')
     this.#runtime.stopCheck.stopping()
     await this.#services.stop()
+  }
+}
+
+function addFeatures (core: NodeRuntime, features: readonly Feature[]): void {
+  const created = new Map<Feature, NodeFeature>()
+  const use = <T extends NodeFeature>(feature: Feature<T>): T => {
+    invariant(created.has(feature), () => `the feature ${feature.name} must be listed before those that use it`)
+    return created.get(feature) as T
+  }
+  for (const feature of features) {
+    const added = feature.create(core, use)
+    const { copies } = added
+    created.set(feature, added)
+    core.features.add(added)
+    if (copies !== 'none') {
+      core.eraser.addCopies(async () => await copies.left())
+    }
   }
 }
 

@@ -1,5 +1,4 @@
 /** Registers a node's metrics. They are read on demand from values that the node has anyway. */
-import { missedDeletes } from '../features/groups/node/group-source.js'
 import type { NodeRuntime } from './runtime.js'
 
 const DAY_MICROS = 24 * 3_600_000_000
@@ -30,7 +29,6 @@ export function registerMetrics (
     elections.add()
     log('master of %s, segment %d, in epoch %d', catalog.nameOf(stream) ?? stream, number, epoch)
   })
-  missedDeletes(meter) // so that an alert sees its first increase
   const mastered = (): Lag[] =>
     [...shards.owners].filter(({ role }) => role === 'master').map(({ status }) => lagOf(status.lag))
 

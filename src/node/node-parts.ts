@@ -1,6 +1,5 @@
 /** The environment of a node: real components, or the simulator's. */
 import type { MaintenanceOptions } from '../actors/ports.js'
-import type { ObjectStore } from '../features/archive/store/object-store.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Meter } from '../base/meter.js'
@@ -16,8 +15,6 @@ import type { RecentLines } from '../observe/recent-lines.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { ClusterFile } from './cluster-file.js'
 import type { IdleMemoryOptions } from './idle-memory.js'
-import type { NodeConsoleRuntime } from '../features/console/node-console.js'
-import type { GatewayRuntime } from '../features/kafka/runtime.js'
 import type { RuntimeOptions } from './options.js'
 import type { Service } from './service-list.js'
 
@@ -40,15 +37,13 @@ export interface HostPorts {
   stop(): Promise<void>
 }
 
-/** The components that a node uses. It closes the storage and the archive's store, and stops the host. */
+/** The components that a node uses. It closes the storage and stops the host. */
 export interface NodeParts {
   readonly cluster: ClusterFile
   /** the node's new name @default it keeps the one in the catalog */
   readonly name?: string
   readonly members: MemberList
   readonly storage: Storage
-  /** the store of the cluster's archive @default none */
-  readonly archiveStore?: ObjectStore
   readonly signer: Signer
   readonly verify: VerifySignature
   readonly clock: Clock
@@ -69,14 +64,6 @@ export interface NodeParts {
   readonly tracer?: Tracer
   /** serves health checks and metrics from before the node starts until it has stopped */
   readonly endpoint?: Service & { readonly url: string | undefined }
-  /** serves Kafka clients @default no */
-  readonly kafka?: {
-    /** each `HOST:PORT` that is advertised to clients */
-    readonly addresses: readonly string[],
-    readonly create: (runtime: GatewayRuntime) => Service
-  }
-  /** serves the web console @default no */
-  readonly console?: (runtime: NodeConsoleRuntime) => Service
   /** additional services that run while the node serves requests @default none */
   readonly beside?: (runtime: IdleMemoryOptions) => readonly Service[]
 }

@@ -8,7 +8,7 @@ import { dialCalls } from '../protocols/wire/calls.js'
 import { callStreaming } from '../protocols/wire/streaming-rpc.js'
 import type { ShardPeers } from '../actors/ports.js'
 import type { Clock } from '../base/clock.js'
-import type { ShardSignature, StreamId, VerifySignature } from '../chain/index.js'
+import type { StreamId, VerifySignature } from '../chain/index.js'
 import type { Members } from '../base/members.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { Network } from '../protocols/wire/network.js'
@@ -17,7 +17,6 @@ import type {
   AskHeld,
   AskObstacles,
   CatalogSnapshotPart,
-  CheckCompactionRequest,
   HeldSegment,
   NodeStatus,
   StopObstacle
@@ -32,8 +31,6 @@ export interface NodePeers extends ShardPeers {
   catalogSnapshot(peer: string, from: number | undefined, signal: AbortSignal): Promise<CatalogSnapshotPart | undefined>
   /** Asks a node whether it objects to a stop: for the segments that it is master of, or because it stops itself. */
   askObstacles(peer: string, asked: AskObstacles, signal: AbortSignal): Promise<readonly StopObstacle[]>
-  /** Asks a shard for its vote for a generation. Returns undefined while it is checking. */
-  checkCompaction(peer: string, asked: CheckCompactionRequest, signal: AbortSignal): Promise<ShardSignature | undefined>
   /** Requests one page of the segments that a node holds or should hold. */
   askHeld(peer: string, asked: AskHeld, signal: AbortSignal): Promise<readonly HeldSegment[]>
 }
@@ -53,7 +50,7 @@ export function networkPeers (options: NodePeersOptions): NodePeers {
   const { open } = dialCalls(network, OPEN)
   const { reserve, room, release } = dialCalls(network, RESERVE)
   const { lookup, seals } = dialCalls(network, DIRECTORY)
-  const { attest, status, catalogSnapshot, askObstacles, askHeld, checkCompaction } = dialCalls(network, ADMIN)
+  const { attest, status, catalogSnapshot, askObstacles, askHeld } = dialCalls(network, ADMIN)
   const at = (peerId: string): PeerAddresses => ({ peerId, addresses: options.addressesOf(peerId) })
 
   return {
@@ -87,7 +84,6 @@ export function networkPeers (options: NodePeersOptions): NodePeers {
     status: async (peer, signal) => await status(at(peer), signal),
     catalogSnapshot: async (peer, from, signal) => await catalogSnapshot(at(peer), { from }, signal),
     askObstacles: async (peer, asked, signal) => await askObstacles(at(peer), asked, signal),
-    checkCompaction: async (peer, asked, signal) => await checkCompaction(at(peer), asked, signal),
     askHeld: async (peer, asked, signal) => await askHeld(at(peer), asked, signal)
   }
 }

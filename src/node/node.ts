@@ -1,5 +1,4 @@
 /** A node on this machine: the core with a data directory and libp2p. */
-import { openStore } from '../features/archive/store/open-store.js'
 import { systemClock } from '../base/clock.js'
 import { openTelemetry } from '../base/open-telemetry.js'
 import { Options } from '../base/options.js'
@@ -30,6 +29,9 @@ import type { Client } from '../client/index.js'
 import type { Logger } from '../base/log.js'
 import type { LockHolder } from './lock-holder.js'
 import type { NodeOptions } from './options.js'
+import type { Feature } from './feature.js'
+import type { Checked } from '../base/options.js'
+import type { ValidatorsOf } from './option-kinds.js'
 
 const OPTIONS = new Options('createNode', validatorsOf(NODE_OPTIONS))
 
@@ -47,20 +49,25 @@ export interface Node {
   stop(): Promise<void>
 }
 
+/** The options of a node, validated and with their defaults. */
+export type CheckedNodeOptions = Checked<ValidatorsOf<typeof NODE_OPTIONS>>
+
+/** @throws {InvalidArgumentError} naming the invalid option */
+export function checkNodeOptions (options: NodeOptions): CheckedNodeOptions {
+  return OPTIONS.of(options)
+}
+
 /**
- * Starts a node; resolves when it serves requests.
+ * Starts a node; resolves when it serves requests. It throws what `createNode` does.
  *
- * @throws {InvalidArgumentError} naming the invalid option, or the address that it can't listen on
- * @throws {WrongDirectoryError} if the directory belongs to another cluster or node, or was never initialised
- * @throws {DirectoryLockedError} if another process uses the directory
+ * @param featuresOf - gets the first multiaddr at which other nodes reach this one
  */
-export async function createNode (options: NodeOptions): Promise<Node> {
-  const nodeOptions = OPTIONS.of(options)
-  const { cluster, data, name, listen, announce = [], dht, gossip, http, console, firstPeers, onLog } = nodeOptions
-  const { kafka = [], kafkaCertificate, consoleHosts = [], consoleDashboard: dashboard } = nodeOptions
+export async function startNode (
+  nodeOptions: CheckedNodeOptions,
+  featuresOf: (announced: string | undefined) => Promise<readonly Feature[]>
+): Promise<Node> {
+  const { cluster, data, name, listen, announce = [], dht, gossip, http, firstPeers, onLog } = nodeOptions
   const endpointAt = http == null ? undefined : parseHttpAddress(http)
-  const consoleAt = console == null ? undefined : parseHttpAddress(console)
-  const archiveStore = nodeOptions.archive == null ? undefined : openStore(nodeOptions.archive, { dataDir: data })
   const recentLines = new RecentLines()
   let core: NodeCore | undefined
   const logger = (part: string): Logger =>
@@ -84,10 +91,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
     await noteLockHolder(log, data, { ...lockHolder, addresses: [] })
     const listenOn = listen ?? listenAddresses(self)
     const announcedAt = announce.length > 0 ? announce.map(text => dialable(text)!) : announcedAddresses(self, listenOn)
-    const gateway = kafka.length === 0
-      ? undefined
-      : (await import('../features/kafka/gateway.js')).kafkaGateway(kafka, kafkaCertificate, announcedAt[0])
-    const webConsole = consoleAt == null ? undefined : (await import('../features/console/node-console.js')).NodeConsole
+    const features = await featuresOf(announcedAt[0])
     const host = await createHost({
       privateKey,
       listen: listenOn,
@@ -107,7 +111,6 @@ export async function createNode (options: NodeOptions): Promise<Node> {
       name,
       members,
       storage,
-      archiveStore,
       signer: signerOf(privateKey),
       verify: trusting(verifySignature, cluster.trustKeys),
       clock: systemClock,
@@ -145,10 +148,6 @@ export async function createNode (options: NodeOptions): Promise<Node> {
             })
           ]
       ],
-      kafka: gateway,
-      ...webConsole == null || consoleAt == null
-        ? {}
-        : { console: runtime => new webConsole(runtime, { ...consoleAt, names: consoleHosts, dashboard }) },
       meter: metricHistory,
       metricHistory,
       tracer: await openTelemetry(),
@@ -163,7 +162,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
           ],
           unstoppable: async reserve => await core?.whyUnstoppable(reserve) ?? []
         })
-    })
+    }, features)
     await core.start()
     const { maps, chain, index } = nativeParts()
     log('started: %s is listening at %s', core.peerId, core.addresses.join(', '))

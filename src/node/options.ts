@@ -16,7 +16,6 @@ import { LISTENERS_MAX } from '../chain/pb/options.pb.js'
 import type { LogLevel } from '../observe/levels.js'
 import type { Checked } from '../base/options.js'
 import type { EtcdTlsOptions } from '../bootstrap/etcd.js'
-import type { CertificateFiles } from '../features/kafka/certificate-files.js'
 import type { LogSink } from '../observe/log-lines.js'
 import type { ClusterFile } from './cluster-file.js'
 import type { EntriesFor, ValidatorsOf } from './option-kinds.js'
@@ -117,6 +116,13 @@ export interface NodeOptions {
   readonly firstPeers?: FirstPeersOptions | undefined
   /** called with every line of the log, in addition to the output that `DEBUG` selects; must not throw */
   readonly onLog?: LogSink | undefined
+}
+
+export interface CertificateFiles {
+  /** path of the certificate with its chain, as PEM */
+  readonly cert: string
+  /** path of its private key, as PEM */
+  readonly key: string
 }
 
 export interface FirstPeersOptions {

@@ -4,13 +4,10 @@ import { ADMIN } from '../protocols/admin/calls.js'
 import { serveAppend } from '../protocols/append/handler.js'
 import { COPY } from '../protocols/copy/calls.js'
 import { DIRECTORY } from '../protocols/directory/calls.js'
-import { FIND } from '../features/tables/protocol/calls.js'
-import { SUBSCRIBE, GROUP } from '../features/groups/protocol/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
 import { OPEN } from '../protocols/open/calls.js'
 import { HASHES, READ } from '../protocols/read/calls.js'
 import { RECOVER } from '../protocols/recover/calls.js'
-import { TRANSACTION } from '../features/transactions/protocol/calls.js'
 import { ReplicateHub } from '../protocols/replicate/hub.js'
 import { RESERVE } from '../protocols/reserve/calls.js'
 import { serveCalls } from '../protocols/wire/calls.js'
@@ -25,15 +22,17 @@ import type { Network } from '../protocols/wire/network.js'
 import type { Guard } from '../protocols/wire/calls.js'
 import type { DataDirGenerations } from './data-dir-generations.js'
 import type { NodeServices } from './local-connector.js'
-import type { HostPorts, NodeParts } from './node-parts.js'
+import type { HostPorts } from './node-parts.js'
+import type { FeatureList } from './feature-list.js'
 
 export interface ProtocolsOptions {
   /** peer id of this node */
   readonly self: string
   readonly cluster: StreamId
   readonly startId: string
-  /** where this node serves Kafka clients; undefined if it doesn't */
-  readonly kafka: NodeParts['kafka']
+  /** where this node serves Kafka clients */
+  readonly listeners: readonly string[]
+  readonly features: Pick<FeatureList, 'protocols'>
   readonly storage: { readonly incarnation: string }
   readonly generations: DataDirGenerations
   readonly members: Members
@@ -69,12 +68,12 @@ export function createGate ({ host, members, clock, log }: ProtocolsOptions): Ga
 
 /** Creates the streams between this node and the others. */
 export function createHub (
-  { self, cluster, startId, kafka, storage: { incarnation }, generations, members, network, traffic, clock, log }:
+  { self, cluster, startId, listeners, storage: { incarnation }, generations, members, network, traffic, clock, log }:
     ProtocolsOptions
 ): ReplicateHub {
   return new ReplicateHub({
     self,
-    hello: { cluster, incarnation, startId, kafka: kafka?.addresses },
+    hello: { cluster, incarnation, startId, kafka: listeners },
     generations,
     members,
     network,
@@ -89,26 +88,23 @@ export function createHub (
   })
 }
 
-export async function serveProtocols ({ gate, services, traffic, guard, hub }: ProtocolsOptions): Promise<void> {
-  const { append, read, find, directory, admin, group, observe, recover, transaction } = services
+export async function serveProtocols (
+  { gate, services, features, traffic, guard, hub }: ProtocolsOptions
+): Promise<void> {
+  const { append, read, directory, admin, observe, recover } = services
   await serveAppend(gate, append)
   for (const protocol of [READ, HASHES]) {
     await serveStreaming(gate, protocol, (request, peer, signal) => read.read(request, peer, signal))
   }
-  await serveCalls(gate, FIND, find, guard)
   await serveCalls(gate, DIRECTORY, directory, guard)
   await serveCalls(gate, ADMIN, admin, guard)
-  await serveCalls(gate, GROUP, group, guard)
-  await serveStreaming(
-    gate,
-    SUBSCRIBE,
-    (request, peer, signal, onSaid) => group.subscribe(request, peer, signal, onSaid)
-  )
   await serveCalls(gate, OBSERVE, observe, guard)
   await serveCalls(gate, RECOVER, recover, guard)
-  await serveCalls(gate, TRANSACTION, transaction, guard)
   await serveCalls(gate, OPEN, traffic, guard)
   await serveCalls(gate, RESERVE, traffic, guard)
   await serveStreaming(gate, COPY, (request, peer, signal) => traffic.copy(request, peer, signal))
+  for (const protocol of features.protocols) {
+    await protocol.serve(gate, guard)
+  }
   await hub.serve(gate)
 }

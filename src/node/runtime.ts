@@ -1,5 +1,5 @@
 /**
- * All components of a node. Each of them gets this object, and declares the part that it uses, so that it depends
+ * All components of a node's core. Each of them gets this object, and declares the part that it uses, so that it depends
  * neither on this file nor on the others. They use one another only after all have been created.
  */
 import { Access } from '../access/access.js'
@@ -13,16 +13,11 @@ import { StreamQuota } from '../cluster/stream-quota.js'
 import { Takeover } from '../cluster/takeover.js'
 import { ANNOUNCE_INTERVAL_MS, PUT_AGAIN_MS } from '../directory/directory.js'
 import { StreamExistenceCache } from '../directory/stream-existence-cache.js'
-import { NodeArchive } from '../features/archive/node/node-archive.js'
 import { CatalogStream } from './catalog-stream.js'
 import { createDirectory } from './create-directory.js'
 import { DataDirGenerations } from './data-dir-generations.js'
 import { guardOf } from './guard.js'
 import { InvalidDataLog } from './invalid-data-log.js'
-import { NodeFindService } from '../features/tables/node/keys/find-service.js'
-import { KeyConditions } from '../features/tables/node/keys/key-conditions.js'
-import { KeyIndexer } from '../features/tables/node/keys/key-indexer.js'
-import { KeySearch } from '../features/tables/node/keys/key-search.js'
 import { clientOf } from './local-connector.js'
 import { networkPeers } from './node-peers.js'
 import { createGate, createHub } from './protocols.js'
@@ -30,7 +25,6 @@ import { NodeAdminService } from './services/admin-service.js'
 import { NodeAppendService } from './services/append-service.js'
 import { NodeDirectoryService } from './services/directory-service.js'
 import { findMaster } from './services/find-master.js'
-import { NodeGroupService } from '../features/groups/node/group-service.js'
 import { NodeObserveService } from './services/observe-service.js'
 import { NodeReadService } from './services/read-service.js'
 import { NodeRecoverService } from './services/recover-service.js'
@@ -39,16 +33,12 @@ import { StreamCreator } from './services/stream-creator.js'
 import { StopCheck } from './services/stop-check.js'
 import { tracedAppends } from './services/traced-appends.js'
 import { ShardRuntime } from './shard-runtime.js'
-import { Compactor } from '../features/tables/node/compaction/compactor.js'
-import { CompactionVoter } from '../features/tables/node/compaction/compaction-voter.js'
-import { NodeTransactionService } from '../features/transactions/node/transaction-service.js'
 import type { Logger } from '../base/log.js'
 import type { Tracer } from '../base/tracer.js'
 import type { StreamId } from '../chain/index.js'
 import type { Client } from '../client/index.js'
 import type { MemberList } from '../cluster/member-list.js'
 import type { Directory } from '../directory/directory.js'
-import type { CommittedPosition } from '../features/groups/rules/types.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { ReplicateHub } from '../protocols/replicate/hub.js'
 import type { Guard } from '../protocols/wire/calls.js'
@@ -69,9 +59,8 @@ export class NodeRuntime extends ShardRuntime {
   readonly network: Network
   readonly logger: (name: string) => Logger
   readonly tracer: Tracer | undefined
-  readonly kafka: NodeParts['kafka']
-  /** functions that return the positions of groups of Kafka clients */
-  readonly positions = new Set<() => Iterable<CommittedPosition>>()
+  /** each `HOST:PORT` at which features serve clients that don't speak libp2p */
+  readonly listeners: readonly string[]
   readonly recentLines: NodeParts['recentLines']
   readonly metricHistory: NodeParts['metricHistory']
   /** of this process */
@@ -91,20 +80,13 @@ export class NodeRuntime extends ShardRuntime {
   readonly removal: Removal
   readonly quota: StreamQuota
   readonly access: Access
-  readonly archiving: NodeArchive
 
   readonly directory: Directory
   readonly directoryActor: DirectoryActor
   readonly existence: StreamExistenceCache
 
-  readonly keyIndexer: KeyIndexer
-  readonly keySearch: KeySearch
-  readonly keyConditions: KeyConditions
-
   readonly changeQuota: ChangeQuota
   readonly creator: StreamCreator
-  readonly compactor: Compactor
-  readonly compactionVoter: CompactionVoter
   readonly guard: Guard
   readonly services: NodeServices
   readonly invalidData: InvalidDataLog
@@ -112,7 +94,7 @@ export class NodeRuntime extends ShardRuntime {
   /** the node's own client */
   readonly client: Client
 
-  constructor (parts: NodeParts) {
+  constructor (parts: NodeParts, listeners: readonly string[]) {
     super({ ...parts, log: parts.logger('node') })
     this.clusterFile = parts.cluster
     this.cluster = parts.cluster.cluster
@@ -122,7 +104,7 @@ export class NodeRuntime extends ShardRuntime {
     this.network = parts.network
     this.logger = parts.logger
     this.tracer = parts.tracer
-    this.kafka = parts.kafka
+    this.listeners = listeners
     this.recentLines = parts.recentLines
     this.metricHistory = parts.metricHistory
     this.startId = this.clock.randomHex(16)
@@ -141,7 +123,6 @@ export class NodeRuntime extends ShardRuntime {
     this.removal = new Removal(this)
     this.quota = new StreamQuota(this)
     this.access = new Access(this)
-    this.archiving = new NodeArchive(this)
 
     this.directory = createDirectory(this)
     this.directoryActor = new DirectoryActor(this, {
@@ -150,33 +131,20 @@ export class NodeRuntime extends ShardRuntime {
     })
     this.existence = new StreamExistenceCache(this)
 
-    this.keyIndexer = new KeyIndexer(this)
-    this.keySearch = new KeySearch(this)
-    this.keyConditions = new KeyConditions(this)
-
     this.changeQuota = new ChangeQuota(this)
     this.creator = new StreamCreator(this)
-    this.compactor = new Compactor(this)
-    this.compactionVoter = new CompactionVoter(this)
     this.guard = guardOf(this)
     this.services = {
       append: tracedAppends(this.tracer, new NodeAppendService(this)),
       read: new NodeReadService(this),
-      find: new NodeFindService(this),
       directory: new NodeDirectoryService(this),
-      group: new NodeGroupService(this),
       admin: new NodeAdminService(this),
       recover: new NodeRecoverService(this),
-      transaction: new NodeTransactionService(this),
       observe: new NodeObserveService(this)
     }
     this.stopCheck = new StopCheck(this)
     this.invalidData = new InvalidDataLog(this)
     this.client = clientOf(this, true)
-  }
-
-  protected override async catchUp (): Promise<void> {
-    await this.catalogStream.catchUp()
   }
 
   /** Returns the known addresses of a node. */

@@ -20,31 +20,25 @@ import { Repairer } from '../actors/maintenance/repairer.js'
 import { ShardReplacer } from '../actors/maintenance/shard-replacer.js'
 import { SurplusCopyCollector } from '../actors/maintenance/surplus-copy-collector.js'
 import { Trimmer } from '../actors/maintenance/trimmer.js'
-import { ArchiveCache } from '../features/archive/store/archive-cache.js'
-import { countedStore } from '../features/archive/store/counted-store.js'
-import { checkMarker } from '../features/archive/store/layout.js'
-import { ArchiveUnavailableError, InvalidArgumentError } from '../base/errors.js'
 import { Events } from '../base/events.js'
 import { NO_METER } from '../base/meter.js'
 import { checkingSeals } from '../chain/index.js'
 import { Placement } from '../placement/placement.js'
 import { withDefaults } from './options.js'
+import { FeatureList } from './feature-list.js'
 import type { StorageQuota } from '../actors/lifecycle/shard-manager.js'
 import type { CertificateVerifier, ShardCatalog, ShardPeers, MaintenanceOptions } from '../actors/ports.js'
 import type { Job } from '../actors/runtime/job.js'
-import type { ObjectStore } from '../features/archive/store/object-store.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Meter } from '../base/meter.js'
-import type { HeightRange, Signer, StreamId, VerifySignature } from '../chain/index.js'
+import type { Signer, StreamId, VerifySignature } from '../chain/index.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { NodeEvents } from './events.js'
 import type { RuntimeOptions } from './options.js'
 
 export interface ShardParts {
   readonly storage: Storage
-  /** the store of the cluster's archive @default none */
-  readonly archiveStore?: ObjectStore
   readonly signer: Signer
   readonly verify: VerifySignature
   /** this node's own clock */
@@ -68,7 +62,6 @@ export abstract class ShardRuntime {
   /** peer id of this node */
   readonly self: string
   readonly storage: Storage
-  readonly archiveStore: ObjectStore | undefined
   readonly signer: Signer
   readonly verify: VerifySignature
   readonly log: Logger
@@ -76,6 +69,7 @@ export abstract class ShardRuntime {
   readonly maintenance: MaintenanceOptions
   readonly nodeOptions: RuntimeOptions
   readonly events = new Events<NodeEvents>()
+  readonly features = new FeatureList()
 
   /** for statements about this node's own clock */
   readonly machineClock: Clock
@@ -87,7 +81,6 @@ export abstract class ShardRuntime {
   readonly sealedSegments: SealedSegments
   readonly offers: SegmentOffers
   readonly sealHistory: SealHistory
-  readonly archiveCache: ArchiveCache | undefined
   readonly scrubber: Scrubber
   readonly placement: Placement
   readonly shards: ShardManager
@@ -102,10 +95,9 @@ export abstract class ShardRuntime {
   readonly #jobs: readonly Job[]
 
   constructor (parts: ShardParts) {
-    const { storage, archiveStore, signer, verify, clock, log, meter = NO_METER, maintenance = {}, nodeOptions } = parts
+    const { storage, signer, verify, clock, log, meter = NO_METER, maintenance = {}, nodeOptions } = parts
     this.self = signer.peerId
     this.storage = storage
-    this.archiveStore = archiveStore && countedStore(archiveStore, meter)
     this.signer = signer
     this.verify = checkingSeals(verify, (certificate, number) => {
       this.catalog.checkSeal(certificate, number)
@@ -122,7 +114,6 @@ export abstract class ShardRuntime {
     this.sealedSegments = new SealedSegments(this)
     this.offers = new SegmentOffers(this)
     this.sealHistory = new SealHistory(this)
-    this.archiveCache = this.archiveStore && this.#cacheOf(this.archiveStore)
     this.scrubber = new Scrubber(this)
     this.placement = new Placement(this)
     this.shards = new ShardManager(this)
@@ -147,42 +138,6 @@ export abstract class ShardRuntime {
     ]
   }
 
-  /** Resolves once this node has applied everything that the catalog had before the call. */
-  protected async catchUp (): Promise<void> {}
-
-  #cacheOf (store: ObjectStore): ArchiveCache {
-    const cache = new ArchiveCache({
-      store,
-      verify: this.verify,
-      clock: this.clock,
-      bytesPerSecond: this.nodeOptions.archiveBytesPerSecond,
-      notDue: async archived => {
-        const notDue = (): HeightRange[] => archived.notDue(this.catalog.dueErasures(archived.segment.stream) ?? [])
-        if (notDue().length > 0) {
-          await this.catchUp()
-        }
-        return notDue()
-      },
-      // a wrong location must not look like a lost segment
-      explainMissing: async (_, signal) => {
-        await checkMarker(store, { format: 'archive', cluster: this.cluster, signal }).catch((err: unknown) => {
-          throw err instanceof InvalidArgumentError ? new ArchiveUnavailableError(store.location, err.message) : err
-        })
-        return undefined
-      },
-      onDamaged: ({ stream, descriptor: { number } }, { reason }) => {
-        this.events.emit('archive:damaged', { stream, number, reason })
-      }
-    })
-    for (const event of ['erasure:due', 'stream:purged', 'node:idle'] as const) {
-      this.events.on(event, () => {
-        cache.clear()
-      })
-    }
-
-    return cache
-  }
-
   /** Opens this node's shards, and starts their maintenance. */
   async startShards (): Promise<void> {
     await this.shards.start()
@@ -199,7 +154,6 @@ export abstract class ShardRuntime {
 
   async stopShards (): Promise<void> {
     this.ticker.stop()
-    this.archiveCache?.close()
     // concurrently, because jobs wait for shards
     await Promise.all([
       ...this.#jobs.map(async job => {

@@ -4,7 +4,7 @@ import { custom } from '../base/options.js'
 import { dialable, isAddress } from '../bootstrap/addresses.js'
 import { isNodeName, NODE_NAME_WORDS } from '../chain/index.js'
 import { LISTENER_LENGTH_MAX } from '../chain/pb/options.pb.js'
-import { splitListener } from '../features/kafka/listener.js'
+import { splitListener } from './listener.js'
 import {
   checkWebAddress,
   HTTP_ADDRESS_LENGTH_MAX,

@@ -56,6 +56,7 @@ describe('the newest segment, found by the seals', () => {
     }
     makeSealHistory = (segments = new SegmentList(storage)) => new SealHistory({
       self: 'nobody',
+      features: { coldStorage: undefined },
       storage,
       segments,
       sealedSegments: { records: [], record: () => undefined } as never,

@@ -1,10 +1,11 @@
 import { unlessAborted } from '../../src/base/abort.js'
 import { groupStreamName } from '../../src/chain/index.js'
-import type { NodeConnector } from '../../src/client/ports.js'
+import { changedCalls } from './changed-connector.js'
 import type { Run } from '../../src/chain/heights.js'
 import type { SettledLease } from '../../src/features/groups/rules/types.js'
 import type { GroupReport } from '../../src/features/groups/protocol/service.js'
 import type { Setup } from './support.js'
+import type { CallsByName } from './changed-connector.js'
 
 /**
  * Gives the stream a group whose coordinator leases all blocks to its only member, and again those that come back.
@@ -28,7 +29,7 @@ export function groupOf (
   } as GroupReport
   let free: readonly Run[] = [{ from: 0, to: log.end }]
   let news = Promise.withResolvers<void>()
-  const coordinator: Partial<NodeConnector> = {
+  const coordinator: Partial<CallsByName> = {
     createGroup: async () => report,
     groupCredit: async () => {},
     settleLeases: async (_peer, { leases }) => {
@@ -48,5 +49,5 @@ export function groupOf (
       }
     }
   }
-  Object.assign(connector, coordinator)
+  Object.assign(connector, changedCalls(coordinator, connector))
 }

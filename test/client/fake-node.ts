@@ -31,10 +31,7 @@ import { runOf } from '../chain/signed-stream.js'
 import { patientClock } from '../patient-clock.js'
 import { fakePeerId, fakeSigner } from './fake-keys.js'
 import { FakeLog, RECOVERY_KEY } from './fake-log.js'
-import { FIND } from '../../src/features/tables/protocol/calls.js'
-import type { FindDialer } from '../../src/features/tables/protocol/calls.js'
 import { RECOVER } from '../../src/protocols/recover/calls.js'
-import { TRANSACTION } from '../../src/features/transactions/protocol/calls.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
 import { LISTED_MAX } from '../../src/chain/pb/options.pb.js'
@@ -66,10 +63,9 @@ import type {
   TrimStreamRequest,
   AttestRequest
 } from '../../src/protocols/admin/service.js'
-import type { TransactionDialer } from '../../src/features/transactions/protocol/calls.js'
 import type { RecoverDialer } from '../../src/protocols/recover/calls.js'
 import type { AdminDialer } from '../../src/protocols/admin/calls.js'
-import type { ListPage, StreamCopies, StreamSummary } from '../../src/protocols/admin/service.js'
+import type { ListPage, StreamSummary } from '../../src/protocols/admin/service.js'
 import type { AppendAck, AppendRequest, AppendSession } from '../../src/protocols/append/service.js'
 import type {
   CertifiedHeight,
@@ -83,6 +79,8 @@ import type {
 } from '../../src/protocols/directory/service.js'
 import type { ReadEvent, ReadRequest } from '../../src/protocols/read/service.js'
 import type { FakeSegment } from './fake-log.js'
+import type { StreamCopies } from '../../src/features/pipelines/protocol/copies.pb.js'
+import type { Calls, Dialer } from '../../src/protocols/wire/calls.js'
 
 /** how long one waits that doesn't know its end, in ms: a real one has more patience */
 const UNKNOWN_WAIT_MS = 20
@@ -761,6 +759,15 @@ export class FakeConnector implements NodeConnector {
   readonly groupMembers = noGroups
   readonly groupDeadLetters = noGroups
   readonly controlGroup = noGroups
+  /** The calls of features are this object's methods of the same names. */
+  dialer<Q, A> ({ calls }: Calls<Q, A>): Dialer<Q, A> {
+    const methods = this as unknown as Record<string, (() => unknown) | undefined>
+
+    return Object.fromEntries(
+      Object.keys(calls).map(name => [name, methods[name]?.bind(this) ?? notImplemented(name)])
+    ) as never
+  }
+
   subscribe (): AsyncIterable<never> {
     throw new InternalError('a fake node has no groups')
   }
@@ -895,11 +902,13 @@ export function garbled (frame: Frame, change: (bytes: Buffer) => void): Buffer 
 }
 
 // Admin calls that the class doesn't implement fail, so that a new call needs no fake until a test uses it.
-export interface FakeConnector extends AdminDialer, FindDialer, RecoverDialer, TransactionDialer {}
-for (const name of Object.keys({ ...ADMIN.calls, ...FIND.calls, ...RECOVER.calls, ...TRANSACTION.calls }) as Array<
-  keyof (AdminDialer & FindDialer & RecoverDialer & TransactionDialer)
->) {
-  FakeConnector.prototype[name] ??= async (): Promise<never> => {
+export interface FakeConnector extends AdminDialer, RecoverDialer {}
+for (const name of Object.keys({ ...ADMIN.calls, ...RECOVER.calls }) as Array<keyof (AdminDialer & RecoverDialer)>) {
+  FakeConnector.prototype[name] ??= notImplemented(name)
+}
+
+function notImplemented (name: string): () => Promise<never> {
+  return async () => {
     throw new InternalError(`a fake node doesn't implement ${name}`)
   }
 }

@@ -14,7 +14,7 @@ import {
 import { readStatement } from '../../src/chain/index.js'
 import { readTicket } from '../../src/client/admin/ticket.js'
 import { verifySignature } from '../../src/transport/signatures.js'
-import { createNode } from '../../src/node/node.js'
+import { createNode } from '../../src/api/node/create-node.js'
 import { foundCluster, joinCluster } from '../../src/node/join.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { loadKey } from '../../src/transport/keys.js'

@@ -21,9 +21,9 @@ import type { StreamSettings } from '../../src/client/options.js'
 import type { AdminDialer } from '../../src/protocols/admin/calls.js'
 import type { DirectoryDialer } from '../../src/protocols/directory/calls.js'
 import type { PeerAddresses } from '../../src/protocols/directory/service.js'
-import type { GroupDialer } from '../../src/features/groups/protocol/calls.js'
 import type { Network } from '../../src/protocols/wire/network.js'
 import type { Host } from '../../src/transport/host.js'
+import type { DialerOf } from '../../src/protocols/wire/calls.js'
 
 const MIB = 1024 * 1024
 const SMALL = { segmentBytes: 64 * 1024 }
@@ -34,7 +34,7 @@ describe('partitions on nodes', () => {
   let host: Host
   let network: Network
   let node: PeerAddresses
-  let calls: AdminDialer & DirectoryDialer & GroupDialer
+  let calls: AdminDialer & DirectoryDialer & DialerOf<typeof GROUP>
 
   before(async () => {
     cluster = await LocalCluster.start(3)

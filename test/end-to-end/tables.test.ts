@@ -21,15 +21,11 @@ import { eventually, failureOf, refusalOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand, Sink } from '../cluster/run-command.js'
 import { patienceMs } from '../patience.js'
-import type {
-  ClientOptions,
-  NodeConnector,
-  Stream,
-  StreamOptions,
-  StreamSettings,
-  TableChange
-} from '../../src/client/index.js'
+import { FIND } from '../../src/features/tables/protocol/calls.js'
+import { changedCalls } from '../client/changed-connector.js'
+import type { ClientOptions, Stream, StreamOptions, StreamSettings, TableChange } from '../../src/client/index.js'
 import type { FindAnswer } from '../../src/features/tables/protocol/service.js'
+import type { CallsByName } from '../client/changed-connector.js'
 
 const SEGMENT_BYTES = 64 * 1024
 const SMALL = { keyIndex: true, segmentBytes: SEGMENT_BYTES }
@@ -65,7 +61,7 @@ describe('keys', () => {
     (await readdir(cluster.dir, { recursive: true })).filter(name => name.includes(id) && name.endsWith('.keys'))
       .map(name => join(cluster.dir, name))
   const findAt = async (peerId: string, { id }: Stream, key: string, to: number): Promise<FindAnswer> =>
-    await client.context.connector.find(
+    await client.context.connector.dialer(FIND).find(
       client.context.metadata.peer(peerId),
       {
         stream: id,
@@ -82,12 +78,12 @@ describe('keys', () => {
 
   /** Returns a client whose connector is changed, and the nodes that it has blamed. */
   function connectWith (
-    changes: Partial<NodeConnector>,
+    changes: Partial<CallsByName>,
     options: Partial<ClientOptions> = {}
   ): { readonly other: Client, readonly blamed: string[] } {
     const blamed: string[] = []
     const other = new Client(
-      { ...client.context.connector, close: async () => {}, ...changes },
+      { ...client.context.connector, close: async () => {}, ...changedCalls(changes, client.context.connector) },
       {
         peers: cluster.file.nodes,
         deadlineMs: patienceMs(),
@@ -416,7 +412,7 @@ describe('keys', () => {
         fresh: false
       }
       const ask = async (isForwarded: boolean): Promise<unknown> =>
-        await alice.context.connector.find(
+        await alice.context.connector.dialer(FIND).find(
           cluster.file.nodes[0]!,
           { ...request, isForwarded },
           AbortSignal.timeout(60_000)
@@ -469,7 +465,7 @@ describe('keys', () => {
           const { other: reader, blamed } = connectWith(
             {
               find: async (peer, request, signal) => {
-                const answer = await client.context.connector.find(peer, request, signal)
+                const answer = await client.context.connector.dialer(FIND).find(peer, request, signal)
                 isAsked ||= peer.peerId === liar
                 return peer.peerId === liar ? lie(answer) : answer
               }
@@ -497,7 +493,7 @@ describe('keys', () => {
             if (peer.peerId !== master) {
               throw new BusyError('away')
             }
-            return await client.context.connector.find(peer, request, signal)
+            return await client.context.connector.dialer(FIND).find(peer, request, signal)
           }
         },
         { deadlineMs: patienceMs(1_000) }

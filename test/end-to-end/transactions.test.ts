@@ -184,10 +184,10 @@ describe('transactions', () => {
       const stream = await create('forgotten')
       for (const isAnswerLost of [false, true]) {
         const other = await cluster.operator()
-        const connector = await other.transactions.callMaster(stream.id, async connector => connector)
-        const commit = connector.commitTransaction.bind(connector)
+        const calls = await other.transactions.callMaster(stream.id, async calls => calls)
+        const commit = calls.commitTransaction.bind(calls)
         let attempts = 0
-        connector.commitTransaction = async (peer, request, signal) => {
+        calls.commitTransaction = async (peer, request, signal) => {
           if (++attempts === 1 && isAnswerLost) {
             throw new MasterReplacedError(request.coordinator)
           }

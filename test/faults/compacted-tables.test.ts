@@ -9,7 +9,10 @@ import { LocalCluster } from '../cluster/local-cluster.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { patienceMs } from '../patience.js'
-import type { NodeConnector, Stream, StreamOptions, StreamSettings } from '../../src/client/index.js'
+import { FIND } from '../../src/features/tables/protocol/calls.js'
+import { changedCalls } from '../client/changed-connector.js'
+import type { Stream, StreamOptions, StreamSettings } from '../../src/client/index.js'
+import type { CallsByName } from '../client/changed-connector.js'
 
 describe('a compacted table', () => {
   let cluster: LocalCluster
@@ -28,9 +31,9 @@ describe('a compacted table', () => {
     await client.createStream(`table-${count++}`, { compact: { tombstoneMs: 0 }, segmentBytes: 64 * 1024, ...settings })
   const valuesOf = async (stream: Stream, options: StreamOptions): Promise<string[]> =>
     (await collect(stream.stream(options))).map(block => block.text())
-  const connectWith = (changes: Partial<NodeConnector>): Client =>
+  const connectWith = (changes: Partial<CallsByName>): Client =>
     new Client(
-      { ...client.context.connector, close: async () => {}, ...changes },
+      { ...client.context.connector, close: async () => {}, ...changedCalls(changes, client.context.connector) },
       { peers: cluster.file.nodes, deadlineMs: patienceMs() }
     )
 
@@ -80,7 +83,7 @@ describe('a compacted table', () => {
         if (request.to != null) {
           await (replacing ??= stream.table().put('a', 'new').then(async () => await stream.compact()))
         }
-        const answer = await client.context.connector.find(peer, request, signal)
+        const answer = await client.context.connector.dialer(FIND).find(peer, request, signal)
         // until then, the followers lag
         return request.fresh || replacing != null ? answer : { ...answer, records: [], hasMore: false, end: 0 }
       }

@@ -395,7 +395,6 @@ describe('unary calls', () => {
       kafkaDefaults: async () => ({ partitions: 1, autoCreateTopics: true }),
       listErasures: async () => [],
       stateErased: async ({ nonce }) => Buffer.from(nonce),
-      findCopies: async () => ({ pipelines: [], unread: 0 }),
       askHeld: async ({ peer }) => [{
         segment: someId(4),
         name: peer,

@@ -16,7 +16,6 @@ import {
   UnknownSegmentError,
   invariant
 } from '../../base/errors.js'
-import { ArchivedStore } from '../../features/archive/store/archived-store.js'
 import { BlockKind, bytesEqual } from '../../chain/index.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { producersOf } from '../../protocols/open/producers.js'
@@ -37,8 +36,6 @@ import { RecoveryQueue } from './recovery-queue.js'
 import { Roll } from './roll.js'
 import { ShardOpener } from './shard-opener.js'
 import { StreamBytes } from './stream-bytes.js'
-import type { ArchiveCache } from '../../features/archive/store/archive-cache.js'
-import type { ArchiveReader } from '../../features/archive/store/archived-store.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
@@ -66,6 +63,7 @@ import type { SegmentOwnerOptions } from '../shard/segment-owner.js'
 import type { CatchUpOptions } from './catch-up.js'
 import type { Opened, ShardOpenerOptions } from './shard-opener.js'
 import type { ShardTicker } from './shard-ticker.js'
+import type { ColdReader, ColdStorage } from '../sealed/cold-storage.js'
 
 /** how long a reader at the end of a sealed segment waits until the next one is open, in ms */
 const NEXT_WAIT_MS = 1_000
@@ -95,8 +93,8 @@ export interface ShardManagerOptions {
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly sealHistory: SealHistory
-  /** undefined if this node has no archive */
-  readonly archiveCache: ArchiveCache | undefined
+  /** `coldStorage` is undefined if this node has no archive */
+  readonly features: { readonly coldStorage: ColdStorage | undefined }
   readonly offers: Pick<SegmentOffers, 'namesOf' | 'copy'>
   readonly placement: Placement
   readonly ticker: ShardTicker
@@ -337,16 +335,16 @@ export class ShardManager {
    * @throws {UnknownSegmentError} if this node doesn't have it, {@link CorruptSegmentError} if it is quarantined,
    * {@link TrimmedError}
    */
-  async readable (segment: SegmentId, reader?: ArchiveReader): Promise<Readable> {
+  async readable (segment: SegmentId, reader?: ColdReader): Promise<Readable> {
     if (this.#recoveryQueue.has(segment)) {
       await this.#recoveryQueue.reopen(segment)
     }
     await this.checkKept(segment)
-    const { catalog, sealedSegments, sealHistory, archiveCache, self, clock } = this.#options
-    if (archiveCache != null && this.#shards.get(segment) == null && !sealedSegments.serves(segment)) {
+    const { catalog, sealedSegments, sealHistory, features, self } = this.#options
+    if (this.#shards.get(segment) == null && !sealedSegments.serves(segment) && features.coldStorage != null) {
       const sealed = await sealHistory.archived(segment)
       if (sealed != null) {
-        const store = new ArchivedStore(archiveCache, sealed, reader ?? { peer: self }, clock)
+        const store = features.coldStorage.open(sealed, reader ?? { peer: self })
         return sealedReadable(store, sealed.seal.certificate, catalog)
       }
     }

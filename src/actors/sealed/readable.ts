@@ -1,13 +1,13 @@
 import { endOfFrames, isCompanionName, withoutData } from '../../chain/index.js'
 import { CorruptSegmentError } from '../../base/errors.js'
-import type { ArchivedStore } from '../../features/archive/store/archived-store.js'
 import type { Certificate, Height, SegmentId } from '../../chain/index.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { ReadableStore, SegmentStore } from '../../storage/segment-store.js'
 import type { ShardCatalog } from '../ports.js'
+import type { ColdStore } from './cold-storage.js'
 
 /** The currently readable part of a segment. */
-export interface Readable<Store extends ReadableStore = SegmentStore | ArchivedStore> {
+export interface Readable<Store extends ReadableStore = SegmentStore | ColdStore> {
   readonly store: Store
   /**
    * Like the store's own `read`, but without data whose erasure is due, even if it is still on disk. Everything that
@@ -54,7 +54,7 @@ export function readableOf (owner: SegmentOwner, catalog: CatalogErasures): Read
 
 /** Returns the readable part of a sealed shard: all of it. */
 export function sealedReadable (
-  store: SegmentStore | ArchivedStore,
+  store: SegmentStore | ColdStore,
   certificate: Certificate | undefined,
   catalog: CatalogErasures
 ): Readable {

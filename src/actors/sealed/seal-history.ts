@@ -6,14 +6,11 @@
  */
 import { firstSegment, namedBySeal, verifySeal } from '../../chain/index.js'
 import { StreamUnavailableError } from '../../base/errors.js'
-import { readSealPages } from '../../features/archive/store/seal-pages.js'
 import { withTimeout } from '../../base/deadline.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { SEALS_PER_TURN, SealWalk } from '../../protocols/directory/seal-walk.js'
 import { nextTurn } from '../../base/clock.js'
 import { listedOf } from './segment-list.js'
-import type { SealedSegment } from '../../features/archive/store/archive-cache.js'
-import type { ObjectStore } from '../../features/archive/store/object-store.js'
 import type { Clock } from '../../base/clock.js'
 import type {
   CertifiedSeal,
@@ -33,6 +30,7 @@ import type { ShardCatalog, ShardPeers } from '../ports.js'
 import type { SealedSegments } from './sealed-segments.js'
 import type { SegmentOffers } from './segment-offers.js'
 import type { ListedSegment, SegmentList } from './segment-list.js'
+import type { ColdStorage, SealedSegment } from './cold-storage.js'
 
 const ASK_TIMEOUT_MS = 5_000
 /** number of seals that are saved together */
@@ -45,8 +43,8 @@ export interface SealHistoryOptions {
   /** peer id of this node */
   readonly self: string
   readonly storage: Storage
-  /** has the seals of archived segments @default none */
-  readonly archiveStore?: ObjectStore | undefined
+  /** `coldStorage` has the seals of archived segments */
+  readonly features: { readonly coldStorage: ColdStorage | undefined }
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly shards: {
@@ -155,18 +153,18 @@ export class SealHistory {
 
   /** Returns the seals from a segment on: those of another node, or else a page of the archive. */
   async #next (from: DescribedSegment, signal: AbortSignal): Promise<CheckedSeal[]> {
-    const { archiveStore, catalog, verify, clock } = this.#options
-    const { stream, segment, descriptor: { number } } = from
+    const { features: { coldStorage }, catalog, verify, clock } = this.#options
+    const { stream, descriptor: { number } } = from
     try {
       return await this.#walk.next(from, signal)
     } catch (err) {
-      if (archiveStore == null || number >= catalog.archivedBelow(stream) || signal.aborted) {
+      if (coldStorage == null || number >= catalog.archivedBelow(stream) || signal.aborted) {
         throw err
       }
-      const { value: seals } = await readSealPages(archiveStore, { stream, segment, number }, { signal }).next()
+      const seals = await coldStorage.seals(from, signal)
       const checked: CheckedSeal[] = []
       // later seals may be those of a history that was cut off
-      for (const seal of seals?.slice(0, catalog.archivedBelow(stream) - number) ?? []) {
+      for (const seal of seals.slice(0, catalog.archivedBelow(stream) - number)) {
         const next = await verifySeal(checked.at(-1)?.next ?? from, seal, verify)
         if (checked.push({ seal, next }) % SEALS_PER_TURN === 0) {
           await nextTurn(clock)

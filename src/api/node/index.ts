@@ -3,7 +3,7 @@ import '../../base/polyfill.js'
 
 export { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../../node/cluster-file.js'
 export { nativeParts } from '../../node/native-parts.js'
-export { createNode } from '../../node/node.js'
+export { createNode } from './create-node.js'
 export { startTestCluster } from './test-cluster.js'
 export type { ClusterFile, ClusterNode, InitOptions } from '../../node/cluster-file.js'
 export type { NativeParts } from '../../node/native-parts.js'

@@ -36,7 +36,13 @@ import { STREAM_ARCHIVE_OPTIONS } from '../../features/archive/commands/archive.
 import { eraseCommand } from './erase.js'
 import { erasuresCommand } from './erasures.js'
 import { verifyPipelines } from '../../features/pipelines/commands/pipeline.js'
-import { compactCommand, compactOf, describeCompact, describeCompaction, withCompact } from '../../features/tables/commands/compact.js'
+import {
+  compactCommand,
+  compactOf,
+  describeCompact,
+  describeCompaction,
+  withCompact
+} from '../../features/tables/commands/compact.js'
 import type { Client, From, Position, VerifyOptions, VerifyResult } from '../../client/index.js'
 import type { Settings } from '../../chain/index.js'
 import type { AnyStream } from '../open-stream.js'

@@ -26,6 +26,7 @@ import { hashAt } from '../read/hash-at.js'
 import { blockToErase } from '../validators.js'
 import { NodeReports } from './node-reports.js'
 import { ANY_HORIZON } from '../read/stream-reads.js'
+import { COPIES } from '../../features/pipelines/protocol/calls.js'
 import type { OptionTable } from '../../base/options.js'
 import type {
   Block,
@@ -37,7 +38,7 @@ import type {
   Settings,
   StreamId
 } from '../../chain/index.js'
-import type { Erasure, StreamCopies } from '../../protocols/admin/service.js'
+import type { Erasure } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { CallOptions } from '../options.js'
@@ -46,6 +47,7 @@ import type { ReadOptions, StreamOptions } from '../read/read-options.js'
 import type { ReaderContext } from '../read/read-plan.js'
 import type { BlockToErase } from '../validators.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
+import type { StreamCopies } from '../../features/pipelines/protocol/copies.pb.js'
 
 /** how long an erasure can be canceled, unless the caller chooses another time: 24 hours, in ms */
 export const DELAY_MS = 24 * 3_600_000
@@ -277,7 +279,7 @@ export class StreamErasures {
     return await calls.run(SIGNAL_OPTIONS.copies.of(options).signal, async signal =>
       await router.call(
         { anyNodeTo: 'find the copies' },
-        async (peer, signal) => await connector.findCopies(peer, { stream }, signal),
+        async (peer, signal) => await connector.dialer(COPIES).findCopies(peer, { stream }, signal),
         { signal }
       ))
   }

@@ -19,7 +19,7 @@ import { partitionOfKey, partitionOfRecord } from './partitioner.js'
 import { Partitions } from './partitions.js'
 import { formatHeights, needsPartition, position } from './position.js'
 import type { Proof, Settings, StreamId } from '../../chain/index.js'
-import type { CompactionResult, Erasure } from '../../protocols/admin/service.js'
+import type { Erasure } from '../../protocols/admin/service.js'
 import type { AddPartitionsRequest } from '../../protocols/admin/service.js'
 import type { EraseOptions } from '../admin/erasures.js'
 import type { ClientContext } from '../client-context.js'
@@ -39,6 +39,7 @@ import type { PartitionedAppendResult, PartitionedWriterOptions, RouteOptions } 
 import type { OpenAdded } from './partitions.js'
 import type { Position } from './position.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
+import type { CompactionResult } from '../../features/tables/protocol/compaction.pb.js'
 
 /** With `expectTail`, `partition` is required. */
 export interface PartitionedAppendOptions extends AppendOptions, RouteOptions {}

@@ -4,12 +4,12 @@ import { createServer as createTlsServer } from 'node:tls'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { SilentConnections } from '../../base/silent-connections.js'
 import { readCertificate } from './certificate-files.js'
-import { isLoopback } from './listener.js'
+import { isLoopback } from '../../node/listener.js'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
-import type { CertificateFiles } from './certificate-files.js'
-import type { Listener } from './listener.js'
+import type { Listener } from '../../node/listener.js'
+import type { CertificateFiles } from '../../node/options.js'
 
 /** until a client has sent its first byte and, with TLS, completed its handshake */
 const OPENING_MS = 10_000

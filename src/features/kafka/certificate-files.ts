@@ -3,13 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { createSecureContext } from 'node:tls'
 import { InvalidArgumentError } from '../../base/errors.js'
 import type { SecureContextOptions } from 'node:tls'
-
-export interface CertificateFiles {
-  /** path of the certificate with its chain, as PEM */
-  readonly cert: string
-  /** path of its private key, as PEM */
-  readonly key: string
-}
+import type { CertificateFiles } from '../../node/options.js'
 
 /** Reads a certificate and its key. @throws {InvalidArgumentError} if they can't be read, or don't match */
 export async function readCertificate (

@@ -12,7 +12,6 @@ import { Connection, versionsOf } from './connection.js'
 import { DeleteRecords } from './delete-records.js'
 import { Fetch } from './fetch.js'
 import { Groups } from './groups/groups.js'
-import { parseListener } from './listener.js'
 import { Login } from './login.js'
 import { Metadata } from './metadata.js'
 import { NodeWatch } from './node-watch.js'
@@ -25,10 +24,10 @@ import { Staging } from './transactions/staging.js'
 import { TransactionalProducers } from './transactions/transactional-producers.js'
 import type { Socket } from 'node:net'
 import type { Logger } from '../../base/log.js'
-import type { CertificateFiles } from './certificate-files.js'
-import type { Listener } from './listener.js'
+import type { Listener } from '../../node/listener.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { Handlers } from './session.js'
+import type { CertificateFiles } from '../../node/options.js'
 
 /**
  * beyond this, the login with the most connections loses its oldest; anonymous clients count by address. A client has
@@ -50,28 +49,6 @@ interface GatewayOptions {
   readonly listeners: readonly Listener[]
   /** for connections with TLS @default only those without it are accepted */
   readonly certificate?: CertificateFiles
-}
-
-/**
- * Returns a gateway for a node, and the addresses that are advertised to its clients.
- *
- * @param listeners - each as for `parseListener`
- * @param certificate - for connections with TLS
- * @param announced - the first multiaddr at which other nodes reach this one
- * @throws {InvalidArgumentError} naming the invalid listener
- */
-export function kafkaGateway (
-  listeners: readonly string[],
-  certificate: CertificateFiles | undefined,
-  announced?: string
-): { readonly addresses: readonly string[], readonly create: (runtime: GatewayRuntime) => KafkaGateway } {
-  const [, , hostOfNode] = announced?.split('/') ?? []
-  const parsed = listeners.map(listener => parseListener(listener, hostOfNode))
-
-  return {
-    addresses: parsed.map(({ advertised }) => advertised),
-    create: runtime => new KafkaGateway(runtime, { listeners: parsed, certificate })
-  }
 }
 
 export class KafkaGateway {

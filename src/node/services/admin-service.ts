@@ -1,7 +1,6 @@
 import {
   hashToId,
   HASH_BYTES,
-  isTransactionStreamName,
   partitionCountOf,
   whyNotPartitions,
   readCommand,
@@ -11,22 +10,12 @@ import {
   signErasureStatement,
   signStatement
 } from '../../chain/index.js'
-import { InvalidArgumentError, NotMasterError, StreamLockedError, StreamNotFoundError } from '../../base/errors.js'
-import {
-  changedSettings,
-  changeSettings,
-  checkTrim,
-  confirmedDescriptor,
-  hasData,
-  trimBefore
-} from './stream-changes.js'
+import { InvalidArgumentError, StreamLockedError } from '../../base/errors.js'
+import { changeSettings, checkTrim, confirmedDescriptor, trimBefore } from './stream-changes.js'
 import { entriesOf } from '../../access/entries.js'
 import { SNAPSHOT_PART_BYTES } from '../../protocols/admin/service.js'
 import { ALL, isMeant } from '../../access/rules.js'
 import { decodeState, rejectionReason } from '../../cluster/state/catalog-state.js'
-import { CopyFinder } from '../../features/pipelines/node/copy-finder.js'
-import { hasGrown } from '../../cluster/state/partitions.js'
-import { checkCompactable, notCompactable } from './erasable.js'
 import { checkErasureRequest, listedErasures, statedOf } from './erasures.js'
 import { heldBy } from './held-segments.js'
 import { checkNameIsFree } from './name-check.js'
@@ -37,14 +26,12 @@ import type {
   CatalogChange,
   CatalogCommand,
   Height,
-  ShardSignature,
   Signer,
   StreamId,
   Timestamp,
   VerifySignature
 } from '../../chain/index.js'
 import type { NamedStream } from '../../cluster/catalog.js'
-import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Logger } from '../../base/log.js'
 import type { NodeStatusOptions } from './node-status.js'
 import type { StopCheck } from './stop-check.js'
@@ -52,8 +39,6 @@ import type { AdminService } from '../../protocols/admin/calls.js'
 import type {
   AccessEntry,
   AddPartitionsRequest,
-  ArchiveReport,
-  ArchiveReportRequest,
   AskAccess,
   AskHeld,
   AskObstacles,
@@ -61,14 +46,9 @@ import type {
   CatalogSnapshotPart,
   CatalogSnapshotRequest,
   ChangeStreamRequest,
-  CheckCompactionRequest,
-  CompactionResult,
-  CompactStreamRequest,
   CreateStreamRequest,
   Erasure,
-  FindCopiesRequest,
   HeldSegment,
-  HoldCompactionRequest,
   KafkaDefaults,
   ListErasuresRequest,
   ListPage,
@@ -78,16 +58,14 @@ import type {
   ScrubRequest,
   StateErasedRequest,
   StopObstacle,
-  StreamCopies,
   StreamCreated,
   StreamSummary,
-  TendCompanionRequest,
   TrimStreamRequest
 } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import { attestSegments } from '../../actors/sealed/attest.js'
 import { LISTED_MAX } from '../../chain/pb/options.pb.js'
-import { tendCompanion } from '../../features/tables/node/compaction/companion.js'
+import { masteredOwner } from './mastered-owner.js'
 import type { Scrubber } from '../../actors/sealed/scrubber.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
@@ -96,11 +74,8 @@ import type { Trimmer } from '../../actors/maintenance/trimmer.js'
 import type { ChangeQuota } from './change-quota.js'
 import type { StreamCreator } from './stream-creator.js'
 import type { Client } from '../../client/index.js'
-import type { NodeArchive } from '../../features/archive/node/node-archive.js'
 import type { CatalogStream } from '../catalog-stream.js'
-import type { Compactor } from '../../features/tables/node/compaction/compactor.js'
-import type { CompactionVoter } from '../../features/tables/node/compaction/compaction-voter.js'
-import type { NodeTransactionService } from '../../features/transactions/node/transaction-service.js'
+import type { FeatureList } from '../feature-list.js'
 
 const CONNECT_TIMEOUT_MS = 5_000
 const CATALOG_TIMEOUT_MS = 15_000
@@ -114,13 +89,10 @@ export interface NodeAdminServiceOptions extends NodeStatusOptions {
   readonly scrubber: Scrubber
   readonly trimmer: Pick<Trimmer, 'lookUp'>
   readonly sealHistory: Pick<SealHistory, 'findLast'>
-  readonly compactor: Pick<Compactor, 'compact' | 'hold'>
-  readonly compactionVoter: Pick<CompactionVoter, 'vote'>
-  readonly archiving: Pick<NodeArchive, 'claim' | 'report'>
   readonly eraser: Pick<Eraser, 'state'>
   /** the node's own client */
   readonly client: Client
-  readonly services: { readonly transaction: Pick<NodeTransactionService, 'closingFor' | 'formatChanged'> }
+  readonly features: Pick<FeatureList, 'change'>
   readonly stopCheck: StopCheck
   readonly log: Logger
   readonly catalogStream: CatalogStream
@@ -132,14 +104,12 @@ export interface NodeAdminServiceOptions extends NodeStatusOptions {
 export class NodeAdminService implements AdminService {
   readonly #options: NodeAdminServiceOptions
   readonly #status: NodeStatusReader
-  readonly #copies: CopyFinder
   /** streams ordered by id, as of a height of the catalog */
   #sorted: { readonly asOf: Height, readonly streams: readonly NamedStream[] } = { asOf: -1, streams: [] }
 
   constructor (options: NodeAdminServiceOptions) {
     this.#options = options
     this.#status = new NodeStatusReader(options)
-    this.#copies = new CopyFinder(options)
   }
 
   async createStream (request: CreateStreamRequest, peer: string): Promise<StreamCreated> {
@@ -228,9 +198,8 @@ export class NodeAdminService implements AdminService {
 
   async lockStream (stream: StreamId, caller: string): Promise<void> {
     try {
-      const owner = await this.#mastered(stream, caller, 'locked')
-      this.#checkNotStaging(stream, 'locked')
-      await this.#options.services.transaction.closingFor(stream, async () => {
+      const owner = await masteredOwner(this.#options, stream, caller, 'locked')
+      await this.#options.features.change(owner, { type: 'lock' }, async () => {
         await owner.seal(SealReason.locked)
       })
       await this.#options.shards.untilSealIsKnown(owner)
@@ -241,78 +210,39 @@ export class NodeAdminService implements AdminService {
     }
   }
 
-  async changeStream ({ stream, change, dryRun }: ChangeStreamRequest, caller: string): Promise<Uint8Array> {
+  async changeStream ({ stream, change, dryRun = false }: ChangeStreamRequest, caller: string): Promise<Uint8Array> {
     if (change.writers != null || change.readers != null || change.admins != null) {
       throw new InvalidArgumentError('Access lists are changed by a command to the catalog')
     }
 
-    const owner = await this.#mastered(stream, caller, 'changed')
-    if (change.retention != null) {
-      this.#checkNotStaging(stream, 'given a retention')
-    }
-    const named = this.#options.catalog.byStream(stream)
-    if (change.keyIndex === true && named != null && hasGrown(this.#options.catalog.allStreams, named)) {
-      throw new InvalidArgumentError(
-        `${named.name} can't have a key index, because partitions were added, so the records of a key may be in several. Pipe it into a new stream with the setting`
-      )
-    }
-    if (change.keyIndex === true && owner.descriptor.settings.keyIndex !== true) {
-      await this.#checkNotArchived(stream)
-    }
-    if (changedSettings(owner.descriptor, change).compact != null && owner.descriptor.settings.compact == null) {
-      await this.#checkCompactable(owner)
-    }
-    if (dryRun === true) {
-      return await confirmedDescriptor(owner)
-    }
-    this.#options.changeQuota.count(caller, named, named?.name ?? ALL)
+    const owner = await masteredOwner(this.#options, stream, caller, 'changed')
 
-    const descriptorBytes = await changeSettings(owner, change, this.#options.trimmer)
-    await this.#options.shards.untilSealIsKnown(owner)
-    if (change.compact != null || change.segmentBytes != null) {
-      await this.#options.services.transaction.formatChanged(stream)
-    }
+    return await this.#options.features.change(owner, { type: 'settings', change, isDryRun: dryRun }, async () => {
+      if (dryRun) {
+        return await confirmedDescriptor(owner)
+      }
+      const named = this.#options.catalog.byStream(stream)
+      this.#options.changeQuota.count(caller, named, named?.name ?? ALL)
+      const descriptorBytes = await changeSettings(owner, change, this.#options.trimmer)
+      await this.#options.shards.untilSealIsKnown(owner)
 
-    return descriptorBytes
+      return descriptorBytes
+    })
   }
 
   async trimStream ({ stream, before, dryRun }: TrimStreamRequest, caller: string): Promise<Uint8Array> {
-    this.#checkNotStaging(stream, 'trimmed')
-    const owner = await this.#mastered(stream, caller, 'trimmed')
-    if (dryRun === true) {
-      await checkTrim(owner, before)
-      return await confirmedDescriptor(owner)
-    }
-    const descriptorBytes = await trimBefore(owner, before, this.#options)
-    await this.#options.shards.untilSealIsKnown(owner)
+    const owner = await masteredOwner(this.#options, stream, caller, 'trimmed')
 
-    return descriptorBytes
-  }
+    return await this.#options.features.change(owner, { type: 'trim', before }, async () => {
+      if (dryRun === true) {
+        await checkTrim(owner, before)
+        return await confirmedDescriptor(owner)
+      }
+      const descriptorBytes = await trimBefore(owner, before, this.#options)
+      await this.#options.shards.untilSealIsKnown(owner)
 
-  async compactStream ({ stream, nonce }: CompactStreamRequest, caller: string): Promise<CompactionResult | undefined> {
-    return await this.#options.compactor.compact(await this.#mastered(stream, caller, 'compacted'), nonce)
-  }
-
-  async holdCompaction ({ stream, release }: HoldCompactionRequest, caller: string): Promise<void> {
-    this.#options.compactor.hold(await this.#mastered(stream, caller, 'compacted'), caller, release)
-  }
-
-  async checkCompaction (request: CheckCompactionRequest): Promise<ShardSignature | undefined> {
-    return await this.#options.compactionVoter.vote(request)
-  }
-
-  async tendCompanion ({ stream, beforePlan }: TendCompanionRequest, caller: string): Promise<void> {
-    const owner = await this.#mastered(stream, caller, 'trimmed')
-    await tendCompanion(owner, beforePlan, this.#options)
-    await this.#options.shards.untilSealIsKnown(owner)
-  }
-
-  async claimArchive (takeOver: boolean): Promise<string> {
-    return await this.#options.archiving.claim(takeOver)
-  }
-
-  async archiveReport (request: ArchiveReportRequest): Promise<ArchiveReport> {
-    return await this.#options.archiving.report(request)
+      return descriptorBytes
+    })
   }
 
   /** Returns the node's status, without streams that the caller may not find. */
@@ -403,12 +333,6 @@ export class NodeAdminService implements AdminService {
       { cluster, incarnation, nonce, time: clock.nowMicros(), ...stated, ...nodes },
       signer
     )
-  }
-
-  async findCopies ({ stream }: FindCopiesRequest): Promise<StreamCopies> {
-    await this.#options.catalogStream.catchUp()
-
-    return await this.#copies.copiesOf(stream)
   }
 
   async askHeld (asked: AskHeld): Promise<HeldSegment[]> {
@@ -504,72 +428,6 @@ export class NodeAdminService implements AdminService {
     }
 
     return scrubber.progress
-  }
-
-  /** @throws {InvalidArgumentError} if the stream has records that were written while it wasn't erasable */
-  async #checkCompactable (owner: SegmentOwner): Promise<void> {
-    const { client, clock } = this.#options
-    const { stream, descriptor } = owner
-    const signal = clock.timeout(CATALOG_TIMEOUT_MS)
-    await checkCompactable(await client.openStream(stream, { signal }), descriptor, descriptor.number, signal)
-    if (descriptor.settings.erasable !== true && hasData(owner)) {
-      throw notCompactable(descriptor)
-    }
-  }
-
-  /** @throws {InvalidArgumentError} if the stream has archived segments: a key index needs them on the nodes */
-  async #checkNotArchived (stream: StreamId): Promise<void> {
-    const { catalog, catalogStream, segments } = this.#options
-    if (catalog.archive.claims.length > 0) {
-      await catalogStream.catchUp()
-    }
-    if (catalog.archivedBelow(stream) > (segments.firstKept(stream)?.number ?? 0)) {
-      throw new InvalidArgumentError(
-        `${
-          catalog.nameOf(stream)
-        } can't have a key index or be compacted, because it has archived segments. Pipe it into a new stream with the setting`
-      )
-    }
-  }
-
-  /** @throws {InvalidArgumentError} for the stream of a coordinator of transactions */
-  #checkNotStaging (stream: StreamId, what: string): void {
-    const name = this.#options.catalog.nameOf(stream) ?? ''
-    if (isTransactionStreamName(name)) {
-      throw new InvalidArgumentError(`${name} can't be ${what}: it has the records of unfinished transactions`)
-    }
-  }
-
-  /**
-   * Returns the owner of the stream's open segment, if this node is its master.
-   *
-   * @throws {NotMasterError} {@link StreamLockedError} {@link StreamNotFoundError}
-   * @throws {InvalidArgumentError} for the catalog
-   */
-  async #mastered (stream: StreamId, caller: string, what: string): Promise<SegmentOwner> {
-    const { shards, catalog, cluster, members, findMaster } = this.#options
-    const owner = shards.tail(stream)
-    if (stream === cluster) {
-      throw new InvalidArgumentError(`The catalog can't be ${what}`)
-    }
-    if (owner == null) {
-      if (shards.isLocked(stream)) {
-        throw new StreamLockedError(stream)
-      }
-      if (catalog.byStream(stream) == null) {
-        await this.#options.catalogStream.catchUp()
-      }
-      if (catalog.byStream(stream) == null) {
-        throw new StreamNotFoundError(stream)
-      }
-      const master = await findMaster(stream, caller)
-      throw new NotMasterError(stream, master?.peerId, master?.addresses)
-    }
-    if (owner.role !== 'master') {
-      throw new NotMasterError(stream, owner.master, owner.master == null ? [] : members.addressesOf(owner.master))
-    }
-
-    return owner
   }
 }
 

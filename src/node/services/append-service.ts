@@ -32,16 +32,16 @@ import type { AppendAck, AppendRequest, AppendService, StoredFrame } from '../..
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { RepeatedAppendsOptions } from './repeated-appends.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
-import type { KeyConditions } from '../../features/tables/node/keys/key-conditions.js'
 import type { CatalogStream } from '../catalog-stream.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
+import type { FeatureList } from '../feature-list.js'
 
 const PRODUCER_IDS_MAX = 4096
 const NOTHING_USED = { bytes: 0, blocks: 0 }
 
 export interface NodeAppendServiceOptions extends RepeatedAppendsOptions {
   readonly access: Access
-  readonly keyConditions: Pick<KeyConditions, 'append'>
+  readonly features: Pick<FeatureList, 'appendIf'>
   readonly members: { has(peer: string): boolean }
   readonly shards: Pick<ShardManager, 'readable' | 'tail' | 'isLocked'>
   readonly catalog: Pick<CatalogActor, 'byName' | 'nameOf' | 'partitionCount'>
@@ -151,10 +151,10 @@ export class NodeAppendService implements AppendService {
 
   /** Its outcome tells whether a key exists, so it needs the permission to read. */
   async #appendIf (owner: SegmentOwner, request: AppendRequest, peer: string): Promise<ShardAppendResult> {
-    const { access, keyConditions } = this.#options
+    const { access, features } = this.#options
     await access.check(peer, 'read', { stream: request.stream })
 
-    return await keyConditions.append(owner, request)
+    return await features.appendIf(owner, request)
   }
 
   /** Returns the error for a frame that was routed by more partitions than this node knows of. */

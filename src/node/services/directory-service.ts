@@ -10,7 +10,6 @@ import type { StreamExistenceCache } from '../../directory/stream-existence-cach
 import { anchorPathOf, SHARDS_MAX } from '../../chain/index.js'
 import { successorOf } from '../../actors/lifecycle/open-proof.js'
 import { listedOf } from '../../actors/sealed/segment-list.js'
-import { ArchivedStore } from '../../features/archive/store/archived-store.js'
 import { holdersOf } from '../../placement/holders.js'
 import { recoveryInSeal } from '../../actors/shard/recovery-in-seal.js'
 import type { Access } from '../../access/access.js'
@@ -253,7 +252,7 @@ export class NodeDirectoryService implements DirectoryService {
       throw new StreamUnavailableError(stream, [])
     }
 
-    const path = store instanceof ArchivedStore
+    const path = 'isCold' in store
       ? await store.pathOf(height + 1, receipt)
       : anchorPathOf(height + 1, receipt, await store.hashTree(), baseHeight)
 
@@ -375,7 +374,7 @@ export class NodeDirectoryService implements DirectoryService {
   async #usedBytes (segment: SegmentId): Promise<number | undefined> {
     try {
       const { store } = await this.#options.shards.readable(segment)
-      return store instanceof ArchivedStore ? undefined : store.usedBytes
+      return 'isCold' in store ? undefined : store.usedBytes
     } catch {
       return undefined // another node may have it
     }

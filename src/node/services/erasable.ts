@@ -2,9 +2,9 @@
  * Checks whether the data of blocks can be erased. The node that receives a request does so before anything is
  * recorded.
  */
-import { bytesEqual, namedBySeal } from '../../chain/index.js'
-import { BlockNotFoundError, InvalidArgumentError, NotErasableError, TrimmedError } from '../../base/errors.js'
-import type { Descriptor, HeightRange } from '../../chain/index.js'
+import { bytesEqual } from '../../chain/index.js'
+import { BlockNotFoundError, NotErasableError, TrimmedError } from '../../base/errors.js'
+import type { HeightRange } from '../../chain/index.js'
 import type { Stream } from '../../client/index.js'
 import type { ProvenChain } from '../../client/admin/erasures.js'
 
@@ -26,36 +26,6 @@ export async function checkErasable (requested: RequestedErasure, stream: Stream
   await stream.erasures.inspect(signal, async (chain, signal) => {
     await checkInChain(requested, chain, signal)
   })
-}
-
-/**
- * Checks that a compaction may remove records from the kept segments below a number.
- *
- * @param descriptor - names the first segment that is kept
- * @throws {InvalidArgumentError} if one of them was written while the stream wasn't erasable
- */
-export async function checkCompactable (
-  stream: Stream,
-  { firstKept }: Descriptor,
-  to: number,
-  signal: AbortSignal
-): Promise<void> {
-  const from = firstKept?.number ?? 0
-  let { descriptor } = await stream.provenSegment(signal, from)
-  for (const { frameBytes } of from < to ? await stream.seals(from, to, signal) : []) {
-    const { descriptor: next } = namedBySeal(stream.id, frameBytes)!
-    if (descriptor.settings.erasable !== true && (next.baseBytes ?? 0) > (descriptor.baseBytes ?? 0)) {
-      throw notCompactable(descriptor)
-    }
-    descriptor = next
-  }
-}
-
-/** Returns the error for a segment with records that aren't erasable. */
-export function notCompactable ({ settings: { name }, baseHeight }: Descriptor): InvalidArgumentError {
-  return new InvalidArgumentError(
-    `${name} can't be compacted, because the records from height ${baseHeight} on were written while it wasn't erasable. Pipe it into a new stream with the setting`
-  )
 }
 
 async function checkInChain (

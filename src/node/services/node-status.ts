@@ -38,7 +38,7 @@ export interface NodeStatusOptions {
   readonly peers: NodePeers
   readonly clock: Clock
   /** the gateway for Kafka clients, if the node has one */
-  readonly kafka?: object | undefined
+  readonly listeners: readonly string[]
 }
 
 export class NodeStatusReader {
@@ -87,7 +87,7 @@ export class NodeStatusReader {
       nowMicros,
       sealed: this.#sealed,
       ...(access.may(caller, 'maintain') ? { tickets: ticketsOf(catalog.state, nowMicros) } : {}),
-      ...(this.#options.kafka == null ? {} : { servesKafka: true }),
+      ...(this.#options.listeners.length === 0 ? {} : { servesKafka: true }),
       shards: [],
       forks: forks.filter(({ first }) => this.mayFind(caller, first)).map(fork => ({
         ...fork,

@@ -20,7 +20,6 @@ import {
   StreamNotFoundError,
   UnknownSegmentError
 } from '../../base/errors.js'
-import { ArchivedStore } from '../../features/archive/store/archived-store.js'
 import { NO_METER } from '../../base/meter.js'
 import { TAIL_EVERY_MS, UNANCHORED_BYTES_MAX } from '../../protocols/read/service.js'
 import type { QuotaError } from '../../base/errors.js'
@@ -33,10 +32,10 @@ import type { Readable } from '../../actors/sealed/readable.js'
 import type { ReadEvent, ReadRequest, ReadService } from '../../protocols/read/service.js'
 import type { Scrubber } from '../../actors/sealed/scrubber.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
-import type { ArchiveReader } from '../../features/archive/store/archived-store.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { CatalogStream } from '../catalog-stream.js'
+import type { ColdReader } from '../../actors/sealed/cold-storage.js'
 
 /** bytes of whole frames to send at a time */
 const PIECE_BYTES = 512 * 1024
@@ -292,14 +291,14 @@ export class NodeReadService implements ReadService {
   }
 
   /** Returns the anchor of the frame that ends at a height. @throws {CorruptSegmentError} */
-  async #anchor (certificate: Certificate, end: Height, reader: ArchiveReader): Promise<Anchor> {
+  async #anchor (certificate: Certificate, end: Height, reader: ColdReader): Promise<Anchor> {
     const { segment } = certificate
     const until = anchorEndOf(end, certificate)
     const blocks: Uint8Array[] = []
     for (let next = end;;) {
       const readable = await this.#options.shards.readable(segment, reader)
       const { store } = readable
-      if (store instanceof ArchivedStore) {
+      if ('isCold' in store) {
         return await store.anchorOf(end)
       }
       if (next >= until) {
@@ -320,7 +319,7 @@ export class NodeReadService implements ReadService {
   }
 
   /** Describes a reader for the archive. Verifying a whole object on its behalf counts against its quota. */
-  #archiveReader (peer: string, stream: StreamId, waitMs: number | undefined): ArchiveReader {
+  #archiveReader (peer: string, stream: StreamId, waitMs: number | undefined): ColdReader {
     const { rates } = this.#options.access
 
     return {
@@ -352,14 +351,14 @@ export class NodeReadService implements ReadService {
     { from }: ReadRequest,
     readable: Readable,
     segment: SegmentId,
-    reader: ArchiveReader
+    reader: ColdReader
   ): Promise<Readable> {
     const load = ({ store }: Readable): Promise<void> | undefined =>
       this.#load(
         segment,
         from.type === 'block'
           ? store.loadBlock(from.hash)
-          : from.type === 'time' && !(store instanceof ArchivedStore)
+          : from.type === 'time' && !('isCold' in store)
           ? store.load(store.header.descriptor.baseHeight, store.end, 1)
           : undefined
       )
@@ -417,7 +416,7 @@ export class NodeReadService implements ReadService {
         if (kept?.number === descriptor.number && descriptor.baseTimestamp >= from.time) {
           throw segments.trimmed(stream)
         }
-        const height = store instanceof ArchivedStore ? await store.findTime(from.time) : store.heightAt(from.time)
+        const height = 'isCold' in store ? await store.findTime(from.time) : store.heightAt(from.time)
         return Math.max(descriptor.baseHeight, (height != null && height < commitEnd ? height : endOrThrow()) - 1)
       }
       case 'block': {
@@ -437,7 +436,7 @@ export class NodeReadService implements ReadService {
     segment: SegmentId,
     request: ReadRequest,
     readable: Readable,
-    reader: ArchiveReader
+    reader: ColdReader
   ): Promise<Height> {
     let height: Height | undefined
     if (!readable.sealed && !request.fresh) {
@@ -501,7 +500,7 @@ export class NodeReadService implements ReadService {
     return listed.segment
   }
 
-  async #readableNow (segment: SegmentId, { stream, fresh }: ReadRequest, reader: ArchiveReader): Promise<Readable> {
+  async #readableNow (segment: SegmentId, { stream, fresh }: ReadRequest, reader: ColdReader): Promise<Readable> {
     const readable = await this.#options.shards.readable(segment, reader)
     const { header } = readable.store
     if (header.stream !== stream) {
@@ -604,7 +603,7 @@ export class NodeReadService implements ReadService {
     }
   }
 
-  async #confirmed (segment: SegmentId, stream: StreamId, reader: ArchiveReader): Promise<Readable> {
+  async #confirmed (segment: SegmentId, stream: StreamId, reader: ColdReader): Promise<Readable> {
     const { shards, addressesOf } = this.#options
     const owner = shards.owner(segment)
     // a certified end is final, and its master may be the only remaining shard

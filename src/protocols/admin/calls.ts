@@ -27,12 +27,6 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
     })
   },
   trimStream: { right: 'trim', need: ({ stream }) => ({ right: 'trim', stream }) },
-  compactStream: { right: 'trim', need: ({ stream }) => ({ right: 'trim', stream }) },
-  holdCompaction: { right: 'observe' },
-  checkCompaction: { right: 'replicate' },
-  tendCompanion: { right: 'replicate' },
-  claimArchive: { right: 'maintain' },
-  archiveReport: { right: 'observe' },
   status: { right: 'describe' },
   scrub: {
     right: 'maintain',
@@ -51,8 +45,7 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   catalogSnapshot: { right: 'observe' },
   introduce: { right: 'maintain' },
   listErasures: { right: 'audit', need: ({ stream }) => ({ right: 'audit', stream }) },
-  stateErased: { right: 'audit', need: ({ stream }) => ({ right: 'audit', stream }) },
-  findCopies: { right: 'erase', need: ({ stream }) => ({ right: 'erase', stream }) }
+  stateErased: { right: 'audit', need: ({ stream }) => ({ right: 'audit', stream }) }
 })
 
 export type AdminService = ServiceOf<typeof ADMIN>

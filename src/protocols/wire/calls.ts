@@ -43,11 +43,11 @@ export interface Calls<Q, A> extends CallsOptions<Q, A>, UnaryProtocol {
 /** The arguments of a call: none if its request has no fields. */
 type Asked<Request> = [Request] extends [void] ? [] : [request: Request]
 
-type Service<Q, A> = {
+export type Service<Q, A> = {
   [Name in NameIn<Q>]: (...asked: [...Asked<FieldOf<Q, Name>>, caller: string]) => Promise<FieldOf<A, Name>>
 }
 
-type Dialer<Q, A> = {
+export type Dialer<Q, A> = {
   [Name in NameIn<Q>]: (
     peer: PeerAddresses,
     ...asked: [...Asked<FieldOf<Q, Name>>, signal: AbortSignal]

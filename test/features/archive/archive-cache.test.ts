@@ -10,9 +10,9 @@ import { systemClock } from '../../../src/base/clock.js'
 import { expectFailure } from './expect-failure.js'
 import { MemoryStore } from './memory-store.js'
 import { footerOf, upload, withFooter } from './objects.js'
-import type { ArchiveReader } from '../../../src/features/archive/store/archived-store.js'
 import type { Clock } from '../../../src/base/clock.js'
 import type { HeightRange } from '../../../src/chain/index.js'
+import type { ColdReader } from '../../../src/actors/sealed/cold-storage.js'
 
 describe('cold reads', () => {
   /** segment 0 has 16 chunks of two frames, with 9 blocks each */
@@ -50,7 +50,7 @@ describe('cold reads', () => {
     cache.close()
   })
 
-  const storeOf = (reader: Partial<ArchiveReader> = {}): ArchivedStore =>
+  const storeOf = (reader: Partial<ColdReader> = {}): ArchivedStore =>
     new ArchivedStore(cache, { ...stream.segments[0]!, seal: stream.seals[0]! }, { peer: 'a', ...reader }, clock)
   const read = async (from: number, segment = storeOf()): Promise<Uint8Array> => {
     await segment.load(from, segment.end)

@@ -5,7 +5,12 @@ import { isTemporary } from '../../../src/features/archive/store/object-store.js
 import { ArchiveUnavailableError, InvalidArgumentError } from '../../../src/base/errors.js'
 import { inParallel } from '../../../src/base/in-parallel.js'
 import { fromText, toText } from '../../../src/chain/index.js'
-import type { ListedObject, ListOptions, ObjectBody, ObjectStore } from '../../../src/features/archive/store/object-store.js'
+import type {
+  ListedObject,
+  ListOptions,
+  ObjectBody,
+  ObjectStore
+} from '../../../src/features/archive/store/object-store.js'
 
 export async function listed (store: ObjectStore, prefix = '', options?: ListOptions): Promise<ListedObject[]> {
   const objects: ListedObject[] = []

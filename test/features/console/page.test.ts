@@ -298,7 +298,10 @@ describe("the console's page", () => {
       ['Node …b is unreachable.', 'CatenaryNodeDown'],
       ['Node …b is unreachable.', 'CatenaryMemberAway']
     ])
-    const alerts = readFileSync(fileURLToPath(new URL('../../../../deploy/grafana/alerts.yml', import.meta.url)), 'utf8')
+    const alerts = readFileSync(
+      fileURLToPath(new URL('../../../../deploy/grafana/alerts.yml', import.meta.url)),
+      'utf8'
+    )
     expect(found.map(({ runbook }) => runbook)).to.include.members(alerts.match(/(?<=alert: )\w+/g)!)
     // the build takes them from there
     const operations = readFileSync(

@@ -10,6 +10,7 @@ import { VerifiedBatch } from '../../../src/client/read/block.js'
 import { countOf } from '../../../src/chain/heights.js'
 import { SUBSCRIBE } from '../../../src/features/groups/protocol/calls.js'
 import { ManualClock } from '../../manual-clock.js'
+import { changedCalls } from '../../client/changed-connector.js'
 import type { Frame } from '../../../src/chain/index.js'
 import type { Run } from '../../../src/chain/heights.js'
 import type {
@@ -19,19 +20,19 @@ import type {
   SettleRequest
 } from '../../../src/features/groups/protocol/service.js'
 import type { MemberOptions } from '../../../src/features/groups/client/member.js'
-import type { NodeConnector } from '../../../src/client/ports.js'
 import type { Subscriber } from '../../../src/features/groups/client/coordinator-link.js'
+import type { CallsByName } from '../../client/changed-connector.js'
 
 const STREAM = `b${'a'.repeat(52)}`
 const PEER = { peerId: 'the coordinator', addresses: [] }
 
-function contextOf (clock: ManualClock, connector: Partial<NodeConnector>): MemberOptions['context'] {
+function contextOf (clock: ManualClock, connector: Partial<CallsByName>): MemberOptions['context'] {
   const metadata = { master: async () => ({ peer: PEER }), suspect: () => {}, nodeHealth: new NodeHealth(clock) }
   const options = { clock, backoff: {}, requestTimeoutMs: 60_000, deadlineMs: 60_000 }
 
   return {
     stream: STREAM,
-    connector,
+    connector: changedCalls(connector),
     metadata,
     options,
     router: new Router(metadata as never, options as never)

@@ -7,12 +7,13 @@ import { Router } from '../../../src/client/routing/router.js'
 import { Member } from '../../../src/features/groups/client/member.js'
 import { VerifiedBatch } from '../../../src/client/read/block.js'
 import { ManualClock } from '../../manual-clock.js'
+import { changedCalls } from '../../client/changed-connector.js'
 import type { BackoffOptions } from '../../../src/base/backoff.js'
 import type { GroupReport } from '../../../src/features/groups/protocol/service.js'
 import type { Run } from '../../../src/chain/heights.js'
 import type { Delivery } from '../../../src/features/groups/client/delivery.js'
 import type { MemberOptions } from '../../../src/features/groups/client/member.js'
-import type { NodeConnector } from '../../../src/client/ports.js'
+import type { CallsByName } from '../../client/changed-connector.js'
 
 const STREAM = `b${'a'.repeat(52)}`
 const SESSION_TIMEOUT_MS = 5_000
@@ -22,7 +23,7 @@ const REQUEST_TIMEOUT_MS = 60_000
 /** @param away - the error of the cache if no node answers */
 function contextOf (
   clock: ManualClock,
-  connector: Partial<NodeConnector>,
+  connector: Partial<CallsByName>,
   { away, backoff = {} }: { readonly away?: Error, readonly backoff?: BackoffOptions } = {}
 ): MemberOptions['context'] {
   const metadata = {
@@ -35,7 +36,7 @@ function contextOf (
 
   return {
     stream: STREAM,
-    connector,
+    connector: changedCalls(connector),
     metadata,
     options,
     router: new Router(metadata as never, options as never)
@@ -54,7 +55,7 @@ describe('a member of a group', () => {
     let subscriptions = 0
     // what becomes of the first block isn't known before the member subscribes again
     const decided = Promise.withResolvers<Run[]>()
-    const connector: Pick<NodeConnector, 'subscribe' | 'settleLeases'> = {
+    const connector: Pick<CallsByName, 'subscribe' | 'settleLeases'> = {
       // it answers no message, as if its node were stalled
       async *subscribe (_peer, _request, signal, listen) {
         subscriptions++
@@ -123,7 +124,7 @@ describe('a member of a group', () => {
       }
       let news = Promise.withResolvers<void>()
       news.resolve()
-      const connector: Pick<NodeConnector, 'subscribe' | 'settleLeases' | 'groupCredit'> = {
+      const connector: Pick<CallsByName, 'subscribe' | 'settleLeases' | 'groupCredit'> = {
         async *subscribe (_peer, _request, signal) {
           for (let lease = 1;; lease++) {
             await unlessAborted(news.promise, signal)
@@ -184,7 +185,7 @@ describe('a member of a group', () => {
   it('leaves blocks to others that it can not read', async () => {
     const clock = new ManualClock()
     const settled: string[] = []
-    const connector: Pick<NodeConnector, 'subscribe' | 'settleLeases' | 'groupCredit'> = {
+    const connector: Pick<CallsByName, 'subscribe' | 'settleLeases' | 'groupCredit'> = {
       async *subscribe (_peer, _request, signal) {
         yield { type: 'leased', lease: 1, fence: 1, deliveries: 1, runs: [{ from: 0, to: 1 }] }
         await unlessAborted(new Promise(() => {}), signal)

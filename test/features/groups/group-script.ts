@@ -5,7 +5,13 @@ import { nextDueMs, step, takeOver, needsSource } from '../../../src/features/gr
 import { heightsOf } from '../../../src/chain/heights.js'
 import { snapshotOf } from '../../../src/features/groups/rules/snapshot.js'
 import type { Run } from '../../../src/chain/heights.js'
-import type { GroupAnswer, GroupCommand, GroupEvent, GroupOrder, SourcePosition } from '../../../src/features/groups/rules/types.js'
+import type {
+  GroupAnswer,
+  GroupCommand,
+  GroupEvent,
+  GroupOrder,
+  SourcePosition
+} from '../../../src/features/groups/rules/types.js'
 import type { Player } from '../../play-scripts.js'
 
 const SOURCE = `b${'a'.repeat(52)}`

@@ -11,11 +11,13 @@ import { VerifiedBatch } from '../../../src/client/read/block.js'
 import { encodeGroupBlock } from '../../../src/features/groups/rules/codec.js'
 import { ManualClock } from '../../manual-clock.js'
 import { patientClock } from '../../patient-clock.js'
+import { changedCalls } from '../../client/changed-connector.js'
 import type { Clock } from '../../../src/base/clock.js'
 import type { Logger } from '../../../src/base/log.js'
 import type { MemberOptions } from '../../../src/features/groups/client/member.js'
 import type { GroupOrder } from '../../../src/features/groups/rules/types.js'
 import type { GroupReport } from '../../../src/features/groups/protocol/service.js'
+import type { CallsByName } from '../../client/changed-connector.js'
 
 const STREAM = `b${'a'.repeat(52)}`
 const HASH = '00'.repeat(32)
@@ -89,7 +91,7 @@ describe('members of a group', () => {
         throw new UnreachableError('the coordinator', 'it is away')
       }
     }
-    const connector: Pick<MemberOptions['context']['connector'], 'subscribe' | 'settleLeases' | 'groupCredit'> = {
+    const connector: Pick<CallsByName, 'subscribe' | 'settleLeases' | 'groupCredit'> = {
       async *subscribe (_peer, { session, blocks }, signal, onOpen) {
         check()
         const connection = new AbortController()
@@ -145,7 +147,7 @@ describe('members of a group', () => {
     const options = { clock, backoff: {}, requestTimeoutMs: DEADLINE_MS, deadlineMs: DEADLINE_MS }
     const context = {
       stream: STREAM,
-      connector,
+      connector: changedCalls(connector),
       metadata,
       options,
       router: new Router(metadata as never, options as never)

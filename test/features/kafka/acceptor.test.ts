@@ -15,7 +15,7 @@ import { ManualClock } from '../../manual-clock.js'
 import { giveUpSignal } from '../../patience.js'
 import type { Socket } from 'node:net'
 import type { AcceptorOptions } from '../../../src/features/kafka/acceptor.js'
-import type { CertificateFiles } from '../../../src/features/kafka/certificate-files.js'
+import type { CertificateFiles } from '../../../src/node/options.js'
 
 const HANDSHAKE_BEGUN = Buffer.of(22, 3, 1)
 

@@ -17,9 +17,10 @@ import type { Filling } from './sample-messages.js'
 
 /** Each line is `API VERSION SIDE FILLING HEX`. Requests have their header, and responses also have their length. */
 const GOLDEN = new Map(
-  readFileSync(join(import.meta.dirname, '../../../../test/fixtures/kafka-messages.txt'), 'utf8').trim().split('\n').map(
-    line => [line.slice(0, line.lastIndexOf(' ')), line.slice(line.lastIndexOf(' ') + 1)]
-  )
+  readFileSync(join(import.meta.dirname, '../../../../test/fixtures/kafka-messages.txt'), 'utf8').trim().split('\n')
+    .map(
+      line => [line.slice(0, line.lastIndexOf(' ')), line.slice(line.lastIndexOf(' ') + 1)]
+    )
 )
 const CORRELATION = 5
 /** The codec ignores the key and the version in a header. This one has no client id. */

@@ -7,7 +7,7 @@ import { ConfigAdmin } from '../../../src/features/kafka/config-admin.js'
 import { DeleteRecords } from '../../../src/features/kafka/delete-records.js'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
 import { Fetch } from '../../../src/features/kafka/fetch.js'
-import { kafkaGateway, STRANGERS_MAX } from '../../../src/features/kafka/gateway.js'
+import { KafkaGateway, STRANGERS_MAX } from '../../../src/features/kafka/gateway.js'
 import { Metadata } from '../../../src/features/kafka/metadata.js'
 import { Produce } from '../../../src/features/kafka/produce.js'
 import { withRecentGrants } from '../../../src/features/kafka/recent-grants.js'
@@ -19,6 +19,7 @@ import { ManualClock } from '../../manual-clock.js'
 import { someId } from '../../protocols/world.js'
 import { askHandler } from './ask.js'
 import { BlockKind, fillFrame, FrameBuilder } from '../../src/chain/index.js'
+import { parseListener } from '../../../src/node/listener.js'
 import type { Socket } from 'node:net'
 import type { ApiName, ResponseOf } from '../../../src/features/kafka/apis.js'
 import type { GatewayRuntime } from '../../../src/features/kafka/runtime.js'
@@ -314,7 +315,7 @@ describe('the Kafka gateway', () => {
 
   it('closes the oldest connection without permissions when there are too many', async () => {
     const [port] = await freePorts(1)
-    const gateway = kafkaGateway([`127.0.0.1:${port}`], undefined).create(runtime)
+    const gateway = new KafkaGateway(runtime, { listeners: [parseListener(`127.0.0.1:${port}`, undefined)] })
     const clients: Socket[] = []
     const expectAnswer = async (client: Socket): Promise<void> => {
       client.write(API_VERSIONS)

@@ -95,7 +95,8 @@ describe('a published log, for tools that know nothing of Catenary', () => {
       this.skip()
     }
     const program = join(shell.cwd, 'verify-log')
-    expect(await runTool('go', ['build', '-o', program, join(ROOT, 'test/features/publish/go/verify-log.go')], { env })).to.deep
+    expect(await runTool('go', ['build', '-o', program, join(ROOT, 'test/features/publish/go/verify-log.go')], { env }))
+      .to.deep
       .equal({ code: 0, text: '' })
     await run('stream create orders')
     await run('append orders', lines(300))

@@ -13,6 +13,7 @@ import { signerOf, verify } from './keys.js'
 import { SimDisk } from './sim-disk.js'
 import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
+import { nodeFeatures } from '../../../src/api/node/features.js'
 import type { Member } from '../../../src/base/members.js'
 import type { SegmentId } from '../../../src/chain/index.js'
 import type { Logger } from '../../../src/base/log.js'
@@ -203,7 +204,6 @@ export class Machine implements SimMachine {
       cluster,
       members: life.members,
       storage,
-      archiveStore: archive?.store,
       signer: signerOf(this.peerId),
       verify,
       clock: process,
@@ -230,9 +230,8 @@ export class Machine implements SimMachine {
         ...(this.isLiar || this.#world.broken.has('trusted-clock') ? { clockApartMaxMs: Infinity } : {}),
         ...(this.#world.profile.moves ? { dropEveryMs: DROP_EVERY_MS } : {})
       },
-      kafka: this.#world.kafka?.(life),
       logger: name => this.#logger(`${process.name} ${name}`)
-    })
+    }, [...nodeFeatures(archive?.store), ...this.#world.kafka == null ? [] : [this.#world.kafka(life)]])
     life.storage = storage
     life.core = core
     core.removed.then(() => {

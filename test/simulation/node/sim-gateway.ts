@@ -10,30 +10,28 @@ import { RequestBudget } from '../../../src/features/kafka/request-budget.js'
 import { TopicAdmin } from '../../../src/features/kafka/topic-admin.js'
 import { Staging } from '../../../src/features/kafka/transactions/staging.js'
 import { TransactionalProducers } from '../../../src/features/kafka/transactions/transactional-producers.js'
+import { gatewayFeature } from '../../../src/features/kafka/feature.js'
 import type { BatchProducer } from '../../../src/features/kafka/batch.js'
 import type { GatewayRuntime } from '../../../src/features/kafka/runtime.js'
 import type { Api } from '../../../src/features/kafka/schema.js'
 import type { Session } from '../../../src/features/kafka/session.js'
-import type { NodeParts } from '../../../src/node/node-parts.js'
 import type { Life } from './world.js'
+import type { Feature } from '../../../src/node/feature.js'
 
 /** the gateways that have started */
 export const GATEWAYS = new WeakMap<Life, SimGateway>()
 
-export function gatewayOf (life: Life): NodeParts['kafka'] {
-  return {
-    addresses: [],
-    create: runtime => {
-      const gateway = new SimGateway(runtime)
-      return {
-        name: gateway.name,
-        start: () => {
-          gateway.start()
-          GATEWAYS.set(life, gateway)
-        }
+export function gatewayOf (life: Life): Feature {
+  return gatewayFeature([], runtime => {
+    const gateway = new SimGateway(runtime)
+    return {
+      name: gateway.name,
+      start: () => {
+        gateway.start()
+        GATEWAYS.set(life, gateway)
       }
     }
-  }
+  })
 }
 
 export class SimGateway {

@@ -5,7 +5,7 @@ import type { DescribedSegment, SegmentId, StreamId } from '../../../src/chain/i
 import type { MemberList } from '../../../src/cluster/member-list.js'
 import type { NodeCore } from '../../../src/node/node-core.js'
 import type { ClusterFile } from '../../../src/node/cluster-file.js'
-import type { NodeParts } from '../../../src/node/node-parts.js'
+import type { Feature } from '../../../src/node/feature.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { DiskStorage } from '../../../src/storage/disk-storage.js'
 import type { Timeline } from '../timeline.js'
@@ -169,7 +169,7 @@ export interface World {
   readonly lives: readonly Life[]
   readonly trace: ((line: string) => void) | undefined
   /** returns what serves Kafka clients on a node @default nothing */
-  readonly kafka?: ((life: Life) => NodeParts['kafka']) | undefined
+  readonly kafka?: ((life: Life) => Feature) | undefined
   /** Returns what a node needs for an archive. @default it has none */
   archiveOf?(machine: SimMachine, life: Life): NodeArchiveParts
   /** Something threw that must not. */

@@ -3,13 +3,14 @@ import { InvalidArgumentError, NotAllowedError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
 import { isHashId } from '../../../chain/index.js'
 import { ARCHIVE_OPTIONS } from '../../../client/options.js'
+import { ARCHIVE } from '../protocol/calls.js'
 import type { StreamId } from '../../../chain/index.js'
-import type { ArchiveReport, ArchiveReportRequest, StreamArchiveReport } from '../../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../../protocols/directory/service.js'
 import type { ClientContext } from '../../../client/client-context.js'
 import type { CallOptions } from '../../../client/options.js'
 import type { CatalogClient } from '../../../client/admin/catalog-client.js'
 import type { NodeReports } from '../../../client/admin/node-reports.js'
+import type { ArchiveReportRequest, ArchiveReport, StreamArchiveReport } from '../protocol/archive.pb.js'
 
 /** limit for a node's answer, in ms: it waits for the store twice */
 const ANSWER_TIMEOUT_MS = 50_000
@@ -102,7 +103,7 @@ export class ClusterArchive {
     checkAll(before, ({ location, problem }) => location == null ? problem : undefined)
     const claim = await this.#ask(
       before[0]!,
-      async (peer, signal) => await this.#context.connector.claimArchive(peer, takeOver, signal),
+      async (peer, signal) => await this.#context.connector.dialer(ARCHIVE).claimArchive(peer, takeOver, signal),
       signal
     )
     const after = await this.#askAll(request, signal)
@@ -169,7 +170,8 @@ export class ClusterArchive {
       const page = async (after?: StreamId): Promise<ArchiveReport> =>
         await this.#ask(
           node,
-          async (peer, signal) => await this.#context.connector.archiveReport(peer, { ...request, after }, signal),
+          async (peer, signal) =>
+            await this.#context.connector.dialer(ARCHIVE).archiveReport(peer, { ...request, after }, signal),
           signal
         )
       try {

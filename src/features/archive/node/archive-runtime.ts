@@ -4,7 +4,6 @@ import { holdersOf } from '../../../placement/holders.js'
 import { tieOf } from '../../../placement/rank.js'
 import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
 import type { ClockCheck } from '../../../actors/maintenance/clock-check.js'
-import type { Eraser } from '../../../actors/maintenance/eraser.js'
 import type { MaintenanceOptions, ShardPeers } from '../../../actors/ports.js'
 import type { Scrubber } from '../../../actors/sealed/scrubber.js'
 import type { SealHistory } from '../../../actors/sealed/seal-history.js'
@@ -38,7 +37,6 @@ export interface ArchiveRuntime {
   readonly sealHistory: SealHistory
   readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'tail' | 'retire' | 'isLocked' | 'unopened'>
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
-  readonly eraser: Pick<Eraser, 'addCopies'>
   readonly peers: Pick<ShardPeers, 'members' | 'isUp'>
   readonly clockCheck: Pick<ClockCheck, 'confirm'>
   readonly verify: VerifySignature

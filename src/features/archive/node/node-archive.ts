@@ -13,8 +13,8 @@ import { LocalCopyRemover } from './local-copy-remover.js'
 import { SegmentObjects } from './segment-objects.js'
 import type { Job } from '../../../actors/runtime/job.js'
 import type { StreamId } from '../../../chain/index.js'
-import type { ArchiveReport, ArchiveReportRequest, StreamArchiveReport } from '../../../protocols/admin/service.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
+import type { ArchiveReportRequest, ArchiveReport, StreamArchiveReport } from '../protocol/archive.pb.js'
 
 /** limit for the requests to the store that one call of an operator causes, in ms */
 const STORE_TIMEOUT_MS = 20_000
@@ -36,7 +36,9 @@ export class NodeArchive {
   readonly name = 'archive'
   readonly #runtime: ArchiveRuntime
   readonly #stop = new AbortController()
-  readonly #parts: { claim: ArchiveClaim, objects: SegmentObjects, sweeper: ArchiveSweeper } | undefined
+  readonly #parts:
+    | { claim: ArchiveClaim, objects: SegmentObjects, sweeper: ArchiveSweeper, eraser: ArchiveEraser }
+    | undefined
   readonly #jobs: readonly Job[] = []
 
   constructor (runtime: ArchiveRuntime) {
@@ -53,7 +55,6 @@ export class NodeArchive {
       meter.gauge(`catenary_archive_${name}`, help, read)
     }
     if (store == null) {
-      runtime.eraser.addCopies(async () => this.#unreachable())
       return
     }
     setMaxListeners(Infinity, this.#stop.signal) // each request adds a listener
@@ -61,8 +62,7 @@ export class NodeArchive {
     const objects = new SegmentObjects(runtime, store, claim, this.#stop.signal)
     const sweeper = new ArchiveSweeper(runtime, store, claim, objects)
     const eraser = new ArchiveEraser(runtime, store, claim, objects, sweeper)
-    runtime.eraser.addCopies(async () => await eraser.left())
-    this.#parts = { claim, objects, sweeper }
+    this.#parts = { claim, objects, sweeper, eraser }
     this.#jobs = [
       new Archiver(runtime, objects),
       new LocalCopyRemover(runtime, claim, objects),
@@ -82,6 +82,11 @@ export class NodeArchive {
     await Promise.all(this.#jobs.map(async job => {
       await job.stop()
     }))
+  }
+
+  /** Names the objects that may have data whose erasure is due, each after the id of its stream. */
+  async left (): Promise<readonly string[]> {
+    return await this.#parts?.eraser.left() ?? this.#unreachable()
   }
 
   get figures (): ArchiveFigures {

@@ -14,6 +14,7 @@ import type { CertifiedSeal, DescribedSegment, Height, HeightRange, VerifySignat
 import type { ProvenChunk } from './archived-segment.js'
 import type { SegmentObject } from './layout.js'
 import type { ObjectStore } from './object-store.js'
+import type { ColdReader, SealedSegment } from '../../../actors/sealed/cold-storage.js'
 
 /** the memory for verified chunks, and for footers */
 const CHUNKS_BYTES_MAX = 64 * 1024 * 1024
@@ -36,17 +37,6 @@ const SEQUENTIAL_MS = 1_000
 const REMEMBERED_MAX = 4096
 
 /** A sealed segment, with a seal that the caller has verified. */
-export interface SealedSegment extends DescribedSegment {
-  readonly seal: CertifiedSeal
-}
-
-/** The reader for whom something is loaded. */
-export interface ColdReader {
-  readonly peer: string
-  /** is called before a whole object is read for it, with its size in bytes; throws if the reader may not */
-  readonly charge?: (bytes: number) => void
-}
-
 export interface ArchiveCacheOptions {
   readonly store: ObjectStore
   readonly verify: VerifySignature

@@ -2,9 +2,10 @@ import { BusyError } from '../../../base/errors.js'
 import { anchorBlocksOf, anchorEndOf, concat, Frame, headersOf } from '../../../chain/index.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Anchor, Certificate, Height, Timestamp } from '../../../chain/index.js'
-import type { FramePlace, ReadableStore } from '../../../storage/segment-store.js'
-import type { ArchiveCache, ColdReader, SealedSegment } from './archive-cache.js'
+import type { FramePlace } from '../../../storage/segment-store.js'
+import type { ArchiveCache } from './archive-cache.js'
 import type { ArchivedSegment } from './archived-segment.js'
+import type { ColdReader, ColdStore, SealedSegment } from '../../../actors/sealed/cold-storage.js'
 
 /** Clients treat a node that is silent for much longer as stalled. */
 const WAIT_MS = 2_000
@@ -16,22 +17,18 @@ export class ArchiveSlowError extends BusyError {
   }
 }
 
-export interface ArchiveReader extends ColdReader {
-  /** how long it waits for a load, in ms @default 2_000 */
-  readonly waitMs?: number | undefined
-}
-
 /**
  * One reader's view of an archived segment, with the reading half of a `SegmentStore`. Its end and its seal are known
  * without the archive. Loads throw `ArchiveSlowError`, `ArchiveUnavailableError` and `ArchiveDamagedError`.
  */
-export class ArchivedStore implements ReadableStore {
+export class ArchivedStore implements ColdStore {
+  readonly isCold = true
   readonly header: SealedSegment
   readonly #cache: ArchiveCache
-  readonly #reader: ArchiveReader
+  readonly #reader: ColdReader
   readonly #clock: Clock
 
-  constructor (cache: ArchiveCache, sealed: SealedSegment, reader: ArchiveReader, clock: Clock) {
+  constructor (cache: ArchiveCache, sealed: SealedSegment, reader: ColdReader, clock: Clock) {
     this.header = sealed
     this.#cache = cache
     this.#reader = reader

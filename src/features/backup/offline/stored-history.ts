@@ -8,7 +8,14 @@ import { firstSegment, namedBySeal } from '../../../chain/index.js'
 import type { SegmentObject } from '../../archive/store/layout.js'
 import type { ObjectStore, StoreOptions } from '../../archive/store/object-store.js'
 import type { ForkOptions } from '../../archive/store/seal-pages.js'
-import type { Certificate, CertifiedSeal, DescribedSegment, Frame, StreamId, VerifySignature } from '../../../chain/index.js'
+import type {
+  Certificate,
+  CertifiedSeal,
+  DescribedSegment,
+  Frame,
+  StreamId,
+  VerifySignature
+} from '../../../chain/index.js'
 
 /** the number of a stream's objects in which its genesis is looked for, if they are damaged */
 const GENESIS_ATTEMPTS = 8

@@ -4,9 +4,10 @@ import { verifiedFramesOf } from '../../archive/store/object-format.js'
 import { BrokenChainError } from '../../../base/errors.js'
 import { anchorPathOf, bytesEqual, concat, FRAME_BYTES_MAX, HashTree } from '../../../chain/index.js'
 import { heightAmong } from '../../archive/store/token-table.js'
-import type { ArchiveCache, SealedSegment } from '../../archive/store/archive-cache.js'
+import type { ArchiveCache } from '../../archive/store/archive-cache.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Certificate, CertifiedSeal, DescribedSegment, Frame, Height, Timestamp } from '../../../chain/index.js'
+import type { SealedSegment } from '../../../actors/sealed/cold-storage.js'
 
 const READER = { peer: '', waitMs: Infinity }
 

@@ -4,6 +4,7 @@ import { withDeadline } from '../../../base/deadline.js'
 import { DeadlineError, UnreachableError } from '../../../base/errors.js'
 import { joined, without } from '../../../chain/heights.js'
 import { Attempts, isRetryableForKnownStream } from '../../../client/routing/attempts.js'
+import { GROUP, SUBSCRIBE } from '../protocol/calls.js'
 import type { Run } from '../../../chain/heights.js'
 import type { GroupPause } from '../rules/types.js'
 import type { SubscriptionEvent, SubscriberMessage, SettledLease } from '../protocol/service.js'
@@ -97,6 +98,7 @@ export class CoordinatorLink {
       const before = new Before(member.parts(), settling())
       try {
         for await (const event of connector.subscribe(
+          SUBSCRIBE,
           peer,
           { stream, session: this.#session, blocks: member.credit },
           subscription.signal,
@@ -146,7 +148,11 @@ export class CoordinatorLink {
     if (!isPosted) {
       const { peer } = await metadata.master(stream, signal)
       await router.ask(peer, async (peer, signal) => {
-        await connector.groupCredit(peer, { stream, session: this.#session, blocks: member.credit }, signal)
+        await connector.dialer(GROUP).groupCredit(
+          peer,
+          { stream, session: this.#session, blocks: member.credit },
+          signal
+        )
       }, signal)
     }
     this.#answered(askedMs)
@@ -198,7 +204,7 @@ export class CoordinatorLink {
     const lost = posted ??
       await router.call(
         { master: stream },
-        async (master, signal) => await connector.settleLeases(master, request, signal),
+        async (master, signal) => await connector.dialer(GROUP).settleLeases(master, request, signal),
         { signal }
       )
     this.#answered(askedMs)

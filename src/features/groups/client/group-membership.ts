@@ -5,6 +5,7 @@ import { createTimeoutMs } from '../../../client/routing/router.js'
 import { DeadLetters } from './dead-letters.js'
 import { SESSION_TIMEOUT_MS } from './group-options.js'
 import { Member } from './member.js'
+import { GROUP } from '../protocol/calls.js'
 import type { Height, CatalogChange } from '../../../chain/index.js'
 import type { GroupPause } from '../rules/types.js'
 import type { GroupReport } from '../protocol/service.js'
@@ -98,7 +99,7 @@ export class GroupMembership implements Membership {
 
     const report = await router.call(
       { anyNodeTo: `make group ${this.name}` },
-      async (peer, signal) => await connector.createGroup(peer, request, signal),
+      async (peer, signal) => await connector.dialer(GROUP).createGroup(peer, request, signal),
       { ...limits, answerMs: createTimeoutMs(this.#source.stream.settings.partitions) }
     )
     this.#checkMade(report)
@@ -212,12 +213,12 @@ export class GroupMembership implements Membership {
       list: async signal =>
         await context.router.call(
           { master: group },
-          async (master, signal) => await context.connector.groupDeadLetters(master, group, signal),
+          async (master, signal) => await context.connector.dialer(GROUP).groupDeadLetters(master, group, signal),
           { signal }
         ),
       settle: async (heights, signal) => {
         await context.router.call({ master: group }, async (master, signal) => {
-          await context.connector.controlGroup(
+          await context.connector.dialer(GROUP).controlGroup(
             master,
             { stream: group, deadLetters: { given: 'copied', heights } },
             signal

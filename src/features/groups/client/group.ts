@@ -7,6 +7,7 @@ import { GroupConsumer, groupName } from './group-consumer.js'
 import { GROUP_OPTIONS, UPDATE_OPTIONS } from './group-options.js'
 import { GroupMembership } from './group-membership.js'
 import { DEAD_LETTERS_MAX } from '../../../chain/pb/options.pb.js'
+import { GROUP } from '../protocol/calls.js'
 import type { Height } from '../../../chain/index.js'
 import type { LookupAnswer } from '../../../protocols/directory/service.js'
 import type { ControlRequest, DeadLetter, GroupMember, GroupReport } from '../protocol/service.js'
@@ -54,7 +55,7 @@ export class Group extends GroupConsumer {
       async (context, signal) =>
         await context.router.call(
           { master: context.stream },
-          async (master, signal) => await context.connector.groupInfo(master, context.stream, signal),
+          async (master, signal) => await context.connector.dialer(GROUP).groupInfo(master, context.stream, signal),
           { signal }
         )
     )
@@ -67,7 +68,7 @@ export class Group extends GroupConsumer {
       async (context, signal) =>
         await context.router.call(
           { master: context.stream },
-          async (master, signal) => await context.connector.groupMembers(master, context.stream, signal),
+          async (master, signal) => await context.connector.dialer(GROUP).groupMembers(master, context.stream, signal),
           { signal }
         )
     )
@@ -80,7 +81,8 @@ export class Group extends GroupConsumer {
       async (context, signal) =>
         await context.router.call(
           { master: context.stream },
-          async (master, signal) => await context.connector.groupDeadLetters(master, context.stream, signal),
+          async (master, signal) =>
+            await context.connector.dialer(GROUP).groupDeadLetters(master, context.stream, signal),
           { signal }
         )
     )
@@ -163,7 +165,7 @@ export class Group extends GroupConsumer {
     await this.#atCoordinator(options, async (context, signal) => {
       const request: ControlRequest = { stream: context.stream, ...what }
       await context.router.call({ master: context.stream }, async (master, signal) => {
-        await context.connector.controlGroup(master, request, signal)
+        await context.connector.dialer(GROUP).controlGroup(master, request, signal)
       }, { signal })
     })
   }

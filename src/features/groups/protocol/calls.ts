@@ -2,7 +2,7 @@
 import { NO_BYTES } from '../../../base/protobuf.js'
 import { defineCalls } from '../../../protocols/wire/calls.js'
 import { CoordinatorMessage, CreditRequest, GroupCall, GroupResult, SubscriberMessage } from './group.pb.js'
-import type { DialerOf, ServiceOf } from '../../../protocols/wire/calls.js'
+import type { ServiceOf } from '../../../protocols/wire/calls.js'
 import type { BidiStream } from '../../../protocols/wire/streaming-rpc.js'
 import type { SubscriptionEvent } from './service.js'
 
@@ -31,7 +31,6 @@ export const GROUP = defineCalls('/catenary/group/1', {
 })
 
 export type GroupService = ServiceOf<typeof GROUP>
-export type GroupDialer = DialerOf<typeof GROUP>
 
 export const SUBSCRIBE: BidiStream<CreditRequest, SubscriptionEvent, SubscriberMessage> = {
   protocol: '/catenary/subscribe/1',

@@ -378,7 +378,7 @@ export class Groups {
     return await withTimeout(clock, INQUIRE_TIMEOUT_MS, undefined, async signal =>
       await client.transactions.callMaster(
         coordinator,
-        async (connector, peer, signal) => await connector.inquireTransaction(peer, { coordinator, id, abort }, signal),
+        async (calls, peer, signal) => await calls.inquireTransaction(peer, { coordinator, id, abort }, signal),
         signal
       ))
   }

@@ -104,7 +104,7 @@ export class Staging {
         (await Promise.all(streams.map(async stream =>
           await client.transactions.callMaster(
             stream,
-            async (connector, peer, signal) => await connector.listTransactions(peer, stream, signal),
+            async (calls, peer, signal) => await calls.listTransactions(peer, stream, signal),
             signal
           )
         ))).flat()
@@ -146,7 +146,7 @@ export class Staging {
     return await withTimeout(clock, CALL_TIMEOUT_MS, undefined, async signal =>
       await client.transactions.callMaster(
         coordinator,
-        async (connector, master, signal) => await connector.stageRecords(master, { coordinator, id, batches }, signal),
+        async (calls, master, signal) => await calls.stageRecords(master, { coordinator, id, batches }, signal),
         signal
       ))
   }

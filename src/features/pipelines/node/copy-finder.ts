@@ -6,7 +6,7 @@ import type { Clock } from '../../../base/clock.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { Client } from '../../../client/index.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
-import type { CopyingPipeline, StreamCopies } from '../../../protocols/admin/service.js'
+import type { StreamCopies, CopyingPipeline } from '../protocol/copies.pb.js'
 
 /** time for reading the checkpoints of all pipelines, in ms: less than a client waits for an answer */
 const READ_TIMEOUT_MS = 4_000

@@ -18,6 +18,7 @@ import { StreamBlock } from '../../../client/read/block.js'
 import { reportInvalidData } from '../../../client/read/invalid-data.js'
 import { Attempts, isRetryable, isRetryableForKnownStream, retryAfterOf } from '../../../client/routing/attempts.js'
 import { dissentersOf } from '../../../client/routing/majority-votes.js'
+import { FIND } from '../protocol/calls.js'
 import type { DescribedSegment, Height } from '../../../chain/index.js'
 import type { FindAnswer } from '../protocol/service.js'
 import type { ReaderContext } from '../../../client/read/read-plan.js'
@@ -250,7 +251,7 @@ export class KeyFinder {
     const request = { stream, key: this.#digest, from, to, limit, newestFirst, fresh, isForwarded: false }
     const answer = await router.ask(
       metadata.peer(node),
-      async (peer, signal) => await connector.find(peer, request, signal),
+      async (peer, signal) => await connector.dialer(FIND).find(peer, request, signal),
       signal
     )
 

@@ -1,8 +1,9 @@
-/** The permission that the call of `find/1` needs. `find.proto` describes it. */
+/** The permissions that the calls of `find/1` and `compaction/1` need. The `.proto` files describe the calls. */
 import { FRAME_BYTES_MAX } from '../../../chain/index.js'
 import { defineCalls } from '../../../protocols/wire/calls.js'
 import { FindCall, FindResult } from './find.pb.js'
-import type { DialerOf, ServiceOf } from '../../../protocols/wire/calls.js'
+import { CompactionCall, CompactionReply } from './compaction.pb.js'
+import type { ServiceOf } from '../../../protocols/wire/calls.js'
 
 export const FIND = defineCalls('/catenary/find/1', {
   between: 'anyone',
@@ -17,4 +18,17 @@ export const FIND = defineCalls('/catenary/find/1', {
 })
 
 export type FindService = ServiceOf<typeof FIND>
-export type FindDialer = DialerOf<typeof FIND>
+
+export const COMPACTION = defineCalls('/catenary/compaction/1', {
+  between: 'anyone',
+  requestBytesMax: 1024,
+  answerBytesMax: 256 * 1024,
+  maxConcurrent: 32,
+  request: CompactionCall,
+  answer: CompactionReply
+}, {
+  compactStream: { right: 'trim', need: ({ stream }) => ({ right: 'trim', stream }) },
+  holdCompaction: { right: 'observe' },
+  checkCompaction: { right: 'replicate' },
+  tendCompanion: { right: 'replicate' }
+})

@@ -3,7 +3,14 @@
  * expired. Records without a key survive, and so does a tombstone that is the last record of all: Kafka clients that
  * never receive the last offset don't reach the end.
  */
-import { BlockCursor, encodeSurvivor, isTombstone, keyOfRecord, Survivor, survivorBytesOf } from '../../../chain/index.js'
+import {
+  BlockCursor,
+  encodeSurvivor,
+  isTombstone,
+  keyOfRecord,
+  Survivor,
+  survivorBytesOf
+} from '../../../chain/index.js'
 import { allocate } from '../../../chain/native.js'
 import { KeyTable } from './key-table.js'
 import type { CompactionPlan, Frame, Height } from '../../../chain/index.js'

@@ -21,14 +21,15 @@ import { abortSignal, Options, shown } from '../../../base/options.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
 import { CREATE_TIMEOUT_MS } from '../../../client/routing/router.js'
 import { Transaction } from './transaction.js'
+import { TRANSACTION } from '../protocol/calls.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { StreamSummary } from '../../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../../protocols/directory/service.js'
-import type { TransactionDialer } from '../protocol/calls.js'
 import type { TransactionNumber, TransactionReport } from '../protocol/transaction.pb.js'
 import type { ClientContext } from '../../../client/client-context.js'
 import type { CallOptions } from '../../../client/options.js'
 import type { CallLimits } from '../../../client/routing/router.js'
+import type { DialerOf } from '../../../protocols/wire/calls.js'
 
 /** transactions that a client sends concurrently, each under a name of its own; the others wait */
 const NAMES_MAX = 16
@@ -52,7 +53,11 @@ export interface TransactionResult {
 }
 
 /** @internal */
-export type MasterCall<T> = (connector: TransactionDialer, peer: PeerAddresses, signal: AbortSignal) => Promise<T>
+export type MasterCall<T> = (
+  calls: DialerOf<typeof TRANSACTION>,
+  peer: PeerAddresses,
+  signal: AbortSignal
+) => Promise<T>
 
 /** A coordinator recognizes a repeat by the name and the number of the call. */
 interface Name {
@@ -89,7 +94,7 @@ export class Transactions {
     const lists = await Promise.all(streams.map(async ({ stream }) =>
       await this.callMaster(
         stream,
-        async (connector, peer, signal) => await connector.listTransactions(peer, stream, signal),
+        async (calls, peer, signal) => await calls.listTransactions(peer, stream, signal),
         signal
       )
     ))
@@ -112,8 +117,8 @@ export class Transactions {
     if (coordinator == null) {
       throw new InvalidArgumentError(`${id} has no open transaction`)
     }
-    await this.callMaster(coordinator, async (connector, peer, signal) => {
-      await connector.abortTransaction(peer, { coordinator, id }, signal)
+    await this.callMaster(coordinator, async (calls, peer, signal) => {
+      await calls.abortTransaction(peer, { coordinator, id }, signal)
     }, signal)
   }
 
@@ -143,7 +148,11 @@ export class Transactions {
     return await calls.run(
       signal,
       async signal =>
-        await router.call({ master: stream }, async (peer, signal) => await call(connector, peer, signal), { signal })
+        await router.call(
+          { master: stream },
+          async (peer, signal) => await call(connector.dialer(TRANSACTION), peer, signal),
+          { signal }
+        )
     )
   }
 
@@ -177,7 +186,7 @@ export class Transactions {
       inDoubt++
       try {
         const request = { coordinator, name, call, targets, acks: tx.acks, since }
-        return await connector.commitTransaction(peer, request, signal)
+        return await connector.dialer(TRANSACTION).commitTransaction(peer, request, signal)
       } catch (err) {
         inDoubt -= Number(isRefusal(err))
         if (err instanceof ProducerForgottenError && inDoubt === 0) {
@@ -223,7 +232,7 @@ export class Transactions {
     if (known != null && atMs - known.atMs < MARK_MS) {
       return known.since
     }
-    const since = await connector.nextTransaction(peer, coordinator, signal)
+    const since = await connector.dialer(TRANSACTION).nextTransaction(peer, coordinator, signal)
     this.#marks.set(coordinator, { since, atMs })
 
     return since
@@ -234,7 +243,7 @@ export class Transactions {
     const stream = this.#coordinators.get(number) ?? await calls.run(signal, async signal =>
       await router.call(
         { anyNodeTo: 'find the coordinator of transactions' },
-        async (peer, signal) => await connector.findCoordinator(peer, number, signal),
+        async (peer, signal) => await connector.dialer(TRANSACTION).findCoordinator(peer, number, signal),
         { signal, answerMs: CREATE_TIMEOUT_MS }
       ))
     this.#coordinators.set(number, stream)

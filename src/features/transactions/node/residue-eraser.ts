@@ -9,7 +9,6 @@ import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
 import type { SealedSegments } from '../../../actors/sealed/sealed-segments.js'
 import type { SegmentList } from '../../../actors/sealed/segment-list.js'
 import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
-import type { Eraser } from '../../../actors/maintenance/eraser.js'
 import type { Trimmer } from '../../../actors/maintenance/trimmer.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Events } from '../../../base/events.js'
@@ -30,7 +29,6 @@ export interface ResidueEraserOptions {
   readonly segments: Pick<SegmentList, 'get'>
   readonly shards: Pick<ShardManager, 'owners'>
   readonly trimmer: Pick<Trimmer, 'removeTrimmed'>
-  readonly eraser: Pick<Eraser, 'addCopies'>
   readonly events: Pick<Events<{ 'erasure:due': unknown, 'segment:held': { readonly segment: SegmentId } }>, 'on'>
   readonly clock: Clock
   readonly log: Logger
@@ -45,9 +43,6 @@ export class ResidueEraser extends Job {
   constructor (options: ResidueEraserOptions) {
     super('staged records', LOOK_EVERY_MS, options)
     this.#options = options
-    options.eraser.addCopies(async () =>
-      (await this.#left()).flatMap(({ named, targets }) => targets.map(target => `${target}/copies in ${named.name}`))
-    )
     options.events.on('erasure:due', () => {
       this.wake()
     })
@@ -59,6 +54,13 @@ export class ResidueEraser extends Job {
         })
       }
     })
+  }
+
+  /** Names the staged records that may have data whose erasure is due, each after the id of its target. */
+  async left (): Promise<string[]> {
+    return (await this.#left()).flatMap(({ named, targets }) =>
+      targets.map(target => `${target}/copies in ${named.name}`)
+    )
   }
 
   protected async run (): Promise<void> {
@@ -86,7 +88,7 @@ export class ResidueEraser extends Job {
       const part = (await this.#oldestSegments()).has(coordinator)
         ? await client.transactions.callMaster(
           coordinator,
-          async (connector, peer, signal) => await connector.cleanCoordinator(peer, { coordinator, asOf }, signal),
+          async (calls, peer, signal) => await calls.cleanCoordinator(peer, { coordinator, asOf }, signal),
           this.signal
         )
         : { asOf, from: Infinity }

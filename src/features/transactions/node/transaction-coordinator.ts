@@ -12,6 +12,7 @@ import { idOfKey, TransactionState } from '../rules/transaction-state.js'
 import { CoordinatorTargets } from './coordinator-targets.js'
 import { ReservedBlocks } from './reserved-blocks.js'
 import { TargetWriter } from './target-writer.js'
+import { TRANSACTION } from '../protocol/calls.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/log.js'
 import type { Counter } from '../../../base/meter.js'
@@ -103,7 +104,7 @@ export class TransactionCoordinator implements Coordinating {
     this.targets = new CoordinatorTargets(
       this,
       async target =>
-        await this.#call(target, async (connector, peer, signal) => await connector.checkTarget(peer, target, signal))
+        await this.#call(target, async (calls, peer, signal) => await calls.checkTarget(peer, target, signal))
     )
     const firstOf = ({ key }: Unfinished): number => this.state.get(key)!.firstSequence
     const decided = [...this.state.unfinished.values()].filter(({ key }) => this.state.get(key)!.phase === 'decided')
@@ -238,8 +239,8 @@ export class TransactionCoordinator implements Coordinating {
 
   /** Rejects with a `LeaseLostError` unless all of these blocks are still to be handled. */
   async checkUnhandled (acks: GroupAcks): Promise<void> {
-    await this.#call(acks.group, async (connector, peer, signal) => {
-      await connector.checkUnhandled(peer, acks, signal)
+    await this.#call(acks.group, async (calls, peer, signal) => {
+      await calls.checkUnhandled(peer, acks, signal)
     })
   }
 
@@ -307,8 +308,8 @@ export class TransactionCoordinator implements Coordinating {
         const stream = await findStream(streamName)
         const request = { group, id: idOfKey(key), transaction: { writer: this.state.self.producer, number } }
         if (stream != null) {
-          await this.#call(stream, async (connector, peer, signal) => {
-            await connector.commitOffsets(peer, { ...request, stream }, signal)
+          await this.#call(stream, async (calls, peer, signal) => {
+            await calls.commitOffsets(peer, { ...request, stream }, signal)
           })
         }
       })
@@ -316,8 +317,8 @@ export class TransactionCoordinator implements Coordinating {
     if (acks != null) {
       await this.#untilDone(transaction, catalog.nameOf(acks.group) ?? acks.group, async () => {
         if (catalog.whyGone(acks.group) == null) {
-          await this.#call(acks.group, async (connector, peer, signal) => {
-            await connector.acknowledgeBlocks(peer, acks, signal)
+          await this.#call(acks.group, async (calls, peer, signal) => {
+            await calls.acknowledgeBlocks(peer, acks, signal)
           })
         }
       })

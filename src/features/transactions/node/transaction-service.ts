@@ -294,7 +294,7 @@ export class NodeTransactionService implements TransactionService {
    *
    * @throws {NotMasterError} if this node wasn't the stream's master throughout
    */
-  async closingFor (target: StreamId, lock: () => Promise<void>): Promise<void> {
+  async closingFor<T> (target: StreamId, lock: () => Promise<T>): Promise<T> {
     const { shards } = this.#options
     const { segment, epoch } = shards.tail(target) ?? {}
     this.#locking.add(target)
@@ -303,10 +303,12 @@ export class NodeTransactionService implements TransactionService {
     if (owner?.segment !== segment || owner?.epoch !== epoch) {
       throw new NotMasterError(target)
     }
-    await lock()
+    const result = await lock()
     if (shards.isLocked(target)) {
       this.#locking.delete(target)
     }
+
+    return result
   }
 
   /** Makes the coordinators ask for a stream's format again. One that doesn't answer does so within a few seconds. */

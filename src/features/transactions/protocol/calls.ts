@@ -1,7 +1,7 @@
 /** The permissions that the calls of `transaction/1` need. `transaction.proto` describes the calls. */
 import { defineCalls } from '../../../protocols/wire/calls.js'
 import { TransactionCall, TransactionResult } from './transaction.pb.js'
-import type { DialerOf, ServiceOf } from '../../../protocols/wire/calls.js'
+import type { ServiceOf } from '../../../protocols/wire/calls.js'
 
 export const TRANSACTION = defineCalls('/catenary/transaction/1', {
   between: 'anyone',
@@ -30,4 +30,3 @@ export const TRANSACTION = defineCalls('/catenary/transaction/1', {
 })
 
 export type TransactionService = ServiceOf<typeof TRANSACTION>
-export type TransactionDialer = DialerOf<typeof TRANSACTION>

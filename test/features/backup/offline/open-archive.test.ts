@@ -23,7 +23,11 @@ import { keyOf, SignedStream } from '../../../chain/signed-stream.js'
 import { collect } from '../../../client/support.js'
 import type { ObjectStore } from '../../../../src/features/archive/store/object-store.js'
 import type { CertifiedSeal } from '../../../../src/chain/index.js'
-import type { ArchivedReadOptions, ArchivedStream, OpenArchiveOptions } from '../../../../src/features/backup/offline/index.js'
+import type {
+  ArchivedReadOptions,
+  ArchivedStream,
+  OpenArchiveOptions
+} from '../../../../src/features/backup/offline/index.js'
 
 describe('an archive without a cluster', () => {
   /** six sealed segments of 20 data blocks each, whose texts are their heights. A page has the first four seals */

@@ -1,8 +1,15 @@
 import { CompactionError } from '../../../../base/errors.js'
-import { BlockKind, bytesEqual, decodeCompanionBlock, decodeDescriptor, hashToId, idToHash } from '../../../../chain/index.js'
+import {
+  BlockKind,
+  bytesEqual,
+  decodeCompanionBlock,
+  decodeDescriptor,
+  hashToId,
+  idToHash
+} from '../../../../chain/index.js'
 import { audit } from '../../rules/audit.js'
 import { Marks } from '../../rules/marks.js'
-import { checkCompactable } from '../../../../node/services/erasable.js'
+import { checkCompactable } from '../table-rules.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { CompactionPlan, DescribedSegment, Frame, GenerationManifest, Height } from '../../../../chain/index.js'
 import type { Stream } from '../../../../client/index.js'

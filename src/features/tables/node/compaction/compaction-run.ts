@@ -17,6 +17,7 @@ import { generationOf } from '../../rules/audit.js'
 import { expiredAt } from '../../rules/schedule.js'
 import { companionSettings, plansIn } from './companion.js'
 import { CompactionJob, entryAt } from './compaction-job.js'
+import { COMPACTION } from '../../protocol/calls.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
@@ -56,7 +57,8 @@ export interface CompactionRunOptions {
   readonly shards: Pick<ShardManager, 'tail' | 'untilSealIsKnown'>
   readonly catalog: Pick<CatalogActor, 'byName'>
   readonly creator: Pick<StreamCreator, 'createCompanion'>
-  readonly peers: Pick<NodePeers, 'checkCompaction' | 'room' | 'isUp'>
+  readonly peers: Pick<NodePeers, 'room' | 'isUp'>
+  readonly addressesOf: (peer: string) => readonly string[]
   readonly client: Client
   readonly clock: Clock
 }
@@ -305,7 +307,9 @@ export class CompactionRun {
           clock,
           REQUEST_MS,
           limit,
-          async signal => await peers.checkCompaction(peerId, request, signal)
+          async signal =>
+            await this.#options.client.context.connector.dialer(COMPACTION)
+              .checkCompaction({ peerId, addresses: this.#options.addressesOf(peerId) }, request, signal)
         )
         if (vote != null && !await verify(peerId, voteBytes(this.#base, generation, incarnation), vote.signature)) {
           throw new CompactionError('it has voted for another result')

@@ -11,8 +11,8 @@ import type { Clock } from '../../../../base/clock.js'
 import type { CompactionPlan, Descriptor, ShardSignature, Signer, StreamId } from '../../../../chain/index.js'
 import type { Client } from '../../../../client/index.js'
 import type { CatalogActor } from '../../../../cluster/catalog.js'
-import type { CheckCompactionRequest } from '../../../../protocols/admin/service.js'
 import type { CatalogStream } from '../../../../node/catalog-stream.js'
+import type { CheckCompactionRequest } from '../../protocol/compaction.pb.js'
 
 /** how far the master's clock may be ahead, in ms: the voter waits until its own clock agrees with the plan */
 const CLOCK_APART_MS = 60_000

@@ -1,6 +1,12 @@
 /** Compacts the streams that this node masters, one at a time, when that is due or a client asks for it. */
 import { Job } from '../../../../actors/runtime/job.js'
-import { BusyError, CompactionError, InvalidArgumentError, isTemporary, NotMasterError } from '../../../../base/errors.js'
+import {
+  BusyError,
+  CompactionError,
+  InvalidArgumentError,
+  isTemporary,
+  NotMasterError
+} from '../../../../base/errors.js'
 import { companionName, firstKeptBy, SealReason, toHex } from '../../../../chain/index.js'
 import { decide, hasExpired, overdueMs } from '../../rules/schedule.js'
 import { hasData } from '../../../../node/services/stream-changes.js'
@@ -15,9 +21,9 @@ import type { Logger } from '../../../../base/log.js'
 import type { Counter, Meter } from '../../../../base/meter.js'
 import type { CheckedGeneration, Height, StreamId } from '../../../../chain/index.js'
 import type { DirtyPart, DirtySegment } from '../../rules/schedule.js'
-import type { CompactionResult } from '../../../../protocols/admin/service.js'
 import type { Storage } from '../../../../storage/segment-store.js'
 import type { CompactionOrder, CompactionRunOptions } from './compaction-run.js'
+import type { CompactionResult } from '../../protocol/compaction.pb.js'
 
 const LOOK_EVERY_MS = 10_000
 /** minimum and maximum pause after a failure, in ms; it doubles each time */

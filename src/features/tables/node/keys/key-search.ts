@@ -21,6 +21,7 @@ import { holdersOf } from '../../../../placement/holders.js'
 import { fingerprintOf } from '../../protocol/service.js'
 import { hasKeyDigest } from './record-key.js'
 import { listedOf } from '../../../../actors/sealed/segment-list.js'
+import { FIND } from '../../protocol/calls.js'
 import type { Scrubber } from '../../../../actors/sealed/scrubber.js'
 import type { SealedSegments } from '../../../../actors/sealed/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../../../../actors/sealed/segment-list.js'
@@ -436,7 +437,7 @@ export class KeySearch {
         await votes.take({
           shards: holders.map(peerId => ({ peerId })),
           ask: async peerId => {
-            const found = await connector.find(metadata.peer(peerId), request, signal)
+            const found = await connector.dialer(FIND).find(metadata.peer(peerId), request, signal)
             if (found.horizon > from) {
               throw new BusyError(`Stream ${stream} was trimmed`)
             }

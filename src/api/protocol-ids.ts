@@ -5,8 +5,11 @@
 export const PROTOCOLS: readonly string[] = [
   '/catenary/admin/1',
   '/catenary/append/1',
+  '/catenary/archive/1',
   '/catenary/subscribe/1',
   '/catenary/bootstrap/1',
+  '/catenary/compaction/1',
+  '/catenary/copies/1',
   '/catenary/copy/1',
   '/catenary/directory/1',
   '/catenary/find/1',

@@ -1,6 +1,6 @@
 /** The addresses at which a node serves Kafka clients. */
 import { isIP } from 'node:net'
-import { InvalidArgumentError } from '../../base/errors.js'
+import { InvalidArgumentError } from '../base/errors.js'
 
 export interface Listener {
   readonly host: string

@@ -1,0 +1,33 @@
+/** The port through which a node reads archived segments. */
+import type { Anchor, Certificate, CertifiedSeal, DescribedSegment, Height, Timestamp } from '../../chain/index.js'
+import type { ReadableStore } from '../../storage/segment-store.js'
+
+export interface SealedSegment extends DescribedSegment {
+  readonly seal: CertifiedSeal
+}
+
+/** The reader for which something is loaded. */
+export interface ColdReader {
+  readonly peer: string
+  /** is called before a whole object is read for it, with its size in bytes; throws if the reader may not */
+  readonly charge?: (bytes: number) => void
+  /** how long it waits for a load, in ms @default 2_000 */
+  readonly waitMs?: number | undefined
+}
+
+/** One reader's view of a sealed segment of which this node has no file. */
+export interface ColdStore extends ReadableStore {
+  readonly isCold: true
+  /** Returns the height of the first block at or after a time; undefined if there is none. */
+  findTime(time: Timestamp): Promise<Height | undefined>
+  /** Returns the path of the anchor of the block below `end`, to the seal's certificate or an earlier receipt. */
+  pathOf(end: Height, receipt: Certificate): Promise<Uint8Array[]>
+  /** Returns the anchor of the frame that ends at a height. */
+  anchorOf(end: Height): Promise<Anchor>
+}
+
+export interface ColdStorage {
+  open(segment: SealedSegment, reader: ColdReader): ColdStore
+  /** Returns some consecutive seals, starting with that of this segment. They aren't verified. */
+  seals(from: DescribedSegment, signal: AbortSignal): Promise<readonly CertifiedSeal[]>
+}

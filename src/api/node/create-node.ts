@@ -1,0 +1,25 @@
+import { openStore } from '../../features/archive/store/open-store.js'
+import { checkNodeOptions, startNode } from '../../node/node.js'
+import { nodeFeatures } from './features.js'
+import type { Node } from '../../node/node.js'
+import type { NodeOptions } from '../../node/options.js'
+
+/**
+ * Starts a node; resolves when it serves requests.
+ *
+ * @throws {InvalidArgumentError} naming the invalid option, or the address that it can't listen on
+ * @throws {WrongDirectoryError} if the directory belongs to another cluster or node, or was never initialised
+ * @throws {DirectoryLockedError} if another process uses the directory
+ */
+export async function createNode (options: NodeOptions): Promise<Node> {
+  const checked = checkNodeOptions(options)
+  const { archive, data, kafka = [], console } = checked
+  const archiveStore = archive == null ? undefined : openStore(archive, { dataDir: data })
+
+  // the last two are loaded only if they are used, which shortens a start
+  return await startNode(checked, async announced => [
+    ...nodeFeatures(archiveStore),
+    ...console == null ? [] : [(await import('../../features/console/feature.js')).webConsole(console, checked)],
+    ...kafka.length === 0 ? [] : [(await import('../../features/kafka/feature.js')).kafka(checked, announced)]
+  ])
+}

@@ -1,0 +1,22 @@
+import { archive } from '../../features/archive/feature.js'
+import { groups } from '../../features/groups/feature.js'
+import { pipelines } from '../../features/pipelines/feature.js'
+import { tables } from '../../features/tables/feature.js'
+import { transactions } from '../../features/transactions/feature.js'
+import type { ObjectStore } from '../../features/archive/store/object-store.js'
+import type { Feature } from '../../node/feature.js'
+
+/**
+ * Returns the features that every node has, each after those that it uses.
+ *
+ * @param archiveStore - the store of the cluster's archive, which the node closes
+ */
+export function nodeFeatures (archiveStore: ObjectStore | undefined): Feature[] {
+  return [
+    pipelines,
+    groups,
+    transactions,
+    tables,
+    archive(archiveStore)
+  ]
+}

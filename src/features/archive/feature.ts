@@ -1,0 +1,53 @@
+import { InvalidArgumentError } from '../../base/errors.js'
+import { served } from '../../node/served.js'
+import { ColdArchive } from './node/cold-archive.js'
+import { NodeArchive } from './node/node-archive.js'
+import { ARCHIVE } from './protocol/calls.js'
+import { countedStore } from './store/counted-store.js'
+import type { StreamId } from '../../chain/index.js'
+import type { Core, Feature } from '../../node/feature.js'
+import type { ObjectStore } from './store/object-store.js'
+
+/** @param store - undefined on a node without `--archive`, which still reports that, and keeps the archive's rules */
+export function archive (store: ObjectStore | undefined): Feature {
+  return {
+    name: 'archive',
+    create (core) {
+      const runtime = { ...core, archiveStore: store && countedStore(store, core.meter) }
+      const coldStorage = runtime.archiveStore && new ColdArchive(runtime, runtime.archiveStore)
+      const archiving = new NodeArchive(runtime)
+
+      return {
+        services: [...coldStorage == null ? [] : [coldStorage], archiving],
+        protocols: [served(ARCHIVE, {
+          claimArchive: async takeOver => await archiving.claim(takeOver),
+          archiveReport: async request => await archiving.report(request)
+        })],
+        rules: {
+          async change ({ stream, descriptor: { settings } }, asked, apply) {
+            if (asked.type === 'settings' && asked.change.keyIndex === true && settings.keyIndex !== true) {
+              await checkNotArchived(core, stream)
+            }
+            return await apply()
+          }
+        },
+        copies: archiving,
+        coldStorage
+      }
+    }
+  }
+}
+
+/** @throws {InvalidArgumentError} if the stream has archived segments: a key index needs them on the nodes */
+async function checkNotArchived ({ catalog, catalogStream, segments }: Core, stream: StreamId): Promise<void> {
+  if (catalog.archive.claims.length > 0) {
+    await catalogStream.catchUp()
+  }
+  if (catalog.archivedBelow(stream) > (segments.firstKept(stream)?.number ?? 0)) {
+    throw new InvalidArgumentError(
+      `${
+        catalog.nameOf(stream)
+      } can't have a key index or be compacted, because it has archived segments. Pipe it into a new stream with the setting`
+    )
+  }
+}

@@ -1,0 +1,19 @@
+import { parseHttpAddress } from '../../observe/http-address.js'
+import { NodeConsole } from './node-console.js'
+import type { Feature } from '../../node/feature.js'
+import type { NodeOptions } from '../../node/options.js'
+
+/** @param address - where the page is served, as in the option `console` */
+export function webConsole (
+  address: string,
+  { consoleHosts: names = [], consoleDashboard: dashboard }: Pick<NodeOptions, 'consoleHosts' | 'consoleDashboard'>
+): Feature {
+  return {
+    name: 'console',
+    create: core => ({
+      services: [new NodeConsole(core, { ...parseHttpAddress(address)!, names, dashboard })],
+      protocols: [],
+      copies: 'none'
+    })
+  }
+}

@@ -1,0 +1,34 @@
+import { served, servedStream } from '../../node/served.js'
+import { GroupMonitor } from './node/group-monitor.js'
+import { NodeGroupService } from './node/group-service.js'
+import { missedDeletes } from './node/group-source.js'
+import { GROUP, SUBSCRIBE } from './protocol/calls.js'
+import type { Feature, NodeFeature } from '../../node/feature.js'
+import type { CommittedPosition } from './rules/types.js'
+
+export interface GroupsFeature extends NodeFeature {
+  readonly group: NodeGroupService
+  /** other features add functions that return the positions of their own groups, for the metrics */
+  readonly positions: Set<() => Iterable<CommittedPosition>>
+}
+
+export const groups: Feature<GroupsFeature> = {
+  name: 'groups',
+  create (core) {
+    const group = new NodeGroupService(core)
+    const positions: GroupsFeature['positions'] = new Set()
+    missedDeletes(core.meter) // so that an alert sees its first increase
+
+    return {
+      group,
+      positions,
+      services: [
+        { name: 'groups', stop: async () => await group.stop() },
+        new GroupMonitor({ ...core, services: { ...core.services, group }, positions })
+      ],
+      protocols: [served(GROUP, group), servedStream(SUBSCRIBE, (...asked) => group.subscribe(...asked))],
+      // the reason of a dead letter is encrypted with a key that the erasure of its block destroys
+      copies: 'none'
+    }
+  }
+}

@@ -1,0 +1,21 @@
+import { served } from '../../node/served.js'
+import { CopyFinder } from './node/copy-finder.js'
+import { COPIES } from './protocol/calls.js'
+import type { Feature } from '../../node/feature.js'
+
+/** Pipelines run in clients. A node only finds them for an erasure. */
+export const pipelines: Feature = {
+  name: 'pipelines',
+  create (core) {
+    const finder = new CopyFinder(core)
+    const copies = served(COPIES, {
+      async findCopies ({ stream }) {
+        await core.catalogStream.catchUp()
+        return await finder.copiesOf(stream)
+      }
+    })
+
+    // a pipeline's copies are blocks of its target, which are erased there
+    return { services: [], protocols: [copies], copies: 'none' }
+  }
+}

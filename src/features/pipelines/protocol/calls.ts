@@ -1,0 +1,14 @@
+/** The permissions that the calls of `copies/1` need. `copies.proto` describes the calls. */
+import { defineCalls } from '../../../protocols/wire/calls.js'
+import { CopiesCall, CopiesReply } from './copies.pb.js'
+
+export const COPIES = defineCalls('/catenary/copies/1', {
+  between: 'anyone',
+  requestBytesMax: 1024,
+  answerBytesMax: 16 * 1024 * 1024,
+  maxConcurrent: 32,
+  request: CopiesCall,
+  answer: CopiesReply
+}, {
+  findCopies: { right: 'erase', need: ({ stream }) => ({ right: 'erase', stream }) }
+})

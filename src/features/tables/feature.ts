@@ -1,0 +1,54 @@
+import { served } from '../../node/served.js'
+import { masteredOwner } from '../../node/services/mastered-owner.js'
+import { CompactionVoter } from './node/compaction/compaction-voter.js'
+import { Compactor } from './node/compaction/compactor.js'
+import { tendCompanion } from './node/compaction/companion.js'
+import { NodeFindService } from './node/keys/find-service.js'
+import { KeyConditions } from './node/keys/key-conditions.js'
+import { KeyIndexer } from './node/keys/key-indexer.js'
+import { KeySearch } from './node/keys/key-search.js'
+import { checkTableSettings } from './node/table-rules.js'
+import { COMPACTION, FIND } from './protocol/calls.js'
+import type { Feature } from '../../node/feature.js'
+
+export const tables: Feature = {
+  name: 'tables',
+  create (core) {
+    const keyIndexer = new KeyIndexer(core)
+    const keySearch = new KeySearch({ ...core, keyIndexer })
+    const conditions = new KeyConditions({ ...core, keyIndexer, keySearch })
+    const compactor = new Compactor(core)
+    const voter = new CompactionVoter(core)
+
+    return {
+      services: [keyIndexer, voter, compactor],
+      protocols: [
+        served(FIND, new NodeFindService({ ...core, keySearch })),
+        served(COMPACTION, {
+          compactStream: async ({ stream, nonce }, caller) =>
+            await compactor.compact(await masteredOwner(core, stream, caller, 'compacted'), nonce),
+          holdCompaction: async ({ stream, release }, caller) => {
+            compactor.hold(await masteredOwner(core, stream, caller, 'compacted'), caller, release)
+          },
+          checkCompaction: async request => await voter.vote(request),
+          tendCompanion: async ({ stream, beforePlan }, caller) => {
+            const owner = await masteredOwner(core, stream, caller, 'trimmed')
+            await tendCompanion(owner, beforePlan, core)
+            await core.shards.untilSealIsKnown(owner)
+          }
+        })
+      ],
+      rules: {
+        async change (owner, asked, apply) {
+          if (asked.type === 'settings') {
+            await checkTableSettings(core, owner, asked.change)
+          }
+          return await apply()
+        },
+        appendIf: async (owner, request) => await conditions.append(owner, request)
+      },
+      // the core erases survivors and key indexes together with the segments that have them
+      copies: 'none'
+    }
+  }
+}

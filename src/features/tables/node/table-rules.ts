@@ -1,0 +1,63 @@
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { namedBySeal } from '../../../chain/index.js'
+import { hasGrown } from '../../../cluster/state/partitions.js'
+import { changedSettings, hasData } from '../../../node/services/stream-changes.js'
+import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
+import type { Descriptor } from '../../../chain/index.js'
+import type { Stream } from '../../../client/index.js'
+import type { Core } from '../../../node/feature.js'
+import type { SettingsChange } from '../../../protocols/admin/service.js'
+
+const SEALS_TIMEOUT_MS = 15_000
+
+/** @throws {InvalidArgumentError} if the stream can't get the key index or the compaction that the change asks for */
+export async function checkTableSettings (
+  { catalog, client, clock }: Pick<Core, 'catalog' | 'client' | 'clock'>,
+  owner: SegmentOwner,
+  change: SettingsChange
+): Promise<void> {
+  const { stream, descriptor } = owner
+  const named = catalog.byStream(stream)
+  if (change.keyIndex === true && named != null && hasGrown(catalog.allStreams, named)) {
+    throw new InvalidArgumentError(
+      `${named.name} can't have a key index, because partitions were added, so the records of a key may be in several. Pipe it into a new stream with the setting`
+    )
+  }
+  if (changedSettings(descriptor, change).compact != null && descriptor.settings.compact == null) {
+    const signal = clock.timeout(SEALS_TIMEOUT_MS)
+    await checkCompactable(await client.openStream(stream, { signal }), descriptor, descriptor.number, signal)
+    if (descriptor.settings.erasable !== true && hasData(owner)) {
+      throw notCompactable(descriptor)
+    }
+  }
+}
+
+/**
+ * Checks that a compaction may remove records from the kept segments below a number.
+ *
+ * @param descriptor - names the first segment that is kept
+ * @throws {InvalidArgumentError} if one of them was written while the stream wasn't erasable
+ */
+export async function checkCompactable (
+  stream: Stream,
+  { firstKept }: Descriptor,
+  to: number,
+  signal: AbortSignal
+): Promise<void> {
+  const from = firstKept?.number ?? 0
+  let { descriptor } = await stream.provenSegment(signal, from)
+  for (const { frameBytes } of from < to ? await stream.seals(from, to, signal) : []) {
+    const { descriptor: next } = namedBySeal(stream.id, frameBytes)!
+    if (descriptor.settings.erasable !== true && (next.baseBytes ?? 0) > (descriptor.baseBytes ?? 0)) {
+      throw notCompactable(descriptor)
+    }
+    descriptor = next
+  }
+}
+
+/** Returns the error for a segment with records that aren't erasable. */
+function notCompactable ({ settings: { name }, baseHeight }: Descriptor): InvalidArgumentError {
+  return new InvalidArgumentError(
+    `${name} can't be compacted, because the records from height ${baseHeight} on were written while it wasn't erasable. Pipe it into a new stream with the setting`
+  )
+}

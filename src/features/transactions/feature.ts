@@ -1,0 +1,62 @@
+import { InvalidArgumentError } from '../../base/errors.js'
+import { isTransactionStreamName } from '../../chain/index.js'
+import { served } from '../../node/served.js'
+import { groups } from '../groups/feature.js'
+import { ResidueEraser } from './node/residue-eraser.js'
+import { NodeTransactionService } from './node/transaction-service.js'
+import { TRANSACTION } from './protocol/calls.js'
+import type { Feature, NodeFeature } from '../../node/feature.js'
+import type { StreamChange, StreamRules } from '../../node/stream-rules.js'
+
+export interface TransactionsFeature extends NodeFeature {
+  readonly transaction: NodeTransactionService
+}
+
+export const transactions: Feature<TransactionsFeature> = {
+  name: 'transactions',
+  create (core, use) {
+    const transaction = new NodeTransactionService({
+      ...core,
+      services: { ...core.services, group: use(groups).group }
+    })
+    const residue = new ResidueEraser(core)
+
+    return {
+      transaction,
+      services: [transaction, residue],
+      protocols: [served(TRANSACTION, transaction)],
+      rules: rulesOf(transaction),
+      copies: residue
+    }
+  }
+}
+
+/** Keeps what coordinators have staged, and tells them of changes to their targets. */
+function rulesOf (service: NodeTransactionService): StreamRules {
+  return {
+    async change ({ stream, descriptor: { settings: { name } } }, asked, apply) {
+      const loss = lossBy(asked)
+      if (loss != null && isTransactionStreamName(name)) {
+        throw new InvalidArgumentError(`${name} can't be ${loss}: it has the records of unfinished transactions`)
+      }
+      if (asked.type === 'lock') {
+        return await service.closingFor(stream, apply)
+      }
+      const result = await apply()
+      if (asked.type === 'settings' && !asked.isDryRun && (asked.change.compact ?? asked.change.segmentBytes) != null) {
+        await service.formatChanged(stream)
+      }
+
+      return result
+    }
+  }
+}
+
+/** Describes a change that ends a stream or deletes its blocks; undefined for any other. */
+function lossBy (asked: StreamChange): string | undefined {
+  if (asked.type === 'settings') {
+    return asked.change.retention == null ? undefined : 'given a retention'
+  }
+
+  return asked.type === 'lock' ? 'locked' : 'trimmed'
+}

@@ -1,0 +1,61 @@
+import { InvalidArgumentError } from '../base/errors.js'
+import type { ColdStorage } from '../actors/sealed/cold-storage.js'
+import type { SegmentOwner, ShardAppendResult } from '../actors/shard/segment-owner.js'
+import type { AppendRequest } from '../protocols/append/service.js'
+import type { Served } from './served.js'
+import type { Service } from './service-list.js'
+import type { StreamChange, StreamRules } from './stream-rules.js'
+
+/** What a feature adds to one node. */
+export interface NodeFeature {
+  /** They are started after the core, in order, and stopped in reverse. */
+  readonly services: readonly Service[]
+  readonly protocols: readonly Served[]
+  readonly rules?: StreamRules
+  /**
+   * Names the feature's copies of records whose erasure is due, each after the id of the record's stream and a slash.
+   * An erasure waits for those of its stream. This is required, so that each author decides whether there are any.
+   */
+  readonly copies: 'none' | { left(): Promise<readonly string[]> }
+  /** provides the sealed segments of which this node has no file */
+  readonly coldStorage?: ColdStorage | undefined
+}
+
+/** The features of a node, as its core sees them. */
+export class FeatureList {
+  readonly #features: NodeFeature[] = []
+
+  add (feature: NodeFeature): void {
+    this.#features.push(feature)
+  }
+
+  get services (): Service[] {
+    return this.#features.flatMap(({ services }) => services)
+  }
+
+  get protocols (): Served[] {
+    return this.#features.flatMap(({ protocols }) => protocols)
+  }
+
+  get coldStorage (): ColdStorage | undefined {
+    return this.#features.find(({ coldStorage }) => coldStorage != null)?.coldStorage
+  }
+
+  /** Applies a change through the rules of all features, the first of which is the outermost. */
+  async change<T> (owner: SegmentOwner, change: StreamChange, apply: () => Promise<T>): Promise<T> {
+    return await this.#features.reduceRight(
+      (inner, { rules }) => rules?.change == null ? inner : async () => await rules.change!(owner, change, inner),
+      apply
+    )()
+  }
+
+  /** Appends a frame that has `expectKey`. @throws {InvalidArgumentError} if no feature handles that */
+  async appendIf (owner: SegmentOwner, request: AppendRequest): Promise<ShardAppendResult> {
+    const rules = this.#features.find(({ rules }) => rules?.appendIf != null)?.rules
+    if (rules == null) {
+      throw new InvalidArgumentError("This node can't check conditions on keys. Append without ifHeight and ifAbsent")
+    }
+
+    return await rules.appendIf!(owner, request)
+  }
+}

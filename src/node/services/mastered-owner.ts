@@ -1,0 +1,54 @@
+import { InvalidArgumentError, NotMasterError, StreamLockedError, StreamNotFoundError } from '../../base/errors.js'
+import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
+import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
+import type { Members } from '../../base/members.js'
+import type { StreamId } from '../../chain/index.js'
+import type { CatalogActor } from '../../cluster/catalog.js'
+import type { PeerAddresses } from '../../protocols/directory/service.js'
+import type { CatalogStream } from '../catalog-stream.js'
+
+export interface MasteredOwnerOptions {
+  readonly cluster: StreamId
+  readonly shards: Pick<ShardManager, 'tail' | 'isLocked'>
+  readonly catalog: Pick<CatalogActor, 'byStream'>
+  readonly catalogStream: Pick<CatalogStream, 'catchUp'>
+  readonly members: Pick<Members, 'addressesOf'>
+  readonly findMaster: (stream: StreamId, peer: string) => Promise<PeerAddresses | undefined>
+}
+
+/**
+ * Returns the owner of the stream's open segment, if this node is its master.
+ *
+ * @param what - what the caller wants the stream to be, such as `locked`
+ * @throws {NotMasterError} {@link StreamLockedError} {@link StreamNotFoundError}
+ * @throws {InvalidArgumentError} for the catalog
+ */
+export async function masteredOwner (
+  { shards, catalog, catalogStream, cluster, members, findMaster }: MasteredOwnerOptions,
+  stream: StreamId,
+  caller: string,
+  what: string
+): Promise<SegmentOwner> {
+  const owner = shards.tail(stream)
+  if (stream === cluster) {
+    throw new InvalidArgumentError(`The catalog can't be ${what}`)
+  }
+  if (owner == null) {
+    if (shards.isLocked(stream)) {
+      throw new StreamLockedError(stream)
+    }
+    if (catalog.byStream(stream) == null) {
+      await catalogStream.catchUp()
+    }
+    if (catalog.byStream(stream) == null) {
+      throw new StreamNotFoundError(stream)
+    }
+    const master = await findMaster(stream, caller)
+    throw new NotMasterError(stream, master?.peerId, master?.addresses)
+  }
+  if (owner.role !== 'master') {
+    throw new NotMasterError(stream, owner.master, owner.master == null ? [] : members.addressesOf(owner.master))
+  }
+
+  return owner
+}

@@ -1,0 +1,18 @@
+import type { SegmentOwner, ShardAppendResult } from '../actors/shard/segment-owner.js'
+import type { Height } from '../chain/index.js'
+import type { SettingsChange } from '../protocols/admin/service.js'
+import type { AppendRequest } from '../protocols/append/service.js'
+
+/** What an admin asks a stream's master to do. With `isDryRun`, applying it only checks it. */
+export type StreamChange =
+  | { readonly type: 'lock' }
+  | { readonly type: 'trim', readonly before: Height }
+  | { readonly type: 'settings', readonly change: SettingsChange, readonly isDryRun: boolean }
+
+/** What a feature adds to the changes and appends that a stream's master accepts. */
+export interface StreamRules {
+  /** Throws to refuse the change, or returns the result of `apply`, with its own work before and after. */
+  change?<T>(owner: SegmentOwner, change: StreamChange, apply: () => Promise<T>): Promise<T>
+  /** Handles the appends that have `expectKey`. Other appends pass through no hook. */
+  appendIf?(owner: SegmentOwner, request: AppendRequest): Promise<ShardAppendResult>
+}

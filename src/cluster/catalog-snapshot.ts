@@ -2,7 +2,7 @@
  * Gets a snapshot of the catalog for a new node, so that it reads only the newest segment: the state at that segment's
  * start, as a majority of its shards reports it. The same majority decides the catalog's content anyway.
  */
-import { Backoff } from '../base/backoff.js'
+import { retry } from '../base/retry.js'
 import { bytesEqual, concat, majority, sha256 } from '../chain/index.js'
 import { SNAPSHOT_PART_BYTES } from '../protocols/admin/service.js'
 import type { Clock } from '../base/clock.js'
@@ -54,24 +54,23 @@ export async function installCatalogSnapshot (
   signal: AbortSignal
 ): Promise<Uint8Array | undefined> {
   const { clusterFile: { isJoined, checkpoint }, clock, log } = options
-  const backoff = new Backoff(RETRY)
-  while (isJoined === true) {
-    try {
-      const state = await inheritOnce(options, signal)
-      if (state != null || checkpoint == null) {
-        return state
-      }
-      log('could not follow the catalog yet: most nodes of its newest segment disagree on its initial state')
-    } catch (err) {
-      if (checkpoint == null || signal.aborted) {
-        throw err
-      }
-      log('could not follow the catalog yet: %e', err)
-    }
-    await clock.delay(backoff.next(), signal)
+  if (isJoined !== true) {
+    return undefined
   }
 
-  return undefined
+  return await retry(async () => {
+    const state = await inheritOnce(options, signal)
+    if (state == null && checkpoint != null) {
+      throw new Error('most nodes of its newest segment disagree on its initial state')
+    }
+    return state
+  }, {
+    ...RETRY,
+    clock,
+    signal,
+    isFinal: () => checkpoint == null,
+    onFailure: err => log('could not follow the catalog yet: %e', err)
+  })
 }
 
 async function inheritOnce (

@@ -1,4 +1,5 @@
 import { Backoff } from '../base/backoff.js'
+import { retry } from '../base/retry.js'
 import { lruCache } from '../base/lru-cache.js'
 import {
   DeadlineError,
@@ -459,20 +460,13 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
 
   /** Repeats a failed write until it succeeds, so that the node never acts on state that isn't on disk. */
   async #written (write: () => Promise<void>): Promise<void> {
-    const { clock } = this.#options
-    const backoff = new Backoff(RETRY)
-    while (true) {
-      try {
-        await write()
-        return
-      } catch (err) {
-        if (!(err instanceof StorageError) || this.stopped) {
-          throw err
-        }
-        this.log('could not save the state of the catalog: %e', err)
-        await clock.delay(backoff.next(), this.#stop.signal)
-      }
-    }
+    await retry(write, {
+      ...RETRY,
+      clock: this.#options.clock,
+      signal: this.#stop.signal,
+      isFinal: err => !(err instanceof StorageError) || this.stopped,
+      onFailure: err => this.log('could not save the state of the catalog: %e', err)
+    })
   }
 
   #emitNames (): void {

@@ -3,7 +3,7 @@
  * change.
  */
 import { fromString as bytesFromString } from 'uint8arrays/from-string'
-import { Backoff } from '../base/backoff.js'
+import { retry } from '../base/retry.js'
 import { signCommand } from '../chain/index.js'
 import { Job } from '../actors/runtime/job.js'
 import { partOf } from './state/catalog-state.js'
@@ -45,9 +45,7 @@ export interface MemberSyncOptions {
 export class MemberSync extends Job {
   readonly #options: MemberSyncOptions
   #records: readonly MemberRecord[] = []
-  #retryAtMs = 0
   #hasReportedName = false
-  readonly #backoff = new Backoff(RETRY)
 
   constructor (options: MemberSyncOptions) {
     super('membership', LOOK_EVERY_MS, options)
@@ -76,9 +74,19 @@ export class MemberSync extends Job {
     }
   }
 
+  protected async run (signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#options
+    await retry(async () => await this.#register(), {
+      ...RETRY,
+      clock,
+      signal,
+      onFailure: err => log('could not register the addresses of this node yet: %e', err)
+    }).catch(() => {/* the job has stopped */})
+  }
+
   /** Updates this node's entry in the catalog if it is missing or different. */
-  protected async run (): Promise<void> {
-    const { cluster, signer, catalog, catalogStream, clock, log } = this.#options
+  async #register (): Promise<void> {
+    const { cluster, signer, catalog, catalogStream, clock } = this.#options
     const name = this.#newName()
     // a new name is registered even in an empty catalog
     const own = (): MemberRecord | undefined =>
@@ -86,29 +94,21 @@ export class MemberSync extends Job {
         ? this.#records.find(({ peerId }) => peerId === signer.peerId)
         : partOf(catalog.state, family).members.get(signer.peerId)
     const described = { ...this.#describe(), name }
-    if (own() == null || clock.nowMs() < this.#retryAtMs || isDescribed(own(), described)) {
+    if (own() == null || isDescribed(own(), described)) {
       return
     }
 
-    // also after a success: the catalog may still reject the command
-    this.#retryAtMs = clock.nowMs() + this.#backoff.next()
-    try {
-      const { incarnation, zone, addresses } = described
-      const order = {
-        nodeDescribed: { incarnation: bytesFromString(incarnation, 'hex'), name, zone, addresses: [...addresses] }
-      }
-      const height = await catalogStream.append(
-        await signCommand(order, { cluster, signer, nonce: clock.randomHex(16), issuedAt: clock.nowMicros() }),
-        this.signal
-      )
-      await catalog.reached(height, RETRY.firstMs)
-      if (isDescribed(own(), described)) {
-        this.#backoff.reset()
-      } else {
-        log('could not register the addresses of this node: its clock may be wrong')
-      }
-    } catch (err) {
-      log('could not register the addresses of this node yet: %e', err)
+    const { incarnation, zone, addresses } = described
+    const order = {
+      nodeDescribed: { incarnation: bytesFromString(incarnation, 'hex'), name, zone, addresses: [...addresses] }
+    }
+    const height = await catalogStream.append(
+      await signCommand(order, { cluster, signer, nonce: clock.randomHex(16), issuedAt: clock.nowMicros() }),
+      this.signal
+    )
+    await catalog.reached(height, RETRY.firstMs)
+    if (!isDescribed(own(), described)) {
+      throw new Error("the catalog has rejected the change: this node's clock may be wrong")
     }
   }
 

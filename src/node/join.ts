@@ -4,9 +4,8 @@ import { join } from 'node:path'
 import { fromString as bytesFromString } from 'uint8arrays/from-string'
 import { decodeGenesis, NODE_ZONE_BYTES_MAX, NONCE_BYTES, signCommand, streamIdOf } from '../chain/index.js'
 import { unlessAborted } from '../base/abort.js'
-import { Backoff } from '../base/backoff.js'
+import { retry } from '../base/retry.js'
 import { systemClock } from '../base/clock.js'
-import { pause } from '../base/deadline.js'
 import {
   CatenaryError,
   ClusterUnavailableError,
@@ -291,33 +290,27 @@ async function askFirst<T> (
   { signal, log }: { readonly signal: AbortSignal | undefined, readonly log: Logger },
   ask: (peer: PeerAddresses) => Promise<T>
 ): Promise<T> {
-  const giveUpAt = systemClock.nowMs() + JOIN_TIMEOUT_MS
-  const backoff = new Backoff(RETRY)
-  while (true) {
-    const failures: Error[] = []
+  const isFinal = (err: unknown): boolean => err instanceof CatenaryError && !err.retryable
+  let failures: Error[] = []
+  const messages = (): string[] => failures.map(({ message }) => message)
+  const onFailure = (): void => {
+    log.warn('no node that the ticket names takes this one in yet: %s', messages().join('; '))
+  }
+
+  return await retry(async () => {
+    failures = []
     for (const peer of peers) {
       try {
         return await unlessAborted(ask(peer), signal)
       } catch (err) {
         signal?.throwIfAborted()
-        if (err instanceof CatenaryError && !err.retryable) {
+        if (isFinal(err)) {
           throw err
         }
         failures.push(err as Error)
       }
     }
-    if (systemClock.nowMs() >= giveUpAt) {
-      throw new ClusterUnavailableError(
-        'admit this node',
-        peers.map(({ peerId }) => peerId),
-        failures.map(({ message }) => message),
-        { cause: failures[0] }
-      )
-    }
-    log.warn(
-      'no node that the ticket names takes this one in yet: %s',
-      failures.map(({ message }) => message).join('; ')
-    )
-    await pause(systemClock, backoff.next(), signal ?? new AbortController().signal)
-  }
+    const asked = peers.map(({ peerId }) => peerId)
+    throw new ClusterUnavailableError('admit this node', asked, messages(), { cause: failures[0] })
+  }, { ...RETRY, clock: systemClock, signal, forMs: JOIN_TIMEOUT_MS, isFinal, onFailure })
 }

@@ -1,6 +1,6 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { AnySignal } from '../base/abort.js'
-import { Backoff } from '../base/backoff.js'
+import { retry } from '../base/retry.js'
 import { withDeadline } from '../base/deadline.js'
 import { ClosedError, ClusterUnavailableError } from '../base/errors.js'
 import type { Libp2p } from '@libp2p/interface'
@@ -41,17 +41,13 @@ export async function identifyPeers (
   const found: string[] = []
   const failures = new Map<string, string>()
   const identify = async (address: string, signal: AbortSignal): Promise<void> => {
-    const pauses = new Backoff(backoff)
-    while (true) {
-      try {
-        found.push(`${address}/p2p/${await identifyPeer(libp2p, address, signal)}`)
-        return
-      } catch (err) {
-        signal.throwIfAborted()
-        failures.set(address, `${address}: ${(err as Error).message}`)
-      }
-      await pauses.wait(clock, signal)
-    }
+    const peerId = await retry(async () => await identifyPeer(libp2p, address, signal), {
+      ...backoff,
+      clock,
+      signal,
+      onFailure: err => failures.set(address, `${address}: ${(err as Error).message}`)
+    })
+    found.push(`${address}/p2p/${peerId}`)
   }
   const late = (): Error =>
     new ClusterUnavailableError(

@@ -1,4 +1,4 @@
-import { Backoff } from '../../base/backoff.js'
+import { retry } from '../../base/retry.js'
 import {
   bytesEqual,
   follows,
@@ -62,8 +62,8 @@ export async function bringToSeal (options: CatchUpOptions): Promise<boolean> {
     throw new CommittedBlocksLostError(certificate.segment, certificate.end, options.markedCommitEnd)
   }
 
-  const backoff = new Backoff(RETRY)
-  while (!signal.aborted) {
+  const isFinal = (err: unknown): boolean => !(err instanceof UnknownSegmentError)
+  const copyFromAny = async (): Promise<boolean> => {
     for (const peer of from()) {
       try {
         store.cut(options.markedCommitEnd)
@@ -80,10 +80,15 @@ export async function bringToSeal (options: CatchUpOptions): Promise<boolean> {
         log('could not copy segment %s from %s: %e', certificate.segment, peer, err)
       }
     }
-    await clock.delay(backoff.next(), signal)
+    throw new UnknownSegmentError(certificate.segment)
   }
 
-  return false
+  return !signal.aborted && await retry(copyFromAny, { ...RETRY, clock, signal, isFinal }).catch((err: unknown) => {
+    if (err !== signal.reason) {
+      throw err
+    }
+    return false
+  })
 }
 
 async function copyFrom (

@@ -2,7 +2,7 @@
  * Ends a segment and begins the next one, starting at the certified seal: `Roll.follow` has a line for each step in
  * `docs/architecture.md`. The `ShardManager` knows which shards exist.
  */
-import { Backoff } from '../../base/backoff.js'
+import { retry } from '../../base/retry.js'
 import { withDeadline, withTimeout } from '../../base/deadline.js'
 import { DeadlineError, StorageError, StreamRemovedError, TrimmedError } from '../../base/errors.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
@@ -228,22 +228,17 @@ export class Roll {
   ): Promise<void> {
     const { peers, clock, log } = this.#options
     const { signal } = this.#manager
-    const backoff = new Backoff(RETRY)
-
-    while (!signal.aborted && !isOver()) {
-      try {
-        await withTimeout(clock, OPEN_TIMEOUT_MS, signal, async limited => {
-          await peers.open(peerId, request, limited)
-        })
-        return
-      } catch (err) {
-        if (isFinal(err)) {
-          return
-        }
-        log.trace('%s has not opened %s yet: %e', peerId, request.segment, err)
-        await clock.delay(backoff.next(), signal)
+    await retry(async () => {
+      if (!signal.aborted && !isOver()) {
+        await withTimeout(clock, OPEN_TIMEOUT_MS, signal, async limited => await peers.open(peerId, request, limited))
       }
-    }
+    }, {
+      ...RETRY,
+      clock,
+      signal,
+      isFinal,
+      onFailure: err => log.trace('%s has not opened %s yet: %e', peerId, request.segment, err)
+    }).catch(() => {/* another attempt would be useless */})
   }
 }
 

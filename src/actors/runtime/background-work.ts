@@ -1,4 +1,4 @@
-import { Backoff } from '../../base/backoff.js'
+import { retry } from '../../base/retry.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 
@@ -33,23 +33,15 @@ export class BackgroundWork {
 
   /** Adds work. If it fails, calls `again` after a pause, and after growing pauses as long as that fails. */
   addOrAgain (work: Promise<void>, again: () => Promise<void>): void {
-    this.add(work.catch(async (err: unknown) => {
-      const { clock, log, signal } = this.#options
-      const backoff = new Backoff(RETRY)
-      let failure = err
-
-      while (!signal.aborted) {
-        const pauseMs = backoff.next()
-        log.error('background task failed, will retry in %d ms: %e', pauseMs, failure)
-        await clock.delay(pauseMs, signal)
-        try {
-          await again()
-          return
-        } catch (err) {
-          failure = err
-        }
-      }
-    }))
+    const { clock, log, signal } = this.#options
+    this.add(
+      retry(async attempt => await (attempt === 1 ? work : again()), {
+        ...RETRY,
+        clock,
+        signal,
+        onFailure: err => log.error('background task failed, will retry: %e', err)
+      }).catch(() => {/* only the signal ends it */})
+    )
   }
 
   /** Resolves once all work that was added before the call has ended. */

@@ -3,7 +3,7 @@
  * they were sealed or on their readers.
  */
 import { setMaxListeners } from 'node:events'
-import { Backoff } from '../../base/backoff.js'
+import { retry } from '../../base/retry.js'
 import { lruCache } from '../../base/lru-cache.js'
 import { CommittedBlocksLostError, CorruptSegmentError, UnknownSegmentError } from '../../base/errors.js'
 import { decodeOpenProof, encodeOpenProof } from '../../protocols/open/codec.js'
@@ -144,11 +144,7 @@ export class SealedSegments extends Actor<SealedSegmentsMessage> {
     this.log.error('quarantined segment %s: %e', record.segment, err)
     this.#records.set(record.segment, quarantined)
     this.#close(record.segment)
-    if (!await this.#writeDown(quarantined)) {
-      this.#writeLater(quarantined).catch((err: unknown) => {
-        this.log.error('could not update segment %s: %e', record.segment, err)
-      })
-    }
+    await this.#writeDown(quarantined)
     this.#events.emit('shard:quarantined', quarantined)
   }
 
@@ -169,32 +165,26 @@ export class SealedSegments extends Actor<SealedSegmentsMessage> {
     }
   }
 
-  /** Writes a record. Returns true once it is written, or replaced by a newer one. */
-  async #writeDown (record: ShardRecord): Promise<boolean> {
-    try {
-      const whole = await this.#storage.shard(record.segment)
-      if (this.#records.get(record.segment) === record) {
+  /**
+   * Writes a record, unless a newer one has replaced it. Resolves after the first attempt: further ones follow in the
+   * background.
+   */
+  async #writeDown (record: ShardRecord): Promise<void> {
+    const write = async (): Promise<void> => {
+      const isCurrent = (): boolean => this.#records.get(record.segment) === record
+      const whole = isCurrent() ? await this.#storage.shard(record.segment) : undefined
+      if (isCurrent()) {
         await this.#storage.putShard({ ...record, openProof: whole?.openProof ?? record.openProof })
       }
-      return true
-    } catch (err) {
-      this.log.error('could not record that segment %s is %s: %e', record.segment, record.state, err)
-      return false
     }
-  }
-
-  /** Retries until the record is written or replaced by a newer one. */
-  async #writeLater (record: ShardRecord): Promise<void> {
-    const { signal } = this.#ended
-    const backoff = new Backoff(WRITE_RETRY)
-    let isWritten = false
-    while (!isWritten) {
-      await this.#clock.delay(backoff.next(), signal)
-      if (signal.aborted || this.#records.get(record.segment) !== record) {
-        return
-      }
-      isWritten = await this.#writeDown(record)
-    }
+    const first = write()
+    retry(async attempt => await (attempt === 1 ? first : write()), {
+      ...WRITE_RETRY,
+      clock: this.#clock,
+      signal: this.#ended.signal,
+      onFailure: err => this.log.error('could not record that segment %s is %s: %e', record.segment, record.state, err)
+    }).catch(() => {/* the actor has ended */})
+    await Promise.allSettled([first])
   }
 
   async #openStore (segment: SegmentId): Promise<SegmentStore> {

@@ -1,5 +1,5 @@
 /** Serves a stream's seals and sealed segments to a node, which asks for those that it can't get from other nodes. */
-import { Backoff } from '../../base/backoff.js'
+import { retry } from '../../base/retry.js'
 import { CatenaryError, StreamUnavailableError } from '../../base/errors.js'
 import { concat, decodeGenesis, FRAME_BYTES_MAX, namedBySeal, NONCE_BYTES } from '../../chain/index.js'
 import { lruCache } from '../../base/lru-cache.js'
@@ -43,27 +43,30 @@ export async function offerSegments (
   const { stream, from, to } = offered
   const nonce = clock.randomHex(NONCE_BYTES)
   const server = new PartServer(offered, signal)
-  const backoff = new Backoff(RETRY)
   const startMs = clock.nowMs()
   let fewest = Infinity
   let part: OfferedPart | undefined
   let trouble = `${peer.peerId} doesn't have the seals`
+  const hasTime = (): boolean => clock.nowMs() - Math.max(startMs, progressMs.get(peer.peerId) ?? startMs) < deadlineMs
+  const isFinal = (err: unknown): boolean => err instanceof CatenaryError && !err.retryable
+  const onFailure = (err: unknown): void => {
+    trouble = (err as Error).message
+  }
 
   try {
-    while (clock.nowMs() - Math.max(startMs, progressMs.get(peer.peerId) ?? startMs) < deadlineMs) {
+    while (hasTime()) {
       const request = { stream, nonce, from, to, part }
-      const progress = await router.ask(
-        peer,
-        async (peer, signal) => await connector.offerSegments(peer, request, signal),
-        signal
+      const progress = await retry(
+        async () =>
+          hasTime()
+            ? await router.ask(
+              peer,
+              async (peer, signal) => await connector.offerSegments(peer, request, signal),
+              signal
+            )
+            : undefined,
+        { ...RETRY, clock, signal, isFinal, onFailure }
       )
-        .catch(async (err: unknown) => {
-          if (signal.aborted || (err instanceof CatenaryError && !err.retryable)) {
-            throw err
-          }
-          trouble = (err as Error).message
-          await clock.delay(backoff.next(), signal)
-        })
       if (progress?.missing === 0) {
         return
       }

@@ -1,5 +1,5 @@
 /** Where a recovery finds the remains of a stream: the cluster's members, and backups. No source is trusted. */
-import { Backoff } from '../../base/backoff.js'
+import { retry } from '../../base/retry.js'
 import { CatenaryError, UnknownSegmentError } from '../../base/errors.js'
 import { framesOf } from '../../chain/index.js'
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
@@ -58,19 +58,13 @@ export async function askMember<T> (
   request: (peer: PeerAddresses, signal: AbortSignal) => Promise<T>,
   signal: AbortSignal
 ): Promise<T> {
-  const backoff = new Backoff(RETRY)
-  const untilMs = clock.nowMs() + RETRY_FOR_MS
-  while (true) {
-    try {
-      return await router.ask(peer, request, signal, CREATE_TIMEOUT_MS)
-    } catch (err) {
-      const isFinal = err instanceof UnknownSegmentError || (err instanceof CatenaryError && !err.retryable)
-      if (isFinal || signal.aborted || clock.nowMs() >= untilMs) {
-        throw err
-      }
-    }
-    await clock.delay(backoff.next(), signal)
-  }
+  return await retry(async () => await router.ask(peer, request, signal, CREATE_TIMEOUT_MS), {
+    ...RETRY,
+    clock,
+    signal,
+    forMs: RETRY_FOR_MS,
+    isFinal: err => err instanceof UnknownSegmentError || (err instanceof CatenaryError && !err.retryable)
+  })
 }
 
 export class MemberSource implements RecoverySource {

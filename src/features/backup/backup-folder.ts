@@ -7,7 +7,7 @@ import { checkMarker, createMarker, sealNameOf } from '../archive/store/layout.j
 import { openStore } from '../archive/store/open-store.js'
 import { writeSealPages } from '../archive/store/seal-pages.js'
 import { urlOf } from '../archive/store/store-url.js'
-import { Backoff } from '../../base/backoff.js'
+import { retry } from '../../base/retry.js'
 import { systemClock } from '../../base/clock.js'
 import { ArchiveUnavailableError, InvalidArgumentError, InvalidBackupError } from '../../base/errors.js'
 import { groupBy } from '../../base/group-by.js'
@@ -213,17 +213,9 @@ export class BackupFolder {
 
   /** Repeats a write after a failure of the store, which doesn't do that itself. */
   async retrying<T> (write: () => Promise<T>): Promise<T> {
-    const backoff = new Backoff({ firstMs: 200, maxMs: 1_000 })
-    for (let attempt = 1;; attempt++) {
-      try {
-        return await write()
-      } catch (err) {
-        if (attempt === WRITE_ATTEMPTS || !(err instanceof ArchiveUnavailableError)) {
-          throw err
-        }
-      }
-      await systemClock.delay(backoff.next())
-    }
+    const isFinal = (err: unknown): boolean => !(err instanceof ArchiveUnavailableError)
+
+    return await retry(write, { firstMs: 200, maxMs: 1_000, clock: systemClock, attempts: WRITE_ATTEMPTS, isFinal })
   }
 
   async #put (key: string, bytes: Uint8Array): Promise<void> {

@@ -1,5 +1,5 @@
 /** Creates, extends and removes topics for clients. */
-import { Backoff } from '../../base/backoff.js'
+import { retry } from '../../base/retry.js'
 import { withDeadline } from '../../base/deadline.js'
 import { BusyError, StreamUnavailableError } from '../../base/errors.js'
 import { SHARDS_MAX, whyNotPartitions } from '../../chain/index.js'
@@ -183,17 +183,9 @@ export class TopicAdmin {
 
   /** Repeats a change while other nodes are briefly unavailable, which most Kafka clients don't do themselves. */
   async #retrying<T> (change: () => Promise<T>): Promise<T> {
-    const { clock } = this.#runtime
-    const backoff = new Backoff()
-    for (const endMs = clock.nowMs() + RETRY_MS;; await clock.delay(backoff.next())) {
-      try {
-        return await change()
-      } catch (err) {
-        if (!(err instanceof StreamUnavailableError) || clock.nowMs() >= endMs) {
-          throw err
-        }
-      }
-    }
+    const isFinal = (err: unknown): boolean => !(err instanceof StreamUnavailableError)
+
+    return await retry(change, { clock: this.#runtime.clock, forMs: RETRY_MS, isFinal })
   }
 
   async #createPartitions (

@@ -1,6 +1,6 @@
 /** Sends requests to an S3 server: time limits, retries, limits for answers, and errors with their remedy. */
 import { AnySignal, unlessAborted } from '../../../base/abort.js'
-import { Backoff } from '../../../base/backoff.js'
+import { retry } from '../../../base/retry.js'
 import { ArchiveUnavailableError } from '../../../base/errors.js'
 import { concat, toText } from '../../../chain/index.js'
 import { textOf } from './s3-xml.js'
@@ -88,21 +88,19 @@ export class BucketClient {
    * @throws {ArchiveUnavailableError} if there is no valid answer
    */
   async send (request: BucketRequest): Promise<BucketAnswer> {
-    const { method, purpose, signal = new AbortController().signal } = request
-    const backoff = new Backoff(BACKOFF)
-    for (let left = method === 'PUT' ? 0 : ATTEMPTS - 1;; left--) {
-      try {
+    const { method, purpose, signal } = request
+    const attempts = method === 'PUT' ? 1 : ATTEMPTS
+    try {
+      return await retry(async attempt => {
         const answer = await this.#attempt(request)
-        if (left === 0 || !isTransient(answer)) {
-          return answer
+        if (attempt < attempts && isTransient(answer)) {
+          throw this.refused(purpose, answer)
         }
-      } catch (err) {
-        signal.throwIfAborted()
-        if (left === 0 || err instanceof WrongAnswer) {
-          throw this.failed(purpose, reasonOf(err as Error), err)
-        }
-      }
-      await backoff.wait(this.#clock, signal)
+        return answer
+      }, { ...BACKOFF, clock: this.#clock, signal, attempts, isFinal: err => err instanceof WrongAnswer })
+    } catch (err) {
+      signal?.throwIfAborted()
+      throw this.failed(purpose, reasonOf(err as Error), err)
     }
   }
 

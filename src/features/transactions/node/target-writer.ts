@@ -2,7 +2,7 @@
  * Writes the records of decided transactions to one target, in the order of the decisions. Each record has the sequence
  * that its decision gave it, so another coordinator can continue at any point, or write at the same time.
  */
-import { Backoff } from '../../../base/backoff.js'
+import { retry } from '../../../base/retry.js'
 import { invariant, StreamLockedError, StreamRemovedError } from '../../../base/errors.js'
 import { BlockCursor, coordinatorProducerName, Frame, FrameBuilder, fromHex } from '../../../chain/index.js'
 import { lastSequenceOf } from '../../pipelines/client/idempotent-writer.js'
@@ -98,35 +98,37 @@ export class TargetWriter {
   }
 
   async #writeAll (): Promise<void> {
-    const { clock, signal, whyGone, onFailure } = this.#options
-    const backoff = new Backoff({ maxMs: RETRY_MS_MAX })
+    const { clock, signal } = this.#options
     while (this.#waiting.length > 0) {
-      const parts = [...this.#waiting]
-      let result: PartResult
-      try {
-        const gone = whyGone()
-        result = gone == null ? { end: await this.#writeParts(parts) } : { dropped: gone }
-      } catch (err) {
-        this.close()
-        signal.throwIfAborted()
-        // a stream is locked with unwritten records only if a recovery has made a coordinator forget them
-        if (!(err instanceof StreamRemovedError || err instanceof StreamLockedError)) {
-          if (this.failure == null) {
-            onFailure(err as Error)
-          }
-          this.failure = err as Error
-          await backoff.wait(clock, signal)
-          continue
-        }
-        result = { dropped: err }
-      }
-      this.failure = undefined
-      backoff.reset()
-      for (const { resolve } of this.#waiting.splice(0, parts.length)) {
-        resolve(result)
-      }
+      await retry(async () => await this.#writeWaiting(), { maxMs: RETRY_MS_MAX, clock, signal })
     }
     this.#idleSinceMs = clock.nowMs()
+  }
+
+  async #writeWaiting (): Promise<void> {
+    const { signal, whyGone, onFailure } = this.#options
+    const parts = [...this.#waiting]
+    let result: PartResult
+    try {
+      const gone = whyGone()
+      result = gone == null ? { end: await this.#writeParts(parts) } : { dropped: gone }
+    } catch (err) {
+      this.close()
+      signal.throwIfAborted()
+      // a stream is locked with unwritten records only if a recovery has made a coordinator forget them
+      if (!(err instanceof StreamRemovedError || err instanceof StreamLockedError)) {
+        if (this.failure == null) {
+          onFailure(err as Error)
+        }
+        this.failure = err as Error
+        throw err
+      }
+      result = { dropped: err }
+    }
+    this.failure = undefined
+    for (const { resolve } of this.#waiting.splice(0, parts.length)) {
+      resolve(result)
+    }
   }
 
   async #writeParts (parts: readonly TargetPart[]): Promise<Height | undefined> {

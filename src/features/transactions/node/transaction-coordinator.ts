@@ -4,7 +4,7 @@
  */
 import { setMaxListeners } from 'node:events'
 import { unlessAborted } from '../../../base/abort.js'
-import { Backoff } from '../../../base/backoff.js'
+import { retry } from '../../../base/retry.js'
 import { TimeLimit } from '../../../base/deadline.js'
 import { MasterReplacedError } from '../../../base/errors.js'
 import { coordinatorProducer } from '../../../chain/index.js'
@@ -332,15 +332,11 @@ export class TransactionCoordinator implements Coordinating {
 
   async #untilDone (transaction: Unfinished, target: string, attempt: () => Promise<void>): Promise<void> {
     const completion = this.#completions.get(transaction)!
-    const backoff = new Backoff({ maxMs: RETRY_MS_MAX })
-    for (completion.group = { target };; await backoff.wait(this.#options.clock, this.signal)) {
-      try {
-        await attempt()
-        return
-      } catch (err) {
-        completion.group = { target, failure: err as Error }
-      }
+    const onFailure = (err: unknown): void => {
+      completion.group = { target, failure: err as Error }
     }
+    completion.group = { target }
+    await retry(attempt, { maxMs: RETRY_MS_MAX, clock: this.#options.clock, signal: this.signal, onFailure })
   }
 
   async #call<T> (stream: StreamId, call: MasterCall<T>): Promise<T> {

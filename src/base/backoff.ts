@@ -1,6 +1,8 @@
 import { pause } from './deadline.js'
 import type { Clock } from './clock.js'
 
+const MAX_MS = 200
+
 export interface BackoffOptions {
   /** ms before the first retry @default 20 */
   readonly firstMs?: number | undefined
@@ -17,7 +19,7 @@ export class Backoff {
   readonly #maxMs: number
   #nextMs: number
 
-  constructor ({ firstMs = 20, maxMs = 200 }: BackoffOptions = {}) {
+  constructor ({ firstMs = 20, maxMs = MAX_MS }: BackoffOptions = {}) {
     this.#firstMs = firstMs
     this.#maxMs = maxMs
     this.#nextMs = firstMs
@@ -45,5 +47,41 @@ export class Backoff {
   /** Starts again with the first pause, after a success. */
   reset (): void {
     this.#nextMs = this.#firstMs
+  }
+}
+
+/** A backoff for each of many keys, for callers that ask whether a key's pause is over instead of waiting. */
+export class Backoffs<K> {
+  readonly #clock: Clock
+  readonly #options: BackoffOptions
+  readonly #failed = new Map<K, { readonly backoff: Backoff, readonly untilMs: number }>()
+
+  constructor (clock: Clock, options: BackoffOptions) {
+    this.#clock = clock
+    this.#options = options
+  }
+
+  isDue (key: K): boolean {
+    return this.#clock.nowMs() >= (this.#failed.get(key)?.untilMs ?? -Infinity)
+  }
+
+  /** Begins the key's next pause. @param maxMs - limits this pause */
+  fail (key: K, maxMs?: number): void {
+    const backoff = this.#failed.get(key)?.backoff ?? new Backoff(this.#options)
+    this.#failed.set(key, { backoff, untilMs: this.#clock.nowMs() + backoff.next(maxMs) })
+  }
+
+  reset (key: K): void {
+    this.#failed.delete(key)
+  }
+
+  /** Resets the keys that have been due for longer than the longest pause: they probably no longer exist. */
+  forgetOld (): void {
+    const beforeMs = this.#clock.nowMs() - (this.#options.maxMs ?? MAX_MS)
+    for (const [key, { untilMs }] of this.#failed) {
+      if (untilMs < beforeMs) {
+        this.#failed.delete(key)
+      }
+    }
   }
 }

@@ -3,11 +3,11 @@
  * the others have stated that they hold all of its segments, the new node removes it, with the checks that an
  * operator's removal has to pass. Until then the new node isn't ready, and the member can still return with its data.
  */
-import { Backoff } from '../base/backoff.js'
 import { NodeNeededError } from '../base/errors.js'
-import { Job } from '../actors/runtime/job.js'
+import { KeyedJob } from '../actors/runtime/keyed-job.js'
 import { partOf } from './state/catalog-state.js'
 import { members } from './state/members.js'
+import type { WorkOutcome } from '../actors/runtime/keyed-job.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { CatalogActor } from './catalog.js'
@@ -31,16 +31,14 @@ export interface TakeoverOptions {
   readonly log: Logger
 }
 
-export class Takeover extends Job {
+export class Takeover extends KeyedJob<string> {
   readonly #options: TakeoverOptions
-  readonly #backoff = new Backoff(RETRY)
   /** why each predecessor couldn't be removed at the last attempt, by peer id */
   readonly #obstacles = new Map<string, NodeNeededError>()
-  #retryAtMs = 0
   #complainAtMs: number | undefined
 
   constructor (options: TakeoverOptions) {
-    super('takeover', LOOK_EVERY_MS, options)
+    super('takeover', { everyMs: LOOK_EVERY_MS, concurrency: 1, retry: RETRY }, options)
     this.#options = options
   }
 
@@ -63,32 +61,14 @@ export class Takeover extends Job {
     return [...partOf(catalog.state, members).members.values()].filter(({ replacedBy }) => replacedBy === self)
   }
 
-  protected async run (signal: AbortSignal): Promise<void> {
-    const { peers, repairer, client, clock, log } = this.#options
-    const predecessors = this.#predecessors
-    if (predecessors.length === 0 || clock.nowMs() < this.#retryAtMs) {
-      return
-    }
-    if (repairer.missing.soon > 0) {
-      this.#backoff.reset()
+  protected due (): string[] {
+    const { peers, repairer, clock, log } = this.#options
+    const predecessors = this.#predecessors.map(({ peerId }) => peerId)
+    if (predecessors.length === 0 || repairer.missing.soon > 0) {
+      predecessors.forEach(peerId => this.pauses.reset(peerId))
       this.#complainAtMs = undefined
-      return
+      return []
     }
-
-    // a member that has returned is about to cancel the takeover, but may hand its segments over before it has done so
-    for (const { peerId } of predecessors.filter(({ peerId }) => !peers.isUp(peerId))) {
-      try {
-        await client.cluster.remove(peerId, { signal })
-        log('took over from %s, and removed it from the cluster', peerId)
-      } catch (err) {
-        if (err instanceof NodeNeededError) {
-          this.#obstacles.set(peerId, err)
-        } else if (!signal.aborted) {
-          log('could not remove %s yet, which this node replaces: %e', peerId, err)
-        }
-      }
-    }
-    this.#retryAtMs = clock.nowMs() + this.#backoff.next()
     this.#complainAtMs ??= clock.nowMs() + PATIENCE_MS
     if (clock.nowMs() >= this.#complainAtMs) {
       this.#complainAtMs = Infinity
@@ -96,5 +76,28 @@ export class Takeover extends Job {
         log.error('this node is not ready: %s', reason)
       })
     }
+
+    // a member that has returned is about to cancel the takeover, but may hand its segments over before it has done so
+    return predecessors.filter(peerId => !peers.isUp(peerId))
+  }
+
+  protected async work (peerId: string, signal: AbortSignal): Promise<WorkOutcome> {
+    const { client, log } = this.#options
+    try {
+      await client.cluster.remove(peerId, { signal })
+    } catch (err) {
+      if (!(err instanceof NodeNeededError)) {
+        throw err
+      }
+      this.#obstacles.set(peerId, err)
+      return 'unfinished'
+    }
+    log('took over from %s, and removed it from the cluster', peerId)
+
+    return 'done'
+  }
+
+  protected describe (peerId: string): string {
+    return `remove ${peerId}, which this node replaces`
   }
 }

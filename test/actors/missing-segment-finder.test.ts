@@ -107,7 +107,7 @@ describe('a node that has just started', () => {
     await eventually('it has tried', async () => {
       await clock.advance(100)
       await stopped.advance(100)
-      return node.log.lines.some(line => line.includes('could not copy segment %s yet'))
+      return node.log.lines.some(line => line.includes('will retry: %e copy segment'))
     })
     await stopped.advance(65_000)
     expect(node.runtime.repairer.missing).to.deep.equal({ soon: 1, inVain: 0 })

@@ -28,6 +28,7 @@ describe('the offered segment of a short stream', () => {
       self: self.peerId,
       segments: {
         all: () => listed,
+        get: (id: string) => listed.find(({ segment }) => segment === id),
         of: (id: StreamId) => listed.filter(({ stream }) => stream === id),
         isArchived: () => false
       },

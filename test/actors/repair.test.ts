@@ -105,7 +105,7 @@ describe('a damaged sealed shard', () => {
     const segment = world.segment(stream, 0)
     const isRefused = (): boolean =>
       node.log.lines.some(line =>
-        line.includes('could not copy segment %s yet') && line.includes('have lost committed blocks')
+        line.includes('will retry: %e copy segment') && line.includes('have lost committed blocks')
       )
     await node.runtime.sealedSegments.quarantine(
       node.runtime.sealedSegments.record(segment)!,

@@ -6,7 +6,7 @@ import { ManualClock } from '../manual-clock.js'
 
 class SteppedTakeover extends Takeover {
   async step (): Promise<void> {
-    await this.run(new AbortController().signal)
+    await this.run()
   }
 }
 

@@ -1,4 +1,4 @@
-import { Backoff } from '../../base/backoff.js'
+import { Backoffs } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { ShardPeers } from '../ports.js'
@@ -7,12 +7,6 @@ import type { SegmentOwner } from '../shard/segment-owner.js'
 const OPEN_TIMEOUT_MS = 10_000
 /** pauses before an Open is repeated to a shard that could not open */
 const RETRY = { firstMs: 100, maxMs: 5_000 }
-
-/** The reason why a shard gets no Open now: one is in progress, or a failed one has to wait. */
-interface Told {
-  readonly backoff: Backoff
-  readonly untilMs: number
-}
 
 export interface OpenResenderOptions {
   readonly peers: ShardPeers
@@ -26,42 +20,31 @@ export interface OpenResenderOptions {
  */
 export class OpenResender {
   readonly #options: OpenResenderOptions
-  /** by segment and peer */
-  readonly #told = new Map<string, Told>()
+  /** the Opens in progress, and the pauses after failed ones, by segment and peer */
+  readonly #sending = new Set<string>()
+  readonly #pauses: Backoffs<string>
 
   constructor (options: OpenResenderOptions) {
     this.#options = options
+    this.#pauses = new Backoffs(options.clock, RETRY)
   }
 
   resend (peer: string, owner: SegmentOwner): void {
-    const { clock, log } = this.#options
     const key = `${owner.segment} ${peer}`
-    const told = this.#told.get(key)
-    if (told != null && clock.nowMs() < told.untilMs) {
+    if (this.#sending.has(key) || !this.#pauses.isDue(key)) {
       return
     }
 
-    const backoff = told?.backoff ?? new Backoff(RETRY)
-    this.#told.set(key, { backoff, untilMs: Infinity })
-    this.#open(peer, owner)
-      .then(() => {
-        this.#told.delete(key)
-      })
-      .catch((err: unknown) => {
-        this.#forgetOld()
-        this.#told.set(key, { backoff, untilMs: clock.nowMs() + backoff.next() })
-        log('%s could not open %s: %e', peer, owner.segment, err)
-      })
-  }
-
-  /** Removes entries of shards that haven't sent anything for long. */
-  #forgetOld (): void {
-    const nowMs = this.#options.clock.nowMs()
-    for (const [key, { untilMs }] of this.#told) {
-      if (untilMs + RETRY.maxMs < nowMs) {
-        this.#told.delete(key)
-      }
-    }
+    this.#sending.add(key)
+    this.#open(peer, owner).then(() => {
+      this.#sending.delete(key)
+      this.#pauses.reset(key)
+    }, (err: unknown) => {
+      this.#sending.delete(key)
+      this.#pauses.fail(key)
+      this.#pauses.forgetOld()
+      this.#options.log('%s could not open %s: %e', peer, owner.segment, err)
+    })
   }
 
   async #open (peer: string, owner: SegmentOwner): Promise<void> {

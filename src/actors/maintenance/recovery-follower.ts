@@ -4,7 +4,8 @@
  */
 import { bytesEqual, verifySeal } from '../../chain/index.js'
 import { holdersOf } from '../../placement/holders.js'
-import { Job } from '../runtime/job.js'
+import { KeyedJob } from '../runtime/keyed-job.js'
+import type { WorkOutcome } from '../runtime/keyed-job.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
@@ -36,13 +37,13 @@ export interface RecoveryFollowerOptions {
   readonly log: Logger
 }
 
-export class RecoveryFollower extends Job {
+export class RecoveryFollower extends KeyedJob<StreamId> {
   readonly #options: RecoveryFollowerOptions
   readonly #due = new Set<StreamId>()
-  readonly #active = new Set<StreamId>()
 
   constructor (options: RecoveryFollowerOptions) {
-    super('recoveries', RETRY_MS, options)
+    // all streams are handled concurrently, so that one whose source is silent doesn't delay the others
+    super('recoveries', { everyMs: RETRY_MS }, options)
     this.#options = options
     const look = (stream: StreamId): void => {
       this.#due.add(stream)
@@ -67,22 +68,24 @@ export class RecoveryFollower extends Job {
       ).length
   }
 
-  /** Handles the streams concurrently, so that one whose source is silent doesn't delay the others. */
-  protected run (): void {
-    for (const stream of [...this.#due].filter(stream => !this.#active.has(stream))) {
-      this.#due.delete(stream)
-      this.#active.add(stream)
-      this.beside(
-        this.#follow(stream).then(() => {
-          this.#active.delete(stream)
-          this.wake()
-        }, (err: unknown) => {
-          this.#active.delete(stream)
-          this.#due.add(stream)
-          this.#options.log('could not follow the recovery of stream %s yet: %e', stream, err)
-        })
-      )
+  protected due (): Iterable<StreamId> {
+    return this.#due
+  }
+
+  protected async work (stream: StreamId): Promise<WorkOutcome> {
+    this.#due.delete(stream)
+    try {
+      await this.#follow(stream)
+    } catch (err) {
+      this.#due.add(stream)
+      throw err
     }
+
+    return 'more'
+  }
+
+  protected describe (stream: StreamId): string {
+    return `follow the recovery of stream ${stream}`
   }
 
   async #follow (stream: StreamId): Promise<void> {

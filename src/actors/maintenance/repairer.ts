@@ -6,7 +6,7 @@
  * copy is verified from descriptor to seal and certificate, and read again from disk, before it counts.
  */
 import { RateLimiter } from '../../base/rate-limiter.js'
-import { Backoff } from '../../base/backoff.js'
+import { Backoffs } from '../../base/backoff.js'
 import { bytesEqual } from '../../chain/index.js'
 import {
   BusyError,
@@ -19,9 +19,10 @@ import {
 } from '../../base/errors.js'
 import { encodeOpenProof } from '../../protocols/open/codec.js'
 import { activeMembers, holdersOf } from '../../placement/holders.js'
-import { Job } from '../runtime/job.js'
+import { KeyedJob } from '../runtime/keyed-job.js'
 import { copyFrames } from '../lifecycle/catch-up.js'
 import { copiedHead, copyOf, paced } from '../lifecycle/copy-of.js'
+import type { WorkOutcome } from '../runtime/keyed-job.js'
 import type { Clock } from '../../base/clock.js'
 import type { Descriptor, SegmentId, StreamId } from '../../chain/index.js'
 import type { CopyEvent } from '../../protocols/copy/service.js'
@@ -89,19 +90,16 @@ export interface RepairerOptions {
   readonly nodeOptions: { readonly repairBytesPerSecond: number }
 }
 
-interface Trouble {
-  readonly backoff: Backoff
-  readonly untilMs: number
-}
-
-export class Repairer extends Job {
+export class Repairer extends KeyedJob<SegmentId> {
   readonly #options: RepairerOptions
-  readonly #copies = new Set<SegmentId>()
+  /** partial copies that are being deleted */
+  readonly #removing = new Set<SegmentId>()
   readonly #limiter: RateLimiter
   readonly #copyLimiter: RateLimiter
-  readonly #troubles = new Map<SegmentId, Trouble & { readonly sinceMs: number }>()
+  /** since when no node could provide each segment */
+  readonly #inVainSinceMs = new Map<SegmentId, number>()
   /** quarantined segments that were read again without success, with growing pauses */
-  readonly #readInVain = new Map<SegmentId, Trouble>()
+  readonly #readInVain: Backoffs<SegmentId>
   #wanted: ListedSegment[] | undefined
   #lookedMs = 0
   /** when the members last changed, and when a segment that has to move was last seen */
@@ -109,8 +107,9 @@ export class Repairer extends Job {
   #movingMs = -Infinity
 
   constructor (options: RepairerOptions) {
-    super('repair', RETRY.firstMs, options)
+    super('repair', { everyMs: RETRY.firstMs, concurrency: COPIES_MAX, retry: RETRY, isPrioritized: true }, options)
     this.#options = options
+    this.#readInVain = new Backoffs(options.clock, READ_AGAIN)
     const perSecond = options.nodeOptions.repairBytesPerSecond
     this.#limiter = new RateLimiter({ clock: options.clock, perSecond, most: perSecond * BURST_S })
     this.#copyLimiter = new RateLimiter({ clock: options.clock, perSecond: COPIES_PER_SECOND, most: COPIES_MAX })
@@ -136,8 +135,7 @@ export class Repairer extends Job {
   get missing (): { readonly soon: number, readonly inVain: number } {
     const nowMs = this.#options.clock.nowMs()
     const wanted = this.#wanted ?? this.#lacking(this.#options.segments.all())
-    const inVain =
-      wanted.filter(({ segment }) => nowMs - (this.#troubles.get(segment)?.sinceMs ?? nowMs) >= HOPE_MS).length
+    const inVain = wanted.filter(({ segment }) => nowMs - (this.#inVainSinceMs.get(segment) ?? nowMs) >= HOPE_MS).length
 
     return { soon: wanted.length - inVain, inVain }
   }
@@ -161,30 +159,32 @@ export class Repairer extends Job {
 
   /** Like `look`, after the stream has got a new source: segments that no node could provide are tried immediately. */
   retry (stream: StreamId): void {
-    this.#options.segments.of(stream).forEach(({ segment }) => this.#troubles.delete(segment))
+    for (const { segment } of this.#options.segments.of(stream)) {
+      this.pauses.reset(segment)
+      this.#inVainSinceMs.delete(segment)
+    }
     this.look(stream)
   }
 
-  /** Starts the copies that are due. */
-  protected run (): void {
+  protected due (): SegmentId[] {
     const nowMs = this.#options.clock.nowMs()
     if (this.#wanted == null || nowMs - this.#lookedMs >= LOOK_EVERY_MS) {
       this.#wanted = newestFirst(this.#lacking(this.#options.segments.all()))
       this.#lookedMs = nowMs
       this.#giveUp(this.#wanted)
     }
-    if (this.#waitsForMoves(this.#wanted, nowMs)) {
-      return
-    }
-    for (const listed of this.#offeredFirst(this.#wanted)) {
-      if (this.#copies.size >= COPIES_MAX) {
-        return
-      }
-      if (!this.#copies.has(listed.segment) && (this.#troubles.get(listed.segment)?.untilMs ?? 0) <= nowMs) {
-        this.#copies.add(listed.segment)
-        this.beside(this.#repair(listed))
-      }
-    }
+
+    return this.#waitsForMoves(this.#wanted, nowMs)
+      ? []
+      : [...this.#offeredFirst(this.#wanted)].map(({ segment }) => segment).filter(id => !this.#removing.has(id))
+  }
+
+  protected describe (segment: SegmentId): string {
+    return `copy segment ${segment}`
+  }
+
+  protected override pauseMaxMs (err: unknown): number | undefined {
+    return err instanceof UnknownSegmentError ? UNSEALED_RETRY_MAX_MS : undefined
   }
 
   /**
@@ -245,64 +245,56 @@ export class Repairer extends Job {
     const { sealedSegments, segments, log } = this.#options
     for (const { segment, stream, number, state } of [...sealedSegments.records]) {
       if (
-        state !== 'copying' || this.#copies.has(segment) || segments.get(segment) == null ||
+        state !== 'copying' || this.active.has(segment) || this.#removing.has(segment) ||
+        segments.get(segment) == null ||
         segments.isArchived(stream, number) ||
         wanted.some(listed => listed.segment === segment)
       ) {
         continue
       }
-      this.#copies.add(segment)
+      this.#removing.add(segment)
       log('stopped copying segment %d of %s: it belongs on other nodes', number, stream)
       this.beside(
         sealedSegments.remove(segment).finally(() => {
-          this.#copies.delete(segment)
+          this.#removing.delete(segment)
         })
       )
     }
   }
 
-  async #repair (listed: ListedSegment): Promise<void> {
-    const { segment } = listed
-    const { clock, log } = this.#options
-    let failure: unknown
-
+  protected async work (segment: SegmentId, signal: AbortSignal): Promise<WorkOutcome> {
+    const { segments, clock } = this.#options
+    const listed = segments.get(segment)
     try {
       if (this.#copyLimiter.use('') < 0) {
-        await clock.delay(this.#copyLimiter.backInMs(''), this.signal)
+        await clock.delay(this.#copyLimiter.backInMs(''), signal)
       }
-      failure = await this.#copy(listed)
+      if (listed != null) {
+        await this.#copy(listed)
+      }
     } catch (err) {
-      failure = err
+      if (isOwn(err)) {
+        this.#inVainSinceMs.delete(segment) // other nodes can hold a segment that this node's disk can't store
+      } else if (!this.#inVainSinceMs.has(segment)) {
+        this.#inVainSinceMs.set(segment, clock.nowMs())
+      }
+      throw err
     }
-    this.#copies.delete(segment)
-    if (failure == null) {
-      this.#troubles.delete(segment)
-      // checking all segments after each copy would take time that grows with the square of their number
-      this.#wanted = this.#copies.size === 0 || clock.nowMs() - this.#lookedMs >= LOOK_AGAIN_MS
-        ? undefined
-        : this.#wanted?.filter(other => other.segment !== segment)
-      super.wake()
-    } else if (!this.signal.aborted) {
-      const nowMs = clock.nowMs()
-      const { backoff, sinceMs: firstMs } = this.#troubles.get(segment) ??
-        { backoff: new Backoff(RETRY), sinceMs: Infinity }
-      // other nodes can hold a segment that this node's disk can't store
-      const sinceMs = isOwn(failure) ? Infinity : Math.min(firstMs, nowMs)
-      const pauseMs = backoff.next(failure instanceof UnknownSegmentError ? UNSEALED_RETRY_MAX_MS : undefined)
-      this.#troubles.set(segment, { backoff, sinceMs, untilMs: nowMs + pauseMs })
-      log('could not copy segment %s yet: %e', segment, failure)
-    }
+    this.#inVainSinceMs.delete(segment)
+    // checking all segments after each copy would take time that grows with the square of their number
+    this.#wanted = this.active.size === 1 || clock.nowMs() - this.#lookedMs >= LOOK_AGAIN_MS
+      ? undefined
+      : this.#wanted?.filter(other => other.segment !== segment)
+
+    return 'more'
   }
 
-  /**
-   * Copies a segment from one holder after the other. Resolves with the last error, or with undefined once the segment
-   * is complete here.
-   */
-  async #copy (listed: ListedSegment): Promise<unknown> {
+  /** Copies a segment from one holder after the other. @throws the last error unless the segment is complete here */
+  async #copy (listed: ListedSegment): Promise<void> {
     const { self, peers, offers, log, sealedSegments, events } = this.#options
     const record = sealedSegments.record(listed.segment)
     if (record?.isLastCopy === true && await this.#isFileThere(listed.segment)) {
-      return new CorruptSegmentError(listed.segment, record.reason ?? '', 0)
+      throw new CorruptSegmentError(listed.segment, record.reason ?? '', 0)
     }
     let failure: unknown = new UnknownSegmentError(listed.segment)
 
@@ -315,7 +307,7 @@ export class Repairer extends Job {
       }
       try {
         await this.#copyFrom(peerId, listed)
-        return undefined
+        return
       } catch (err) {
         // it is normal that a segment isn't sealed yet
         if (!(err instanceof UnknownSegmentError)) {
@@ -328,7 +320,9 @@ export class Repairer extends Job {
       }
     }
 
-    return await this.#verifyAgain(listed.segment) ? undefined : failure
+    if (!await this.#verifyAgain(listed.segment)) {
+      throw failure
+    }
   }
 
   async #isFileThere (segment: SegmentId): Promise<boolean> {
@@ -348,10 +342,9 @@ export class Repairer extends Job {
    * disk. If it is complete up to its certified seal, it is served again, and the other nodes copy it.
    */
   async #verifyAgain (segment: SegmentId): Promise<boolean> {
-    const { sealedSegments, storage, clock, log } = this.#options
+    const { sealedSegments, storage, log } = this.#options
     const record = sealedSegments.record(segment)
-    const before = this.#readInVain.get(segment)
-    if (record?.state !== 'quarantined' || record.certificate == null || clock.nowMs() < (before?.untilMs ?? 0)) {
+    if (record?.state !== 'quarantined' || record.certificate == null || !this.#readInVain.isDue(segment)) {
       return false
     }
 
@@ -367,8 +360,7 @@ export class Repairer extends Job {
       log('segment %s, which no other node has, is complete', segment)
       return true
     } catch (err) {
-      const backoff = before?.backoff ?? new Backoff(READ_AGAIN)
-      this.#readInVain.set(segment, { backoff, untilMs: clock.nowMs() + backoff.next() })
+      this.#readInVain.fail(segment)
       log('discarding unusable local copy of segment %s: %e', segment, err)
       await store?.close()
       return false
@@ -379,7 +371,7 @@ export class Repairer extends Job {
     const { sealedSegments, storage, events } = this.#options
     await storage.putShard(sealed)
     sealedSegments.hold(sealed, store)
-    this.#readInVain.delete(sealed.segment)
+    this.#readInVain.reset(sealed.segment)
     events.emit('segment:copied', sealed)
   }
 

@@ -3,12 +3,12 @@
  * that the data is gone, because any node may have uploaded it.
  */
 import { listSegment, listStream, sealNameOf } from '../store/layout.js'
-import { Job } from '../../../actors/runtime/job.js'
+import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { ArchiveDamagedError } from '../../../base/errors.js'
 import { fromText, toText } from '../../../chain/index.js'
 import { isNeverArchived, rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
-import { Retries } from './retries.js'
 import { LATE_MS } from './segment-objects.js'
+import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentObject } from '../store/layout.js'
 import type { ObjectStore } from '../store/object-store.js'
 import type { Height, StreamId } from '../../../chain/index.js'
@@ -37,9 +37,11 @@ interface Check {
   left: readonly string[]
   /** when a segment was last found clean */
   progressMs: number
+  /** the last attempt has left data although this node did what it can */
+  isStuck?: boolean
 }
 
-export class ArchiveEraser extends Job {
+export class ArchiveEraser extends KeyedJob<StreamId> {
   readonly #runtime: ArchiveRuntime
   readonly #store: ObjectStore
   readonly #claim: ArchiveClaim
@@ -48,8 +50,6 @@ export class ArchiveEraser extends Job {
   /** for each stream: the height in the catalog below which this node has checked all erasures */
   readonly #checkedTo = new Map<StreamId, Height>()
   readonly #checks = new Map<StreamId, Check>()
-  readonly #active = new Set<StreamId>()
-  readonly #retries: Retries<StreamId>
   /** until then, the store may still complete an upload of this node's previous process */
   #quietUntilMs: number
 
@@ -60,13 +60,12 @@ export class ArchiveEraser extends Job {
     objects: SegmentObjects,
     sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>
   ) {
-    super('erasures in the archive', LOOK_EVERY_MS, runtime)
+    super('erasures in the archive', { everyMs: LOOK_EVERY_MS, concurrency: STREAMS_MAX, retry: RETRY }, runtime)
     this.#runtime = runtime
     this.#store = store
     this.#claim = claim
     this.#objects = objects
     this.#sweeper = sweeper
-    this.#retries = new Retries(runtime.clock, RETRY)
     this.#quietUntilMs = runtime.clock.nowMs() + LATE_MS
     runtime.events.on('catalog:read', () => {
       if (runtime.catalog.archive.claims.length === 0) {
@@ -87,24 +86,25 @@ export class ArchiveEraser extends Job {
     })
   }
 
-  protected async run (): Promise<void> {
+  protected async due (): Promise<StreamId[]> {
     const { clock } = this.#runtime
-    if (clock.nowMs() < this.#quietUntilMs) {
-      return
-    }
-    for (const [stream, lastDue] of await this.#unchecked()) {
-      if (this.#active.has(stream) || this.#active.size >= STREAMS_MAX) {
-        continue
-      }
-      if (this.#checks.get(stream)?.lastDue !== lastDue) {
+    const unchecked = clock.nowMs() < this.#quietUntilMs ? [] : await this.#unchecked()
+    for (const [stream, lastDue] of unchecked) {
+      if (!this.active.has(stream) && this.#checks.get(stream)?.lastDue !== lastDue) {
         this.#checks.set(stream, { lastDue, clean: new Set(), left: [], progressMs: clock.nowMs() })
-        this.#retries.reset(stream)
-      }
-      if (this.#retries.isDue(stream)) {
-        this.#active.add(stream)
-        this.beside(this.#check(stream, this.#checks.get(stream)!))
+        this.pauses.reset(stream)
       }
     }
+
+    return unchecked.map(([stream]) => stream)
+  }
+
+  protected describe (stream: StreamId): string {
+    return `erase data of stream ${stream} in the archive`
+  }
+
+  protected override pauseMaxMs (_err: unknown, stream: StreamId): number | undefined {
+    return this.#checks.get(stream)?.isStuck === true ? undefined : WAIT_MAX_MS
   }
 
   /** Returns the streams with erasures that this node has yet to check, and the height at which the last became due. */
@@ -126,35 +126,28 @@ export class ArchiveEraser extends Job {
     return unchecked
   }
 
-  async #check (stream: StreamId, check: Check): Promise<void> {
-    const { catalog, storage, log } = this.#runtime
-    const { signal } = this
-    let waitMaxMs: number | undefined = WAIT_MAX_MS
-    try {
-      await this.#objects.uploadsEnded(stream)
-      await this.#claim.confirm(signal)
-      const left = catalog.isPurged(stream)
-        ? (await listStream(this.#store, stream, { versions: true, signal })).objects.map(({ key }) => key)
-        : await this.#checkSegments(stream, check, () => {
-          waitMaxMs = undefined
-        })
-      check.left = left.slice(0, NAMED_MAX)
-      // the journal may still have data of segments whose files this node has deleted
-      if (left.length === 0 && !this.#isOpenHere(stream, check) && await storage.wipeJournal()) {
-        await storage.putValue(valueNameOf(stream), fromText(String(check.lastDue + 1)))
-        this.#checkedTo.set(stream, check.lastDue + 1)
-        this.#checks.delete(stream)
-        this.#retries.reset(stream)
-        return
-      }
-    } catch (err) {
-      if (!signal.aborted) {
-        log('could not erase data of stream %s in the archive, will retry: %e', stream, err)
-      }
-    } finally {
-      this.#active.delete(stream)
+  protected async work (stream: StreamId, signal: AbortSignal): Promise<WorkOutcome> {
+    const { catalog, storage } = this.#runtime
+    const check = this.#checks.get(stream)
+    if (check == null) {
+      return 'done'
     }
-    this.#retries.fail(stream, waitMaxMs)
+    check.isStuck = false
+    await this.#objects.uploadsEnded(stream)
+    await this.#claim.confirm(signal)
+    const left = catalog.isPurged(stream)
+      ? (await listStream(this.#store, stream, { versions: true, signal })).objects.map(({ key }) => key)
+      : await this.#checkSegments(stream, check)
+    check.left = left.slice(0, NAMED_MAX)
+    // the journal may still have data of segments whose files this node has deleted
+    if (left.length > 0 || this.#isOpenHere(stream, check) || !await storage.wipeJournal()) {
+      return 'unfinished'
+    }
+    await storage.putValue(valueNameOf(stream), fromText(String(check.lastDue + 1)))
+    this.#checkedTo.set(stream, check.lastDue + 1)
+    this.#checks.delete(stream)
+
+    return 'done'
   }
 
   /** Returns true if an affected segment is still open here. It may be sealed and uploaded elsewhere already. */
@@ -169,10 +162,8 @@ export class ArchiveEraser extends Job {
   /**
    * Checks the affected segments, and rewrites their objects if it is this node's turn. Returns the keys that still
    * have data.
-   *
-   * @param onStuck - is called if data is left although this node has done what it can
    */
-  async #checkSegments (stream: StreamId, check: Check, onStuck: () => void): Promise<string[]> {
+  async #checkSegments (stream: StreamId, check: Check): Promise<string[]> {
     const { catalog, segments, clock, clockCheck } = this.#runtime
     const left: string[] = []
     let isTurn = false
@@ -187,9 +178,7 @@ export class ArchiveEraser extends Job {
       if (keys.length > 0 && isTurn && catalog.archive.enabled && await clockCheck.confirm()) {
         await this.#rewrite(segment)
         keys = await this.leftOf(segment)
-        if (keys.length > 0) {
-          onStuck()
-        }
+        check.isStuck ||= keys.length > 0
       }
       if (keys.length === 0) {
         check.clean.add(number)

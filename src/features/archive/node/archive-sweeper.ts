@@ -4,13 +4,13 @@
  */
 import { listSegment, listStream, sealNameOf } from '../store/layout.js'
 import { isTemporary } from '../store/object-store.js'
-import { Job } from '../../../actors/runtime/job.js'
+import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { ArchiveDamagedError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
 import { isHashId } from '../../../chain/index.js'
 import { tieOf } from '../../../placement/rank.js'
 import { isNeverArchived, policyOf, rankedHolders, sealedBelow } from './archive-runtime.js'
-import { Retries } from './retries.js'
+import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentObject } from '../store/layout.js'
 import type { ListedObject, ObjectStore } from '../store/object-store.js'
 import type { StreamId } from '../../../chain/index.js'
@@ -53,7 +53,7 @@ interface Swept {
   unknown: number
 }
 
-export class ArchiveSweeper extends Job {
+export class ArchiveSweeper extends KeyedJob<string> {
   readonly #runtime: ArchiveRuntime
   readonly #store: ObjectStore
   readonly #claim: ArchiveClaim
@@ -63,17 +63,19 @@ export class ArchiveSweeper extends Job {
   /** the purged streams whose objects this node hasn't deleted since it started */
   readonly #purged = new Set<StreamId>()
   #purgedPeriod: number | undefined
-  readonly #retries: Retries<string>
+  /** what was due at the last look, by the name of what it checks */
+  readonly #tasks = new Map<string, () => Promise<unknown>>()
   #claimAtMs = 0
 
   constructor (runtime: ArchiveRuntime, store: ObjectStore, claim: ArchiveClaim, objects: SegmentObjects) {
-    super('sweep of the archive', LOOK_EVERY_MS, runtime)
+    const everyMs = runtime.maintenance.archiveSweepEveryMs ?? SWEEP_EVERY_MS
+    const retry = { ...RETRY, maxMs: Math.min(RETRY.maxMs, everyMs) }
+    super('sweep of the archive', { everyMs: LOOK_EVERY_MS, concurrency: 1, retry }, runtime)
     this.#runtime = runtime
     this.#store = store
     this.#claim = claim
     this.#objects = objects
-    this.#everyMs = runtime.maintenance.archiveSweepEveryMs ?? SWEEP_EVERY_MS
-    this.#retries = new Retries(runtime.clock, { ...RETRY, maxMs: Math.min(RETRY.maxMs, this.#everyMs) })
+    this.#everyMs = everyMs
     runtime.events.on('stream:purged', stream => {
       this.#streams.delete(stream)
       this.#purged.add(stream)
@@ -85,48 +87,48 @@ export class ArchiveSweeper extends Job {
     return this.#streams.get(stream) ?? { foreign: 0, unknown: 0 }
   }
 
-  protected async run (signal: AbortSignal): Promise<void> {
+  protected due (): Iterable<string> {
     const { cluster, catalog, segments, shards, clock } = this.#runtime
+    const tasks = this.#tasks
+    tasks.clear()
     if (!catalog.archive.enabled) {
-      return
+      return []
     }
-    const isMaster = shards.tail(cluster)?.role === 'master'
+    const isMaster = (): boolean => shards.tail(cluster)?.role === 'master'
     if (clock.nowMs() >= this.#claimAtMs) {
-      this.#claimAtMs = clock.nowMs() + CLAIM_EVERY_MS
-      await this.#attempt('the claim', async () => {
-        await (isMaster ? this.#claim.renew(signal) : this.#claim.check(signal))
+      tasks.set('the claim', async () => {
+        this.#claimAtMs = clock.nowMs() + CLAIM_EVERY_MS
+        await (isMaster() ? this.#claim.renew(this.signal) : this.#claim.check(this.signal))
       })
     }
-    if (isMaster) {
-      await this.#attempt('purged streams', async () => {
-        await this.#removePurged()
-      })
+    if (isMaster()) {
+      tasks.set('purged streams', async () => await this.#removePurged())
     }
     for (const stream of [...segments.streams].filter(stream => !isNeverArchived(catalog.nameOf(stream) ?? ''))) {
-      await this.#attempt(`stream ${stream}`, async () => {
-        await this.#tend(stream)
-      })
+      tasks.set(`stream ${stream}`, async () => await this.#tend(stream))
     }
     for (const { stream, number } of this.#objects.damaged) {
-      await this.#attempt(`segment ${number} of ${stream}`, async () => {
-        await this.#objects.settle(await this.#objects.certified(stream, number))
-      })
+      tasks.set(
+        `segment ${number} of ${stream}`,
+        async () => await this.#objects.settle(await this.#objects.certified(stream, number))
+      )
     }
+
+    return tasks.keys()
   }
 
-  async #attempt (what: string, work: () => Promise<void>): Promise<void> {
-    if (this.signal.aborted || !this.#retries.isDue(what)) {
-      return
-    }
-    try {
-      await work()
-      this.#retries.reset(what)
-    } catch (err) {
-      this.#retries.fail(what, err instanceof ArchiveDamagedError ? undefined : STORE_RETRY_MAX_MS)
-      if (!this.signal.aborted) {
-        this.#runtime.log('could not check %s in the archive, will retry: %e', what, err)
-      }
-    }
+  protected async work (what: string): Promise<WorkOutcome> {
+    await this.#tasks.get(what)?.()
+
+    return 'done'
+  }
+
+  protected describe (what: string): string {
+    return `check ${what} in the archive`
+  }
+
+  protected override pauseMaxMs (err: unknown): number | undefined {
+    return err instanceof ArchiveDamagedError ? undefined : STORE_RETRY_MAX_MS
   }
 
   /** Returns the number of the current period. Each stream's periods begin at a time of their own. */
@@ -235,7 +237,7 @@ export class ArchiveSweeper extends Job {
   /** Checks a stream's damaged segments again without the usual pause. */
   retry (stream: StreamId): void {
     for (const { number } of this.#objects.damaged.filter(damaged => damaged.stream === stream)) {
-      this.#retries.reset(`segment ${number} of ${stream}`)
+      this.pauses.reset(`segment ${number} of ${stream}`)
       this.wake()
     }
   }

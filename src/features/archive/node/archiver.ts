@@ -2,12 +2,13 @@
  * Uploads sealed segments, verifies their objects once the next segment is sealed too, and records that in the catalog.
  * The first of a segment's holders starts immediately, and each other one after a time without progress.
  */
-import { Job } from '../../../actors/runtime/job.js'
+import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { unlessAborted } from '../../../base/abort.js'
+import { Backoffs } from '../../../base/backoff.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { RateLimiter } from '../../../base/rate-limiter.js'
 import { isShortOfRoom, policyOf, rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
-import { Retries } from './retries.js'
+import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentId, StreamId } from '../../../chain/index.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
 import type { SegmentObjects } from './segment-objects.js'
@@ -37,38 +38,37 @@ interface Progress {
   verifiedBelow: number
   /** the last segment that this node has found an object of, or has uploaded */
   uploaded: number
+  /** the first segment that the last attempt has failed to archive */
+  failed?: number | undefined
   /** the work that this node has been leaving to others, and since when */
   waiting?: { readonly number: number, readonly isVerifiable: boolean, readonly sinceMs: number } | undefined
 }
 
-export class Archiver extends Job {
+export class Archiver extends KeyedJob<StreamId> {
   readonly #runtime: ArchiveRuntime
   readonly #objects: SegmentObjects
   readonly #progress = new Map<StreamId, Progress>()
-  readonly #active = new Set<StreamId>()
-  readonly #retries: Retries<StreamId>
-  readonly #recordRetries: Retries<StreamId>
+  readonly #recordRetries: Backoffs<StreamId>
   readonly #records: RateLimiter
   /** the earliest time of the next record; Infinity while one is in progress */
   #recordAtMs = 0
 
   constructor (runtime: ArchiveRuntime, objects: SegmentObjects) {
-    super('archiving', LOOK_EVERY_MS, runtime)
+    super('archiving', { everyMs: LOOK_EVERY_MS, concurrency: STREAMS_MAX, retry: RETRY }, runtime)
     this.#runtime = runtime
     this.#objects = objects
-    this.#retries = new Retries(runtime.clock, RETRY)
-    this.#recordRetries = new Retries(runtime.clock, RETRY)
+    this.#recordRetries = new Backoffs(runtime.clock, RETRY)
     this.#records = new RateLimiter({ clock: runtime.clock, ...RECORDS })
     runtime.events.on('stream:purged', stream => {
       this.#progress.delete(stream)
     })
   }
 
-  protected run (): void {
-    const { catalog, segments, clock } = this.#runtime
+  protected due (): StreamId[] {
+    const { catalog, segments } = this.#runtime
     if (!catalog.archive.enabled) {
       this.#progress.clear() // the store may be another one when it is enabled again
-      return
+      return []
     }
     const isShort = isShortOfRoom(this.#runtime)
     for (const stream of segments.streams) {
@@ -78,17 +78,23 @@ export class Archiver extends Job {
         this.#progress.delete(stream)
       }
     }
-    for (const [stream, progress] of [...this.#progress]) {
-      const numbers = this.#active.has(stream) ? [] : this.#due(stream, progress, isShort)
-      if (numbers.length > 0 && this.#active.size < STREAMS_MAX && this.#retries.isDue(stream)) {
-        // it moves to the end, so that a stream with a long history doesn't keep the others waiting
-        this.#progress.delete(stream)
-        this.#progress.set(stream, progress)
-        this.#active.add(stream)
-        this.beside(this.#archive(stream, progress, numbers))
-      }
-    }
+    this.#recordIfDue(isShort)
 
+    return [...this.#progress.keys()].filter(stream =>
+      !this.active.has(stream) && this.#next(stream, isShort).length > 0
+    )
+  }
+
+  protected describe (stream: StreamId): string {
+    return `archive segment ${this.#progress.get(stream)?.failed} of ${stream}`
+  }
+
+  protected override pauseMaxMs (): number | undefined {
+    return isShortOfRoom(this.#runtime) ? SHORT_RETRY_MAX_MS : undefined
+  }
+
+  #recordIfDue (isShort: boolean): void {
+    const { segments, clock } = this.#runtime
     const verified = [...this.#progress].filter(([stream, { verifiedBelow }]) =>
       verifiedBelow > segments.firstNeeded(stream) && this.#recordRetries.isDue(stream)
     )
@@ -111,8 +117,9 @@ export class Archiver extends Job {
   }
 
   /** Returns the numbers of the stream's next segments, if it is this node's turn. */
-  #due (stream: StreamId, progress: Progress, isShort: boolean): number[] {
+  #next (stream: StreamId, isShort: boolean): number[] {
     const { segments, sealedSegments, clock, nodeOptions } = this.#runtime
+    const progress = this.#progress.get(stream)!
     const first = Math.max(segments.firstNeeded(stream), progress.verifiedBelow)
     const end = sealedBelow(this.#runtime, stream)
     const isVerifiable = first + 1 < end
@@ -146,8 +153,13 @@ export class Archiver extends Job {
     return numbers
   }
 
-  async #archive (stream: StreamId, progress: Progress, numbers: readonly number[]): Promise<void> {
-    const { shards, log } = this.#runtime
+  protected async work (stream: StreamId): Promise<WorkOutcome> {
+    const { shards } = this.#runtime
+    const progress = this.#progress.get(stream)
+    if (progress == null) {
+      return 'done'
+    }
+    const numbers = this.#next(stream, isShortOfRoom(this.#runtime))
     const verifiable = numbers.filter(number => number + 1 < sealedBelow(this.#runtime, stream))
     // if the stream has moved on, the nodes that verify the object later have no copy to replace it with
     const hasMoved = shards.tail(stream) == null && !shards.isLocked(stream)
@@ -160,25 +172,16 @@ export class Archiver extends Job {
           : this.#objects.ensureUploaded(segment))
         done.add(number)
       })
-      this.#retries.reset(stream)
-    } catch (err) {
-      this.#fail(this.#retries, stream)
-      if (!this.signal.aborted) {
-        log(
-          'could not archive segment %d of %s, will retry: %e',
-          numbers.find(number => !done.has(number)),
-          stream,
-          err
-        )
+    } finally {
+      progress.failed = numbers.find(number => !done.has(number))
+      // a segment that keeps failing must not hold back the one before it
+      for (let number = numbers[0]!; done.has(number); number++) {
+        progress.uploaded = number
+        progress.verifiedBelow = verifiable.includes(number) ? number + 1 : progress.verifiedBelow
       }
     }
-    // a segment that keeps failing must not hold back the one before it
-    for (let number = numbers[0]!; done.has(number); number++) {
-      progress.uploaded = number
-      progress.verifiedBelow = verifiable.includes(number) ? number + 1 : progress.verifiedBelow
-    }
-    this.#active.delete(stream)
-    this.wake()
+
+    return 'more'
   }
 
   /** Writes the seals of the verified segments, and then records them. */
@@ -196,7 +199,7 @@ export class Archiver extends Job {
         await this.#objects.writeSeals(stream, before)
         return [entry]
       } catch (err) {
-        this.#fail(this.#recordRetries, stream)
+        this.#recordRetries.fail(stream, this.pauseMaxMs())
         if (!signal.aborted) {
           log('could not archive the seals of %s, will retry: %e', stream, err)
         }
@@ -213,16 +216,12 @@ export class Archiver extends Job {
       })
     } catch (err) {
       streams.forEach(({ streamId }) => {
-        this.#fail(this.#recordRetries, streamId)
+        this.#recordRetries.fail(streamId, this.pauseMaxMs())
       })
       if (!signal.aborted) {
         log('could not record archived segments: %e', err)
       }
     }
     this.#recordAtMs = clock.nowMs() + RECORD_PAUSE_MS * peers.members().length
-  }
-
-  #fail (retries: Retries<StreamId>, stream: StreamId): void {
-    retries.fail(stream, isShortOfRoom(this.#runtime) ? SHORT_RETRY_MAX_MS : undefined)
   }
 }

@@ -3,11 +3,11 @@
  * while the node is short of room. It checks each object again, so a store that has lost one gets it back.
  */
 import { Job } from '../../../actors/runtime/job.js'
+import { Backoffs } from '../../../base/backoff.js'
 import { ArchiveUnavailableError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
 import { bytesEqual } from '../../../chain/index.js'
 import { isShortOfRoom, policyOf } from './archive-runtime.js'
-import { Retries } from './retries.js'
 import type { SegmentId, StreamId, Timestamp } from '../../../chain/index.js'
 import type { ShardRecord } from '../../../storage/segment-store.js'
 import type { ArchiveClaim } from './archive-claim.js'
@@ -39,7 +39,7 @@ export class LocalCopyRemover extends Job {
   readonly #runtime: ArchiveRuntime
   readonly #claim: ArchiveClaim
   readonly #objects: SegmentObjects
-  readonly #retries: Retries<SegmentId | 'store'>
+  readonly #retries: Backoffs<SegmentId | 'store'>
   readonly #endedAt = new WeakMap<ShardRecord, Timestamp>()
   /** since when each open shard is known to be of an archived segment */
   readonly #behindMs = new WeakMap<object, number>()
@@ -50,7 +50,7 @@ export class LocalCopyRemover extends Job {
     this.#runtime = runtime
     this.#claim = claim
     this.#objects = objects
-    this.#retries = new Retries(runtime.clock, RETRY)
+    this.#retries = new Backoffs(runtime.clock, RETRY)
     runtime.events.on('archive:changed', () => {
       this.#searchAtMs = 0
       this.wake()

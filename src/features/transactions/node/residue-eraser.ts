@@ -3,9 +3,10 @@
  * When an erasure is due, it asks each coordinator to trim, and reports the data as left until its older segments are
  * gone from this node.
  */
-import { Job } from '../../../actors/runtime/job.js'
+import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { isTransactionStreamName } from '../../../chain/index.js'
 import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
+import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SealedSegments } from '../../../actors/sealed/sealed-segments.js'
 import type { SegmentList } from '../../../actors/sealed/segment-list.js'
 import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
@@ -34,14 +35,13 @@ export interface ResidueEraserOptions {
   readonly log: Logger
 }
 
-export class ResidueEraser extends Job {
+export class ResidueEraser extends KeyedJob<StreamId> {
   readonly #options: ResidueEraserOptions
   /** for each coordinator's stream: this node has destroyed what came before that part */
   readonly #erased = new Map<StreamId, CleanPart>()
-  readonly #asking = new Set<StreamId>()
 
   constructor (options: ResidueEraserOptions) {
-    super('staged records', LOOK_EVERY_MS, options)
+    super('staged records', { everyMs: LOOK_EVERY_MS }, options)
     this.#options = options
     options.events.on('erasure:due', () => {
       this.wake()
@@ -63,49 +63,41 @@ export class ResidueEraser extends Job {
     )
   }
 
-  protected async run (): Promise<void> {
+  protected async due (): Promise<StreamId[]> {
     const streams = this.#streams()
     if (streams.length === 0) {
-      return
+      return []
     }
     await this.#options.trimmer.removeTrimmed(new Set(streams.map(({ stream }) => stream)))
-    for (const { named: { stream } } of await this.#left()) {
-      if (!this.#asking.has(stream)) {
-        this.#asking.add(stream)
-        this.beside(
-          this.#erase(stream).finally(() => {
-            this.#asking.delete(stream)
-          })
-        )
-      }
-    }
+
+    return (await this.#left()).map(({ named }) => named.stream)
   }
 
-  async #erase (coordinator: StreamId): Promise<void> {
-    const { catalog, client, storage, trimmer, log } = this.#options
+  protected describe (coordinator: StreamId): string {
+    return `erase the staged records in ${this.#options.catalog.nameOf(coordinator)}`
+  }
+
+  protected async work (coordinator: StreamId, signal: AbortSignal): Promise<WorkOutcome> {
+    const { catalog, client, storage, trimmer } = this.#options
     const asOf = catalog.end
-    try {
-      const part = (await this.#oldestSegments()).has(coordinator)
-        ? await client.transactions.callMaster(
-          coordinator,
-          async (calls, peer, signal) => await calls.cleanCoordinator(peer, { coordinator, asOf }, signal),
-          this.signal
-        )
-        : { asOf, from: Infinity }
-      await trimmer.removeTrimmed(new Set([coordinator]))
-      for (const { name, header } of await storage.quarantined()) {
-        if (header?.stream === coordinator && header.descriptor.number < part.from && part.from < Infinity) {
-          await storage.removeQuarantined(name)
-        }
-      }
-      if (((await this.#oldestSegments()).get(coordinator) ?? Infinity) >= part.from && await storage.wipeJournal()) {
-        this.#erased.set(coordinator, part)
-      }
-    } catch (err) {
-      if (!this.signal.aborted) {
-        log('could not erase the staged records in %s, will retry: %e', catalog.nameOf(coordinator), err)
+    const part = (await this.#oldestSegments()).has(coordinator)
+      ? await client.transactions.callMaster(
+        coordinator,
+        async (calls, peer, signal) => await calls.cleanCoordinator(peer, { coordinator, asOf }, signal),
+        signal
+      )
+      : { asOf, from: Infinity }
+    await trimmer.removeTrimmed(new Set([coordinator]))
+    for (const { name, header } of await storage.quarantined()) {
+      if (header?.stream === coordinator && header.descriptor.number < part.from && part.from < Infinity) {
+        await storage.removeQuarantined(name)
       }
     }
+    if (((await this.#oldestSegments()).get(coordinator) ?? Infinity) >= part.from && await storage.wipeJournal()) {
+      this.#erased.set(coordinator, part)
+    }
+
+    return 'done'
   }
 
   /** Returns the coordinators' streams that may have data here that is due, each with the streams that it is of. */

@@ -1,0 +1,103 @@
+import { Backoffs } from '../../base/backoff.js'
+import { Job } from './job.js'
+import type { BackoffOptions } from '../../base/backoff.js'
+import type { Logger } from '../../base/log.js'
+import type { JobOptions } from './job.js'
+
+export interface KeyedJobSchedule {
+  /** interval between two looks at which keys are due, in ms */
+  readonly everyMs: number
+  /** most keys in progress @default Infinity */
+  readonly concurrency?: number
+  /** the pauses of a key whose work has failed or is unfinished @default until the next look */
+  readonly retry?: BackoffOptions
+  /** keys begin in the order of `due`. Otherwise they take turns, so that no key keeps the others waiting */
+  readonly isPrioritized?: boolean
+}
+
+/** After `more`, the job looks for due keys immediately. After `unfinished`, the key pauses, but nothing is logged. */
+export type WorkOutcome = 'done' | 'more' | 'unfinished'
+
+/**
+ * A job with separate work for each of many keys, such as streams. It works on a key once at a time, and on a limited
+ * number of keys concurrently. A key whose work fails is logged, and pauses without delaying the others.
+ */
+export abstract class KeyedJob<K> extends Job {
+  /** Reset a key's pause if there is a reason to expect success now. */
+  protected readonly pauses: Backoffs<K>
+  readonly #schedule: KeyedJobSchedule
+  readonly #log: Logger
+  readonly #active = new Set<K>()
+  /** the keys that were due at the last look and haven't begun, the next one first */
+  #waiting = new Set<K>()
+
+  constructor (name: string, schedule: KeyedJobSchedule, options: JobOptions) {
+    super(name, schedule.everyMs, options)
+    this.pauses = new Backoffs(options.clock, schedule.retry ?? { maxMs: 0 })
+    this.#schedule = schedule
+    this.#log = options.log
+  }
+
+  /** the keys in progress */
+  protected get active (): ReadonlySet<K> {
+    return this.#active
+  }
+
+  /** Returns the keys that need work. It may include those that are in progress or pause. */
+  protected abstract due (): Iterable<K> | Promise<Iterable<K>>
+
+  /** Does a key's work. The key was due at the last look, but may no longer be. */
+  protected abstract work (key: K, signal: AbortSignal): Promise<WorkOutcome>
+
+  /** Returns the words after "could not" in the log line of a failure. */
+  protected abstract describe (key: K): string
+
+  /** Limits a key's next pause. @param err - undefined if the work is unfinished */
+  protected pauseMaxMs? (err: unknown, key: K): number | undefined
+
+  protected run (): void | Promise<void> {
+    const due = this.due()
+
+    return due instanceof Promise ? due.then(keys => this.#enqueue(keys)) : this.#enqueue(due)
+  }
+
+  #enqueue (keys: Iterable<K>): void {
+    this.pauses.forgetOld()
+    const due = new Set([...keys].filter(key => !this.#active.has(key) && this.pauses.isDue(key)))
+    this.#waiting = this.#schedule.isPrioritized === true
+      ? due
+      : new Set([...[...this.#waiting].filter(key => due.has(key)), ...due])
+    this.#begin()
+  }
+
+  #begin (): void {
+    const { concurrency = Infinity } = this.#schedule
+    while (this.#waiting.size > 0 && this.#active.size < concurrency && !this.signal.aborted) {
+      const key = this.#waiting.values().next().value as K
+      this.#waiting.delete(key)
+      this.#active.add(key)
+      this.beside(this.#attempt(key))
+    }
+  }
+
+  async #attempt (key: K): Promise<void> {
+    let failure: unknown
+    const outcome = await this.work(key, this.signal).catch((err: unknown) => {
+      failure = err
+      if (!this.signal.aborted) {
+        this.#log('could not %s, will retry: %e', this.describe(key), err)
+      }
+      return 'unfinished'
+    })
+    this.#active.delete(key)
+    if (outcome === 'unfinished') {
+      this.pauses.fail(key, this.pauseMaxMs?.(failure, key))
+    } else {
+      this.pauses.reset(key)
+    }
+    if (outcome === 'more') {
+      super.wake()
+    }
+    this.#begin()
+  }
+}

@@ -5,7 +5,7 @@ import { GROUP_BYTES_MAX } from '../../../src/features/kafka/groups/coordinator.
 import { Groups } from '../../../src/features/kafka/groups/groups.js'
 import { KeyedLog } from '../../../src/client/keyed-log.js'
 import { KafkaGroup } from '../../../src/features/kafka/groups/pb/kafka-group.pb.js'
-import { SHARED_BYTES } from '../../../src/features/kafka/groups/state-shares.js'
+import { STATE_BYTES } from '../../../src/features/kafka/groups/state-shares.js'
 import { ManualClock } from '../../manual-clock.js'
 import { askHandler } from './ask.js'
 import { MemoryStream } from './memory-stream.js'
@@ -195,7 +195,7 @@ describe('groups of Kafka clients', () => {
       count++
     }
 
-    expect(count).to.be.closeTo(SHARED_BYTES / 2 / (4_000 + 1_024 + 64), 10)
+    expect(count).to.be.closeTo(STATE_BYTES.shared / 2 / (4_000 + 1_024 + 64), 10)
     // the next coordinator knows whose they are
     restart()
     expect(await errorOf('greedy', 'one more')).to.equal(KAFKA.invalidCommitOffsetSize)

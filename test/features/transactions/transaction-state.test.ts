@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { TRANSACTION_TARGETS_MAX } from '../../../src/chain/pb/options.pb.js'
-import { IDS_MAX } from '../../../src/features/transactions/rules/limits.js'
+import { COORDINATOR_IDS } from '../../../src/features/transactions/rules/limits.js'
 import { StoredId } from '../../../src/features/transactions/rules/pb/transaction-state.pb.js'
 import { Refusal } from '../../../src/features/transactions/rules/refusal.js'
 import { kafkaKey, nativeKey, TransactionState } from '../../../src/features/transactions/rules/transaction-state.js'
@@ -254,10 +254,21 @@ describe('the state of a coordinator of transactions', () => {
     expect(marks.map(since => state.mayHaveForgotten(key, since))).to.deep.equal([true, true, false, true])
   })
 
+  it('stages a small transaction while twenty peers take all the bytes that they can', () => {
+    for (let id = 0; id < 40; id++) {
+      const request = open(`id ${id}`, `peer ${id >> 1}`)
+      for (let count = 0; refusalOf(() => state.stage(request, count, frame(A, 1, MIB), now)) == null;) {
+        count++
+      }
+    }
+
+    expect(refusalOf(() => state.stage(open('small', 'other peer'), 0, frame(A, 1, MIB), now))).to.equal(undefined)
+  })
+
   it('deletes idle ids after seven days, or after an hour if there are too many', () => {
     init('old')
     pass(7 * 24 * HOUR_MS)
-    for (let count = 1; count < IDS_MAX / 2; count++) {
+    for (let count = 1; count < COORDINATOR_IDS.shared / 2; count++) {
       init(`${count}`)
     }
     expect(state.get(kafkaKey('old'))).not.to.equal(undefined)
@@ -268,6 +279,6 @@ describe('the state of a coordinator of transactions', () => {
 
     pass(HOUR_MS)
     init('more')
-    expect([state.get(kafkaKey('1')), state.kafkaIds.size]).to.deep.equal([undefined, IDS_MAX / 2])
+    expect([state.get(kafkaKey('1')), state.kafkaIds.size]).to.deep.equal([undefined, COORDINATOR_IDS.shared / 2])
   })
 })

@@ -10,7 +10,7 @@ import type { StreamId } from '../../../chain/index.js'
 import type { Change } from '../../../client/keyed-log.js'
 import type { Answer, Sender } from './classic.js'
 import type { ConsumerMember, Heartbeat, HeartbeatAnswer } from './consumer.js'
-import type { StateShares } from './state-shares.js'
+import type { KeyCharges } from './state-shares.js'
 import type { Matches, SubscribedTopics } from './subscribed-topics.js'
 
 /** most different regular expressions in a group */
@@ -24,7 +24,7 @@ const [MEMBER_COST_BYTES, PARTITION_COST_BYTES] = [256, 16]
 export interface ConsumerHost {
   readonly clock: Clock
   readonly topics: SubscribedTopics
-  readonly shares: StateShares
+  readonly charges: KeyCharges
   /** Checks that a group may get a member of this protocol. @throws {KafkaError} */
   admit(group: string, payer: string): void
   /** Returns true if a transaction is about to commit the group's offset in a stream. */
@@ -55,7 +55,7 @@ export class ConsumerGroups {
   load (group: string, epoch: number, stored: readonly Uint8Array[]): void {
     const members = stored.map(bytes => {
       const member = decodeMember(bytes)
-      this.#host.shares.set(memberKey(group, member.id), payerOf(member.subscription.peer), costOf(member, bytes))
+      this.#host.charges.set(memberKey(group, member.id), payerOf(member.subscription.peer), costOf(member, bytes))
       return member
     })
     this.#groups.set(group, entryOf(new ConsumerGroup(epoch, members, this.#host.clock.nowMs())))
@@ -184,20 +184,20 @@ export class ConsumerGroups {
 
   /** Encodes the members that have changed. Removes those that are too large, or whose login has no space left. */
   #takeChanges (group: string, state: ConsumerGroup): { readonly changes: Change[], readonly refused: string[] } {
-    const { shares } = this.#host
+    const { charges } = this.#host
     const refused: string[] = []
     const changes = state.takeChanged().map((id): Change => {
       const [key, member] = [memberKey(group, id), state.members.get(id)]
       if (member != null) {
         const [bytes, payer] = [encodeMember(member), payerOf(member.subscription.peer)]
-        if (bytes.length <= MEMBER_BYTES_MAX && shares.admits(payer, [[key, costOf(member, bytes)]])) {
-          shares.set(key, payer, costOf(member, bytes))
+        if (bytes.length <= MEMBER_BYTES_MAX && charges.admits(payer, [[key, costOf(member, bytes)]])) {
+          charges.set(key, payer, costOf(member, bytes))
           return [key, bytes]
         }
         state.remove(member)
         refused.push(id)
       }
-      shares.delete(key)
+      charges.delete(key)
       return [key, undefined]
     })
     state.takeChanged()

@@ -9,7 +9,7 @@ import { ConsumerGroups } from './consumer-groups.js'
 import { decodeOffset, encodeOffset, SEPARATOR } from './offset-codec.js'
 import { KafkaGroup } from './pb/kafka-group.pb.js'
 import { PendingOffsets } from './pending-offsets.js'
-import { payerOf, StateShares } from './state-shares.js'
+import { payerOf, KeyCharges } from './state-shares.js'
 import { assignedPartitions, subscribedTopics } from './subscriptions.js'
 import type { Clock } from '../../../base/clock.js'
 import type { StreamId } from '../../../chain/index.js'
@@ -62,7 +62,7 @@ export class Coordinator {
   readonly #log: KeyedLog
   readonly #clock: Clock
   readonly #topicOf: (stream: StreamId) => string | undefined
-  readonly #shares = new StateShares()
+  readonly #charges = new KeyCharges()
   readonly #groups = new Map<string, Entry>()
   /** how to answer the requests that wait, by their numbers */
   readonly #waiting = new Map<number, (answer: Answer) => void>()
@@ -85,7 +85,7 @@ export class Coordinator {
     const write = async (changes: readonly Change[]): Promise<void> => {
       await this.#write(changes)
     }
-    this.pending = new PendingOffsets({ inquire, write, shares: this.#shares, clock })
+    this.pending = new PendingOffsets({ inquire, write, charges: this.#charges, clock })
     this.consumers = this.#consumerGroups(topics)
     const members = groupBy(
       [...log.entries()].filter(([key]) => key.split(SEPARATOR)[1] === MEMBER),
@@ -105,7 +105,7 @@ export class Coordinator {
       } else if (stream !== MEMBER) {
         const offset = decodeOffset(value)
         this.#entry(name, offset.payer).offsets.set(stream, offset)
-        this.#shares.set(key, offset.payer, offsetBytes(key, offset))
+        this.#charges.set(key, offset.payer, offsetBytes(key, offset))
       }
     }
     for (const name of this.#groups.keys()) {
@@ -170,7 +170,7 @@ export class Coordinator {
     const bytes = bytesAfter(entry?.state ?? emptyGroup(), event)
     if (bytes != null) {
       const payer = payerOf(peer)
-      if (bytes > GROUP_BYTES_MAX || !this.#shares.admits(payer, [[group, GROUP_COST_BYTES + bytes]])) {
+      if (bytes > GROUP_BYTES_MAX || !this.#charges.admits(payer, [[group, GROUP_COST_BYTES + bytes]])) {
         throw new KafkaError(KAFKA.groupMaxSizeReached, `Group ${group} is too large, or the login has too many groups`)
       }
       this.#entry(group, payer).payer = payer
@@ -208,7 +208,7 @@ export class Coordinator {
       const key = group + SEPARATOR + stream
       return [key, offsetBytes(key, offset)] as const
     })
-    if (!this.#shares.admits(payer, known == null ? [...sizes, [group, GROUP_COST_BYTES]] : sizes)) {
+    if (!this.#charges.admits(payer, known == null ? [...sizes, [group, GROUP_COST_BYTES]] : sizes)) {
       return KAFKA.invalidCommitOffsetSize
     }
     await this.#write(this.#setOffsets(group, this.#stamped(offsets, payer)))
@@ -300,7 +300,7 @@ export class Coordinator {
     return Array.from(offsets, ([stream, offset]) => {
       const key = group + SEPARATOR + stream
       this.#entry(group, offset.payer).offsets.set(stream, offset)
-      this.#shares.set(key, offset.payer, offsetBytes(key, offset))
+      this.#charges.set(key, offset.payer, offsetBytes(key, offset))
       return [key, encodeOffset(offset)]
     })
   }
@@ -357,7 +357,7 @@ export class Coordinator {
     return new ConsumerGroups({
       clock: this.#clock,
       topics,
-      shares: this.#shares,
+      charges: this.#charges,
       admit: (group, payer) => {
         const entry = this.#groups.get(group)
         if (this.#isStopped) {
@@ -369,7 +369,7 @@ export class Coordinator {
             `Group ${group} has members of the classic protocol. Stop all of them to switch to the consumer protocol`
           )
         }
-        if (entry == null && !this.#shares.admits(payer, [[group, GROUP_COST_BYTES]])) {
+        if (entry == null && !this.#charges.admits(payer, [[group, GROUP_COST_BYTES]])) {
           throw new KafkaError(KAFKA.groupMaxSizeReached, 'The login has too many groups')
         }
       },
@@ -413,14 +413,14 @@ export class Coordinator {
   #charge (group: string): void {
     const { state, payer } = this.#groups.get(group)!
     const members = [...state.members.values()]
-    this.#shares.set(group, payer, GROUP_COST_BYTES + groupBytes(members, members, state.invited.size))
+    this.#charges.set(group, payer, GROUP_COST_BYTES + groupBytes(members, members, state.invited.size))
   }
 
   #dropOffsets (group: string, streams: readonly StreamId[]): Change[] {
     const { offsets } = this.#groups.get(group)!
 
     return streams.filter(stream => offsets.delete(stream)).map(stream => {
-      this.#shares.delete(group + SEPARATOR + stream)
+      this.#charges.delete(group + SEPARATOR + stream)
       return [group + SEPARATOR + stream, undefined]
     })
   }
@@ -429,7 +429,7 @@ export class Coordinator {
     this.#groups.get(group)!.stopTimer()
     this.#groups.delete(group)
     this.consumers.drop(group)
-    this.#shares.delete(group)
+    this.#charges.delete(group)
 
     return [group, undefined]
   }

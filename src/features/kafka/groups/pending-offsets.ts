@@ -10,7 +10,7 @@ import type { StreamId } from '../../../chain/index.js'
 import type { Change } from '../../../client/keyed-log.js'
 import type { Inquiry, TransactionNumber } from '../../transactions/protocol/transaction.pb.js'
 import type { Offset } from './offset-codec.js'
-import type { StateShares } from './state-shares.js'
+import type { KeyCharges } from './state-shares.js'
 
 const ASK_EVERY_MS = 1_000
 /** the same while a member waits */
@@ -43,7 +43,7 @@ export interface PendingOffsetsOptions {
   readonly inquire: Inquire
   /** rejects if the coordinator has stopped */
   readonly write: (changes: readonly Change[]) => Promise<void>
-  readonly shares: StateShares
+  readonly charges: KeyCharges
   readonly clock: Clock
 }
 
@@ -100,7 +100,7 @@ export class PendingOffsets {
     const all = new Map([...isSame(transaction, before?.transaction) ? before!.offsets : [], ...offsets])
     const key = keyOf(group, id)
     const bytes = bytesOf(key, all)
-    if (bytes > PENDING_BYTES_MAX || !this.#options.shares.admits(payerIn(all), [[key, bytes]])) {
+    if (bytes > PENDING_BYTES_MAX || !this.#options.charges.admits(payerIn(all), [[key, bytes]])) {
       return 'full'
     }
     this.#set(group, id, transaction, all).member = member
@@ -187,7 +187,7 @@ export class PendingOffsets {
   }
 
   #set (group: string, id: string, transaction: TransactionNumber, offsets: ReadonlyMap<StreamId, Offset>): Pending {
-    const { clock, shares } = this.#options
+    const { clock, charges } = this.#options
     const ofGroup = this.#groups.get(group) ?? new Map<string, Pending>()
     this.#groups.set(group, ofGroup)
     const before = ofGroup.get(id)
@@ -205,7 +205,7 @@ export class PendingOffsets {
         gone: Promise.withResolvers()
       })
     }
-    shares.set(keyOf(group, id), payerIn(offsets), bytesOf(keyOf(group, id), offsets))
+    charges.set(keyOf(group, id), payerIn(offsets), bytesOf(keyOf(group, id), offsets))
     this.#stopAsking ??= this.#ending.signal.aborted ? undefined : clock.every(ASK_EVERY_MS, () => {
       for (const pending of [...this.#groups.keys()].flatMap(group => this.#of(group))) {
         if (clock.nowMs() - pending.sinceMs >= ASK_EVERY_MS) {
@@ -223,7 +223,7 @@ export class PendingOffsets {
     if (ofGroup.size === 0) {
       this.#groups.delete(group)
     }
-    this.#options.shares.delete(keyOf(group, id))
+    this.#options.charges.delete(keyOf(group, id))
     gone.resolve()
 
     return [keyOf(group, id), undefined]

@@ -11,11 +11,16 @@ const SEQUENCE_BYTES = 8
 export const COMMIT_BYTES_MAX = 4 * 1024 * 1024
 /** a new coordinator reads what is staged before it answers */
 export const TRANSACTION_BYTES_MAX = 1024 * 1024 * 1024
-export const COORDINATOR_BYTES_MAX = 4 * TRANSACTION_BYTES_MAX
+/** of the unfinished transactions of one coordinator */
+export const COORDINATOR_BYTES = {
+  shared: 4 * TRANSACTION_BYTES_MAX,
+  reserve: 64 * COMMIT_BYTES_MAX,
+  reservePerUser: 2 * COMMIT_BYTES_MAX
+}
 /** least bytes that a staged frame counts as, because each also takes memory */
 export const BATCH_BYTES_MIN = 4096
 /** of one coordinator: Flink uses a new id for each checkpoint */
-export const IDS_MAX = 100_000
+export const COORDINATOR_IDS = { shared: 100_000, reserve: 10_000, reservePerUser: 100 }
 export const ID_BYTES_MAX = 255
 export const TIMEOUT_MS_MAX = 24 * 3_600_000
 

@@ -6,9 +6,10 @@
  * is written. A method that refuses a request throws a {@link Refusal}.
  */
 import { invariant } from '../../../base/errors.js'
+import { FairShares } from '../../../base/fair-shares.js'
 import { TRANSACTION_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
 import { TRANSACTION_GROUPS_MAX } from '../../../chain/pb/options.pb.js'
-import { COORDINATOR_BYTES_MAX, IDS_MAX, TRANSACTION_BYTES_MAX } from './limits.js'
+import { COORDINATOR_BYTES, COORDINATOR_IDS, TRANSACTION_BYTES_MAX } from './limits.js'
 import { StoredCoordinator, StoredId } from './pb/transaction-state.pb.js'
 import { Refusal } from './refusal.js'
 import { chargedBytes, parseBatchKey, Unfinished } from './unfinished.js'
@@ -110,8 +111,8 @@ export class TransactionState {
   readonly #usedMs = new Map<string, number>()
   readonly #unfinished = new Map<string, Unfinished>()
   readonly #closed = new Set<StreamId>()
-  readonly #idShares = new Shares(IDS_MAX)
-  readonly #byteShares = new Shares(COORDINATOR_BYTES_MAX)
+  readonly #idShares = new FairShares(COORDINATOR_IDS)
+  readonly #byteShares = new FairShares(COORDINATOR_BYTES)
   #changes: KeyChange[] = []
   /** number of frames that were staged since the load */
   #stagings = 0
@@ -521,28 +522,6 @@ export class TransactionState {
   #putSelf (self: StoredCoordinator): void {
     this.#self = self
     this.#changes.push([SELF, StoredCoordinator.encode(self)])
-  }
-}
-
-/** Divides a capacity among peers: each gets more only while it has less than what is left, so none can take all. */
-class Shares {
-  total = 0
-  readonly #held = new Map<string, number>()
-
-  constructor (readonly capacity: number) {}
-
-  admits (peer: string, amount: number): boolean {
-    return (this.#held.get(peer) ?? 0) + amount <= this.capacity - this.total
-  }
-
-  add (peer: string, amount: number): void {
-    const held = (this.#held.get(peer) ?? 0) + amount
-    this.total += amount
-    if (held === 0) {
-      this.#held.delete(peer)
-    } else {
-      this.#held.set(peer, held)
-    }
   }
 }
 

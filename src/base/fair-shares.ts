@@ -1,0 +1,52 @@
+export interface ShareLimits {
+  /** the amount that all users compete for */
+  readonly shared: number
+  /** a further amount, for users that have little */
+  readonly reserve: number
+  /** the most that a user can have and still draw on the reserve */
+  readonly reservePerUser: number
+}
+
+/**
+ * Divides a resource among users. A user gets more of the shared part only if it then has no more than what is left
+ * now, so none can take all. A few users together can take nearly all, and the reserve keeps them from shutting the
+ * others out.
+ */
+export class FairShares {
+  readonly #limits: ShareLimits
+  readonly #held = new Map<string, number>()
+  #total = 0
+
+  constructor (limits: ShareLimits) {
+    this.#limits = limits
+  }
+
+  /** the amount that all users have */
+  get total (): number {
+    return this.#total
+  }
+
+  /**
+   * Returns true if a user may have this much more. A change that doesn't increase the total is always admitted.
+   *
+   * @param growth - the change of the total, which is smaller if the user takes something over from others
+   */
+  admits (user: string, amount: number, growth = amount): boolean {
+    const { shared, reserve, reservePerUser } = this.#limits
+    const held = (this.#held.get(user) ?? 0) + amount
+
+    return growth <= 0 ||
+      (held <= reservePerUser ? this.#total + growth <= shared + reserve : held <= shared - this.#total)
+  }
+
+  /** Charges a user an amount, whether it is admitted or not. A negative one releases it. */
+  add (user: string, amount: number): void {
+    const held = (this.#held.get(user) ?? 0) + amount
+    this.#total += amount
+    if (held === 0) {
+      this.#held.delete(user)
+    } else {
+      this.#held.set(user, held)
+    }
+  }
+}

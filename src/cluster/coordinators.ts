@@ -7,7 +7,7 @@ import { NotMasterError } from '../base/errors.js'
 import type { ShardManager } from '../actors/lifecycle/shard-manager.js'
 import type { Clock } from '../base/clock.js'
 import type { StreamId } from '../chain/index.js'
-import type { KeyedLog } from '../client/keyed-log.js'
+import type { KeyedLog } from './keyed-log.js'
 
 const CONFIRM_TIMEOUT_MS = 5_000
 /**

@@ -1,8 +1,8 @@
 import { systemClock } from '../../../src/base/clock.js'
-import { KeyedLog } from '../../../src/client/keyed-log.js'
+import { KeyedLog } from '../../../src/cluster/keyed-log.js'
 import { encodeOffset, SEPARATOR } from '../../../src/features/kafka/groups/offset-codec.js'
 import type { StreamId } from '../../../src/chain/index.js'
-import type { LogStream } from '../../../src/client/keyed-log.js'
+import type { LogStream } from '../../../src/cluster/keyed-log.js'
 import type { Offset } from '../../../src/features/kafka/groups/offset-codec.js'
 
 /** Writes positions of groups to one of their streams, without a gateway. */

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { KeyedLog } from '../../../src/client/keyed-log.js'
-import { KeyedBlock } from '../../../src/client/pb/keyed-log.pb.js'
+import { KeyedLog } from '../../../src/cluster/keyed-log.js'
+import { KeyedBlock } from '../../../src/cluster/pb/keyed-log.pb.js'
 import { MemoryStream } from './memory-stream.js'
-import type { LogStream } from '../../../src/client/keyed-log.js'
+import type { LogStream } from '../../../src/cluster/keyed-log.js'
 
 const clock = { timeout: () => new AbortController().signal }
 const { signal } = new AbortController()

@@ -1,5 +1,5 @@
 import { TailMismatchError } from '../../../src/base/errors.js'
-import type { LogStream } from '../../../src/client/keyed-log.js'
+import type { LogStream } from '../../../src/cluster/keyed-log.js'
 
 /** A stream in memory, in which every tenth height has no data. */
 export class MemoryStream implements LogStream {

@@ -4,13 +4,13 @@
 import { KAFKA, KafkaError } from '../errors.js'
 import { ConsumerGroup } from './consumer.js'
 import { decodeMember, encodeMember, memberKey } from './consumer-codec.js'
-import { payerOf } from './state-shares.js'
+import { payerOf } from './key-charges.js'
 import type { Clock } from '../../../base/clock.js'
 import type { StreamId } from '../../../chain/index.js'
-import type { Change } from '../../../client/keyed-log.js'
+import type { Change } from '../../../cluster/keyed-log.js'
 import type { Answer, Sender } from './classic.js'
 import type { ConsumerMember, Heartbeat, HeartbeatAnswer } from './consumer.js'
-import type { KeyCharges } from './state-shares.js'
+import type { KeyCharges } from './key-charges.js'
 import type { Matches, SubscribedTopics } from './subscribed-topics.js'
 
 /** most different regular expressions in a group */

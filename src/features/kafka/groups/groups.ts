@@ -5,7 +5,7 @@
 import { ALL } from '../../../access/rules.js'
 import { withDeadline, withTimeout } from '../../../base/deadline.js'
 import { NotMasterError } from '../../../base/errors.js'
-import { KeyedLog } from '../../../client/keyed-log.js'
+import { KeyedLog } from '../../../cluster/keyed-log.js'
 import { Coordinators } from '../../../cluster/coordinators.js'
 import { coordinatorOf } from '../../transactions/rules/coordinator-streams.js'
 import { distinct, distinctPartitions } from '../distinct.js'

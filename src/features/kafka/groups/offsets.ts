@@ -1,10 +1,10 @@
 /** Reads the positions of groups without coordinating them, for displays. */
 import { systemClock } from '../../../base/clock.js'
 import { decodeOffset, SEPARATOR } from './offset-codec.js'
-import { KeyedLog } from '../../../client/keyed-log.js'
+import { KeyedLog } from '../../../cluster/keyed-log.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { Offset } from './offset-codec.js'
-import type { LogStream } from '../../../client/keyed-log.js'
+import type { LogStream } from '../../../cluster/keyed-log.js'
 
 /** Returns the positions of all groups in one of their streams, by group and stream. */
 export async function readOffsets (

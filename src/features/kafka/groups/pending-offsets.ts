@@ -7,10 +7,10 @@ import { decodeOffset, encodeOffset, SEPARATOR } from './offset-codec.js'
 import { KafkaPending } from './pb/kafka-group.pb.js'
 import type { Clock } from '../../../base/clock.js'
 import type { StreamId } from '../../../chain/index.js'
-import type { Change } from '../../../client/keyed-log.js'
+import type { Change } from '../../../cluster/keyed-log.js'
 import type { Inquiry, TransactionNumber } from '../../transactions/protocol/transaction.pb.js'
 import type { Offset } from './offset-codec.js'
-import type { KeyCharges } from './state-shares.js'
+import type { KeyCharges } from './key-charges.js'
 
 const ASK_EVERY_MS = 1_000
 /** the same while a member waits */

@@ -13,7 +13,7 @@ import {
   StreamNotFoundError
 } from '../../../base/errors.js'
 import { frameBytesMax, isInternalStreamName } from '../../../chain/index.js'
-import { KeyedLog } from '../../../client/keyed-log.js'
+import { KeyedLog } from '../../../cluster/keyed-log.js'
 import { Coordinators } from '../../../cluster/coordinators.js'
 import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
 import { idOfKey, kafkaKey } from '../rules/transaction-state.js'

@@ -1,6 +1,6 @@
 /**
- * The coordinators of one kind on this node. Each has its state in a keyed log, and runs while this node is the master
- * of the log's stream.
+ * The coordinators of one kind on this node. Each has its state in a log, and runs while this node is the master of the
+ * log's stream.
  */
 import { withTimeout } from '../base/deadline.js'
 import { NotMasterError } from '../base/errors.js'
@@ -18,7 +18,7 @@ const UNSERVED_MS_MAX = 1_000
 const SERVED_EVERY_MS = 5
 
 export interface LoggedCoordinator {
-  readonly log: KeyedLog
+  readonly log: Pick<KeyedLog, 'isBehind' | 'isCurrent'>
   /** true if its state is outdated, or it was stopped */
   readonly isOver: boolean
   stop(): void
@@ -30,7 +30,8 @@ export interface CoordinatorsOptions<T> {
   readonly loadTimeoutMs: number
   /** reads a stream's state, and starts its coordinator */
   readonly load: (stream: StreamId, signal: AbortSignal) => Promise<T>
-  readonly onError: (err: unknown, stream: StreamId) => void
+  /** reports why a state can't be loaded; callers then get `NotMasterError` @default they get the error itself */
+  readonly onError?: (err: unknown, stream: StreamId) => void
 }
 
 interface Loaded<T> {
@@ -39,6 +40,8 @@ interface Loaded<T> {
   readonly coordinator: Promise<T>
   /** undefined while it is loading */
   ready?: T
+  /** the previous coordinator, which continues while it is being checked */
+  readonly before: T | undefined
 }
 
 export class Coordinators<T extends LoggedCoordinator> {
@@ -52,7 +55,18 @@ export class Coordinators<T extends LoggedCoordinator> {
 
   /** the coordinators that are loaded, by their streams */
   get running (): Array<readonly [StreamId, T]> {
-    return [...this.#loaded].flatMap(([stream, { ready }]) => ready == null || ready.isOver ? [] : [[stream, ready]])
+    return [...this.#loaded.keys()].flatMap(stream => {
+      const coordinator = this.runningOf(stream)
+      return coordinator == null ? [] : [[stream, coordinator]]
+    })
+  }
+
+  /** Returns a stream's coordinator if it is loaded, without checking that it is current. */
+  runningOf (stream: StreamId): T | undefined {
+    const loaded = this.#loaded.get(stream)
+    const coordinator = loaded?.ready ?? loaded?.before
+
+    return coordinator?.isOver === false ? coordinator : undefined
   }
 
   /**
@@ -71,13 +85,13 @@ export class Coordinators<T extends LoggedCoordinator> {
       owner = shards.tail(stream)
     }
     if (owner?.role !== 'master' || !owner.isServed || this.#isStopped) {
-      this.#drop(stream)
+      this.drop(stream)
       throw new NotMasterError(stream)
     }
     const loaded = this.#loaded.get(stream)
     if (loaded != null && loaded.ready == null) {
-      await loaded.coordinator.catch(() => {
-        throw new NotMasterError(stream)
+      await loaded.coordinator.catch((err: unknown) => {
+        throw onError == null ? err : new NotMasterError(stream)
       })
       return await this.get(stream)
     }
@@ -86,16 +100,17 @@ export class Coordinators<T extends LoggedCoordinator> {
     }
 
     // the master may have changed twice: another coordinator may have written meanwhile
-    const next: Loaded<T> = { epoch: owner.epoch, coordinator: this.#reload(stream, loaded?.ready) }
+    const before = loaded?.ready
+    const next: Loaded<T> = { epoch: owner.epoch, coordinator: this.#reload(stream, before), before }
     this.#loaded.set(stream, next)
     try {
       next.ready = await next.coordinator
     } catch (err) {
       if (this.#loaded.get(stream) === next) {
         this.#loaded.delete(stream)
-        onError(err, stream)
+        onError?.(err, stream)
       }
-      throw new NotMasterError(stream)
+      throw onError == null ? err : new NotMasterError(stream)
     }
     if (this.#loaded.get(stream) !== next) {
       next.ready.stop() // the node has stopped, or the master has changed meanwhile
@@ -127,7 +142,7 @@ export class Coordinators<T extends LoggedCoordinator> {
   stop (): void {
     this.#isStopped = true
     for (const stream of [...this.#loaded.keys()]) {
-      this.#drop(stream)
+      this.drop(stream)
     }
   }
 
@@ -143,8 +158,17 @@ export class Coordinators<T extends LoggedCoordinator> {
     })
   }
 
-  #drop (stream: StreamId): void {
-    this.#loaded.get(stream)?.ready?.stop()
+  /** Stops and forgets a stream's coordinator. */
+  drop (stream: StreamId): void {
+    const loaded = this.#loaded.get(stream)
     this.#loaded.delete(stream)
+    loaded?.ready?.stop()
+  }
+
+  /** Frees the memory of a stream's coordinator if that is over. */
+  release (stream: StreamId): void {
+    if (this.#loaded.get(stream)?.ready?.isOver === true) {
+      this.drop(stream)
+    }
   }
 }

@@ -6,6 +6,7 @@ import {
   LeaseLostError,
   TrimmedError
 } from '../../src/base/errors.js'
+import { encodeGroupBlock } from '../../src/features/groups/rules/codec.js'
 import { patientClock } from '../patient-clock.js'
 import { eventually } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
@@ -68,6 +69,16 @@ describe('a consumer group', () => {
 
     const info = await stream.group('billing').info()
     expect(info).to.include({ floor: BLOCKS, next: BLOCKS, leased: 0, waiting: 0, order: 'any', paused: '' })
+  })
+
+  it('answers with what another coordinator has written meanwhile, though its own has nothing to write', async () => {
+    const group = (await filled('idle', 0)).group('billing')
+    await group.create()
+    expect((await group.info()).paused).to.equal('')
+
+    const own = await cluster.node(0).client().openStream('idle/groups/billing')
+    await own.append(encodeGroupBlock({ commands: [{ type: 'paused', reason: 'by another' }], snapshotAt: 0 }))
+    expect((await group.info()).paused).to.equal('by another')
   })
 
   it('keeps the order of each key, whichever member has it', async () => {

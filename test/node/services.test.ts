@@ -310,7 +310,7 @@ describe('a node whose segment is damaged', () => {
 describe('the group service', () => {
   const serviceFor = (group: object, role: () => string): NodeGroupService => new NodeGroupService({
     access: openAccess(),
-    shards: { tail: () => ({ role: role() }) } as unknown as ShardManager,
+    shards: { tail: () => ({ role: role(), epoch: 1, isServed: true }) } as unknown as ShardManager,
     client: { openStream: async () => group } as unknown as Client,
     services: {
       read: {

@@ -23,7 +23,7 @@ export const groups: Feature<GroupsFeature> = {
       group,
       positions,
       services: [
-        { name: 'groups', stop: async () => await group.stop() },
+        { name: 'groups', stop: () => group.stop() },
         new GroupMonitor({ ...core, services: { ...core.services, group }, positions })
       ],
       protocols: [served(GROUP, group), servedStream(SUBSCRIBE, (...asked) => group.subscribe(...asked))],

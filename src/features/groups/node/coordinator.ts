@@ -54,9 +54,9 @@ export interface MemberReport {
  */
 export class GroupCoordinator {
   readonly state: GroupState
+  readonly log: GroupLogWriter
   readonly #options: CoordinatorOptions
   readonly #ending = new AbortController()
-  readonly #writer: GroupLogWriter
   readonly #feed: SourceFeed
   readonly #letterBlocks: DeadLetterBlocks
   readonly #sessions: MemberSessions
@@ -79,7 +79,7 @@ export class GroupCoordinator {
     this.#feed = new SourceFeed(options, this)
     this.#letterBlocks = new DeadLetterBlocks(options, this.state)
     this.#sessions = new MemberSessions(clock, this)
-    this.#writer = new GroupLogWriter({
+    this.log = new GroupLogWriter({
       log,
       state: this.state,
       history,
@@ -90,7 +90,7 @@ export class GroupCoordinator {
       },
       onError: err => {
         logger('stopped coordinating group %s: %e', stream, err)
-        this.end(new NotMasterError(stream))
+        this.stop()
       }
     })
     takeOver(this.state, clock.nowMs())
@@ -111,6 +111,10 @@ export class GroupCoordinator {
   /** aborts with the reason when it stops coordinating */
   get signal (): AbortSignal {
     return this.#ending.signal
+  }
+
+  get isOver (): boolean {
+    return this.signal.aborted
   }
 
   /** describes the barrier between partitions at which the group waits; undefined if it doesn't */
@@ -153,7 +157,7 @@ export class GroupCoordinator {
     this.#time()
     const had = holdings(this.state, session)
     const { pause } = this.state
-    this.#writer.afterCommit(() => {
+    this.log.afterCommit(() => {
       ;[...had, { type: 'whole', pause } as const].forEach(send)
     })
   }
@@ -165,7 +169,7 @@ export class GroupCoordinator {
   async deadLetters (): Promise<DeadLetter[]> {
     this.#checkOpen()
     const heights = [...this.state.deadLetters.keys()]
-    await this.#writer.committed()
+    await this.log.committed()
 
     const uncertain = new Set(this.state.doubtfulDeadLetters)
     const letters = heights.flatMap(height => this.state.deadLetters.get(height) ?? [])
@@ -220,7 +224,7 @@ export class GroupCoordinator {
     this.#checkOpen()
     const lost = blocks.find(block => whyNotUnhandled(this.state, block) != null)
     const refusal = lost == null ? undefined : new LeaseLostError(lost.height, whyNotUnhandled(this.state, lost)!)
-    await this.#writer.committed(true)
+    await this.log.committed(true)
     if (refusal != null) {
       throw refusal
     }
@@ -231,7 +235,7 @@ export class GroupCoordinator {
     this.#checkOpen()
     const deferred = blocks.find(block => mayBeDeferred(this.state, block))
     this.happen({ type: 'handled', blocks })
-    await this.#writer.committed(true)
+    await this.log.committed(true)
     if (deferred != null) {
       throw new BusyError(`Block ${deferred.height} waits for earlier blocks of its key`)
     }
@@ -256,7 +260,7 @@ export class GroupCoordinator {
     }
     this.#time()
     this.#step(event)
-    const committed = this.#writer.committed()
+    const committed = this.log.committed()
     if (event.type === 'move' || (event.type === 'resume' && !this.#feed.isFollowing)) {
       this.#feed.follow()
     }
@@ -293,7 +297,7 @@ export class GroupCoordinator {
       this.#settling.set(id, answer)
       const isListening = this.#sessions.isConnected(session)
       this.#step({ type: 'settle', id, session, leases, ...(credit > 0 && isListening ? { credit } : {}) })
-      this.#writer.write()
+      this.log.write()
 
       return [...await answer.promise]
     })
@@ -345,6 +349,11 @@ export class GroupCoordinator {
     }
   }
 
+  /** Ends it such that its members look for the next coordinator. */
+  stop (): void {
+    this.end(new NotMasterError(this.#options.stream))
+  }
+
   end (reason: Error = new ClosedError('the coordinator has stopped')): void {
     if (this.signal.aborted) {
       return
@@ -364,7 +373,7 @@ export class GroupCoordinator {
     if (!this.signal.aborted) {
       this.#time()
       this.#step(event)
-      this.#writer.write()
+      this.log.write()
     }
   }
 
@@ -378,10 +387,10 @@ export class GroupCoordinator {
 
   #step (event: GroupEvent): void {
     const { commands, answers } = step(this.state, event)
-    this.#writer.add(commands)
+    this.log.add(commands)
     if (answers.length > 0) {
       const sends = answers.map(answer => this.#answering(answer))
-      this.#writer.afterCommit(() => {
+      this.log.afterCommit(() => {
         sends.forEach(send => {
           send()
         })
@@ -405,7 +414,7 @@ export class GroupCoordinator {
     const ms = Math.max(1, nextDueMs(this.state) - this.#options.clock.nowMs())
     this.#disarm = this.#options.clock.after(ms, () => {
       this.#time()
-      this.#writer.write()
+      this.log.write()
     })
   }
 }

@@ -79,6 +79,8 @@ export interface GroupHistory {
   readonly decided: ReadonlyArray<{ readonly timestamp: Timestamp, readonly commands: readonly GroupCommand[] }>
   /** token of the last block */
   readonly tail: string
+  /** height after the last block */
+  readonly end: Height
   readonly snapshotAt: Height
 }
 
@@ -103,6 +105,7 @@ export async function readHistory (log: GroupLog, stream: StreamId, signal: Abor
     start: block.commands[at] as GroupHistory['start'],
     decided: [{ timestamp: block.timestamp, commands: block.commands.slice(at + 1) }, ...rest],
     tail: blocks.at(-1)!.token,
+    end: blocks.at(-1)!.height + 1,
     snapshotAt
   }
 }
@@ -139,7 +142,7 @@ export interface GroupLogWriterOptions {
   readonly log: GroupLog
   readonly state: GroupState
   /** where the state comes from */
-  readonly history: Pick<GroupHistory, 'tail' | 'snapshotAt'>
+  readonly history: Pick<GroupHistory, 'tail' | 'end' | 'snapshotAt'>
   /** ends all writes, with the reason */
   readonly signal: AbortSignal
   /** completes commands before they are written */
@@ -154,6 +157,7 @@ export interface GroupLogWriterOptions {
 export class GroupLogWriter {
   readonly #options: GroupLogWriterOptions
   #tail: string
+  #end: Height
   #snapshotAt: Height
   #bytes = 0
   /** number of bytes after which the next snapshot is due */
@@ -165,7 +169,20 @@ export class GroupLogWriter {
   constructor (options: GroupLogWriterOptions) {
     this.#options = options
     this.#tail = options.history.tail
+    this.#end = options.history.end
     this.#snapshotAt = options.history.snapshotAt
+  }
+
+  /** Returns true if the stream, whose data ends at this height, has blocks that another writer has appended. */
+  isBehind (end: Height | undefined): boolean {
+    return !this.#writing && end != null && end > this.#end
+  }
+
+  /** Returns true unless another writer has appended. A write in progress finds that out itself. */
+  async isCurrent (signal: AbortSignal): Promise<boolean> {
+    const last = await this.#options.log.last(signal).catch(() => undefined)
+
+    return last != null && !this.isBehind(last.height + 1)
   }
 
   /** Adds commands that the state contains already. Call `write` after that. */
@@ -247,6 +264,7 @@ export class GroupLogWriter {
     const data = hasSnapshot ? whole : encodeGroupBlock(block)
     const { height, token } = await this.#options.log.append(data, this.#tail)
     this.#tail = token
+    this.#end = height + 1
     this.#bytes = hasSnapshot ? 0 : this.#bytes + data.length
     this.#snapshotAt = hasSnapshot ? height : this.#snapshotAt
   }

@@ -18,6 +18,7 @@ import {
   StreamRemovedError,
   TailMismatchError
 } from '../../../base/errors.js'
+import { Coordinators } from '../../../cluster/coordinators.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { resolveSettings } from '../../../client/options.js'
 import { placeAt } from '../client/source-position.js'
@@ -99,25 +100,29 @@ export interface NodeGroupServiceOptions extends GroupSourceOptions {
 
 export class NodeGroupService implements GroupService {
   readonly #options: NodeGroupServiceOptions
-  readonly #coordinators = new Map<StreamId, Promise<GroupCoordinator>>()
-  /** running coordinators */
-  readonly #record = new Map<StreamId, GroupCoordinator>()
+  readonly #coordinators: Coordinators<GroupCoordinator>
   readonly #barrier: GroupBarrier
   readonly #known = lruCache<StreamId, Promise<GroupReport>>(KNOWN_MAX)
 
   constructor (options: NodeGroupServiceOptions) {
     this.#options = options
+    this.#coordinators = new Coordinators({
+      shards: options.shards,
+      clock: options.clock,
+      loadTimeoutMs: START_TIMEOUT_MS,
+      load: async (stream, signal) => await this.#load(stream, signal)
+    })
     this.#barrier = new GroupBarrier(options)
     options.events.on('catalog:changed', () => {
       this.#forgetRemoved()
     })
     options.events.on('erasure:due', () => {
-      for (const coordinator of this.#record.values()) {
+      for (const [, coordinator] of this.#coordinators.running) {
         coordinator.forgetReasons()
       }
     })
     options.events.on('stream:recovered', stream => {
-      for (const coordinator of this.#record.values()) {
+      for (const [, coordinator] of this.#coordinators.running) {
         coordinator.onRecovery(stream)
       }
     })
@@ -268,10 +273,7 @@ export class NodeGroupService implements GroupService {
 
   /** Returns a group's settings. Reads them once for all members that join within a few seconds. */
   async #begun (made: Stream, source: Stream, request: CreateGroupRequest): Promise<GroupReport> {
-    const gone = this.#options.catalog.whyGone(made.id)
-    if (gone != null) {
-      throw gone
-    }
+    this.#checkNotGone(made.id)
     const known = this.#known.get(made.id)
     if (known != null) {
       return await known
@@ -391,7 +393,7 @@ export class NodeGroupService implements GroupService {
 
   /** Returns the state of a group that is coordinated here now; undefined for any other. */
   liveState (stream: StreamId): GroupState | undefined {
-    return this.#record.get(stream)?.state
+    return this.#coordinators.runningOf(stream)?.state
   }
 
   /** Reads a group's state from its stream, without coordinating it. */
@@ -412,14 +414,11 @@ export class NodeGroupService implements GroupService {
 
   /** Notifies the members of groups of removed streams. */
   #forgetRemoved (): void {
-    const { catalog } = this.#options
-    for (const [stream, starting] of this.#coordinators) {
-      starting.then(coordinator => {
-        const gone = catalog.whyGone(stream)
-        if (gone != null) {
-          coordinator.end(gone)
-        }
-      }, () => {/* the caller gets the error */})
+    for (const [stream, coordinator] of this.#coordinators.running) {
+      const gone = this.#options.catalog.whyGone(stream)
+      if (gone != null) {
+        coordinator.end(gone)
+      }
     }
   }
 
@@ -483,12 +482,8 @@ export class NodeGroupService implements GroupService {
     }
   }
 
-  async stop (): Promise<void> {
-    for (const starting of this.#coordinators.values()) {
-      await starting.then(coordinator => {
-        coordinator.end()
-      }, () => {/* the caller gets the error */})
-    }
+  stop (): void {
+    this.#coordinators.stop()
   }
 
   /**
@@ -498,9 +493,7 @@ export class NodeGroupService implements GroupService {
   #coordinates (stream: StreamId): boolean {
     const isMaster = this.#options.shards.tail(stream)?.role === 'master'
     if (!isMaster) {
-      this.#coordinators.get(stream)?.then(coordinator => {
-        coordinator.end(new NotMasterError(stream))
-      }, () => {/* the caller gets the error */})
+      this.#coordinators.drop(stream)
     }
 
     return isMaster
@@ -508,53 +501,46 @@ export class NodeGroupService implements GroupService {
 
   /** @throws {NotMasterError} unless this node is master of the group's stream; `StreamRemovedError` */
   async #coordinator (stream: StreamId, peer: string): Promise<GroupCoordinator> {
-    const { findMaster, catalog, client, clock, logger } = this.#options
-    const gone = catalog.whyGone(stream)
-    if (gone != null) {
-      throw gone
-    }
+    const { findMaster } = this.#options
+    this.#checkNotGone(stream)
     if (!this.#coordinates(stream)) {
       const master = await findMaster(stream, peer)
       throw new NotMasterError(stream, master?.peerId, master?.addresses)
     }
+    const coordinator = await this.#coordinators.get(stream)
+    this.#checkNotGone(stream) // it may have been removed during the load
 
-    const known = this.#coordinators.get(stream)
-    if (known != null) {
-      return await known
-    }
-    const forget = (): void => {
-      if (this.#coordinators.get(stream) === starting) {
-        this.#coordinators.delete(stream)
-        this.#record.delete(stream)
-      }
-    }
-    const starting = (async () => {
-      const group = await client.openStream(stream)
-      if (!isGroupStreamName(group.name)) {
-        throw new StreamNotFoundError(stream) // otherwise its author could use this node to read any stream
-      }
-      return await GroupCoordinator.start({
-        stream,
-        log: logOf(group),
-        recoveredAt: (await group.recoveries()).at(-1)?.timestamp,
-        source: source => groupSource(source, this.#options),
-        barrier: async (source, partitions, onWait, signal) => {
-          const name = group.name.slice(groupStreamName(sourceOfGroupStream(group.name), '').length)
-          await this.#barrier.pass({ name, source, partitions }, onWait, signal)
-        },
-        clock,
-        logger: logger('groups'),
-        onEnd: forget
-      }, clock.timeout(START_TIMEOUT_MS))
-    })()
-    this.#coordinators.set(stream, starting)
-    starting.then(coordinator => {
-      if (!coordinator.signal.aborted) {
-        this.#record.set(stream, coordinator)
-      }
-    }, forget)
+    return coordinator
+  }
 
-    return await starting
+  #checkNotGone (stream: StreamId): void {
+    const gone = this.#options.catalog.whyGone(stream)
+    if (gone != null) {
+      this.#coordinators.runningOf(stream)?.end(gone)
+      throw gone
+    }
+  }
+
+  async #load (stream: StreamId, signal: AbortSignal): Promise<GroupCoordinator> {
+    const { client, clock, logger } = this.#options
+    const group = await client.openStream(stream)
+    if (!isGroupStreamName(group.name)) {
+      throw new StreamNotFoundError(stream) // otherwise its author could use this node to read any stream
+    }
+
+    return await GroupCoordinator.start({
+      stream,
+      log: logOf(group),
+      recoveredAt: (await group.recoveries()).at(-1)?.timestamp,
+      source: source => groupSource(source, this.#options),
+      barrier: async (source, partitions, onWait, signal) => {
+        const name = group.name.slice(groupStreamName(sourceOfGroupStream(group.name), '').length)
+        await this.#barrier.pass({ name, source, partitions }, onWait, signal)
+      },
+      clock,
+      logger: logger('groups'),
+      onEnd: () => this.#coordinators.release(stream)
+    }, signal)
   }
 }
 

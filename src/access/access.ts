@@ -4,14 +4,7 @@
  * catalog and the streams of groups. Other peers' permissions on a group's stream are those on the stream that the
  * group reads, except for anything that would change its content.
  */
-import {
-  CREDENTIAL_MS_MAX,
-  governingName,
-  isCompanionName,
-  isGroupStreamName,
-  isStreamName,
-  isTransactionStreamName
-} from '../chain/index.js'
+import { CREDENTIAL_MS_MAX, governingName, isStreamName, kindOf } from '../chain/index.js'
 import { lruCache } from '../base/lru-cache.js'
 import { BusyError, InvalidArgumentError, NotAllowedError } from '../base/errors.js'
 import { NEEDED } from './rights.js'
@@ -393,26 +386,25 @@ export class Access {
       return true
     }
     const own = name ?? (stream == null ? '' : rules.lists.get(stream)?.name ?? '')
-    const isCompanion = isCompanionName(own)
-    const isGroups = isGroupStreamName(own)
+    const { holds, writtenBy, permissions } = kindOf(own)
     if (
       members.has(peer) &&
       (OF_NODES.includes(right) || (right === 'append' && stream === cluster) ||
-        ((isGroups || isCompanion) && ['append', 'create'].includes(right)))
+        (writtenBy === 'nodes' && ['append', 'create'].includes(right)))
     ) {
       return true
     }
     if (
-      right === 'replicate' || (isCompanion && !OF_COMPANIONS.includes(right)) ||
+      right === 'replicate' || (holds === 'survivors' && !OF_COMPANIONS.includes(right)) ||
       (OF_SHARDS.includes(right) && !this.isFollowed)
     ) {
       return false
     }
-    if (isTransactionStreamName(own)) {
+    if (permissions === 'operators') {
       // every client has to find its coordinator, whose stream contains records of all others
       return right === 'find' ? this.#judge(peer, 'describe', {}) : right !== 'append' && isOperator(rules, peer, at)
     }
-    if (isGroups && (right === 'append' || right === 'create' || right === 'trim')) {
+    if (writtenBy === 'nodes' && (right === 'append' || right === 'create' || right === 'trim')) {
       return right !== 'trim' && isOperator(rules, peer, at) // to restore groups from a backup
     }
 
@@ -436,7 +428,7 @@ export class Access {
     // an unknown stream requires the permission on all streams
     const pattern = governingName(name ?? now.lists.get(stream!)?.name ?? ALL)
     // the streams of groups and companions have no lists of their own: the permissions on their source apply
-    const of = isGroups || isCompanion
+    const of = permissions === 'parent'
       ? [...now.lists].find(([, { name, isGone }]) => name === pattern && isGone == null)?.[0]
       : stream
     const whole = wholeOf(now, { pattern, stream: of })

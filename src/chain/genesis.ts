@@ -6,8 +6,9 @@ import { decodeDescriptor, encodeDescriptor } from './descriptor.js'
 import { hashToId, isPeerId } from './ids.js'
 import { isNodeName } from './node-name.js'
 import { Genesis as PbGenesis } from './pb/descriptor.pb.js'
-import { isCompanionName, PEERS_MAX } from './settings.js'
+import { PEERS_MAX } from './settings.js'
 import { sha256 } from './sha256.js'
+import { kindOf } from './stream-kinds.js'
 import type { Descriptor } from './descriptor.js'
 import type { StreamId } from './ids.js'
 
@@ -51,7 +52,7 @@ function checkGenesis (genesis: Omit<Genesis, 'descriptorBytes'>): void {
       'the id of partition 0 belongs to the genesis of every later partition, and no other'
     )
   }
-  if ((genesis.companionOf != null) !== isCompanionName(descriptor.settings.name)) {
+  if ((genesis.companionOf != null) !== (kindOf(descriptor.settings.name).holds === 'survivors')) {
     throw new InvalidDescriptorError(
       'the id of a compacted stream belongs to the genesis of its companion, and no other'
     )

@@ -3,6 +3,7 @@ import { InvalidDescriptorError } from '../base/errors.js'
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES } from './frame.js'
 import { isPeerId } from './ids.js'
 import { PARTITIONS_MAX, PEERS_MAX, SHARDS_MAX } from './pb/options.pb.js'
+import { companionName, groupStreamName, kindOf } from './stream-kinds.js'
 import type { Settings } from './pb/descriptor.pb.js'
 
 export { PARTITIONS_MAX, PEERS_MAX, SHARDS_MAX }
@@ -16,35 +17,12 @@ export const SEGMENT_BYTES_DEFAULT = 64 * 1024 * 1024
 export const COMPACT_LAG_MS_MIN = 120_000
 /** most bytes of a stream's name */
 export const STREAM_NAME_BYTES_MAX = 255
-/** name of a cluster's own first stream */
-export const CATALOG_NAME = 'catalog'
 
 /** describes valid stream names */
 export const STREAM_NAME_WORDS = `1 to ${STREAM_NAME_BYTES_MAX} printable ASCII characters without spaces`
 
 export function isStreamName (name: string): boolean {
   return /^[\x21-\x7e]+$/.test(name) && name.length <= STREAM_NAME_BYTES_MAX
-}
-
-const GROUPS = '/groups/'
-const PIPELINES = '/pipelines/'
-const COMPANION = '/compacted'
-
-/** Returns the name of the stream in which a consumer group keeps its state. */
-export function groupStreamName (source: string, group: string): string {
-  return `${source}${GROUPS}${group}`
-}
-
-/** Returns the name of the stream in which a pipeline keeps its checkpoints. */
-export function pipelineStreamName (target: string, pipeline: string): string {
-  return `${target}${PIPELINES}${pipeline}`
-}
-
-/** Returns the target stream of a pipeline, given the name of the pipeline's own stream; undefined for other names. */
-export function targetOfPipelineStream (name: string): string | undefined {
-  const at = name.lastIndexOf(PIPELINES)
-
-  return at <= 0 ? undefined : name.slice(0, at)
 }
 
 /** Returns the name of the pipeline that reads one partition of the source. */
@@ -55,55 +33,6 @@ export function pairName (name: string, source: number): string {
 /** Returns the name of a whole pipeline, given that of one of its pairs. */
 export function wholePipelineName (pair: string): string {
   return pair.replace(/@[1-9]\d{0,3}$/, '')
-}
-
-/** Returns true for the name of a consumer group's stream, which only nodes and operators create and write. */
-export function isGroupStreamName (name: string): boolean {
-  return name.includes(GROUPS)
-}
-
-/** the streams of the coordinators of transactions have a number after this */
-export const TRANSACTION_STREAM_PREFIX = groupStreamName('', 'transactions-')
-
-/** Returns true for the name of a stream in which transactions stage their records. */
-export function isTransactionStreamName (name: string): boolean {
-  return name.startsWith(TRANSACTION_STREAM_PREFIX)
-}
-
-/** Returns the name of a stream's companion, which has the survivors of its compactions. */
-export function companionName (stream: string): string {
-  return `${stream}${COMPANION}`
-}
-
-/** Returns true for the name of a companion, which only nodes create and write. */
-export function isCompanionName (name: string): boolean {
-  return name.endsWith(COMPANION) && !isGroupStreamName(name) && targetOfPipelineStream(name) == null
-}
-
-/** Returns the name of the stream whose permissions and quota apply to a group or a companion; others unchanged. */
-export function governingName (name: string): string {
-  return isCompanionName(name) ? name.slice(0, -COMPANION.length) : sourceOfGroupStream(name)
-}
-
-/** Returns true for the name of a companion, or of a stream that a group or a pipeline keeps its own state in. */
-export function isInternalStreamName (name: string): boolean {
-  return isGroupStreamName(name) || targetOfPipelineStream(name) != null || isCompanionName(name)
-}
-
-/**
- * Returns true if `name` is an internal stream that belongs to `stream`: its companion, that of one of its groups, or
- * that of a pipeline that writes to it.
- */
-export function belongsTo (name: string, stream: string): boolean {
-  return name === companionName(stream) || [GROUPS, PIPELINES].some(kind => name.startsWith(`${stream}${kind}`))
-}
-
-/**
- * Returns the name of the stream that a group reads, given the name of the group's own stream; returns any other name
- * unchanged.
- */
-export function sourceOfGroupStream (name: string): string {
-  return name.split(GROUPS, 1)[0]!
 }
 
 /** Returns the name of a stream's partition. Partition 0 is the stream itself. */
@@ -118,7 +47,7 @@ export function partitionName (stream: string, partition: number): string {
 export function splitPartitionName (name: string): { readonly whole: string, readonly partition: number } | undefined {
   const [, whole, digits] = /^(.+)\/(0|[1-9]\d{0,3})$/.exec(name) ?? []
 
-  return whole == null || Number(digits) >= PARTITIONS_MAX || isInternalStreamName(name)
+  return whole == null || Number(digits) >= PARTITIONS_MAX || kindOf(name).holds !== 'data'
     ? undefined
     : { whole, partition: Number(digits) }
 }
@@ -153,7 +82,7 @@ export function whyNotPartitions (name: string, count: number, { withGroups = tr
     return undefined
   }
   const last = partitionName(name, PARTITIONS_MAX - 1)
-  if (name === CATALOG_NAME || isInternalStreamName(last)) {
+  if ([name, last].some(each => kindOf(each).holds !== 'data')) {
     return `${name} can't have partitions, because their names are reserved for the catalog, groups and pipelines`
   }
   const excess = (withGroups ? groupStreamName(last, 'g') : last).length - STREAM_NAME_BYTES_MAX
@@ -165,7 +94,7 @@ export function whyNotPartitions (name: string, count: number, { withGroups = tr
 
 /** Returns why a stream can't have a key index; undefined if it can. */
 export function whyNotKeyIndex ({ name, content }: Pick<Settings, 'name' | 'content'>): string | undefined {
-  if (name === CATALOG_NAME || isInternalStreamName(name)) {
+  if (kindOf(name).holds !== 'data') {
     return `keyIndex is not available for ${name}, which is the state of a cluster, a group or a pipeline`
   }
 
@@ -190,7 +119,7 @@ export function whyNotCompact (
   }
 
   return whyNotKeyIndex(settings)?.replace('keyIndex', 'compact') ??
-    (isStreamName(companion) && isCompanionName(companionName(name))
+    (isStreamName(companion) && kindOf(companionName(name)).holds === 'survivors'
       ? undefined
       : `compact is not available for ${name}, because its survivors need a stream with the name ${companion}, which is too long or reserved`)
 }
@@ -223,8 +152,7 @@ export function checkSettings (settings: Settings): void {
   if (settings.content != null && settings.content !== 'bytes' && settings.content !== 'records') {
     throw new InvalidDescriptorError(`content ${String(settings.content)} is neither bytes nor records`)
   }
-  const isState = settings.name === CATALOG_NAME || isInternalStreamName(settings.name)
-  if (settings.erasable === true && isState && !isCompanionName(settings.name)) {
+  if (settings.erasable === true && kindOf(settings.name).holds === 'state') {
     throw new InvalidDescriptorError(
       `the data of ${settings.name} can't be erased: it is the state of a cluster, a group or a pipeline`
     )

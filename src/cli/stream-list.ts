@@ -1,7 +1,7 @@
 /** Lists a cluster's streams for `catenary stream list`. */
 import PQueue from 'p-queue'
 import { CatenaryError } from '../base/errors.js'
-import { isInternalStreamName } from '../chain/index.js'
+import { kindOf } from '../chain/index.js'
 import { formatSize, formatTime } from './sizes.js'
 import { makeTable } from './table.js'
 import type { Client, NodeReport, PartitionedStream } from '../client/index.js'
@@ -39,7 +39,7 @@ export const COLUMNS = ['state', 'end', 'bytes', 'last block', 'segment', 'copie
 export async function listStreams (client: Client, all: boolean, terminal: Terminal, output: Output): Promise<void> {
   const listed = await describeStreams(
     client,
-    ({ name, stream }, catalog) => all || (stream !== catalog && !isInternalStreamName(name)),
+    ({ name }) => all || kindOf(name).isListed,
     terminal.interrupt
   )
   const streams = listed.filter(({ partitionOf }) => partitionOf == null).map(first =>
@@ -114,11 +114,10 @@ function sumOf (partitions: readonly Listed[]): Listed {
 
 async function describeStreams (
   client: Client,
-  isWanted: (summary: StreamSummary, catalog: string | undefined) => boolean,
+  isWanted: (summary: StreamSummary) => boolean,
   signal: AbortSignal
 ): Promise<Listed[]> {
   const [summaries, reports] = await Promise.all([client.listStreams({ signal }), client.status({ signal })])
-  const catalog = reports.find(({ status }) => status != null)?.status?.cluster
   const shards = new Map<string, ShardStatus & { copies: number }>()
   for (const shard of reports.flatMap(({ status }) => status?.shards ?? []).filter(({ state }) => state === 'opened')) {
     const known = shards.get(shard.stream)
@@ -141,7 +140,7 @@ async function describeStreams (
   const queue = new PQueue({ concurrency: ASKED_AT_ONCE })
 
   return await Promise.all(
-    summaries.filter(summary => isWanted(summary, catalog)).map(
+    summaries.filter(isWanted).map(
       async (summary): Promise<Listed> => {
         const shard = shards.get(summary.stream)
         return shard == null

@@ -6,9 +6,9 @@ import {
   decodeGenesis,
   encodeDescriptor,
   idToHash,
-  isCompanionName,
   isHashId,
   isStreamName,
+  kindOf,
   parseToken,
   partitionCountOf,
   streamIdOf,
@@ -168,7 +168,7 @@ export class Client {
     if (isHashId(name)) {
       throw new InvalidArgumentError(`createStream: invalid name ${name}: it looks like the id of a stream`)
     }
-    if (isCompanionName(name)) {
+    if (kindOf(name).holds === 'survivors') {
       throw new NotAllowedError(this.peerId, 'make', `${name}, whose name is reserved for the survivors of compactions`)
     }
 

@@ -3,8 +3,8 @@ import {
   COMPACT_LAG_MS_MIN,
   FRAME_BYTES_MAX,
   FRAME_HEADER_BYTES,
-  isInternalStreamName,
   isStreamName,
+  kindOf,
   NODE_NAME_LENGTH_MAX,
   PARTITIONS_MAX,
   SEGMENT_BYTES_DEFAULT,
@@ -389,7 +389,7 @@ export function resolveSettings (
     ...keyIndex ? { keyIndex } : {},
     ...compact == null ? {} : { compact },
     ...partitions > 1 ? { partitions } : {},
-    ...erasable && !isInternalStreamName(name) ? { erasable } : {},
+    ...erasable && kindOf(name).holds === 'data' ? { erasable } : {},
     admins,
     ...kept
   }

@@ -470,6 +470,16 @@ describe('quotas in the catalog', () => {
     expect(apply(state, streamNamed(ALICE, 'team.c'))).to.deep.equal([undefined])
   })
 
+  it("the coordinators of transactions count against no quota, not even everyone's", () => {
+    apply(state, bounded('*', '*', { streams: 1 }))
+    const coordinator = (number: number): CatalogCommand => streamNamed(NODE, `/groups/transactions-${number}`)
+
+    expect(
+      apply(state, coordinator(0), coordinator(1), streamNamed(BOB, 'a'), streamNamed(BOB, 'b')).map(err => err?.name)
+    )
+      .to.deep.equal([undefined, undefined, undefined, 'QuotaError'])
+  })
+
   it("consumer groups, which nodes create, count against the quota of their stream's creator", () => {
     const group = (name: string): CatalogCommand => streamNamed(NODE, groupStreamName('team.a', name))
     apply(state, bounded(ALICE, 'team.a', { streams: 2, roomBytes: 3 * ofFirst }), streamNamed(ALICE, 'team.a'))

@@ -3,8 +3,8 @@ import {
   bytesEqual,
   follows,
   framesOf,
-  isCompanionName,
   isErasedIn,
+  kindOf,
   parseFrame,
   verifyAhead,
   verifyFrame,
@@ -118,7 +118,7 @@ export async function copyFrames ({ store, certificate, peer, catalog, events }:
 }): Promise<void> {
   const { stream, segment, descriptor: { settings } } = store.header
   const isErasable = settings.erasable === true
-  const isCompanion = isCompanionName(settings.name)
+  const isCompanion = kindOf(settings.name).holds === 'survivors'
   let timestamp = lastTimestamp(store)
   let staged = 0
 

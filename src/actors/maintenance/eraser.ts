@@ -5,7 +5,7 @@
 import { Job } from '../runtime/job.js'
 import { paceBetweenAppends } from './pace.js'
 import { CorruptSegmentError } from '../../base/errors.js'
-import { hasDataIn, hashToId, isCompanionName, rangesWithin, SealReason } from '../../chain/index.js'
+import { hasDataIn, hashToId, kindOf, rangesWithin, SealReason } from '../../chain/index.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
@@ -326,7 +326,7 @@ export class Eraser extends Job {
   }
 
   #isCompanion (stream: StreamId): boolean {
-    return isCompanionName(this.#options.segments.newest(stream)?.settings.name ?? '')
+    return kindOf(this.#options.segments.newest(stream)?.settings.name ?? '').holds === 'survivors'
   }
 
   async #removeQuarantined (files: readonly QuarantinedFile[]): Promise<void> {
@@ -376,7 +376,7 @@ export class Eraser extends Job {
       const { stream, store, descriptor: { baseHeight, settings } } = owner
       const due = settings.erasable === true ? catalog.dueErasures(stream) : undefined
 
-      return due != null && (isCompanionName(settings.name)
+      return due != null && (kindOf(settings.name).holds === 'survivors'
         ? this.#hasSurvivorIn(owner, due)
         : rangesWithin(due, baseHeight, store.end).length > 0)
     })
@@ -408,11 +408,13 @@ export class Eraser extends Job {
     return (await storage.quarantined()).filter(({ header }) =>
       header == null || this.#isSuperseded(header.stream, header.descriptor.number) ||
       (header.descriptor.settings.erasable === true &&
-        (isCompanionName(header.descriptor.settings.name) ? catalog.dueErasures(header.stream) != null : rangesWithin(
-          catalog.dueErasures(header.stream) ?? [],
-          header.descriptor.baseHeight,
-          this.#endOf(header.segment)
-        ).length > 0))
+        (kindOf(header.descriptor.settings.name).holds === 'survivors'
+          ? catalog.dueErasures(header.stream) != null
+          : rangesWithin(
+            catalog.dueErasures(header.stream) ?? [],
+            header.descriptor.baseHeight,
+            this.#endOf(header.segment)
+          ).length > 0))
     )
   }
 

@@ -1,4 +1,4 @@
-import { endOfFrames, isCompanionName, withoutData } from '../../chain/index.js'
+import { endOfFrames, kindOf, withoutData } from '../../chain/index.js'
 import { CorruptSegmentError } from '../../base/errors.js'
 import type { Certificate, Height, SegmentId } from '../../chain/index.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
@@ -78,7 +78,7 @@ function readerOf (store: ReadableStore, catalog: CatalogErasures): SegmentStore
 
     return due == null
       ? pieces
-      : pieces.map(piece => withoutData(piece, due, isCompanionName(descriptor.settings.name)))
+      : pieces.map(piece => withoutData(piece, due, kindOf(descriptor.settings.name).holds === 'survivors'))
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import { InvalidArgumentError, NotAllowedError, StreamNotFoundError } from '../../base/errors.js'
 import { ArchivePart as PbArchivePart } from '../../chain/pb/catalog.pb.js'
-import { CATALOG_NAME, isInternalStreamName } from '../../chain/index.js'
+import { kindOf } from '../../chain/index.js'
 import { isOperator } from '../../access/rules.js'
 import { access } from './access.js'
 import { recoveries } from './recoveries.js'
@@ -109,7 +109,7 @@ function isProgress ({ streamId, archivedBelow, recovery }: ArchivedStream, { pa
 }
 
 function checkArchivable ({ name }: NamedStream): CatenaryError | undefined {
-  return name === CATALOG_NAME || isInternalStreamName(name)
+  return !kindOf(name).isArchived
     ? new InvalidArgumentError(`${name} is never archived: it is the state of a cluster, a group or a pipeline`)
     : undefined
 }

@@ -10,7 +10,7 @@ import {
   StreamNotFoundError
 } from '../../base/errors.js'
 import { findGrant } from '../../access/rules.js'
-import { HASH_BYTES, hashToId, idToHash, isInternalStreamName } from '../../chain/index.js'
+import { HASH_BYTES, hashToId, idToHash, kindOf } from '../../chain/index.js'
 import { ErasuresPart as PbErasuresPart } from '../../chain/pb/catalog.pb.js'
 import { countOf, joined } from '../../chain/heights.js'
 import { decodeRuns, encodeRuns } from '../../chain/run-codec.js'
@@ -324,7 +324,7 @@ function checkMayErase (
   if (stream == null || named == null || named.isGone === true) {
     return new StreamNotFoundError(named?.name ?? 'whose blocks are to be erased')
   }
-  if (stream === cluster || isInternalStreamName(named.name)) {
+  if (stream === cluster || kindOf(named.name).holds !== 'data') {
     return new InvalidArgumentError(
       `The data of ${named.name} can't be erased: it is the state of a cluster, a group or a pipeline`
     )

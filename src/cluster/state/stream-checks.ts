@@ -6,15 +6,7 @@ import {
   StreamExistsError,
   StreamNotFoundError
 } from '../../base/errors.js'
-import {
-  governingName,
-  isCompanionName,
-  isGroupStreamName,
-  isPeerId,
-  PEERS_MAX,
-  sourceOfGroupStream,
-  targetOfPipelineStream
-} from '../../chain/index.js'
+import { governingName, isPeerId, kindOf, parentOf, PEERS_MAX, sourceOfGroupStream } from '../../chain/index.js'
 import { ALL, grantedPipelineName, isOperator, findGrant } from '../../access/rules.js'
 import { access } from './access.js'
 import { firstPartitionOf, partitionCount } from './partitions.js'
@@ -62,7 +54,7 @@ export function checkMayCreate (
       ? undefined
       : new NotAllowedError(creator, 'add partitions to', whole.name, 'admin')
   }
-  const target = targetOfPipelineStream(name)
+  const target = parentOf(name)
   const into = target == null ? undefined : part.byName.get(target)
   if (target != null && into == null) {
     return new InvalidArgumentError(`${name} is the name of a pipeline to ${target}, which does not exist`)
@@ -120,19 +112,20 @@ export function checkCompanion (
 }
 
 function groupCountOf ({ byName }: Streams, source: NamedStream): number {
-  return [...byName.keys()].filter(name => isGroupStreamName(name) && sourceOfGroupStream(name) === source.name).length
+  return [...byName.keys()].filter(name => kindOf(name).name === 'group' && sourceOfGroupStream(name) === source.name)
+    .length
 }
 
 /** Returns the name of the same group's stream on partition 0, given that on any partition; other names unchanged. */
 export function firstGroupName (part: Streams, name: string): string {
-  const source = isGroupStreamName(name) ? part.byName.get(sourceOfGroupStream(name)) : undefined
+  const source = kindOf(name).name === 'group' ? part.byName.get(sourceOfGroupStream(name)) : undefined
 
   return source == null ? name : firstPartitionOf(part, source).name + name.slice(source.name.length)
 }
 
 /** Checks that a command that concerns all partitions, or a group on all of them, names the first one. */
 export function checkWhole (part: Streams, named: NamedStream, words: string): CatenaryError | undefined {
-  const whole = isGroupStreamName(named.name)
+  const whole = kindOf(named.name).name === 'group'
     ? part.byName.get(firstGroupName(part, named.name)) ?? named
     : firstPartitionOf(part, named)
 
@@ -163,16 +156,16 @@ export function checkAdmin (
   words: string,
   { author, timestamp, part, holderOf }: ApplyContext
 ): CatenaryError | undefined {
-  if (isCompanionName(name)) {
+  if (kindOf(name).holds === 'survivors') {
     return new NotAllowedError(author, words, `${stream}, which only changes together with its stream`)
   }
-  const source = sourceOfGroupStream(name)
+  const source = governingName(name)
 
   return findGrant(
       part(access),
       author,
       'admin',
-      { pattern: source, stream: isGroupStreamName(name) ? holderOf(source) : stream },
+      { pattern: source, stream: source === name ? stream : holderOf(source) },
       { at: timestamp, byName: true }
     ) == null
     ? new NotAllowedError(
@@ -190,6 +183,6 @@ export function mayFind (
   { author, timestamp, part }: Pick<ApplyContext, 'author' | 'timestamp' | 'part'>
 ): boolean {
   return (['read', 'append'] as const).some(right =>
-    findGrant(part(access), author, right, { pattern: sourceOfGroupStream(name), stream }, { at: timestamp }) != null
+    findGrant(part(access), author, right, { pattern: governingName(name), stream }, { at: timestamp }) != null
   )
 }

@@ -1,6 +1,6 @@
 /** Whose quota a stream uses, and how much of it is left. */
 import { QuotaError } from '../../base/errors.js'
-import { isGroupStreamName, sourceOfGroupStream, wholeNameOf } from '../../chain/index.js'
+import { governingName, kindOf, parentOf, wholeNameOf } from '../../chain/index.js'
 import { boundsOf, MEASURED, overQuota } from '../../access/quotas.js'
 import { covers, grantedPipelineName, isMeant, rulesFor } from '../../access/rules.js'
 import { firstPartitionOf } from './partitions.js'
@@ -22,9 +22,8 @@ export function roomOf ({ roomBytes, genesis: { descriptor: { capacity, settings
   return roomBytes ?? capacity * settings.replication
 }
 
-/** Returns false for a companion: its generation counts for its stream, and a quota never stops a compaction. */
-function isCharged ({ genesis }: NamedStream): boolean {
-  return genesis.companionOf == null
+function isCharged ({ name }: NamedStream): boolean {
+  return kindOf(name).chargedTo !== 'nobody'
 }
 
 /** Returns the peer whose quota a stream uses. */
@@ -34,8 +33,8 @@ export function quotaOwnerOf ({ payer, genesis: { creator } }: NamedStream): str
 
 /** Charges a partition or a group's stream to the payer of the stream that it belongs to. */
 export function withPayer (part: Streams, named: NamedStream): NamedStream {
-  const owner = isGroupStreamName(named.name)
-    ? part.byName.get(sourceOfGroupStream(named.name)) ?? named
+  const owner = kindOf(named.name).chargedTo === 'parent'
+    ? part.byName.get(parentOf(named.name)!) ?? named
     : firstPartitionOf(part, named)
   const payer = quotaOwnerOf(owner)
 
@@ -59,7 +58,7 @@ export function withQuota ({ quotaBytes: _, ...named }: NamedStream, quota: Quot
 
 /** Returns the name that grants have to cover: for a part of a stream, a group or a pipeline, that of the whole. */
 function grantedName ({ byName }: Streams, rules: Rules, { name, genesis }: NamedStream): string {
-  const source = sourceOfGroupStream(name)
+  const source = governingName(name)
   const settings = (source === name ? genesis : byName.get(source)?.genesis)?.descriptor.settings
 
   return grantedPipelineName(rules, wholeNameOf(settings ?? { name: source }))
@@ -128,7 +127,7 @@ export function hasRoomToReturn (rules: Rules, named: NamedStream, bytes: number
 function isRoomBounded (rules: Rules, named: NamedStream, at: Timestamp): boolean {
   const name = grantedPipelineName(rules, wholeNameOf(named.genesis.descriptor.settings))
 
-  return !isGroupStreamName(name) && isCharged(named) &&
+  return kindOf(named.name).chargedTo === 'itself' &&
     (boundsOf(rules, quotaOwnerOf(named), 'create', name, 'roomBytes', at).length > 0 ||
       isOnLastQuota(rules, named, name, at))
 }

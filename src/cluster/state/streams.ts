@@ -12,15 +12,13 @@ import {
   areSameKeys,
   belongsTo,
   decodeGenesis,
-  governingName,
   HASH_BYTES,
   hashToId,
   idToHash,
-  isGroupStreamName,
-  isTransactionStreamName,
   isHashId,
-  streamIdOf,
-  targetOfPipelineStream
+  kindOf,
+  parentOf,
+  streamIdOf
 } from '../../chain/index.js'
 import { StreamsPart as PbStreamsPart } from '../../chain/pb/catalog.pb.js'
 import { isOperator } from '../../access/rules.js'
@@ -83,7 +81,7 @@ export const streams: CatalogModule<Streams> = {
       const isCompanion = added.some(({ genesis }) => genesis.companionOf != null)
       const wrong = checkUnused(part, added) ?? checkConfigsSize(kafkaConfigs) ?? (isCompanion
         ? checkCompanion(part, added, standing)
-        : isGroupStreamName(first.name)
+        : kindOf(first.name).writtenBy === 'nodes'
         ? checkGroups(part, added, standing)
         : checkMayCreate(part, first, standing) ?? checkNotReserved(part, first) ?? checkNextPartitions(part, added))
       if (wrong != null) {
@@ -142,7 +140,7 @@ export const streams: CatalogModule<Streams> = {
       if (named.stream === standing.cluster) {
         return new InvalidArgumentError("The catalog can't be removed")
       }
-      if (isTransactionStreamName(named.name)) {
+      if (kindOf(named.name).name === 'coordinator') {
         return new InvalidArgumentError(`${named.name} can't be removed: it has the records of unfinished transactions`)
       }
       if (graceMs > GRACE_MS_MAX) {
@@ -203,7 +201,7 @@ export const streams: CatalogModule<Streams> = {
       // a group has the permissions of its source
       if (
         named == null || named.purgeAt != null || named.stream === standing.cluster ||
-        isGroupStreamName(named.name)
+        ['group', 'coordinator'].includes(kindOf(named.name).name)
       ) {
         return new StreamNotFoundError('to change the lists of')
       }
@@ -336,7 +334,7 @@ export const streams: CatalogModule<Streams> = {
         return made
       }
       const { stream, name } = made
-      const owner = governingName(name) === name ? targetOfPipelineStream(name) : governingName(name)
+      const owner = parentOf(name)
       const holder = part.byName.get(name)
       if (holder != null) {
         return new StreamExistsError(name, holder.stream)
@@ -507,7 +505,7 @@ function belongingTo (part: Streams, named: NamedStream): NamedStream[] {
 
     return belongsTo(other.name, name) ||
       (Number(partition) < count && belongsTo(other.name, `${name}/${partition}`)) ||
-      (other.name !== name && isGroupStreamName(name) && firstGroupName(part, other.name) === name)
+      (other.name !== name && kindOf(name).name === 'group' && firstGroupName(part, other.name) === name)
   }
 
   // in order, so that every node chooses the same one of several with a name

@@ -5,7 +5,7 @@ import {
   bytesEqual,
   decodeGenesis,
   fromBase64,
-  isCompanionName,
+  kindOf,
   namedBySeal,
   survivorProducerOf
 } from '../../chain/index.js'
@@ -25,7 +25,7 @@ export interface BackedUpGeneration {
 
 /** Returns the id of the stream that a companion belongs to; undefined for other streams. */
 export function companionOf ({ name, genesis }: BackedUpStream): StreamId | undefined {
-  return isCompanionName(name) ? decodeGenesis(fromBase64(genesis)).companionOf : undefined
+  return kindOf(name).holds === 'survivors' ? decodeGenesis(fromBase64(genesis)).companionOf : undefined
 }
 
 /** Returns true if the copy of a companion has all heights of a generation. */

@@ -5,7 +5,7 @@ import {
   StreamRemovedError,
   StreamUnavailableError
 } from '../../base/errors.js'
-import { BlockKind, isTransactionStreamName } from '../../chain/index.js'
+import { BlockKind, kindOf } from '../../chain/index.js'
 import { commandOf } from '../../cluster/catalog-store.js'
 import {
   applyBlock,
@@ -134,9 +134,9 @@ export function archivedBelowIn (state: CatalogState, stream: StreamId): number 
   return partOf(state, streams).byId.get(stream)?.archiving?.archivedBelow ?? 0
 }
 
-/** Returns the streams that a backup copies. Those of transactions would keep records that were aborted or erased. */
+/** Returns the streams that a backup copies. */
 export function streamsToBackUp (state: CatalogState): NamedStream[] {
-  return namedStreams(state).filter(({ name }) => !isTransactionStreamName(name))
+  return namedStreams(state).filter(({ name }) => kindOf(name).backup !== 'omit')
 }
 
 /** Returns true for the errors of a stream that was removed meanwhile. */

@@ -1,5 +1,5 @@
 /** The order in which a run of a backup cuts and copies streams. It decides which mixtures of times a restore gets. */
-import { isInternalStreamName } from '../../chain/index.js'
+import { kindOf } from '../../chain/index.js'
 import { inParallel } from '../../base/in-parallel.js'
 
 /** small requests, which mostly wait for signatures */
@@ -25,7 +25,7 @@ export async function inCutOrder<Named extends { readonly name: string }, Cut, C
   steps: RunSteps<Named, Cut, Copy, Catalog>
 ): Promise<{ readonly streams: Copy[], readonly catalog: Catalog }> {
   const cutAll = async (isInternal: boolean): Promise<Cut[]> => {
-    const chosen = named.filter(({ name }) => isInternalStreamName(name) === isInternal)
+    const chosen = named.filter(({ name }) => (kindOf(name).backup !== 'copy') === isInternal)
     return (await inParallel(chosen, CUTS_CONCURRENTLY, async stream => await steps.cut(stream))).flat()
   }
   const cuts = [...await cutAll(true), ...await cutAll(false)]

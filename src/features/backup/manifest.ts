@@ -5,8 +5,7 @@ import {
   fromText,
   hashToId,
   idToHash,
-  isGroupStreamName,
-  isInternalStreamName,
+  kindOf,
   sha256,
   toHex,
   toText
@@ -113,8 +112,8 @@ export function isInHole ({ holes = [] }: Pick<BackedUpStream, 'holes'>, height:
 /** Counts a run's streams without the internal ones, and its groups. */
 export function countsOf ({ streams }: Manifest): { readonly streams: number, readonly groups: number } {
   return {
-    streams: streams.filter(({ name }) => !isInternalStreamName(name)).length,
-    groups: streams.filter(({ name }) => isGroupStreamName(name)).length
+    streams: streams.filter(({ name }) => kindOf(name).backup === 'copy').length,
+    groups: streams.filter(({ name }) => kindOf(name).name === 'group').length
   }
 }
 

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../base/errors.js'
-import { isTransactionStreamName } from '../../chain/index.js'
+import { kindOf } from '../../chain/index.js'
 import { served } from '../../node/served.js'
 import { groups } from '../groups/feature.js'
 import { ResidueEraser } from './node/residue-eraser.js'
@@ -36,7 +36,7 @@ function rulesOf (service: NodeTransactionService): StreamRules {
   return {
     async change ({ stream, descriptor: { settings: { name } } }, asked, apply) {
       const loss = lossBy(asked)
-      if (loss != null && isTransactionStreamName(name)) {
+      if (loss != null && kindOf(name).name === 'coordinator') {
         throw new InvalidArgumentError(`${name} can't be ${loss}: it has the records of unfinished transactions`)
       }
       if (asked.type === 'lock') {

@@ -4,8 +4,8 @@ import {
   bytesEqual,
   checkRecordFrame,
   compactorProducerId,
-  isCompanionName,
   coordinatorProducerOf,
+  kindOf,
   partitionCountOf,
   pipelineOfProducer,
   pipelineProducerId,
@@ -192,7 +192,7 @@ export class NodeAppendService implements AppendService {
     }
     if (
       frame.sequence !== 0 && !bytesEqual(frame.producer, this.#producerId(peer, producerName)) &&
-      !(isCompanionName(settings.name) && bytesEqual(frame.producer, compactorProducerId(producerName)))
+      !(kindOf(settings.name).holds === 'survivors' && bytesEqual(frame.producer, compactorProducerId(producerName)))
     ) {
       throw new NotAllowedError(peer, `write as producer ${toHex(frame.producer)} to`, stream)
     }

@@ -20,14 +20,13 @@ import {
   firstCapacity,
   FRAME_HEADER_BYTES,
   frameBytesMax,
-  isCompanionName,
-  isGroupStreamName,
   isHashId,
+  kindOf,
   majority,
   NONCE_BYTES,
   partitionCountOf,
   partitionName,
-  sourceOfGroupStream,
+  parentOf,
   streamIdOf,
   whyNotPartitions
 } from '../../chain/index.js'
@@ -212,7 +211,7 @@ export class StreamCreator {
 
   #checkRequest ({ settings, creator }: Draft): void {
     const { name } = settings
-    if (isCompanionName(name)) {
+    if (kindOf(name).holds === 'survivors') {
       throw new NotAllowedError(creator, 'make', `${name}, whose name is reserved for the survivors of compactions`)
     }
     const reason = (settings.partition ?? 0) === 0
@@ -225,7 +224,7 @@ export class StreamCreator {
     if (isHashId(name)) {
       throw new InvalidDescriptorError(`invalid stream name ${name}: it looks like the id of a stream`)
     }
-    if (isGroupStreamName(name) && !this.#options.access.may(creator, 'create', { name })) {
+    if (kindOf(name).writtenBy === 'nodes' && !this.#options.access.may(creator, 'create', { name })) {
       throw new InvalidDescriptorError(
         `the name ${name} is reserved for the stream of a group, which is created with the group`
       )
@@ -318,7 +317,7 @@ export class StreamCreator {
     const { catalog, changeQuota } = this.#options
     const { settings: { name }, creator, partitionOf } = draft
     await this.#check([this.#anywhere(draft)])
-    const source = isGroupStreamName(name) ? catalog.byName(sourceOfGroupStream(name)) : undefined
+    const source = kindOf(name).chargedTo === 'parent' ? catalog.byName(parentOf(name)!) : undefined
     const owner = partitionOf == null ? source : catalog.byStream(partitionOf)
     changeQuota.count(source == null ? creator : quotaOwnerOf(source), owner, name)
   }

@@ -3,7 +3,7 @@
  * a power cut could tear the same page on every node: a verified copy without the data replaces the file. Readers may
  * still have maps of the old file, which keep its bytes on the disk, so they are overwritten afterwards.
  */
-import { bytesEqual, eraseInPlace, hasDataIn, isCompanionName } from '../../chain/index.js'
+import { bytesEqual, eraseInPlace, hasDataIn, kindOf } from '../../chain/index.js'
 import { CorruptSegmentError, NotErasableError } from '../../base/errors.js'
 import { orIfMissing, zeroPieces } from '../disk/disk.js'
 import { PAGE_BYTES, wholePages } from './segment-header.js'
@@ -106,7 +106,7 @@ async function isUnaffectedCompanion (
   { place, ranges, pace }: Omit<SegmentErasure, 'path' | 'copy'>
 ): Promise<boolean> {
   const header = await readSegmentHeader(file)
-  if (!isCompanionName(header.descriptor.settings.name)) {
+  if (kindOf(header.descriptor.settings.name).holds !== 'survivors') {
     return false
   }
   const walk = walkFrames(file, startOf(header), place.endOffset, { isErasable: true, skipsHashes: true })
@@ -145,7 +145,7 @@ async function writeCopy (
     for (; step.done !== true; step = await walk.next()) {
       let { offset } = step.value
       for (const frame of step.value.frames) {
-        changed.push(...erase(frame, ranges, offset, isCompanionName(header.descriptor.settings.name)))
+        changed.push(...erase(frame, ranges, offset, kindOf(header.descriptor.settings.name).holds === 'survivors'))
         offset += frame.length
       }
       const { bytes } = step.value

@@ -1,6 +1,6 @@
 /** Mistakes in transactions. Each leaves out one rule, and has a race in which that must be noticed. */
 import { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
-import { isCoordinatorProducer, isTransactionStreamName } from '../../../src/chain/index.js'
+import { isCoordinatorProducer, kindOf } from '../../../src/chain/index.js'
 import { Stream } from '../../../src/client/index.js'
 import { Coordinators } from '../../../src/cluster/coordinators.js'
 import { Coordinator } from '../../../src/features/kafka/groups/coordinator.js'
@@ -64,7 +64,7 @@ const MISTAKES = {
     replace(
       Stream,
       'append',
-      async ({ name }, append, data, options) => await append(data, isTransactionStreamName(name) ? {} : options)
+      async ({ name }, append, data, options) => await append(data, kindOf(name).name === 'coordinator' ? {} : options)
     )],
   'unfenced-producer': [
     'a commit of a producer that was replaced',

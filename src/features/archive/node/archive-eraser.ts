@@ -5,8 +5,8 @@
 import { listSegment, listStream, sealNameOf } from '../store/layout.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { ArchiveDamagedError } from '../../../base/errors.js'
-import { fromText, toText } from '../../../chain/index.js'
-import { isNeverArchived, rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
+import { fromText, kindOf, toText } from '../../../chain/index.js'
+import { rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
 import { LATE_MS } from './segment-objects.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentObject } from '../store/layout.js'
@@ -112,7 +112,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     const { catalog, segments, storage } = this.#runtime
     const unchecked: Array<[StreamId, Height]> = []
     for (const [stream, lastDue] of catalog.archive.claims.length === 0 ? [] : [...catalog.lastDue]) {
-      if (catalog.isPurged(stream) || (segments.has(stream) && !isNeverArchived(catalog.nameOf(stream) ?? ''))) {
+      if (catalog.isPurged(stream) || (segments.has(stream) && kindOf(catalog.nameOf(stream) ?? '').isArchived)) {
         if (!this.#checkedTo.has(stream)) {
           const value = await storage.getValue(valueNameOf(stream))
           this.#checkedTo.set(stream, this.#checkedTo.get(stream) ?? (value == null ? 0 : Number(toText(value))))

@@ -1,5 +1,5 @@
 /** What the archive's components use of a node, and the rules that they share. */
-import { CATALOG_NAME, isInternalStreamName } from '../../../chain/index.js'
+import { kindOf } from '../../../chain/index.js'
 import { holdersOf } from '../../../placement/holders.js'
 import { tieOf } from '../../../placement/rank.js'
 import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
@@ -59,17 +59,13 @@ export function policyOf ({ catalog, segments }: ArchiveRuntime, stream: StreamI
   const named = catalog.byStream(stream)
   const options = catalog.byStream(named?.genesis.partitionOf ?? stream)?.archiving
   const newest = segments.newest(stream)
-  const isExcluded = named == null || isNeverArchived(named.name) || newest?.settings.keyIndex === true ||
+  const isExcluded = named == null || !kindOf(named.name).isArchived || newest?.settings.keyIndex === true ||
     newest?.compacted != null
 
   return {
     mode: isExcluded ? 'excluded' : options?.isOff === true ? 'off' : 'on',
     keepLocalMs: options?.keepLocalMs ?? catalog.archive.keepLocalMs
   }
-}
-
-export function isNeverArchived (name: string): boolean {
-  return name === CATALOG_NAME || isInternalStreamName(name)
 }
 
 /** Returns the number of the stream's first segment that this node doesn't know to be sealed. */

@@ -7,9 +7,9 @@ import { isTemporary } from '../store/object-store.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { ArchiveDamagedError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
-import { isHashId } from '../../../chain/index.js'
+import { isHashId, kindOf } from '../../../chain/index.js'
 import { tieOf } from '../../../placement/rank.js'
-import { isNeverArchived, policyOf, rankedHolders, sealedBelow } from './archive-runtime.js'
+import { policyOf, rankedHolders, sealedBelow } from './archive-runtime.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentObject } from '../store/layout.js'
 import type { ListedObject, ObjectStore } from '../store/object-store.js'
@@ -104,7 +104,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     if (isMaster()) {
       tasks.set('purged streams', async () => await this.#removePurged())
     }
-    for (const stream of [...segments.streams].filter(stream => !isNeverArchived(catalog.nameOf(stream) ?? ''))) {
+    for (const stream of [...segments.streams].filter(stream => kindOf(catalog.nameOf(stream) ?? '').isArchived)) {
       tasks.set(`stream ${stream}`, async () => await this.#tend(stream))
     }
     for (const { stream, number } of this.#objects.damaged) {

@@ -6,11 +6,12 @@ import { groupBy } from '../../../base/group-by.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { ArchiveClaim } from './archive-claim.js'
 import { ArchiveEraser } from './archive-eraser.js'
-import { isNeverArchived, policyOf, sealedBelow } from './archive-runtime.js'
+import { policyOf, sealedBelow } from './archive-runtime.js'
 import { ArchiveSweeper } from './archive-sweeper.js'
 import { Archiver } from './archiver.js'
 import { LocalCopyRemover } from './local-copy-remover.js'
 import { SegmentObjects } from './segment-objects.js'
+import { kindOf } from '../../../chain/index.js'
 import type { Job } from '../../../actors/runtime/job.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
@@ -127,7 +128,7 @@ export class NodeArchive {
     const untilMs = clock.nowMs() + PAGE_MS
     for (const stream of withoutStreams ? [] : [...segments.streams].filter(id => id > (after ?? '')).sort()) {
       const name = catalog.nameOf(stream)
-      if (name == null || isNeverArchived(name)) {
+      if (name == null || !kindOf(name).isArchived) {
         continue
       }
       const sweeper = this.#parts?.sweeper

@@ -14,8 +14,8 @@ import {
   FRAME_BYTES_MAX,
   HASH_BYTES,
   headersOf,
-  isCompanionName,
   isErasedIn,
+  kindOf,
   LEAF_EVERY,
   leavesBelow,
   PartialTree,
@@ -304,7 +304,7 @@ export class ArchivedSegment {
       if (frame.kind === BlockKind.data && frame.end > this.#footer.dataEnd) {
         throw wrong('has data after the end in its footer')
       }
-      if (frame.hasErased && due != null && !isErasedIn(frame, due, isCompanionName(settings.name))) {
+      if (frame.hasErased && due != null && !isErasedIn(frame, due, kindOf(settings.name).holds === 'survivors')) {
         throw wrong('lacks data whose erasure is not due')
       }
     })
@@ -406,7 +406,9 @@ export class ArchivedSegment {
   /** Verifies one chunk that is chosen at random. With `due`, the footer must not name other missing data. */
   async verifySample (clock: Clock, options: VerifyObjectOptions = {}): Promise<void> {
     const { due } = options
-    if (due != null && !isCompanionName(this.segment.descriptor.settings.name) && this.notDue(due).length > 0) {
+    if (
+      due != null && kindOf(this.segment.descriptor.settings.name).holds !== 'survivors' && this.notDue(due).length > 0
+    ) {
       throw this.damaged('it lacks data whose erasure is not due')
     }
     const index = Math.floor(clock.random() * this.chunks.length)

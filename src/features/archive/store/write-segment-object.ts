@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { nextTurn } from '../../../base/clock.js'
-import { endOfFrames, isCompanionName, withoutData } from '../../../chain/index.js'
+import { endOfFrames, kindOf, withoutData } from '../../../chain/index.js'
 import { encodeSegmentHeader } from '../../../storage/segments/segment-header.js'
 import { newObjectId, sealNameOf, segmentKeyOf } from './layout.js'
 import { ObjectEnding, verifiedFramesOf } from './object-format.js'
@@ -41,7 +41,7 @@ export interface WriteSegmentOptions extends StoreOptions {
  */
 export async function writeSegmentObject (store: ObjectStore, options: WriteSegmentOptions): Promise<SegmentObject> {
   const { segment, genesisBytes, certificate, due = [], clock, pace, signal } = options
-  const isCompanion = isCompanionName(segment.descriptor.settings.name)
+  const isCompanion = kindOf(segment.descriptor.settings.name).holds === 'survivors'
   const pieces = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const piece of options.frames()) {
       signal?.throwIfAborted()

@@ -2,7 +2,7 @@ import { resolveLocation } from '../../archive/store/open-store.js'
 import { restore } from '../index.js'
 import { textOption } from '../../../cli/arguments.js'
 import { countOf } from '../../../chain/heights.js'
-import { isTransactionStreamName } from '../../../chain/index.js'
+import { kindOf } from '../../../chain/index.js'
 import { defineCommand } from '../../../cli/command.js'
 import { isConfirmed } from '../../../cli/confirm.js'
 import { Progress } from '../../../cli/progress.js'
@@ -139,7 +139,7 @@ function describePlan ({ run, moment, streams, skipped }: RestorePlan, archive: 
       }`,
       ...from === run
         ? []
-        : [from == null ? isTransactionStreamName(name) ? 'it starts empty' : 'no run has it' : `from run ${from}`],
+        : [from == null ? kindOf(name).backup === 'omit' ? 'it starts empty' : 'no run has it' : `from run ${from}`],
       ...archived === 0 ? [] : [`leave ${formatCount(archived, 'segment')} in the archive`],
       ...erased.length === 0 ? [] : [`erase ${formatCount(countOf(erased), 'block')} again`],
       ...trimmedBytes === 0 ? [] : [`its retention will trim ${formatSize(trimmedBytes)} unless you pass --keep-all`]
@@ -157,7 +157,7 @@ function describePlan ({ run, moment, streams, skipped }: RestorePlan, archive: 
         archive == null ? '' : ' unless the archive has them'
       }, and groups repeat their later work. If the whole cluster was restored, so are later revocations and erasure requests.`
     ],
-    ...streams.some(({ name }) => isTransactionStreamName(name))
+    ...streams.some(({ name }) => kindOf(name).backup === 'omit')
       ? ['Unfinished transactions are lost, and the latest ones may be restored only in part.']
       : []
   ]

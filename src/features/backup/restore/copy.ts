@@ -5,7 +5,7 @@ import {
   bytesEqual,
   decodeGenesis,
   fromBase64,
-  isInternalStreamName,
+  kindOf,
   partitionCountOf,
   partitionName,
   pipelineProducerId,
@@ -43,11 +43,11 @@ export async function copyStreams (
 ): Promise<Pick<RestoreReport, 'streams' | 'skipped'>> {
   const { client, runs, options, signal, onDone } = restoring
   const { streams: all, missing = [] } = runs.chosen
-  const internal = options.streams?.find(isInternalStreamName)
+  const internal = options.streams?.find(name => kindOf(name).backup !== 'copy')
   if (internal != null) {
     throw new InvalidArgumentError(`${internal} is the state of a group or a pipeline, which can't be copied`)
   }
-  const isCopied = (name: string): boolean => !isInternalStreamName(name)
+  const isCopied = (name: string): boolean => kindOf(name).backup === 'copy'
   const names = options.streams ?? all.filter(({ name, settings }) => isCopied(name) && settings.partition == null)
     .map(({ name }) => name)
   const wholes = await inParallel(

@@ -1,15 +1,7 @@
 /** Finds out what a restore has to do for each stream. It changes nothing. */
 import { mayTrimBefore } from '../../../actors/maintenance/retention.js'
 import { CatenaryError, InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../../base/errors.js'
-import {
-  fromBase64,
-  governingName,
-  hashToId,
-  isInternalStreamName,
-  partitionName,
-  targetOfPipelineStream,
-  totalsAfter
-} from '../../../chain/index.js'
+import { fromBase64, hashToId, kindOf, parentOf, partitionName, totalsAfter } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { erasures } from '../../../cluster/state/erasures.js'
 import { partitionCount } from '../../../cluster/state/partitions.js'
@@ -175,7 +167,7 @@ function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogSt
     .filter(other => other.name === partitionName(name, other.settings.partition ?? 0))
   const partitions = new Set([name, ...later.map(other => other.name)])
   const isOfFamily = (other: { readonly name: string }): boolean =>
-    other.name === name || partitions.has(ownerOf(other.name))
+    other.name === name || partitions.has(parentOf(other.name) ?? other.name)
   const inRun = new Map(manifest.streams.filter(isOfFamily).map(backedUp => [backedUp.id, { manifest, backedUp }]))
   // a group that was deleted on its own stays deleted
   const returning = named == null || named.hasReturned === true
@@ -187,11 +179,6 @@ function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogSt
       .map(({ name, stream }) => ({ name, stream, found: inRun.get(stream), isPurged: false })),
     ...returning.map(found => ({ name: found.backedUp.name, stream: found.backedUp.id, found, isPurged: true }))
   ]
-}
-
-/** Returns the name of the stream that a group, a pipeline or a companion belongs to; others unchanged. */
-function ownerOf (name: string): string {
-  return governingName(name) === name ? targetOfPipelineStream(name) ?? name : governingName(name)
 }
 
 async function stepOf (
@@ -214,7 +201,7 @@ async function stepOf (
     }
   )
   const { recoveryKeys: named = [], settings: { retention, ...others } } = plan.cut.segment.descriptor
-  const isKept = retention == null || (keepAll && plan.needs === 'signing' && !isInternalStreamName(name))
+  const isKept = retention == null || (keepAll && plan.needs === 'signing' && kindOf(name).backup === 'copy')
   const action = isPurged ? 'return' : plan.needs === 'nothing' ? 'complete' : 'recover'
   const archived = archive && await archivedPartOf(plan, archive.source, archive.backupHas)
   const erased = archive == null ? [] : await erasedSince(plan, archive.source)
@@ -254,7 +241,7 @@ async function planWith (
   const { stream, name, genesisBytes } = survey
   const backups = found == null ? [] : [await backupSource(folder, found.backedUp)]
   let archive: ArchiveStep | undefined
-  if (store != null && state != null && !isInternalStreamName(name)) {
+  if (store != null && state != null && kindOf(name).isArchived) {
     const named = partOf(state, streams)
     const source = await ArchiveSource.open({
       store,

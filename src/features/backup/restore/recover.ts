@@ -1,6 +1,6 @@
 /** Carries out the plan of a restore: first makes every stream writable, and then serves the older segments. */
 import { ArchiveDamagedError, InvalidBackupError, StreamExistsError } from '../../../base/errors.js'
-import { isInternalStreamName } from '../../../chain/index.js'
+import { kindOf } from '../../../chain/index.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { archivedPartOf, eraseAgain } from './attach-archive.js'
 import { skippedBy, STREAMS_AT_ONCE } from './plan.js'
@@ -41,7 +41,7 @@ export async function recoverStreams (
   })
 
   // groups and pipelines continue as soon as their own streams are back
-  const isInternal = ({ planned }: Step): number => Number(isInternalStreamName(planned.name))
+  const isInternal = ({ planned }: Step): number => Number(kindOf(planned.name).backup !== 'copy')
   const writable = await forEach(
     named.toSorted((a, b) => isInternal(a) - isInternal(b)),
     STREAMS_AT_ONCE,

@@ -2,7 +2,7 @@
  * Measures the lag of the groups whose streams this node is master of, whether they have members or not, because a
  * stopped group is the important case. A group without changes since the last run costs nothing.
  */
-import { isGroupStreamName, sourceOfGroupStream } from '../../../chain/index.js'
+import { kindOf, sourceOfGroupStream } from '../../../chain/index.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { Job } from '../../../actors/runtime/job.js'
 import { lagOf } from './group-lag.js'
@@ -111,7 +111,9 @@ export class GroupMonitor extends Job {
   }
 
   protected async run (signal: AbortSignal): Promise<void> {
-    const groups = this.#mastered().filter(({ name }) => isGroupStreamName(name) && sourceOfGroupStream(name) !== '')
+    const groups = this.#mastered().filter(({ name }) =>
+      kindOf(name).name === 'group' && sourceOfGroupStream(name) !== ''
+    )
     const measured = new Map<StreamId, Measured>()
     // groups of the same stream share its end
     const sources = new Map<StreamId, MeasuredSource>()

@@ -5,7 +5,7 @@
 import { GroupCoordinator } from './coordinator.js'
 import { logOf, readHistory, stateOf } from './group-log.js'
 import { lruCache } from '../../../base/lru-cache.js'
-import { groupStreamName, isGroupStreamName, sourceOfGroupStream, wholeNameOf } from '../../../chain/index.js'
+import { groupStreamName, kindOf, sourceOfGroupStream, wholeNameOf } from '../../../chain/index.js'
 import { AnySignal, onAbort } from '../../../base/abort.js'
 import {
   BusyError,
@@ -524,7 +524,7 @@ export class NodeGroupService implements GroupService {
   async #load (stream: StreamId, signal: AbortSignal): Promise<GroupCoordinator> {
     const { client, clock, logger } = this.#options
     const group = await client.openStream(stream)
-    if (!isGroupStreamName(group.name)) {
+    if (kindOf(group.name).name !== 'group') {
       throw new StreamNotFoundError(stream) // otherwise its author could use this node to read any stream
     }
 

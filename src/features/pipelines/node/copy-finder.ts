@@ -1,6 +1,6 @@
 /** Finds the streams to which pipelines and groups have copied a stream, including those that the caller can't see. */
 import { InvalidArgumentError, StreamRemovedError } from '../../../base/errors.js'
-import { isGroupStreamName, targetOfPipelineStream } from '../../../chain/index.js'
+import { kindOf, parentOf } from '../../../chain/index.js'
 import { decodePipelineCheckpoint } from '../client/checkpoint.js'
 import type { Clock } from '../../../base/clock.js'
 import type { StreamId } from '../../../chain/index.js'
@@ -49,7 +49,7 @@ export class CopyFinder {
 
   /** Returns undefined if it isn't the own stream of a pipeline that has begun. */
   async #pipelineOf (own: NamedStream, signal: AbortSignal): Promise<CopyingPipeline | undefined> {
-    const targetName = isGroupStreamName(own.name) ? undefined : targetOfPipelineStream(own.name)
+    const targetName = kindOf(own.name).name === 'pipeline' ? parentOf(own.name) : undefined
     const target = targetName == null ? undefined : this.#options.catalog.byName(targetName)
     const source = target && (this.#sources.get(own) ?? await this.#readSource(own.stream, signal))
     if (target == null || source == null) {

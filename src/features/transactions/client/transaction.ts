@@ -1,6 +1,6 @@
 import { InvalidArgumentError, TooLargeError } from '../../../base/errors.js'
 import { Options, shown } from '../../../base/options.js'
-import { isInternalStreamName } from '../../../chain/index.js'
+import { kindOf } from '../../../chain/index.js'
 import { TRANSACTION_ACKS_MAX, TRANSACTION_RECORDS_MAX, TRANSACTION_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
 import { COMMIT_BYTES_MAX, RECORD_BYTES_MAX } from '../rules/limits.js'
 import { Delivery } from '../../groups/client/delivery.js'
@@ -51,7 +51,7 @@ export class Transaction {
     if (!(stream instanceof Stream || stream instanceof PartitionedStream)) {
       throw new InvalidArgumentError(`tx.append: expected an open stream, got ${shown(stream)}`)
     }
-    if (isInternalStreamName(stream.name)) {
+    if (kindOf(stream.name).holds !== 'data') {
       throw new InvalidArgumentError(`tx.append: a transaction can't write to the internal stream ${stream.name}`)
     }
     if (partition != null && (stream instanceof Stream || partition >= stream.partitions.length)) {

@@ -11,7 +11,7 @@ import {
   StreamRemovedError,
   TooLargeError
 } from '../../../base/errors.js'
-import { checkRecordFrame, FRAME_HEADER_BYTES, FrameBuilder, isInternalStreamName } from '../../../chain/index.js'
+import { checkRecordFrame, FRAME_HEADER_BYTES, FrameBuilder, kindOf } from '../../../chain/index.js'
 import { TRANSACTION_RECORDS_MAX } from '../../../chain/pb/options.pb.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
 import { COMMIT_BYTES_MAX, RECORD_BYTES_MAX, stagedFrameBytesMax } from '../rules/limits.js'
@@ -219,7 +219,7 @@ async function namedTarget (
   if (named == null) {
     throw new StreamNotFoundError(target)
   }
-  if (isInternalStreamName(named.name) || target === cluster) {
+  if (kindOf(named.name).holds !== 'data' || target === cluster) {
     throw new InvalidArgumentError(`A transaction can't write to the internal stream ${named.name}`)
   }
 

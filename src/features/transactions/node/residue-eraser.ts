@@ -4,7 +4,7 @@
  * gone from this node.
  */
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
-import { isTransactionStreamName } from '../../../chain/index.js'
+import { kindOf } from '../../../chain/index.js'
 import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SealedSegments } from '../../../actors/sealed/sealed-segments.js'
@@ -47,7 +47,7 @@ export class ResidueEraser extends KeyedJob<StreamId> {
       this.wake()
     })
     options.events.on('segment:held', ({ segment }) => {
-      if (isTransactionStreamName(options.catalog.nameOf(options.segments.get(segment)?.stream ?? '') ?? '')) {
+      if (kindOf(options.catalog.nameOf(options.segments.get(segment)?.stream ?? '') ?? '').name === 'coordinator') {
         // its owner ends in this turn
         options.clock.defer(() => {
           this.wake()

@@ -12,7 +12,7 @@ import {
   StreamLockedError,
   StreamNotFoundError
 } from '../../../base/errors.js'
-import { frameBytesMax, isInternalStreamName } from '../../../chain/index.js'
+import { frameBytesMax, kindOf } from '../../../chain/index.js'
 import { KeyedLog } from '../../../cluster/keyed-log.js'
 import { Coordinators } from '../../../cluster/coordinators.js'
 import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
@@ -327,7 +327,7 @@ export class NodeTransactionService implements TransactionService {
     signal?: AbortSignal
   ): Promise<void> {
     const { catalog, catalogStream, client } = this.#options
-    if (isInternalStreamName(catalog.nameOf(target) ?? '')) {
+    if (kindOf(catalog.nameOf(target) ?? '').holds !== 'data') {
       return
     }
     // a coordinator that is created later asks this node first

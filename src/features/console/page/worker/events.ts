@@ -4,14 +4,7 @@ import { inheritedState } from '../../../../cluster/catalog-snapshot.js'
 import { applyBlock, applySeal, decodeState, foundCatalog, partOf } from '../../../../cluster/state/catalog-state.js'
 import { ERASURE_DELAY_MS, erasures } from '../../../../cluster/state/erasures.js'
 import { streams } from '../../../../cluster/state/streams.js'
-import {
-  decodeGenesis,
-  hashToId,
-  isInternalStreamName,
-  isTransactionStreamName,
-  readCommand,
-  streamIdOf
-} from '../../../../chain/index.js'
+import { decodeGenesis, hashToId, kindOf, parentOf, readCommand, streamIdOf } from '../../../../chain/index.js'
 import { GROUP_STREAMS } from '../../../kafka/groups/group-streams.js'
 import { counted, duration, heights } from '../view/format.js'
 import { batchesOf, markOf, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
@@ -206,7 +199,7 @@ function eventOf (
   if (geneses[0] != null) {
     const genesis = decodeGenesis(geneses[0])
     const { name } = genesis.descriptor.settings
-    return { by: genesis.creator, text: created(genesis), stream: isInternalStreamName(name) ? undefined : name }
+    return { by: genesis.creator, text: created(genesis), stream: parentOf(name) == null ? name : undefined }
   }
   const { streamId } = Object.values(change).find(value => value != null) as { readonly streamId?: Uint8Array }
   const id = streamId == null ? undefined : hashToId(streamId)
@@ -239,7 +232,7 @@ function created ({ descriptor: { settings: { name } } }: Genesis): string {
     ? `created pipeline or dead-letter writer ${own} to ${target}`
     : GROUP_STREAMS.includes(name)
     ? 'created a stream for the groups of Kafka clients'
-    : isTransactionStreamName(name)
+    : kindOf(name).name === 'coordinator'
     ? 'created a stream for transactions'
     : `created stream ${name}`
 }

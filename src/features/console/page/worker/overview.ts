@@ -1,5 +1,5 @@
 /** The state of the cluster, combined from the reports of its nodes. */
-import { CATALOG_NAME, isInternalStreamName } from '../../../../chain/index.js'
+import { kindOf } from '../../../../chain/index.js'
 import type { NodeReport } from '../../../../client/index.js'
 import type { StreamSummary } from '../../../../protocols/admin/service.js'
 import type { Health } from './health.js'
@@ -198,5 +198,5 @@ function ratesOf (
 
 /** Returns true for streams that users write to: the others belong to the cluster, to groups or to pipelines. */
 function isShown (name: string): boolean {
-  return name !== '' && name !== CATALOG_NAME && !isInternalStreamName(name)
+  return name !== '' && kindOf(name).isListed
 }

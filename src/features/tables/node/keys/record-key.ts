@@ -4,9 +4,9 @@ import {
   BlockKind,
   bytesEqual,
   hashOfKey,
-  isCompanionName,
   keyOfRecord,
   keysOf,
+  kindOf,
   sha256,
   Survivor
 } from '../../../../chain/index.js'
@@ -18,7 +18,7 @@ export function keyHashesOf (frame: Frame, { name }: Settings): Int32Array {
     return new Int32Array(frame.count)
   }
 
-  return !isCompanionName(name) ? keysOf(frame) : Int32Array.from(frame.data(), data => {
+  return kindOf(name).holds !== 'survivors' ? keysOf(frame) : Int32Array.from(frame.data(), data => {
     const key = keyOfSurvivor(data)
     return key == null ? 0 : hashOfKey(key)
   })
@@ -26,7 +26,7 @@ export function keyHashesOf (frame: Frame, { name }: Settings): Int32Array {
 
 /** Returns true if the key of a block that isn't erased has this SHA-256. */
 export function hasKeyDigest (data: Uint8Array, digest: Uint8Array, { name }: Settings): boolean {
-  const key = isCompanionName(name) ? keyOfSurvivor(data) : keyOfRecord(data)
+  const key = kindOf(name).holds === 'survivors' ? keyOfSurvivor(data) : keyOfRecord(data)
 
   return key != null && bytesEqual(sha256(key), digest)
 }

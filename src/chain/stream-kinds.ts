@@ -1,0 +1,138 @@
+/**
+ * The kinds of streams, and the rules that differ between them. A stream's name determines its kind. Ask for the
+ * property that matters, so that a rule covers every kind to which it applies.
+ */
+
+/** name of a cluster's own first stream */
+export const CATALOG_NAME = 'catalog'
+
+const GROUPS = '/groups/'
+const PIPELINES = '/pipelines/'
+const COMPANION = '/compacted'
+
+/** the streams of the coordinators of transactions have a number after this */
+export const TRANSACTION_STREAM_PREFIX = `${GROUPS}transactions-`
+
+/** The rules for one kind of stream. */
+export interface StreamKind {
+  readonly name: 'user' | 'catalog' | 'group' | 'pipeline' | 'companion' | 'coordinator'
+  /**
+   * Only `data` can be erased on request, indexed, partitioned, or written by transactions. `survivors` are copies of
+   * the parent's records, and are erased with those.
+   */
+  readonly holds: 'data' | 'state' | 'survivors'
+  /** who creates it and decides what it contains */
+  readonly writtenBy: 'clients' | 'nodes'
+  /** Returns the stream with which it is removed and restored. That is empty if it serves the whole cluster. */
+  readonly parentOf: (name: string) => string | undefined
+  /** the grants that apply: those for its own name, those for its parent, or only those of operators */
+  readonly permissions: 'own' | 'parent' | 'operators'
+  /** whose quota it counts against. A quota limits only the size of a stream that is charged to itself */
+  readonly chargedTo: 'itself' | 'parent' | 'nobody'
+  /** it is shown in lists of streams by default */
+  readonly isListed: boolean
+  readonly isArchived: boolean
+  /** `withParent`: it is backed up, but is meaningless without its parent's id and heights */
+  readonly backup: 'copy' | 'withParent' | 'omit'
+}
+
+const USER: StreamKind = {
+  name: 'user',
+  holds: 'data',
+  writtenBy: 'clients',
+  parentOf: () => undefined,
+  permissions: 'own',
+  chargedTo: 'itself',
+  isListed: true,
+  isArchived: true,
+  backup: 'copy'
+}
+const CATALOG: StreamKind = { ...USER, name: 'catalog', holds: 'state', isListed: false, isArchived: false }
+const PIPELINE: StreamKind = { ...CATALOG, name: 'pipeline', parentOf: targetOfPipelineStream, backup: 'withParent' }
+const GROUP: StreamKind = {
+  name: 'group',
+  holds: 'state',
+  writtenBy: 'nodes',
+  parentOf: sourceOfGroupStream,
+  permissions: 'parent',
+  chargedTo: 'parent',
+  isListed: false,
+  isArchived: false,
+  backup: 'withParent'
+}
+/** Its generation counts for its parent, and a quota never stops a compaction. */
+const SURVIVORS: StreamKind = {
+  ...GROUP,
+  name: 'companion',
+  holds: 'survivors',
+  parentOf: name => name.slice(0, -COMPANION.length),
+  chargedTo: 'nobody'
+}
+/** It stages the records of all clients. A backup would keep those that were aborted or erased. */
+const COORDINATOR: StreamKind = {
+  ...GROUP,
+  name: 'coordinator',
+  permissions: 'operators',
+  chargedTo: 'nobody',
+  backup: 'omit'
+}
+
+/** Returns the kind of the stream that has this name. */
+export function kindOf (name: string): StreamKind {
+  if (name.includes(GROUPS)) {
+    return name.startsWith(TRANSACTION_STREAM_PREFIX) ? COORDINATOR : GROUP
+  }
+  if (targetOfPipelineStream(name) != null) {
+    return PIPELINE
+  }
+
+  return name.endsWith(COMPANION) ? SURVIVORS : name === CATALOG_NAME ? CATALOG : USER
+}
+
+/** Returns the name of the stream that an internal stream belongs to; undefined for other streams. */
+export function parentOf (name: string): string | undefined {
+  return kindOf(name).parentOf(name)
+}
+
+/** Returns the name of the stream whose permissions apply to a stream. */
+export function governingName (name: string): string {
+  return kindOf(name).permissions === 'own' ? name : parentOf(name)!
+}
+
+/** Returns the name of the stream in which a consumer group keeps its state. */
+export function groupStreamName (source: string, group: string): string {
+  return `${source}${GROUPS}${group}`
+}
+
+/**
+ * Returns the name of the stream that a group reads, given the name of the group's own stream; returns any other name
+ * unchanged.
+ */
+export function sourceOfGroupStream (name: string): string {
+  return name.split(GROUPS, 1)[0]!
+}
+
+/** Returns the name of the stream in which a pipeline keeps its checkpoints. */
+export function pipelineStreamName (target: string, pipeline: string): string {
+  return `${target}${PIPELINES}${pipeline}`
+}
+
+/** Returns the target stream of a pipeline, given the name of the pipeline's own stream; undefined for other names. */
+export function targetOfPipelineStream (name: string): string | undefined {
+  const at = name.lastIndexOf(PIPELINES)
+
+  return at <= 0 ? undefined : name.slice(0, at)
+}
+
+/** Returns the name of a stream's companion, which has the survivors of its compactions. */
+export function companionName (stream: string): string {
+  return `${stream}${COMPANION}`
+}
+
+/**
+ * Returns true if `name` is an internal stream that belongs to `stream`: its companion, that of one of its groups, or
+ * that of a pipeline that writes to it.
+ */
+export function belongsTo (name: string, stream: string): boolean {
+  return name === companionName(stream) || [GROUPS, PIPELINES].some(kind => name.startsWith(`${stream}${kind}`))
+}

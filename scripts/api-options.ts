@@ -21,4 +21,4 @@ export type {
   StreamOptions,
   StreamSettings,
   WriterOptions
-} from '../src/client/index.js'
+} from '../src/api/surface.js'

@@ -15,7 +15,7 @@ import { systemClock } from '../src/base/clock.js'
 import { CLUSTER_FILE } from '../src/node/cluster-file.js'
 import { OPERATOR_KEY_FILE } from '../src/transport/keys.js'
 import { LocalCluster } from '../test/cluster/local-cluster.js'
-import type { Client } from '../src/client/index.js'
+import type { Client } from '../src/api/surface.js'
 
 const MAIN = fileURLToPath(new URL('../src/bin/catenary.js', import.meta.url))
 const STREAMS = 5

@@ -49,9 +49,9 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/features/pipelines/client/copy-writer.js',
   'dist/src/features/pipelines/client/pipeline.js',
   'dist/src/features/tables/node/compaction/companion-writer.js',
-  'dist/src/features/tables/client/key-read.js',
+  'dist/src/client/read/key-read.js',
   'dist/src/features/tables/client/table.js',
-  'dist/src/client/partitions/partitioned-stream.js'
+  'dist/src/client/core-stream.js'
 ]
 /** packages that load files from their own folders */
 const WITH_ADDONS = ['classic-level', 'mmap-io']

@@ -21,7 +21,7 @@ import { S3Server } from '../test/features/archive/s3-server.js'
 import { collect } from '../test/client/support.js'
 import { scriptArguments } from './script-arguments.js'
 import type { Testnet } from '../src/cli/testnet.js'
-import type { Stream } from '../src/client/index.js'
+import type { Stream } from '../src/api/surface.js'
 
 const MIB = 1024 * 1024
 const VALUE = Buffer.alloc(16_000, 'x')

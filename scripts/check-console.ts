@@ -14,7 +14,7 @@ import { healthOf } from '../src/features/console/page/worker/health.js'
 import { startConsole } from '../src/features/console/server.js'
 import { ConsoleWindow, findChromium } from '../test/features/console/console-window.js'
 import { LocalCluster } from '../test/cluster/local-cluster.js'
-import type { Client, Stream } from '../src/client/index.js'
+import type { Client, Stream } from '../src/api/surface.js'
 import type { FromWorker } from '../src/features/console/page/messages.js'
 import type { CopyState, NodeRow, StreamRow } from '../src/features/console/page/worker/overview.js'
 

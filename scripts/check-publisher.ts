@@ -18,7 +18,7 @@ import { folder, publish } from '../src/features/publish/index.js'
 import { ProcessCluster } from '../test/cluster/process-cluster.js'
 import { currentFiles } from '../test/features/publish/published-files.js'
 import { scriptArguments } from './script-arguments.js'
-import type { Stream } from '../src/client/index.js'
+import type { Stream } from '../src/api/surface.js'
 
 const MAIN = fileURLToPath(new URL('../src/bin/catenary.js', import.meta.url))
 const ORIGIN = 'example.com/orders'

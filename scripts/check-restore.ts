@@ -16,7 +16,7 @@ import { eventually } from '../test/cluster/eventually.js'
 import { CpuMeter, untilIdle } from './bench/harness/processes.js'
 import { scriptArguments } from './script-arguments.js'
 import type { Testnet } from '../src/cli/testnet.js'
-import type { Client } from '../src/client/index.js'
+import type { Client } from '../src/api/surface.js'
 import type { NamedProcess } from './bench/harness/processes.js'
 
 const SEGMENT_BYTES = 4 * 1024 * 1024

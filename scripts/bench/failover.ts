@@ -11,7 +11,7 @@ import { LateAppend } from './late-append.js'
 import { median } from './harness/statistics.js'
 import { SteadyWriter } from './steady-writer.js'
 import type { Testnet, TestnetNode } from '../../src/cli/testnet.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 import type { LineFindings } from '../nemesis/line-checker.js'
 
 export interface FailoverBench {

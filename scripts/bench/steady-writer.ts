@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { encodeLine } from '../nemesis/line.js'
-import type { Stream } from '../../src/client/index.js'
+import type { Stream } from '../../src/api/surface.js'
 import type { PlacedLine } from '../nemesis/line-checker.js'
 
 /** between one acknowledgement and the next append */

@@ -6,7 +6,7 @@ import { json } from '../../src/api/index.js'
 import { ACCOUNTS, TELLERS, TRANSFERS } from './bank-options.js'
 import { Dice } from './dice.js'
 import { Runners } from './runners.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 import type { Entry, Transfer } from './bank-options.js'
 import type { Workload, WorkloadOptions } from './runners.js'
 

@@ -1,7 +1,7 @@
 /** Looks for everything that was acknowledged, in what the cluster gives and in what each of its nodes has. */
 import { LineChecker } from './line-checker.js'
 import { readLines, wrongOf } from './report.js'
-import type { Stream } from '../../src/client/index.js'
+import type { Stream } from '../../src/api/surface.js'
 import type { Victim } from './victims.js'
 
 export interface Sums {

@@ -1,4 +1,4 @@
-import type { StreamBlock } from '../../src/client/index.js'
+import type { StreamBlock } from '../../src/api/surface.js'
 
 export interface FlowOptions {
   readonly cluster: string

@@ -9,7 +9,7 @@ import { decodeGroupBlock } from '../../src/features/groups/rules/codec.js'
 import { heightsOf } from '../../src/chain/heights.js'
 import { FLOW_GROUP, FLOW_PIPELINES, FLOW_SOURCE, mapOf } from './flow-options.js'
 import { Runners } from './runners.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 import type { FlowOptions } from './flow-options.js'
 import type { Workload, WorkloadOptions } from './runners.js'
 

@@ -11,7 +11,7 @@ import { Dice } from './dice.js'
 import { BrokerConnections, Leaders } from './kafka-brokers.js'
 import { produceBatches, produceTransactions } from './kafka-producers.js'
 import { RecordChecker } from './record-checker.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 import type { Topic } from './kafka-producers.js'
 import type { Workload, WorkloadOptions } from './runners.js'
 

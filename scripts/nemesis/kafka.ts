@@ -22,7 +22,7 @@ import { startedInside } from './inside-options.js'
 import { say } from './under-load.js'
 import { victimsOf } from './victims.js'
 import type { ChildProcess } from 'node:child_process'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 const PYTHON_CLIENT = fileURLToPath(new URL('../../../scripts/nemesis/kafka-client.py', import.meta.url))
 const NODES = 3

@@ -10,7 +10,7 @@ import { TailMismatchError } from '../../src/base/errors.js'
 import { connect } from '../../src/api/connect.js'
 import { loadKey } from '../../src/transport/keys.js'
 import { encodeLine, encodeNote } from './line.js'
-import type { Client, Stream, Writer } from '../../src/client/index.js'
+import type { Client, Stream, Writer } from '../../src/api/surface.js'
 import type { LoadedStream, LoadMessage, LoadOptions } from './load-process.js'
 
 /** lines that a writer writes in one go, and how long it waits then */

@@ -2,7 +2,7 @@
 import { open } from 'node:fs/promises'
 import { decodeLine, decodeNote } from './line.js'
 import { examplesOf, LineChecker } from './line-checker.js'
-import type { Stream } from '../../src/client/index.js'
+import type { Stream } from '../../src/api/surface.js'
 import type { LineFindings } from './line-checker.js'
 import type { PastFault } from './torment.js'
 

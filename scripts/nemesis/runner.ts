@@ -3,7 +3,7 @@ import '../../src/base/polyfill.js'
 import { setTimeout as delay } from 'node:timers/promises'
 import { CatenaryError } from '../../src/base/errors.js'
 import { connect } from '../../src/api/connect.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 import type { WorkloadOptions } from './runners.js'
 
 const RETRY_MS = 200

@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { Dice } from './dice.js'
 import type { ChildProcess } from 'node:child_process'
-import type { Stream, Writer } from '../../src/client/index.js'
+import type { Stream, Writer } from '../../src/api/surface.js'
 
 const RUNNERS = 4
 /** between two things that are done to a runner */

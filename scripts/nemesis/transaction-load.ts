@@ -6,7 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { CatenaryError } from '../../src/base/errors.js'
 import { CheckedLoad } from './checked-load.js'
 import { RecordChecker } from './record-checker.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 import type { Workload } from './runners.js'
 
 const STREAM = 'payments'

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { orIfMissing } from '../../src/storage/disk/disk.js'
-import type { Client, NodeReport, ScrubReport, Stream } from '../../src/client/index.js'
+import type { Client, NodeReport, ScrubReport, Stream } from '../../src/api/surface.js'
 import type { ShardStatus } from '../../src/protocols/admin/service.js'
 import type { Victim } from './victims.js'
 

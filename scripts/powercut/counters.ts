@@ -1,7 +1,7 @@
 /** A stream whose keys are updated and compacted all the time, so that power cuts interrupt every step of that. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { toText } from '../../src/chain/index.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 const KEYS = 200
 const VALUE_BYTES = 1_000

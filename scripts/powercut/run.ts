@@ -16,7 +16,7 @@ import { isRewriting, Secrets, untilRewriting } from './secrets.js'
 import { UnsyncedFolder } from './unsynced.js'
 import { Counters } from './counters.js'
 import type { Testnet } from '../../src/cli/testnet.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 import type { LoadedStream } from '../nemesis/load-process.js'
 import type { Victim } from '../nemesis/victims.js'
 

@@ -5,7 +5,7 @@ import { toText } from '../../src/chain/index.js'
 import { RESERVED_FOLDER } from '../../src/storage/room/reservations.js'
 import { filesWith } from '../../test/cluster/data-files.js'
 import { untilTaken } from '../nemesis/under-load.js'
-import type { AppendResult, Client, Stream } from '../../src/client/index.js'
+import type { AppendResult, Client, Stream } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 /** of each record: those of one round fill more than a segment, so that the first is in a sealed one */

@@ -20,7 +20,7 @@ import { Load } from './load.js'
 import { GROWN_BYTES_MAX, Memory } from './memory.js'
 import { probed } from './probes.js'
 import { GROUPED, GROUPED_MAX, GUESTS, GUESTS_MAX, NAMESPACES, NODES, STRANGER } from './options.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 import type { Testnet } from '../../src/cli/testnet.js'
 import type { AttackOptions, AttackOutcome, SiegeOptions } from './options.js'
 

@@ -1,4 +1,4 @@
-import type { Stream } from '../../src/client/index.js'
+import type { Stream } from '../../src/api/surface.js'
 
 /** One writer, one append after the other, and one reader that follows. */
 export class Load {

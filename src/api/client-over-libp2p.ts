@@ -11,7 +11,7 @@ import { verifySignature } from '../transport/signatures.js'
 import type { Libp2p, PrivateKey } from '@libp2p/interface'
 import type { NodeConnector } from '../client/ports.js'
 
-export * from '../client/index.js'
+export * from './surface.js'
 
 /**
  * How a `Client` reaches nodes over this libp2p, which has to be started, and to speak TCP, Noise or TLS, and yamux. It

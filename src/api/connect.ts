@@ -1,4 +1,4 @@
-import { Client } from '../client/index.js'
+import { Client } from './surface.js'
 import { clusterId } from '../client/validators.js'
 import { CLIENT_TABLE, DEADLINE_MS } from '../client/options.js'
 import { MemberTracker } from '../client/member-tracker.js'
@@ -13,7 +13,7 @@ import { wireConnector } from '../client/wire-connector.js'
 import type { PrivateKey } from '@libp2p/interface'
 import type { StreamId } from '../chain/index.js'
 import type { OptionTable } from '../base/options.js'
-import type { ClientOptions } from '../client/index.js'
+import type { ClientOptions } from './surface.js'
 
 export interface ConnectOptions extends Omit<ClientOptions, 'peers'> {
   /**

@@ -11,7 +11,7 @@ import { InvalidArgumentError } from '../base/errors.js'
 import { systemClock } from '../base/clock.js'
 import { isPeerId } from '../chain/index.js'
 import { OPERATOR_KEY_FILE } from '../transport/keys.js'
-import type { CatalogPlace } from '../client/index.js'
+import type { CatalogPlace } from './surface.js'
 
 /** name of the file that lists the addresses of a testnet's nodes */
 export const TESTNET_FILE = 'testnet.json'

@@ -1,7 +1,7 @@
 /** The public surface: a client of a cluster, what it works with, and every error it may throw. */
 import '../base/polyfill.js'
 
-export * from '../client/index.js'
+export * from './surface.js'
 export * from '../base/errors.js'
 export {
   BlockKind,

@@ -6,7 +6,7 @@ import { access } from '../cluster/state/access.js'
 import { applyBlock, applySeal, foundCatalog, partOf } from '../cluster/state/catalog-state.js'
 import { verifySignature } from '../transport/signatures.js'
 import type { Entry } from '../access/entries.js'
-import type { Client, From } from '../client/index.js'
+import type { Client, From } from '../api/surface.js'
 
 /**
  * @param at - a time or a position in the catalog; the block there is included

@@ -3,7 +3,7 @@ import { lengthOf, TIME_WORDS, UNIT_WORDS } from '../base/times.js'
 import { parsePlace, parseUntil, POSITION_WORDS } from './place.js'
 import { formatSize, parseSize } from './sizes.js'
 import { asUsage, UsageError } from './usage-error.js'
-import type { From } from '../client/index.js'
+import type { From } from '../api/surface.js'
 
 export interface NumberRange {
   readonly min: number

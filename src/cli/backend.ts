@@ -1,5 +1,5 @@
 import type { KafkaDefaultsOptions } from '../client/admin/cluster.js'
-import type { CatalogPlace, Client, Trust } from '../client/index.js'
+import type { CatalogPlace, Client, Trust } from '../api/surface.js'
 import type { NodeArguments } from '../node/options.js'
 import type { ClusterInitArguments } from './layout.js'
 import type { Output, Terminal } from './terminal.js'

@@ -1,6 +1,6 @@
 import { onAbort } from '../base/abort.js'
 import { systemClock } from '../base/clock.js'
-import type { Writer } from '../client/index.js'
+import type { Writer } from '../api/surface.js'
 
 /** limit without any acknowledgement after an interruption, in ms */
 const INTERRUPTED_TIMEOUT_MS = 5000

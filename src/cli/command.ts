@@ -1,6 +1,6 @@
 /** How the commands of the command line are defined. Each has a file in `commands/`. */
 import { Syntax } from './syntax.js'
-import type { Client, Trust } from '../client/index.js'
+import type { Client, Trust } from '../api/surface.js'
 import type { ClusterChoice } from '../api/find-cluster.js'
 import type { Backend } from './backend.js'
 import type { SyntaxCommand } from './syntax-command.js'

@@ -1,4 +1,4 @@
-import type { Client } from '../client/index.js'
+import type { Client } from '../api/surface.js'
 import type { Output } from './terminal.js'
 
 /** how long nodes may take to connect to each other, in ms */

@@ -1,7 +1,7 @@
 /** How the command line names a node: by its name, its peer id, or the start or end of its peer id. */
 import { isNodeName, isPartOfPeerId, isPeerId, nodesCalled } from '../chain/index.js'
 import { UsageError } from './usage-error.js'
-import type { Client } from '../client/index.js'
+import type { Client } from '../api/surface.js'
 
 /** @throws {UsageError} if the text can't name any node */
 export function checkNodeArgument (text: string, argument: string): void {

@@ -1,9 +1,9 @@
 /** Opens the stream that a command names, which may have partitions, or be one. */
 import { HasPartitionsError, InvalidArgumentError } from '../base/errors.js'
 import { ownNameOf, partitionCountOf, PARTITIONS_MAX, wholeNameOf } from '../chain/index.js'
-import { PartitionedStream } from '../client/index.js'
+import { PartitionedStream } from '../api/surface.js'
 import { numberOption } from './arguments.js'
-import type { Client, Stream } from '../client/index.js'
+import type { Client, Stream } from '../api/surface.js'
 
 /** A `PartitionedStream` only if it has several partitions. */
 export type AnyStream = Stream | PartitionedStream

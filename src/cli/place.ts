@@ -4,7 +4,7 @@ import { parseFuture, parsePast, TIME_WORDS } from '../base/times.js'
 import { parseHeights } from '../client/partitions/position.js'
 import { asUsage, UsageError } from './usage-error.js'
 import type { InvalidTokenError } from '../base/errors.js'
-import type { From } from '../client/index.js'
+import type { From } from '../api/surface.js'
 
 /** Microseconds since 1970, as `--json` prints times, are at least this since 2001; no stream is as high. */
 const MICROSECONDS_FROM = 1e15

@@ -1,4 +1,4 @@
-import type { AckedFrame } from '../client/index.js'
+import type { AckedFrame } from '../api/surface.js'
 import type { Output } from './terminal.js'
 
 /** maximum number of tokens waiting to be printed; beyond it, reading pauses */

@@ -2,7 +2,7 @@ import { open } from 'node:fs/promises'
 import { encodeProof } from '../chain/index.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import type { Height, Receipt } from '../chain/index.js'
-import type { Stream, Writer } from '../client/index.js'
+import type { Stream, Writer } from '../api/surface.js'
 import type { ProgressCounter } from './progress-counter.js'
 
 /**

@@ -4,7 +4,7 @@ import { decodeRecord, encodeRecord } from '../chain/index.js'
 import { textOption } from './arguments.js'
 import { UsageError } from './usage-error.js'
 import type { Settings } from '../chain/index.js'
-import type { StreamBlock } from '../client/index.js'
+import type { StreamBlock } from '../api/surface.js'
 
 export interface RecordOptions {
   /** text between key and value; without it, lines have no keys */

@@ -1,7 +1,7 @@
 import { DURATION_UNITS_MS, durationOf } from '../base/times.js'
 import { formatSize, parseSize } from './sizes.js'
 import { UsageError } from './usage-error.js'
-import type { RetentionOptions } from '../client/index.js'
+import type { RetentionOptions } from '../api/surface.js'
 import type { Settings } from '../chain/index.js'
 
 /** Parses `7d`, `50GiB` and `20segments`, each at most once, or `all`. @throws {UsageError} */

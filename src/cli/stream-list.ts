@@ -4,7 +4,7 @@ import { CatenaryError } from '../base/errors.js'
 import { kindOf } from '../chain/index.js'
 import { formatSize, formatTime } from './sizes.js'
 import { makeTable } from './table.js'
-import type { Client, NodeReport, PartitionedStream } from '../client/index.js'
+import type { Client, NodeReport, PartitionedStream } from '../api/surface.js'
 import type { Output, Terminal } from './terminal.js'
 
 type StreamSummary = Awaited<ReturnType<Client['listStreams']>>[number]

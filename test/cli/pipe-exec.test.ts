@@ -4,7 +4,7 @@ import { run } from '../../src/cli/run.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Backend } from '../../src/cli/backend.js'
-import type { Stream } from '../../src/client/index.js'
+import type { Stream } from '../../src/api/surface.js'
 
 class Sink extends Writable {
   text = ''

@@ -68,7 +68,7 @@ describe('what is quick to start', () => {
     const imported = modulesOf(
       await loadedBy('--input-type=module', '--eval', "import 'catenary'; import 'catenary/client'")
     )
-    expect(imported).to.include('// dist/src/client/client.js')
+    expect(imported).to.include('// dist/src/client/core-client.js')
     expect(
       imported.filter(module =>
         /node_modules\/(libp2p|@libp2p\/(tcp|tls|noise|yamux|kad-dht|gossipsub)|classic-level)\//.test(module)

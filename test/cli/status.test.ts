@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { describeStatus } from '../../src/cli/commands/status.js'
 import { signer } from '../chain/examples.js'
 import { someId } from '../protocols/world.js'
-import type { NodeReport } from '../../src/client/index.js'
+import type { NodeReport } from '../../src/api/surface.js'
 
 const NOW = 1_700_000_000_000
 

@@ -1,5 +1,5 @@
 import { PassThrough, Writable } from 'node:stream'
-import { Client } from '../../src/client/index.js'
+import { Client } from '../../src/api/surface.js'
 import { run } from '../../src/cli/run.js'
 import { FakeCluster, FakeConnector } from '../client/fake-node.js'
 import { patientClock } from '../patient-clock.js'

@@ -5,7 +5,7 @@ import { ClosedError } from '../../src/base/errors.js'
 import { busiest, streamsOf } from '../../src/cli/commands/top.js'
 import { needs } from '../needs.js'
 import { FakeShell } from './support.js'
-import type { NodeReport } from '../../src/client/index.js'
+import type { NodeReport } from '../../src/api/surface.js'
 
 type Shard = NonNullable<NodeReport['status']>['shards'][number]
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { Client } from '../../src/client/index.js'
+import { Client } from '../../src/api/surface.js'
 import {
   AckTimeoutError,
   BlockNotFoundError,
@@ -31,9 +31,9 @@ import { patientClock } from '../patient-clock.js'
 import { FakeCluster, FakeConnector } from './fake-node.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from './support.js'
 import type { Proof } from '../../src/chain/index.js'
-import type { AppendResult } from '../../src/client/index.js'
+import type { AppendResult } from '../../src/api/surface.js'
 import type { AppendAck } from '../../src/protocols/append/service.js'
-import type { ClientOptions } from '../../src/client/index.js'
+import type { ClientOptions } from '../../src/api/surface.js'
 import type { Setup } from './support.js'
 
 describe('a client', () => {

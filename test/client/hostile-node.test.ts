@@ -19,7 +19,7 @@ import {
   verifyFrame,
   withoutData
 } from '../../src/chain/index.js'
-import { Client } from '../../src/client/index.js'
+import { Client } from '../../src/api/surface.js'
 import { READ } from '../../src/protocols/read/calls.js'
 import { patientClock } from '../patient-clock.js'
 import { fakePeerId } from './fake-keys.js'
@@ -27,7 +27,7 @@ import { FakeLog } from './fake-log.js'
 import { FakeConnector } from './fake-node.js'
 import { appendNumbers, collect, numbers, rejection, setup } from './support.js'
 import type { Clock } from '../../src/base/clock.js'
-import type { ClientOptions, NodeConnector, ReadOptions } from '../../src/client/index.js'
+import type { ClientOptions, NodeConnector, ReadOptions } from '../../src/api/surface.js'
 import type { ReadEvent, ReadRequest } from '../../src/protocols/read/service.js'
 import type { FakeNode } from './fake-node.js'
 import type { Setup } from './support.js'

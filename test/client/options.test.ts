@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import { formatToken } from '../../src/chain/index.js'
 import { InvalidArgumentError, InvalidTokenError } from '../../src/base/errors.js'
-import { blockBytesMax, Client, toLines, toRecords } from '../../src/client/index.js'
+import { blockBytesMax, Client, toLines, toRecords } from '../../src/api/surface.js'
 import { FakeConnector } from './fake-node.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from './support.js'
-import type { Client as ClientType, ClientOptions, Stream } from '../../src/client/index.js'
+import type { Client as ClientType, ClientOptions, Stream } from '../../src/api/surface.js'
 import type { Setup } from './support.js'
 
 const NUMBERS = [Number.NaN, 1.5, -1, '1', null]

@@ -6,7 +6,7 @@ import { Partitions } from '../../src/client/partitions/partitions.js'
 import { PartitionedWriter } from '../../src/client/partitions/partitioned-writer.js'
 import { failureOf } from '../cluster/eventually.js'
 import { ManualClock } from '../manual-clock.js'
-import type { GroupMember, Stream } from '../../src/client/index.js'
+import type { GroupMember, Stream } from '../../src/api/surface.js'
 
 /** Returns partitions that have these counts in their open segments, and never change. */
 function partitionsWith (clock: ManualClock, counts: readonly number[]): Partitions {

@@ -7,7 +7,7 @@ import fc from 'fast-check'
 import { BlockKind, encodeProducers, hashToId } from '../../src/chain/index.js'
 import { patientClock } from '../patient-clock.js'
 import { setup } from './support.js'
-import type { From, ReadOptions, StreamBlock } from '../../src/client/index.js'
+import type { From, ReadOptions, StreamBlock } from '../../src/api/surface.js'
 import type { FakeLog } from './fake-log.js'
 import type { Setup } from './support.js'
 

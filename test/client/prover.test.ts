@@ -1,14 +1,14 @@
 import { expect } from 'chai'
 import { InvalidCertificateError, InvalidDescriptorError, StreamUnavailableError } from '../../src/base/errors.js'
 import { encodeProof, verifyProof, verifyProofFile } from '../../src/chain/index.js'
-import { Client } from '../../src/client/index.js'
+import { Client } from '../../src/api/surface.js'
 import { verifySignature } from '../chain/examples.js'
 import { patientClock } from '../patient-clock.js'
 import { FakeLog } from './fake-log.js'
 import { FakeCluster, FakeConnector } from './fake-node.js'
 import { collect, rejection, text } from './support.js'
 import type { CertifiedSeal, Proof, Shard } from '../../src/chain/index.js'
-import type { Stream } from '../../src/client/index.js'
+import type { Stream } from '../../src/api/surface.js'
 
 describe('a stream with many segments', () => {
   let cluster: FakeCluster

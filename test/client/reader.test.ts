@@ -20,13 +20,13 @@ import {
   StreamUnavailableError,
   UnconfirmedError
 } from '../../src/base/errors.js'
-import { Client } from '../../src/client/index.js'
+import { Client } from '../../src/api/surface.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
 import { ManualClock } from '../manual-clock.js'
 import { FakeConnector } from './fake-node.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from './support.js'
 import type { Certificate } from '../../src/chain/index.js'
-import type { From, StreamBlock } from '../../src/client/index.js'
+import type { From, StreamBlock } from '../../src/api/surface.js'
 import type { ReadEvent } from '../../src/protocols/read/service.js'
 import type { FakeNode } from './fake-node.js'
 import type { Setup } from './support.js'

@@ -2,9 +2,9 @@ import { inspect } from 'node:util'
 import { expect } from 'chai'
 import { InvalidArgumentError, MalformedRecordError } from '../../src/base/errors.js'
 import { encodeRecord } from '../../src/chain/index.js'
-import { json } from '../../src/client/index.js'
+import { json } from '../../src/api/surface.js'
 import { rejection, setup } from './support.js'
-import type { BlockData, Stream } from '../../src/client/index.js'
+import type { BlockData, Stream } from '../../src/api/surface.js'
 import type { Setup } from './support.js'
 
 const text = (bytes: Uint8Array | undefined): string | undefined =>

@@ -7,7 +7,7 @@ import {
   RecoveryNotAcceptedError
 } from '../../src/base/errors.js'
 import { verifyProof } from '../../src/chain/index.js'
-import { Client } from '../../src/client/index.js'
+import { Client } from '../../src/api/surface.js'
 import { verifySignature } from '../chain/examples.js'
 import { patientClock } from '../patient-clock.js'
 import { FakeConnector } from './fake-node.js'
@@ -15,7 +15,7 @@ import { appendNumbers, collect, numbers, rejection, setup, text } from './suppo
 import { eventually } from '../cluster/eventually.js'
 import { findCopies } from '../../src/features/pipelines/commands/erase-copies.js'
 import type { Recovery } from '../../src/chain/index.js'
-import type { ReadOptions, Stream } from '../../src/client/index.js'
+import type { ReadOptions, Stream } from '../../src/api/surface.js'
 import type { FakeLog } from './fake-log.js'
 import type { FakeCluster } from './fake-node.js'
 

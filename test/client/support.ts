@@ -1,7 +1,7 @@
-import { Client } from '../../src/client/index.js'
+import { Client } from '../../src/api/surface.js'
 import { patientClock } from '../patient-clock.js'
 import { FakeCluster, FakeConnector } from './fake-node.js'
-import type { ClientOptions, Stream, StreamSettings } from '../../src/client/index.js'
+import type { ClientOptions, Stream, StreamSettings } from '../../src/api/surface.js'
 import type { FakeLog } from './fake-log.js'
 import type { FakeNode } from './fake-node.js'
 

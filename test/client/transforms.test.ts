@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { pipe } from 'it-pipe'
-import { toLines, toRecords } from '../../src/client/index.js'
+import { toLines, toRecords } from '../../src/api/surface.js'
 import { InvalidArgumentError, ProtocolError, TooLargeError } from '../../src/base/errors.js'
 import { collect, rejection, text } from './support.js'
-import type { CutOptions, LineOptions } from '../../src/client/index.js'
+import type { CutOptions, LineOptions } from '../../src/api/surface.js'
 
 function chunks (bytes: Uint8Array, size: number): Uint8Array[] {
   return Array.from(

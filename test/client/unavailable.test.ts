@@ -10,7 +10,7 @@ import {
 } from '../../src/base/errors.js'
 import { systemClock } from '../../src/base/clock.js'
 import { ManualClock } from '../manual-clock.js'
-import { Client } from '../../src/client/index.js'
+import { Client } from '../../src/api/surface.js'
 import { EVERY_CALL } from './every-call.js'
 import { FakeCluster, FakeConnector } from './fake-node.js'
 import { rejection, setup } from './support.js'

@@ -18,7 +18,7 @@ import {
 import { eventually } from '../cluster/eventually.js'
 import { patientClock } from '../patient-clock.js'
 import { numbers, rejection, setup, text } from './support.js'
-import type { AckedFrame } from '../../src/client/index.js'
+import type { AckedFrame } from '../../src/api/surface.js'
 import type { FakeNode } from './fake-node.js'
 import type { Setup } from './support.js'
 

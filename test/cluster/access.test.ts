@@ -8,7 +8,7 @@ import { revoke } from '../../src/cli/commands/revoke.js'
 import { eventually, refusalOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
 import type { Output, Terminal } from '../../src/cli/terminal.js'
-import type { Client, From, Stream } from '../../src/client/index.js'
+import type { Client, From, Stream } from '../../src/api/surface.js'
 
 const failureOf = async (promise: Promise<unknown>): Promise<unknown> =>
   await promise.then(() => 'nothing failed', (err: unknown) => err)

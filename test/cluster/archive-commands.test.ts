@@ -6,7 +6,7 @@ import { startTestCluster } from '../../src/api/node/test-cluster.js'
 import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
 import { runCommand } from './run-command.js'
-import type { ArchiveStatus, Stream } from '../../src/client/index.js'
+import type { ArchiveStatus, Stream } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 

@@ -23,7 +23,7 @@ import { dataFiles } from './data-files.js'
 import { eventually } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
 import { runCommand } from './run-command.js'
-import type { AppendResult, Client, Stream, StreamBlock } from '../../src/client/index.js'
+import type { AppendResult, Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 /** Each segment has 8 of them, so that 4 are archived, one more is sealed, and one is open. */

@@ -10,7 +10,7 @@ import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
 import { crc32c } from '../../src/base/crc32c.js'
 import { takeChecksum } from '../../src/storage/segments/sealed-index.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 const KIB = 1024
 

@@ -1,9 +1,9 @@
 /** Clients increment one key of a compacted stream, while its masters are killed and it is compacted. */
 import { TrimmedError } from '../../src/base/errors.js'
-import { json } from '../../src/client/index.js'
+import { json } from '../../src/api/surface.js'
 import { patienceMs } from '../patience.js'
 import { eventually } from './eventually.js'
-import type { Table } from '../../src/client/index.js'
+import type { Table } from '../../src/api/surface.js'
 import type { ProcessCluster } from './process-cluster.js'
 
 export interface CounterOptions {

@@ -3,7 +3,7 @@ import { frameBytesMax } from '../../src/chain/index.js'
 import { blockBytesMax } from '../../src/client/write/frame-size.js'
 import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Client, Stream, StreamBlock } from '../../src/client/index.js'
+import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 describe('dead letters', function () {
   this.timeout(120_000)

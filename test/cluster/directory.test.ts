@@ -6,7 +6,7 @@ import { startPeer } from './clients.js'
 import { eventually } from './eventually.js'
 import { numberOf, writeLines } from './lines.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Stream } from '../../src/client/index.js'
+import type { Stream } from '../../src/api/surface.js'
 
 const LINES = 3000
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { lineOf, writeLines } from './lines.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Client, Stream, StreamBlock } from '../../src/client/index.js'
+import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 const LINES = 6_000

@@ -7,7 +7,7 @@ import { ErasureForwarder } from '../../src/features/pipelines/client/erasure-fo
 import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
 import type { HeightRange } from '../../src/chain/index.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 import type { ForwardedErasures } from '../../src/features/pipelines/client/erasure-forwarder.js'
 
 const NAMES = ['ada', 'alan', 'grace']

@@ -10,7 +10,7 @@ import { encodeGroupBlock } from '../../src/features/groups/rules/codec.js'
 import { patientClock } from '../patient-clock.js'
 import { eventually } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Client, Delivery, Group, Stream } from '../../src/client/index.js'
+import type { Client, Delivery, Group, Stream } from '../../src/api/surface.js'
 
 const BLOCKS = 200
 const text = ({ block }: Delivery): string => Buffer.from(block.record().value ?? block.data).toString()

@@ -19,7 +19,7 @@ import { foundCluster, joinCluster } from '../../src/node/join.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { loadKey } from '../../src/transport/keys.js'
 import { eventually } from './eventually.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 import type { Node } from '../../src/node/node.js'
 import type { NodeStatus } from '../../src/protocols/admin/service.js'
 

@@ -1,5 +1,5 @@
 /** Records whose values count up for each key, so that a test can see whether a key is in order. */
-import type { RecordData, StreamBlock } from '../../src/client/index.js'
+import type { RecordData, StreamBlock } from '../../src/api/surface.js'
 
 export const KEYS = 20
 

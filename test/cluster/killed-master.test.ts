@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { eventually } from './eventually.js'
 import { expectLines, LineWriter } from './lines.js'
 import { ProcessCluster } from './process-cluster.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 256 * 1024
 

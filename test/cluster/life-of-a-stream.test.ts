@@ -3,7 +3,7 @@ import { StreamLockedError, TailMismatchError } from '../../src/base/errors.js'
 import { verifyProof, verifySignature } from '../../src/api/index.js'
 import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Client, Stream, StreamBlock } from '../../src/client/index.js'
+import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 describe("a stream's life", () => {
   let cluster: LocalCluster

@@ -1,7 +1,7 @@
 /** Numbered lines, so that a lost, repeated or displaced one shows. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect } from 'chai'
-import type { Stream, StreamBlock, Writer } from '../../src/client/index.js'
+import type { Stream, StreamBlock, Writer } from '../../src/api/surface.js'
 
 /** lines that a LineWriter writes before it waits for their acknowledgement */
 const LINES_A_TURN = 50

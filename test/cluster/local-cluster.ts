@@ -8,7 +8,7 @@ import { restoreCluster } from '../../src/features/backup/node/restore-cluster.j
 import { connect } from '../../src/api/connect.js'
 import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transport/keys.js'
 import { patienceMs } from '../patience.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 import type { ConnectOptions } from '../../src/api/connect.js'
 import type { ClusterFile } from '../../src/node/cluster-file.js'
 import type { Node } from '../../src/node/node.js'

@@ -8,7 +8,7 @@ import { initCluster, nodeFolder } from '../../src/node/cluster-file.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { createNode } from '../../src/api/node/create-node.js'
 import { eventually, failureOf } from './eventually.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 import type { ClusterFile } from '../../src/node/cluster-file.js'
 import type { Node } from '../../src/node/node.js'
 

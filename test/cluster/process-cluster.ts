@@ -9,7 +9,7 @@ import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { dataFiles } from './data-files.js'
 import { eventually } from './eventually.js'
 import type { Testnet, TestnetNode } from '../../src/cli/testnet.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 import type { ConnectOptions } from '../../src/api/connect.js'
 import type { NodeStatus } from '../../src/protocols/admin/service.js'
 

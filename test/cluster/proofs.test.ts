@@ -5,7 +5,7 @@ import { verifySignature } from '../../src/transport/signatures.js'
 import { failureOf } from './eventually.js'
 import { lineOf, writeLines } from './lines.js'
 import { LocalCluster } from './local-cluster.js'
-import type { AppendResult, Client, Stream } from '../../src/client/index.js'
+import type { AppendResult, Client, Stream } from '../../src/api/surface.js'
 
 const LINES = 4_000
 const PROVEN = 40

@@ -4,7 +4,7 @@ import { signer } from '../chain/examples.js'
 import { giveUpSignal } from '../patience.js'
 import { eventually } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Stream } from '../../src/client/index.js'
+import type { Stream } from '../../src/api/surface.js'
 
 describe('recovery keys', () => {
   let cluster: LocalCluster

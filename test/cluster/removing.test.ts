@@ -6,7 +6,7 @@ import { NotAllowedError, StreamExistsError, StreamNotFoundError, StreamRemovedE
 import { collect } from '../client/support.js'
 import { eventually, failureOf, refusalOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 
 const texts = (blocks: ReadonlyArray<{ readonly data: Uint8Array }>): string[] =>
   blocks.map(({ data }) => Buffer.from(data).toString())

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { SequenceTakenError } from '../../src/base/errors.js'
 import { LocalCluster } from './local-cluster.js'
-import type { AckedFrame, Client, Stream, StreamBlock, Writer } from '../../src/client/index.js'
+import type { AckedFrame, Client, Stream, StreamBlock, Writer } from '../../src/api/surface.js'
 
 const BLOCKS = 40
 const BLOCK_BYTES = 600

@@ -2,7 +2,7 @@ import { PassThrough, Writable } from 'node:stream'
 import { run } from '../../src/cli/run.js'
 import type { Backend } from '../../src/cli/backend.js'
 import type { Terminal } from '../../src/cli/terminal.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 import type { LocalCluster } from './local-cluster.js'
 
 export class Sink extends Writable {

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { InvalidDescriptorError, NotAllowedError, StreamLockedError } from '../../src/base/errors.js'
 import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 const KiB = 1024
 

@@ -10,7 +10,7 @@ import { createClientHost } from '../../src/transport/client-host.js'
 import { eventually } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
 import type { Context, ContextManager, Link, Span, SpanContext, SpanOptions, Tracer } from '@opentelemetry/api'
-import type { Stream } from '../../src/client/index.js'
+import type { Stream } from '../../src/api/surface.js'
 
 /** A span as it is shown. */
 interface Shown {

@@ -5,7 +5,7 @@ import { InvalidArgumentError, StreamLockedError, TailMismatchError, TrimmedErro
 import { verifyProof, verifySignature } from '../../src/api/index.js'
 import { eventually, failureOf } from './eventually.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Client, Stream, StreamBlock } from '../../src/client/index.js'
+import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const KiB = 1024
 const TRIM_DELAY_MS = 300

@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { eventually } from './eventually.js'
 import { lineOf } from './lines.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 
 const BLOCKS = 1_000
 /** whatever there is in a cluster */

@@ -12,7 +12,7 @@ import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
-import type { Client, Group, Stream } from '../../src/client/index.js'
+import type { Client, Group, Stream } from '../../src/api/surface.js'
 
 const MARKER = 'ada@example.org'
 const ARCHITECTURE = new URL('../../../docs/architecture.md', import.meta.url)

@@ -31,7 +31,7 @@ import { runCommand } from '../cluster/run-command.js'
 import { addOffsets } from '../features/kafka/add-offsets.js'
 import type { FileHandle } from 'node:fs/promises'
 import type { StreamCut } from '../../src/features/backup/copy-stream.js'
-import type { Client, Stream, StreamInfo } from '../../src/client/index.js'
+import type { Client, Stream, StreamInfo } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 const BLOCK_BYTES = 1024

@@ -24,7 +24,7 @@ import { patienceMs } from '../patience.js'
 import { FakeWitness } from '../features/publish/fake-witness.js'
 import { hasSigsum, sigsumOrigin, startSigsum } from '../features/publish/sigsum-witness.js'
 import type { Kafka, Producer } from 'kafkajs'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const OLD = ['order 1', 'order 2', 'order 3']

@@ -9,7 +9,7 @@ import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand, Sink } from '../cluster/run-command.js'
 import type { GrantedRight } from '../../src/access/rules.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 import type { CommandOptions } from '../cluster/run-command.js'
 
 describe('the commands for erasures and backups, in a cluster with permissions', () => {

@@ -4,7 +4,7 @@ import { NotAllowedError } from '../../src/base/errors.js'
 import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { GrantedRight } from '../../src/access/rules.js'
-import type { Client, PartitionedStream } from '../../src/client/index.js'
+import type { Client, PartitionedStream } from '../../src/api/surface.js'
 
 const SETTINGS = { content: 'records', replication: 1, segmentBytes: 1 << 20, partitions: 2 } as const
 

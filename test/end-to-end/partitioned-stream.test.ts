@@ -9,12 +9,12 @@ import {
   TailMismatchError
 } from '../../src/base/errors.js'
 import { verifyProof } from '../../src/chain/index.js'
-import { partitionOfKey } from '../../src/client/index.js'
+import { partitionOfKey } from '../../src/api/surface.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { byKey, collect, records } from '../cluster/keyed-records.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { Client, Delivery, PartitionedStream, StreamBlock, StreamSettings } from '../../src/client/index.js'
+import type { Client, Delivery, PartitionedStream, StreamBlock, StreamSettings } from '../../src/api/surface.js'
 
 describe('a stream with partitions', () => {
   let cluster: LocalCluster

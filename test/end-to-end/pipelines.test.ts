@@ -5,7 +5,7 @@ import { systemClock } from '../../src/base/clock.js'
 import { BLOCK_BYTES_MAX, PRODUCERS_MAX } from '../../src/chain/index.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { Client, PipeOptions, Stream, StreamBlock } from '../../src/client/index.js'
+import type { Client, PipeOptions, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const text = ({ data }: StreamBlock): string => Buffer.from(data).toString()
 

@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { QuotaError } from '../../src/base/errors.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 
 const KIB = 1024
 

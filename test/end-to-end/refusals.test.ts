@@ -14,7 +14,7 @@ import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { RawClient } from '../features/kafka/raw-client.js'
-import type { Client, PartitionedStream, StreamSettings } from '../../src/client/index.js'
+import type { Client, PartitionedStream, StreamSettings } from '../../src/api/surface.js'
 
 describe('a refused command', () => {
   let cluster: LocalCluster

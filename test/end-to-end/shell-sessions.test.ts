@@ -8,7 +8,7 @@ import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { needs } from '../needs.js'
 import { snippetsOf, WITHOUT_ADDON } from '../docs/snippets.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const CATENARY = `"${process.execPath}" ${WITHOUT_ADDON.join(' ')} "${join(ROOT, 'dist/src/bin/catenary.js')}"`

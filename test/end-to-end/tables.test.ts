@@ -14,7 +14,7 @@ import {
   UnconfirmedError
 } from '../../src/base/errors.js'
 import { fromText, hashOfKey, sha256, verifyProof } from '../../src/chain/index.js'
-import { Client, json } from '../../src/client/index.js'
+import { Client, json } from '../../src/api/surface.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf, refusalOf } from '../cluster/eventually.js'
@@ -23,8 +23,8 @@ import { runCommand, Sink } from '../cluster/run-command.js'
 import { patienceMs } from '../patience.js'
 import { FIND } from '../../src/features/tables/protocol/calls.js'
 import { changedCalls } from '../client/changed-connector.js'
-import type { ClientOptions, Stream, StreamOptions, StreamSettings, TableChange } from '../../src/client/index.js'
-import type { FindAnswer } from '../../src/features/tables/protocol/service.js'
+import type { ClientOptions, Stream, StreamOptions, StreamSettings, TableChange } from '../../src/api/surface.js'
+import type { FindAnswer } from '../../src/protocols/find/service.js'
 import type { CallsByName } from '../client/changed-connector.js'
 
 const SEGMENT_BYTES = 64 * 1024

@@ -22,7 +22,7 @@ import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
-import type { Client, Delivery, Stream, StreamSettings, Transaction } from '../../src/client/index.js'
+import type { Client, Delivery, Stream, StreamSettings, Transaction } from '../../src/api/surface.js'
 
 describe('transactions', () => {
   let cluster: LocalCluster

@@ -8,7 +8,7 @@ import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Recovery } from '../../src/chain/index.js'
-import type { Group, Stream, Writer } from '../../src/client/index.js'
+import type { Group, Stream, Writer } from '../../src/api/surface.js'
 
 const SETTINGS = { segmentBytes: 64 * 1024, readers: ['*'] }
 const OLD = ['old 0', 'old 1', 'old 2']

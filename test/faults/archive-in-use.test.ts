@@ -27,7 +27,7 @@ import { runCommand } from '../cluster/run-command.js'
 import { RawClient } from '../features/kafka/raw-client.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { Quota } from '../../src/chain/index.js'
-import type { AppendResult, Client, Stream, StreamBlock } from '../../src/client/index.js'
+import type { AppendResult, Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 /** Each segment has 8 blocks, so that 2 are archived, one more is sealed, and the open one has 4. */

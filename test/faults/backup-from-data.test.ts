@@ -13,7 +13,7 @@ import { collect } from '../client/support.js'
 import { filesWith } from '../cluster/data-files.js'
 import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 import type { ConnectOptions } from '../../src/api/connect.js'
 
 const signal = new AbortController().signal

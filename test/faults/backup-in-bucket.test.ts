@@ -14,7 +14,7 @@ import { collect } from '../client/support.js'
 import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 const CATENARY = join(import.meta.dirname, '../../src/bin/catenary.js')
 const BACKUP = `s3://${S3Server.BUCKET}/backup`

@@ -1,7 +1,7 @@
 /** Reads by key, compare-and-set and views on compacted streams. */
 import { expect } from 'chai'
 import { KeyConflictError, MissedDeletesError } from '../../src/base/errors.js'
-import { Client } from '../../src/client/index.js'
+import { Client } from '../../src/api/surface.js'
 import { collect } from '../client/support.js'
 import { countUnderFaults } from '../cluster/contended-counter.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
@@ -11,7 +11,7 @@ import { runCommand } from '../cluster/run-command.js'
 import { patienceMs } from '../patience.js'
 import { FIND } from '../../src/features/tables/protocol/calls.js'
 import { changedCalls } from '../client/changed-connector.js'
-import type { Stream, StreamOptions, StreamSettings } from '../../src/client/index.js'
+import type { Stream, StreamOptions, StreamSettings } from '../../src/api/surface.js'
 import type { CallsByName } from '../client/changed-connector.js'
 
 describe('a compacted table', () => {

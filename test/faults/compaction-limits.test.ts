@@ -10,7 +10,7 @@ import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
-import type { Client, Stream, StreamSettings } from '../../src/client/index.js'
+import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
 const KIB = 1024
 const MIB = 1024 * KIB

@@ -27,7 +27,7 @@ import { runCommand } from '../cluster/run-command.js'
 import { rejection } from '../client/support.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { verifySignature } from '../../src/transport/signatures.js'
-import type { Client, CompactOptions, ReadOptions, Stream, StreamBlock } from '../../src/client/index.js'
+import type { Client, CompactOptions, ReadOptions, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const SMALL = { segmentBytes: 64 * 1024 }
 

@@ -7,7 +7,7 @@ import { eventually } from '../cluster/eventually.js'
 import { expectLines, LineWriter, writeLines } from '../cluster/lines.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
 import type { TestnetNode } from '../../src/cli/testnet.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 const LINES = 3_000
 

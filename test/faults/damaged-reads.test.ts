@@ -7,7 +7,7 @@ import { filesWith } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { RawClient } from '../features/kafka/raw-client.js'
-import type { Stream } from '../../src/client/index.js'
+import type { Stream } from '../../src/api/surface.js'
 
 const WRITTEN = 'pay 100 to ada'
 const DAMAGED = 'pay 900 to ada'

@@ -15,7 +15,7 @@ import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { writeLines } from '../cluster/lines.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
-import type { AppendResult, Client, Stream } from '../../src/client/index.js'
+import type { AppendResult, Client, Stream } from '../../src/api/surface.js'
 import type { TestnetNode } from '../../src/cli/testnet.js'
 
 const MARKER = 'Ada Lovelace, 12 St James Square'

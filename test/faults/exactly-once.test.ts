@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { Postgres } from './postgres.js'
-import type { Delivery } from '../../src/client/index.js'
+import type { Delivery } from '../../src/api/surface.js'
 
 const BLOCKS = 40
 

@@ -6,7 +6,7 @@ import { appendOf, startPeer } from '../cluster/clients.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { expectLines, LineWriter, writeLines } from '../cluster/lines.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 256 * 1024
 

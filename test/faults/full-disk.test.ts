@@ -10,7 +10,7 @@ import { patienceMs } from '../patience.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { lineOf, numberOf, writeLines } from '../cluster/lines.js'
-import type { Stream } from '../../src/client/index.js'
+import type { Stream } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 const ROOM_BYTES = CATALOG_SEGMENT_BYTES + 4 * SEGMENT_BYTES

@@ -6,7 +6,7 @@ import { decodeGroupBlock } from '../../src/features/groups/rules/codec.js'
 import { heightsOf } from '../../src/chain/heights.js'
 import { eventually } from '../cluster/eventually.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 const BLOCKS = 600
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))

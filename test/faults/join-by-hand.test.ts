@@ -12,7 +12,7 @@ import { connect } from '../../src/api/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { eventually } from '../cluster/eventually.js'
 import type { ChildProcess } from 'node:child_process'
-import type { Client } from '../../src/client/index.js'
+import type { Client } from '../../src/api/surface.js'
 
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
 const run = promisify(execFile)

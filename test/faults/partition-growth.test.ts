@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { expect } from 'chai'
 import { eventually } from '../cluster/eventually.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
-import type { Client, StreamBlock } from '../../src/client/index.js'
+import type { Client, StreamBlock } from '../../src/api/surface.js'
 
 const WRITERS = 16
 const KEYS_PER_WRITER = 8

@@ -8,7 +8,7 @@ import { expect } from 'chai'
 import { eventually } from '../cluster/eventually.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
 import type { ChildProcess } from 'node:child_process'
-import type { Client, StreamBlock } from '../../src/client/index.js'
+import type { Client, StreamBlock } from '../../src/api/surface.js'
 
 const BLOCKS = 3_000
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))

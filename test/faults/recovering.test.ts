@@ -27,7 +27,7 @@ import { LocalCluster } from '../cluster/local-cluster.js'
 import { giveUpSignal } from '../patience.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { RecoveryPlan } from '../../src/client/admin/recover.js'
-import type { NodeConnector, PartitionedStream, RecoveredStream, Stream } from '../../src/client/index.js'
+import type { NodeConnector, PartitionedStream, RecoveredStream, Stream } from '../../src/api/surface.js'
 
 const CATENARY = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
 const SEGMENT_BYTES = 64 * 1024

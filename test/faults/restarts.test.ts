@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { CatenaryError, ClosedError } from '../../src/api/index.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 describe('nodes that restart after a kill', () => {
   let cluster: ProcessCluster

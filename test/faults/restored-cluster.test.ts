@@ -29,7 +29,7 @@ import { segmentFilesOf } from '../features/backup/damage.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Checkpoint } from '../../src/chain/index.js'
-import type { CatalogPlace, Client } from '../../src/client/index.js'
+import type { CatalogPlace, Client } from '../../src/api/surface.js'
 import type { CatalogActorOptions } from '../../src/cluster/catalog.js'
 
 const SIGNAL = new AbortController().signal

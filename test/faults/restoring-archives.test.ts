@@ -20,7 +20,7 @@ import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import type { RestorePlan } from '../../src/features/backup/index.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 const BLOCK_BYTES = 4_000

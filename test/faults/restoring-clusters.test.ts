@@ -12,7 +12,7 @@ import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { RestorePlan } from '../../src/features/backup/index.js'
-import type { Client, Stream } from '../../src/client/index.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 const SETTINGS = { segmentBytes: 64 * 1024 }
 

@@ -17,7 +17,7 @@ import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import type { RestorePlan } from '../../src/features/backup/index.js'
-import type { Client, PartitionedStream, Stream, StreamSettings } from '../../src/client/index.js'
+import type { Client, PartitionedStream, Stream, StreamSettings } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 

@@ -7,7 +7,7 @@ import { connect } from '../../../src/api/connect.js'
 import { OPERATOR_KEY_FILE } from '../../../src/transport/keys.js'
 import { eventually } from '../../../test/cluster/eventually.js'
 import type { Testnet } from '../../../src/cli/testnet.js'
-import type { Client, Stream } from '../../../src/client/index.js'
+import type { Client, Stream } from '../../../src/api/surface.js'
 
 /** what a block takes in a segment besides its data */
 const BLOCK_EXTRA_BYTES = 24

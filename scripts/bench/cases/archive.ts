@@ -14,7 +14,7 @@ import { CpuMeter, lowerPriority, untilIdle } from '../harness/processes.js'
 import { startHelper } from '../limits/helper.js'
 import { addLatencies, ALONE_MS, latenciesAlone, latenciesDuring } from '../load/append-latencies.js'
 import { runningTestnet } from '../peers/catenary.js'
-import type { Stream } from '../../../src/client/index.js'
+import type { Stream } from '../../../src/api/surface.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
 
 const MIB = 1024 * 1024

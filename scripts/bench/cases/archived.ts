@@ -7,7 +7,7 @@ import { relativeTo } from '../harness/figure.js'
 import { cpuSecondsOfProcess, memoryOf, untilIdle } from '../harness/processes.js'
 import { inRounds } from '../harness/rounds.js'
 import { runningTestnet } from '../peers/catenary.js'
-import type { Stream } from '../../../src/client/index.js'
+import type { Stream } from '../../../src/api/surface.js'
 import type { BenchCase } from '../harness/case.js'
 
 const MIB = 1024 * 1024

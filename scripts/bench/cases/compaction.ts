@@ -6,7 +6,7 @@ import { connect } from '../../../src/api/connect.js'
 import { relativeTo } from '../harness/figure.js'
 import { cpuSecondsOfProcess } from '../harness/processes.js'
 import type { Testnet } from '../../../src/cli/testnet.js'
-import type { Client, Stream } from '../../../src/client/index.js'
+import type { Client, Stream } from '../../../src/api/surface.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
 import type { Compared } from '../harness/figure.js'
 

@@ -2,7 +2,7 @@ import { hasKey } from '../../../src/chain/index.js'
 import { connect } from '../../../src/api/connect.js'
 import { relativeTo } from '../harness/figure.js'
 import type { ConnectOptions } from '../../../src/api/connect.js'
-import type { Stream, StreamOptions } from '../../../src/client/index.js'
+import type { Stream, StreamOptions } from '../../../src/api/surface.js'
 import type { BenchCase } from '../harness/case.js'
 
 const COPIES = 3

@@ -15,7 +15,7 @@ import { warmUp } from '../harness/warm-up.js'
 import { catenary, runningTestnet } from '../peers/catenary.js'
 import { isInstalled, PYTHON_SCRIPT, pythonWithKafka, runPython } from '../peers/python-client.js'
 import type { Testnet } from '../../../src/cli/testnet.js'
-import type { NodeReport } from '../../../src/client/index.js'
+import type { NodeReport } from '../../../src/api/surface.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
 import type { Figure } from '../harness/figure.js'
 

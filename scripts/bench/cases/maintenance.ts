@@ -12,7 +12,7 @@ import { loadKey, OPERATOR_KEY_FILE } from '../../../src/transport/keys.js'
 import { MAIN } from '../harness/command.js'
 import { SELF } from '../harness/figure.js'
 import { addLatencies, ALONE_MS, latenciesAlone, latenciesDuring } from '../load/append-latencies.js'
-import type { Stream } from '../../../src/client/index.js'
+import type { Stream } from '../../../src/api/surface.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
 import type { Latencies } from '../load/append-latencies.js'
 

@@ -1,6 +1,6 @@
 import { connect } from '../../../src/api/connect.js'
 import { SELF } from '../harness/figure.js'
-import type { PartitionedStream, Stream } from '../../../src/client/index.js'
+import type { PartitionedStream, Stream } from '../../../src/api/surface.js'
 import type { BenchCase } from '../harness/case.js'
 
 const COPIES = 3

@@ -1,6 +1,6 @@
 import { connect } from '../../../src/api/connect.js'
 import { SELF } from '../harness/figure.js'
-import type { StreamBlock } from '../../../src/client/index.js'
+import type { StreamBlock } from '../../../src/api/surface.js'
 import type { BenchCase } from '../harness/case.js'
 import type { Member } from '../harness/member.js'
 

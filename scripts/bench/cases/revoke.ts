@@ -9,7 +9,7 @@ import { startTestnet } from '../../../src/cli/testnet.js'
 import { connect } from '../../../src/api/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../../src/transport/keys.js'
 import { SELF } from '../harness/figure.js'
-import type { Client } from '../../../src/client/index.js'
+import type { Client } from '../../../src/api/surface.js'
 import type { BenchCase } from '../harness/case.js'
 
 /** pause between two appends of the writer whose permission is revoked */

@@ -12,7 +12,7 @@ import { median } from '../harness/statistics.js'
 import { runningTestnet } from '../peers/catenary.js'
 import { pythonWithKafka, runPython } from '../peers/python-client.js'
 import type { Testnet } from '../../../src/cli/testnet.js'
-import type { Client } from '../../../src/client/index.js'
+import type { Client } from '../../../src/api/surface.js'
 import type { Partition } from '../../../src/features/kafka/groups/assignors.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
 

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { SELF } from '../harness/figure.js'
 import { percentile } from '../harness/statistics.js'
-import type { Stream } from '../../../src/client/index.js'
+import type { Stream } from '../../../src/api/surface.js'
 import type { BenchContext } from '../harness/case.js'
 
 /** pause between two appends whose latency is measured */

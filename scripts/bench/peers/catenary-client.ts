@@ -1,7 +1,7 @@
 import { raiseHeapLimit } from '../../../src/cli/v8-flags.js'
 import { connect } from '../../../src/api/connect.js'
 import { folder, publish } from '../../../src/features/publish/index.js'
-import type { Stream } from '../../../src/client/index.js'
+import type { Stream } from '../../../src/api/surface.js'
 import type { Connection, OnRecord, OpenConnection } from '../load/connection.js'
 import type { CatenaryMode, CatenaryTarget } from './catenary.js'
 

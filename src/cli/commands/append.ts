@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { frameBytesMax } from '../../chain/index.js'
-import { blockBytesMax, PartitionedStream } from '../../client/index.js'
+import { blockBytesMax, PartitionedStream } from '../../api/surface.js'
 import {
   AckTimeoutError,
   MalformedRecordError,
@@ -25,7 +25,7 @@ import { ProgressCounter } from '../progress-counter.js'
 import { UnfinishedError } from '../unfinished-error.js'
 import { UsageError } from '../usage-error.js'
 import { appendFollowed } from './append-followed.js'
-import type { Client, PartitionedWriter, Writer } from '../../client/index.js'
+import type { Client, PartitionedWriter, Writer } from '../../api/surface.js'
 import type { RecordOptions } from '../records.js'
 import type { Output, Terminal } from '../terminal.js'
 

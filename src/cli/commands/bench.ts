@@ -4,7 +4,7 @@ import { defineCommand } from '../command.js'
 import { Progress } from '../progress.js'
 import { formatSize } from '../sizes.js'
 import { makeTable } from '../table.js'
-import type { Client, Stream } from '../../client/index.js'
+import type { Client, Stream } from '../../api/surface.js'
 import type { Output, Terminal } from '../terminal.js'
 
 /** maximum size of a block, which fits the frames of any stream */

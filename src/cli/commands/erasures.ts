@@ -7,7 +7,7 @@ import { defineCommand } from '../command.js'
 import { nameOf, openAny, partitionsOf } from '../open-stream.js'
 import { formatCount, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
-import type { ErasureProgress, ErasureReport, Stream } from '../../client/index.js'
+import type { ErasureProgress, ErasureReport, Stream } from '../../api/surface.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { Output } from '../terminal.js'
 

@@ -4,7 +4,7 @@ import { archiveOptions, withArchive } from '../../features/backup/commands/from
 import { checkToken } from '../place.js'
 import { valueOf } from '../records.js'
 import { blockAsObject } from './read.js'
-import type { Client } from '../../client/index.js'
+import type { Client } from '../../api/surface.js'
 import type { Archive } from '../../features/backup/offline/index.js'
 import type { LocalContext } from '../command.js'
 

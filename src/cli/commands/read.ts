@@ -1,7 +1,7 @@
 import { BlockNotFoundError, ClosedError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { describeTime } from '../../base/times.js'
-import { PartitionedStream, partitionOfKey } from '../../client/index.js'
+import { PartitionedStream, partitionOfKey } from '../../api/surface.js'
 import { formatHeights } from '../../client/partitions/position.js'
 import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, positionOption, textOption } from '../arguments.js'
@@ -21,7 +21,7 @@ import type {
   ReadOptions,
   Stream,
   StreamBlock
-} from '../../client/index.js'
+} from '../../api/surface.js'
 import type { Definition } from '../command.js'
 import type { AnyStream } from '../open-stream.js'
 import type { Syntax } from '../syntax.js'

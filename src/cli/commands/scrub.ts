@@ -2,7 +2,7 @@ import { nodeInTable } from '../addresses.js'
 import { defineCommand } from '../command.js'
 import { formatSize } from '../sizes.js'
 import { makeTable } from '../table.js'
-import type { ScrubReport } from '../../client/index.js'
+import type { ScrubReport } from '../../api/surface.js'
 
 export const command = defineCommand('scrub', 'verify all sealed segments on disk now', {
   options: cli =>

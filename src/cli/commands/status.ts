@@ -7,7 +7,7 @@ import { defineCommand } from '../command.js'
 import { formatDuration, formatSize, formatTime } from '../sizes.js'
 import { COLUMNS, cut, makeTable, wrapped } from '../table.js'
 import { eachLook } from '../watch.js'
-import type { NodeReport } from '../../client/index.js'
+import type { NodeReport } from '../../api/surface.js'
 import type { Output } from '../terminal.js'
 
 export const command = defineCommand('status', 'show the state of nodes and shards', {

@@ -15,7 +15,7 @@ import {
 } from '../../chain/index.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { describeTime } from '../../base/times.js'
-import { PartitionedStream } from '../../client/index.js'
+import { PartitionedStream } from '../../api/surface.js'
 import { parseHeights } from '../../client/partitions/position.js'
 import { durationOption, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
 import { nodeInTable } from '../addresses.js'
@@ -43,7 +43,7 @@ import {
   describeCompaction,
   withCompact
 } from '../../features/tables/commands/compact.js'
-import type { Client, From, Position, VerifyOptions, VerifyResult } from '../../client/index.js'
+import type { Client, From, Position, VerifyOptions, VerifyResult } from '../../api/surface.js'
 import type { Settings } from '../../chain/index.js'
 import type { AnyStream } from '../open-stream.js'
 import type { Output, Terminal } from '../terminal.js'

@@ -4,7 +4,7 @@ import { cut, makeTable } from '../table.js'
 import { formatSize } from '../sizes.js'
 import { nodeInTable } from '../addresses.js'
 import { eachLook } from '../watch.js'
-import type { NodeReport } from '../../client/index.js'
+import type { NodeReport } from '../../api/surface.js'
 
 export const command = defineCommand('top', 'show the busiest streams until Ctrl-C', {
   options: cli =>

@@ -42,7 +42,7 @@ import type {
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { ClientContext } from '../client-context.js'
-import type { Stream } from '../stream.js'
+import type { Stream } from '../partition.js'
 import type { CatalogClient } from './catalog-client.js'
 import type { Cut } from './choose-cut.js'
 import type { RecoverySource, SourceSegment } from './recovery-source.js'

@@ -6,7 +6,7 @@ import { decodeGenesis, partitionCountOf } from '../../chain/index.js'
 import { isRetryableForKnownStream } from '../routing/attempts.js'
 import type { Height } from '../../chain/index.js'
 import type { ClientContext } from '../client-context.js'
-import type { Stream } from '../stream.js'
+import type { Stream } from '../partition.js'
 import type { Place } from './position.js'
 
 /** most partitions that one call works on concurrently */

@@ -7,7 +7,7 @@ import { firstSegment, namedBySeal } from '../../chain/index.js'
 import { hasLastBlock } from './copy-stream.js'
 import { lostBlocks } from './lost-blocks.js'
 import type { DescribedSegment, Recovery } from '../../chain/index.js'
-import type { Stream } from '../../client/index.js'
+import type { Stream } from '../../api/surface.js'
 import type { BackedUpStream } from './manifest.js'
 
 /**

@@ -2,7 +2,7 @@ import { ALL, INCLUDED_IN } from '../../access/rules.js'
 import { NotAllowedError } from '../../base/errors.js'
 import type { GrantedRight } from '../../access/rules.js'
 import type { StreamId } from '../../chain/index.js'
-import type { Client } from '../../client/index.js'
+import type { Client } from '../../api/surface.js'
 
 /**
  * Returns the id of the client's cluster.

@@ -18,7 +18,7 @@ import {
 import { ArchiveDamagedError, BrokenChainError, StreamUnavailableError, TrimmedError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { hashAt } from '../../client/read/hash-at.js'
-import { WITHOUT_GAP_BLOCKS } from '../../client/stream.js'
+import { WITHOUT_GAP_BLOCKS } from '../../client/partition.js'
 import { encodeOpenProof } from '../../protocols/open/codec.js'
 import { lostBlocks } from './lost-blocks.js'
 import { holesField, isInHole, lastBlockOf, timelineOf } from './manifest.js'
@@ -36,7 +36,7 @@ import type {
   StreamId
 } from '../../chain/index.js'
 import type { WantedSegment } from '../../client/admin/recover.js'
-import type { Stream } from '../../client/index.js'
+import type { Stream } from '../../api/surface.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'

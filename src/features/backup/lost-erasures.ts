@@ -7,7 +7,7 @@ import { blocksWithin, tokenOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { isGone } from './catalog-replay.js'
 import type { Height, HeightRange } from '../../chain/index.js'
-import type { Client, Stream } from '../../client/index.js'
+import type { Client, Stream } from '../../api/surface.js'
 import type { BackedUpStream } from './manifest.js'
 
 export interface LostErasures {

@@ -2,7 +2,7 @@
 import { ConsoleSite } from './site.js'
 import type { Members } from '../../base/members.js'
 import type { Logger } from '../../base/log.js'
-import type { Client } from '../../client/index.js'
+import type { Client } from '../../api/surface.js'
 import type { HttpAddress } from '../../observe/http-address.js'
 
 export interface NodeConsoleOptions extends HttpAddress {

@@ -4,7 +4,7 @@ import { systemClock } from '../../base/clock.js'
 import { Login } from './login.js'
 import { ConsoleSite } from './site.js'
 import type { Clock } from '../../base/clock.js'
-import type { Client } from '../../client/index.js'
+import type { Client } from '../../api/surface.js'
 import type { ConsoleSession } from './site.js'
 
 export interface ConsoleServer {

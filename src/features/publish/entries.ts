@@ -2,7 +2,7 @@ import { bytesEqual, parseFrame } from '../../chain/index.js'
 import { InvalidLogError } from '../../base/errors.js'
 import { readEntries, TILE_WIDTH } from './tiles.js'
 import type { CertifiedSeal, Height } from '../../chain/index.js'
-import type { Stream } from '../../client/index.js'
+import type { Stream } from '../../api/surface.js'
 import type { ReadLogFile, TileBuilder } from './tiles.js'
 
 export interface EntriesOptions {

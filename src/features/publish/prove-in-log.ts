@@ -20,7 +20,7 @@ import { indexOf, readRecoveries } from './logged-recoveries.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height } from '../../chain/index.js'
-import type { Stream } from '../../client/index.js'
+import type { Stream } from '../../api/surface.js'
 import type { Checkpoint, NoteKey } from './checkpoint.js'
 import type { LogFiles } from './log-files.js'
 

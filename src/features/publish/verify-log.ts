@@ -6,7 +6,7 @@ import { openLog } from './prove-in-log.js'
 import { TileBuilder } from './tiles.js'
 import { heightAfter, indexOf, readRecoveries, spansOf } from './logged-recoveries.js'
 import type { Height } from '../../chain/index.js'
-import type { Stream } from '../../client/index.js'
+import type { Stream } from '../../api/surface.js'
 import type { LogOptions } from './prove-in-log.js'
 import type { LoggedRecovery } from './logged-recoveries.js'
 

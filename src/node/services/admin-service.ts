@@ -73,7 +73,7 @@ import type { Eraser } from '../../actors/maintenance/eraser.js'
 import type { Trimmer } from '../../actors/maintenance/trimmer.js'
 import type { ChangeQuota } from './change-quota.js'
 import type { StreamCreator } from './stream-creator.js'
-import type { Client } from '../../client/index.js'
+import type { Client } from '../../api/surface.js'
 import type { CatalogStream } from '../catalog-stream.js'
 import type { FeatureList } from '../feature-list.js'
 

@@ -5,7 +5,7 @@
 import { bytesEqual } from '../../chain/index.js'
 import { BlockNotFoundError, NotErasableError, TrimmedError } from '../../base/errors.js'
 import type { HeightRange } from '../../chain/index.js'
-import type { Stream } from '../../client/index.js'
+import type { Stream } from '../../api/surface.js'
 import type { ProvenChain } from '../../client/admin/erasures.js'
 
 export interface RequestedErasure {

@@ -10,7 +10,7 @@ import { streamStateOf } from '../../../src/features/console/page/view/stream-st
 import { formatOf, formatted, preview } from '../../../src/features/console/page/value.js'
 import { healthOf } from '../../../src/features/console/page/worker/health.js'
 import { overviewOf } from '../../../src/features/console/page/worker/overview.js'
-import type { NodeReport } from '../../../src/client/index.js'
+import type { NodeReport } from '../../../src/api/surface.js'
 import type { GroupRow, PipelineRow } from '../../../src/features/console/page/messages.js'
 import type { NodeRow, StreamRow } from '../../../src/features/console/page/worker/overview.js'
 

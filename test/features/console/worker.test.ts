@@ -9,7 +9,7 @@ import { viewOnly } from '../../../src/features/console/page/worker/view-only.js
 import { WriteRates } from '../../../src/features/console/page/worker/write-rates.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { ManualClock } from '../../manual-clock.js'
-import type { NodeConnector } from '../../../src/client/index.js'
+import type { NodeConnector } from '../../../src/api/surface.js'
 import type { Overview } from '../../../src/features/console/page/worker/overview.js'
 import type { NodeStatus, ShardStatus } from '../../../src/protocols/admin/service.js'
 import type { Series } from '../../../src/protocols/observe/service.js'

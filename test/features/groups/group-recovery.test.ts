@@ -15,7 +15,7 @@ import { eventually } from '../../cluster/eventually.js'
 import { giveUpSignal } from '../../patience.js'
 import { memoryLog } from '../../actors/fixtures.js'
 import { NO_METER } from '../../../src/base/meter.js'
-import type { Stream } from '../../../src/client/index.js'
+import type { Stream } from '../../../src/api/surface.js'
 import type { GroupSourceOptions } from '../../../src/features/groups/node/group-source.js'
 import type { Setup } from '../../client/support.js'
 

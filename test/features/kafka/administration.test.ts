@@ -7,7 +7,7 @@ import { freePorts } from '../../../src/node/free-ports.js'
 import { eventually } from '../../cluster/eventually.js'
 import { LocalCluster } from '../../cluster/local-cluster.js'
 import { batchOf, RawClient } from './raw-client.js'
-import type { Client, Stream, StreamInfo } from '../../../src/client/index.js'
+import type { Client, Stream, StreamInfo } from '../../../src/api/surface.js'
 
 const TOPIC = 2
 const SET_ON_TOPIC = 1

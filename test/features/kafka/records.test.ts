@@ -8,7 +8,7 @@ import { collect } from '../../client/support.js'
 import { eventually } from '../../cluster/eventually.js'
 import { LocalCluster } from '../../cluster/local-cluster.js'
 import { batchOf, RawClient } from './raw-client.js'
-import type { Client, Stream } from '../../../src/client/index.js'
+import type { Client, Stream } from '../../../src/api/surface.js'
 import type { SomeOf } from './ask.js'
 
 describe('records of Kafka clients', () => {

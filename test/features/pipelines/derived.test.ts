@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { FrameBuilder, pipelineProducerId, pipelineProducerName } from '../../../src/chain/index.js'
 import { derivedFrom } from '../../../src/features/pipelines/client/derived.js'
 import { someId } from '../../protocols/world.js'
-import type { VerifiedBatch } from '../../../src/client/index.js'
+import type { VerifiedBatch } from '../../../src/api/surface.js'
 
 describe('the copies of dead letters', () => {
   it('are all found, even if each needed a producer of its own', async () => {

@@ -11,7 +11,7 @@ import { patientClock } from '../../patient-clock.js'
 import { someId } from '../../protocols/world.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from '../../client/support.js'
 import type { FakeNode } from '../../client/fake-node.js'
-import type { Client, Stream } from '../../../src/client/index.js'
+import type { Client, Stream } from '../../../src/api/surface.js'
 
 /** what a pipeline waits for when it is stopped is soon over */
 const clock = {

@@ -4,7 +4,7 @@ import { CalmCluster } from './calm-cluster.js'
 import { peerIdOf } from './keys.js'
 import { FILLER, SimBucket } from './sim-store.js'
 import type { MaintenanceOptions } from '../../../src/actors/ports.js'
-import type { ClusterArchive, Stream } from '../../../src/client/index.js'
+import type { ClusterArchive, Stream } from '../../../src/api/surface.js'
 import type { Machine } from './machine.js'
 import type { Life, NodeArchiveParts, SimMachine } from './world.js'
 

@@ -5,7 +5,7 @@ import { CATALOG_SEGMENT_BYTES } from '../../../src/node/cluster-file.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { ArchivingCluster, SEGMENT_BYTES } from './archiving-cluster.js'
 import { peerIdOf } from './keys.js'
-import type { Stream, StreamArchiveReport } from '../../../src/client/index.js'
+import type { Stream, StreamArchiveReport } from '../../../src/api/surface.js'
 
 const HOUR_MS = 3_600_000
 const OTHER_CLAIM = `claims/${'f'.repeat(32)}`

@@ -1,5 +1,5 @@
 import { Violation } from './violation.js'
-import type { ClientOptions } from '../../../src/client/index.js'
+import type { ClientOptions } from '../../../src/api/surface.js'
 import type { World } from './world.js'
 
 /** Returns the options by which a client fails the run if it blames an honest node. */

@@ -13,7 +13,7 @@ import { oneOf } from './machine.js'
 import { dropFirst, miscompact } from './miscompact.js'
 import { TraceHash } from './trace-hash.js'
 import { must, Violation } from './violation.js'
-import type { Stream, StreamBlock } from '../../../src/client/index.js'
+import type { Stream, StreamBlock } from '../../../src/api/surface.js'
 import type { SimProcess } from './sim-process.js'
 import type { BrokenNode, NodeOutcome } from './world.js'
 

@@ -10,7 +10,7 @@ import { oneOf } from './machine.js'
 import { misgrow } from './misgrow.js'
 import { TraceHash } from './trace-hash.js'
 import { must, Violation } from './violation.js'
-import type { PartitionedStream, StreamBlock } from '../../../src/client/index.js'
+import type { PartitionedStream, StreamBlock } from '../../../src/api/surface.js'
 import type { SimProcess } from './sim-process.js'
 import type { BrokenNode, NodeOutcome } from './world.js'
 

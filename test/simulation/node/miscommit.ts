@@ -1,7 +1,7 @@
 /** Mistakes in transactions. Each leaves out one rule, and has a race in which that must be noticed. */
 import { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
 import { isCoordinatorProducer, kindOf } from '../../../src/chain/index.js'
-import { Stream } from '../../../src/client/index.js'
+import { Stream } from '../../../src/api/surface.js'
 import { Coordinators } from '../../../src/cluster/coordinators.js'
 import { Coordinator } from '../../../src/features/kafka/groups/coordinator.js'
 import { SEPARATOR } from '../../../src/features/kafka/groups/offset-codec.js'

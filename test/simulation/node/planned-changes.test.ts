@@ -4,7 +4,7 @@ import { peerIdOf } from './keys.js'
 import type { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
 import type { SegmentInfo } from '../../../src/protocols/directory/service.js'
 import type { Machine } from './machine.js'
-import type { Stream } from '../../../src/client/index.js'
+import type { Stream } from '../../../src/api/surface.js'
 
 /** how long a writer may wait for an acknowledgement, by the virtual clock */
 const PAUSE_MAX_MS = 500

@@ -14,7 +14,7 @@ import { peerIdOf } from './keys.js'
 import { oneOf } from './machine.js'
 import { RaceCluster } from './race-cluster.js'
 import { must } from './violation.js'
-import type { Stream } from '../../../src/client/index.js'
+import type { Stream } from '../../../src/api/surface.js'
 import type { NodeOutcome } from './world.js'
 
 const TOPIC = 'orders'

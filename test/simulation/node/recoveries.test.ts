@@ -14,7 +14,7 @@ import type { SegmentId } from '../../../src/chain/index.js'
 import type { Cut } from '../../../src/client/admin/choose-cut.js'
 import type { RecoveryPlan, SignedRecovery } from '../../../src/client/admin/recover.js'
 import type { RecoverySource, SourceSegment } from '../../../src/client/admin/recovery-source.js'
-import type { Stream } from '../../../src/client/index.js'
+import type { Stream } from '../../../src/api/surface.js'
 import type { Machine } from './machine.js'
 
 const { signal } = new AbortController()

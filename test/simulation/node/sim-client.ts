@@ -2,7 +2,7 @@
  * A client of the cluster, and what it does: appends of all kinds and reads, one after the other or concurrently,
  * each noted down.
  */
-import { Client } from '../../../src/client/index.js'
+import { Client } from '../../../src/api/surface.js'
 import { BrokenChainError, CatenaryError, StreamExistsError, TailMismatchError } from '../../../src/base/errors.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
@@ -16,7 +16,7 @@ import { SimProcess } from './sim-process.js'
 import { SimWriter } from './sim-writer.js'
 import { Violation } from './violation.js'
 import type { Receipt } from '../../../src/chain/index.js'
-import type { Stream } from '../../../src/client/index.js'
+import type { Stream } from '../../../src/api/surface.js'
 import type { Appended, Operation } from './history.js'
 import type { Acknowledged, Noted } from './sim-reads.js'
 import type { World } from './world.js'

@@ -3,7 +3,7 @@
  * states that data is gone no longer has it on its disk. In the end all nodes state so, and all other data still
  * exists.
  */
-import { Client } from '../../../src/client/index.js'
+import { Client } from '../../../src/api/surface.js'
 import { CatenaryError, ErasureDueError, StreamNotFoundError } from '../../../src/base/errors.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'
 import { isIn } from '../../../src/chain/heights.js'
@@ -13,7 +13,7 @@ import { peerIdOf, signerOf, verify } from './keys.js'
 import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
 import { must } from './violation.js'
-import type { Stream } from '../../../src/client/index.js'
+import type { Stream } from '../../../src/api/surface.js'
 import type { ClusterFile } from '../../../src/node/cluster-file.js'
 import type { World } from './world.js'
 

@@ -2,7 +2,7 @@
  * A pipeline and a group over one stream, each run by processes that die and are followed by others. In the end the
  * target has what the map makes of each block, once and in order, and the group has taken each block for done once.
  */
-import { Client } from '../../../src/client/index.js'
+import { Client } from '../../../src/api/surface.js'
 import { CatenaryError } from '../../../src/base/errors.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'
 import { decodeGroupBlock } from '../../../src/features/groups/rules/codec.js'
@@ -15,7 +15,7 @@ import { valueOf } from './losses.js'
 import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
 import { must } from './violation.js'
-import type { GroupOptions, Stream, StreamBlock } from '../../../src/client/index.js'
+import type { GroupOptions, Stream, StreamBlock } from '../../../src/api/surface.js'
 import type { World } from './world.js'
 
 const RUNNERS = 2

@@ -7,7 +7,7 @@ import { BlockNotFoundError } from '../../../src/base/errors.js'
 import { toBlocks } from '../../../src/client/read/block.js'
 import { valueOf } from './losses.js'
 import { must } from './violation.js'
-import type { Stream, StreamBlock } from '../../../src/client/index.js'
+import type { Stream, StreamBlock } from '../../../src/api/surface.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { Ended, Missed, Observed, Timed } from './history.js'
 

@@ -5,7 +5,7 @@
 import { ProducerForgottenError, SequenceGapError } from '../../../src/base/errors.js'
 import { randomInteger } from '../../../src/replication/random.js'
 import { Violation } from './violation.js'
-import type { AckedFrame, Stream } from '../../../src/client/index.js'
+import type { AckedFrame, Stream } from '../../../src/api/surface.js'
 import type { Acknowledged } from './sim-reads.js'
 import type { World } from './world.js'
 

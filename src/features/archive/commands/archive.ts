@@ -2,7 +2,7 @@ import { durationOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
 import { formatDuration } from '../../../cli/sizes.js'
 import { makeTable } from '../../../cli/table.js'
-import type { ArchiveStatus } from '../../../client/index.js'
+import type { ArchiveStatus } from '../../../api/surface.js'
 import type { Output } from '../../../cli/terminal.js'
 
 const KEEP_LOCAL = { min: '0s', max: '36500d', unit: 'd' }

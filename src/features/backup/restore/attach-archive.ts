@@ -6,7 +6,7 @@ import { RUNS_MAX } from '../../../cluster/state/erasures.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { HeightRange } from '../../../chain/index.js'
 import type { RecoveryPlan } from '../../../client/admin/recover.js'
-import type { Client, Stream } from '../../../client/index.js'
+import type { Client, Stream } from '../../../api/surface.js'
 import type { ArchiveSource } from './archive-source.js'
 
 /** What a restore leaves in the archive of one stream. */

@@ -14,7 +14,7 @@ import { recoverStreams } from './recover.js'
 import { Runs } from './runs.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { Signer } from '../../../chain/index.js'
-import type { Client } from '../../../client/index.js'
+import type { Client } from '../../../api/surface.js'
 import type { RestoreOptions, RestorePlan, RestoreProgress, RestoreReport, Restoring } from './types.js'
 
 const LOCATION_LENGTH_MAX = 4096

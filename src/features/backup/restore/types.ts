@@ -1,6 +1,6 @@
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { Height, HeightRange, Recovery, Settings, Signer, StreamId } from '../../../chain/index.js'
-import type { Client } from '../../../client/index.js'
+import type { Client } from '../../../api/surface.js'
 import type { Runs } from './runs.js'
 
 export interface RestoreOptions {

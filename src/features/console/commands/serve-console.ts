@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { IS_MACOS, IS_WINDOWS } from '../../../base/platform.js'
 import { startConsole } from '../server.js'
-import type { Client } from '../../../client/index.js'
+import type { Client } from '../../../api/surface.js'
 import type { ConsoleOptions, ConsoleServer } from '../server.js'
 import type { Output, Terminal } from '../../../cli/terminal.js'
 

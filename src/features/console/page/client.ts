@@ -1,9 +1,9 @@
 /** What a page of your own imports: `catenary console --page DIR` serves this module as `client.js`. */
 import '../../../base/polyfill.js'
 import { connect as connectFrom } from './worker/connect.js'
-import type { Client } from '../../../client/index.js'
+import type { Client } from '../../../api/surface.js'
 
-export * from '../../../client/index.js'
+export * from '../../../api/surface.js'
 
 /**
  * Connects to the cluster of the command that serves the page.

@@ -1,6 +1,6 @@
 /** What the page and its worker send each other. */
 import type { Recovery, Settings } from '../../../chain/index.js'
-import type { DeadLetter, GroupMember, GroupReport, PipelineReport } from '../../../client/index.js'
+import type { DeadLetter, GroupMember, GroupReport, PipelineReport } from '../../../api/surface.js'
 import type { AccessEntry, Erasure } from '../../../protocols/admin/service.js'
 import type { Series, StreamSize } from '../../../protocols/observe/service.js'
 import type { Place } from './view/address.js'

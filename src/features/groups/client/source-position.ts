@@ -3,7 +3,7 @@ import { idToHash, toHex, verifyFrame, ZERO_HASH } from '../../../chain/index.js
 import { InvalidArgumentError, ProtocolError, TrimmedError } from '../../../base/errors.js'
 import type { Frame, Height } from '../../../chain/index.js'
 import type { SourcePosition } from '../rules/types.js'
-import type { Stream } from '../../../client/stream.js'
+import type { Stream } from '../../../client/partition.js'
 
 /** the hash of a position below the horizon of a compacted stream, which is checked by its height only */
 export const UNKNOWN_HASH = toHex(ZERO_HASH)

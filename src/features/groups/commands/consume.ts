@@ -9,7 +9,7 @@ import { openAny } from '../../../cli/open-stream.js'
 import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../../../cli/records.js'
 import { NoShellError, ShellCommand } from '../../../cli/shell-command.js'
 import { UsageError } from '../../../cli/usage-error.js'
-import type { Client, Delivery, GroupOptions } from '../../../client/index.js'
+import type { Client, Delivery, GroupOptions } from '../../../api/surface.js'
 import type { AnyStream } from '../../../cli/open-stream.js'
 import type { Output, Terminal } from '../../../cli/terminal.js'
 

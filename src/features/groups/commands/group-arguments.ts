@@ -1,5 +1,5 @@
 /** What the commands `group` and `consume` share. */
-import { PartitionedStream } from '../../../client/index.js'
+import { PartitionedStream } from '../../../api/surface.js'
 import { durationOption, numberOption, positionOption } from '../../../cli/arguments.js'
 import type {
   From,
@@ -8,7 +8,7 @@ import type {
   GroupReport,
   PartitionedGroup,
   PartitionedGroupOptions
-} from '../../../client/index.js'
+} from '../../../api/surface.js'
 import type { AnyStream } from '../../../cli/open-stream.js'
 import type { Syntax } from '../../../cli/syntax.js'
 

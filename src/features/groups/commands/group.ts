@@ -1,6 +1,6 @@
 import { InvalidArgumentError, NotAllowedError } from '../../../base/errors.js'
 import { groupStreamName } from '../../../chain/index.js'
-import { PartitionedStream } from '../../../client/index.js'
+import { PartitionedStream } from '../../../api/surface.js'
 import { formatHeights, parseHeights } from '../../../client/partitions/position.js'
 import { GROUP_STREAMS } from '../../kafka/groups/group-streams.js'
 import { readOffsets } from '../../kafka/groups/offsets.js'
@@ -30,7 +30,7 @@ import type {
   PartitionedGroupReport,
   Position,
   Stream
-} from '../../../client/index.js'
+} from '../../../api/surface.js'
 import type { ClusterContext } from '../../../cli/command.js'
 import type { AnyStream } from '../../../cli/open-stream.js'
 import type { Syntax } from '../../../cli/syntax.js'

@@ -12,7 +12,7 @@ import { partitionsIn } from './group-source.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/log.js'
 import type { Height, StreamId } from '../../../chain/index.js'
-import type { Client, Stream } from '../../../client/index.js'
+import type { Client, Stream } from '../../../api/surface.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { CatalogStream } from '../../../node/catalog-stream.js'
 

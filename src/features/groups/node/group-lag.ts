@@ -4,7 +4,7 @@ import { TrimmedError } from '../../../base/errors.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height } from '../../../chain/index.js'
-import type { Stream } from '../../../client/index.js'
+import type { Stream } from '../../../api/surface.js'
 import type { GroupState } from '../rules/group-state.js'
 import type { GroupLag } from '../protocol/service.js'
 

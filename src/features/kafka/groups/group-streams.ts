@@ -4,7 +4,7 @@
  */
 import { fromText, groupStreamName, sha256 } from '../../../chain/index.js'
 import { StreamExistsError } from '../../../base/errors.js'
-import type { Client, Stream } from '../../../client/index.js'
+import type { Client, Stream } from '../../../api/surface.js'
 
 /** number of streams: each group is in the one that the hash of its name selects */
 const STREAMS = 16

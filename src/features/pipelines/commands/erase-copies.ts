@@ -4,7 +4,7 @@ import { derivedFrom } from '../client/derived.js'
 import { isIn, joined, runsOf } from '../../../chain/heights.js'
 import { formatCount } from '../../../cli/sizes.js'
 import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
-import type { Client, Stream } from '../../../client/index.js'
+import type { Client, Stream } from '../../../api/surface.js'
 import type { CopyingPipeline } from '../protocol/copies.pb.js'
 
 /** Blocks of one stream to erase: with tokens, because others may take their heights after a power failure. */

@@ -2,7 +2,7 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { textOption } from '../../../cli/arguments.js'
 import { UsageError } from '../../../cli/usage-error.js'
-import type { MapBlock } from '../../../client/index.js'
+import type { MapBlock } from '../../../api/surface.js'
 import type { Terminal } from '../../../cli/terminal.js'
 
 /** of the commands `pipe` and `pipeline verify` */

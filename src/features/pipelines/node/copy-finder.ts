@@ -4,7 +4,7 @@ import { kindOf, parentOf } from '../../../chain/index.js'
 import { decodePipelineCheckpoint } from '../client/checkpoint.js'
 import type { Clock } from '../../../base/clock.js'
 import type { StreamId } from '../../../chain/index.js'
-import type { Client } from '../../../client/index.js'
+import type { Client } from '../../../api/surface.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { StreamCopies, CopyingPipeline } from '../protocol/copies.pb.js'
 

@@ -6,7 +6,7 @@ import { nameOf, openAny } from '../../../cli/open-stream.js'
 import { formatCount, formatSize, formatTime } from '../../../cli/sizes.js'
 import { UsageError } from '../../../cli/usage-error.js'
 import type { Compact } from '../../../chain/index.js'
-import type { CompactionState, CompactOptions } from '../../../client/index.js'
+import type { CompactionState, CompactOptions } from '../../../api/surface.js'
 import type { Syntax } from '../../../cli/syntax.js'
 
 export interface CompactArguments {

@@ -4,7 +4,7 @@ import { hasGrown } from '../../../cluster/state/partitions.js'
 import { changedSettings, hasData } from '../../../node/services/stream-changes.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Descriptor } from '../../../chain/index.js'
-import type { Stream } from '../../../client/index.js'
+import type { Stream } from '../../../api/surface.js'
 import type { Core } from '../../../node/feature.js'
 import type { SettingsChange } from '../../../protocols/admin/service.js'
 

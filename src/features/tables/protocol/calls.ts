@@ -1,7 +1,7 @@
 /** The permissions that the calls of `find/1` and `compaction/1` need. The `.proto` files describe the calls. */
 import { FRAME_BYTES_MAX } from '../../../chain/index.js'
 import { defineCalls } from '../../../protocols/wire/calls.js'
-import { FindCall, FindResult } from './find.pb.js'
+import { FindCall, FindResult } from '../../../protocols/find/find.pb.js'
 import { CompactionCall, CompactionReply } from './compaction.pb.js'
 import type { ServiceOf } from '../../../protocols/wire/calls.js'
 

@@ -9,7 +9,7 @@ import { lastSequenceOf } from '../../pipelines/client/idempotent-writer.js'
 import { AppendQueue } from '../../../client/write/append-queue.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height, Sequence, StreamId } from '../../../chain/index.js'
-import type { Client } from '../../../client/index.js'
+import type { Client } from '../../../api/surface.js'
 import type { StagedBatch } from '../rules/unfinished.js'
 
 /** after this time without an acknowledgement, the writer reports the error and starts again, in ms */

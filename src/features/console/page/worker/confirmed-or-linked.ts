@@ -1,7 +1,7 @@
 /** Reads what a majority vouches for. Without a majority, takes the word of one node, and the page says so. */
 import { HasPartitionsError, NotKnownYetError, UnconfirmedError } from '../../../../base/errors.js'
 import { ANY_HORIZON } from '../../../../client/read/stream-reads.js'
-import type { Client, ReadBatch, ReadOptions, Stream, Trust } from '../../../../client/index.js'
+import type { Client, ReadBatch, ReadOptions, Stream, Trust } from '../../../../api/surface.js'
 import type { Mark } from '../messages.js'
 
 export interface OpenedStream {

@@ -1,7 +1,7 @@
 /** Reads the state of consumer groups for the page. */
 import { pipelineStreamName } from '../../../../chain/index.js'
 import { readEach } from './read-each.js'
-import type { Client } from '../../../../client/index.js'
+import type { Client } from '../../../../api/surface.js'
 import type { GroupDetail, GroupRow, Listing } from '../messages.js'
 
 /** @param names - of streams, among which are those of the groups */

@@ -2,7 +2,7 @@
 import { GROUP_STREAMS } from '../../../kafka/groups/group-streams.js'
 import { readOffsets } from '../../../kafka/groups/offsets.js'
 import { readEach } from './read-each.js'
-import type { Client } from '../../../../client/index.js'
+import type { Client } from '../../../../api/surface.js'
 import type { KafkaGroupRow, Listing } from '../messages.js'
 
 type Offsets = Awaited<ReturnType<typeof readOffsets>>

@@ -1,6 +1,6 @@
 /** Reads the last checkpoints of pipelines for the page. */
 import { readEach } from './read-each.js'
-import type { Client } from '../../../../client/index.js'
+import type { Client } from '../../../../api/surface.js'
 import type { Listing, PipelineRow } from '../messages.js'
 
 /** @param streams - all streams, by id */

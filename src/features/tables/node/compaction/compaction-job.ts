@@ -12,7 +12,7 @@ import { Marks } from '../../rules/marks.js'
 import { checkCompactable } from '../table-rules.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { CompactionPlan, DescribedSegment, Frame, GenerationManifest, Height } from '../../../../chain/index.js'
-import type { Stream } from '../../../../client/index.js'
+import type { Stream } from '../../../../api/surface.js'
 import type { Audit } from '../../rules/audit.js'
 import type { CompactionInput } from '../../rules/marks.js'
 

@@ -33,7 +33,7 @@ import type {
   StreamId,
   VerifySignature
 } from '../../../../chain/index.js'
-import type { Client, Stream } from '../../../../client/index.js'
+import type { Client, Stream } from '../../../../api/surface.js'
 import type { CatalogActor } from '../../../../cluster/catalog.js'
 import type { Marks } from '../../rules/marks.js'
 import type { Storage } from '../../../../storage/segment-store.js'

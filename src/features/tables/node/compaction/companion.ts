@@ -9,7 +9,7 @@ import type { SealHistory } from '../../../../actors/sealed/seal-history.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { Descriptor, Height, Settings } from '../../../../chain/index.js'
-import type { Client, Stream } from '../../../../client/index.js'
+import type { Client, Stream } from '../../../../api/surface.js'
 import type { CatalogActor } from '../../../../cluster/catalog.js'
 import type { CompanionEntry } from './compaction-job.js'
 

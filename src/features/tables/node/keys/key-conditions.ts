@@ -13,7 +13,7 @@ import {
   sha256,
   Survivor
 } from '../../../../chain/index.js'
-import { checkKeyIndex } from '../../protocol/service.js'
+import { checkKeyIndex } from '../../../../protocols/find/service.js'
 import { hasKeyDigest } from './record-key.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { ShardCatalog } from '../../../../actors/ports.js'

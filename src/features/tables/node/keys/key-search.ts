@@ -18,7 +18,7 @@ import {
 import { FOUND_MAX } from '../../../../chain/pb/options.pb.js'
 import { GenerationReader } from '../../../../client/read/generation-reader.js'
 import { holdersOf } from '../../../../placement/holders.js'
-import { fingerprintOf } from '../../protocol/service.js'
+import { fingerprintOf } from '../../../../protocols/find/service.js'
 import { hasKeyDigest } from './record-key.js'
 import { listedOf } from '../../../../actors/sealed/segment-list.js'
 import { FIND } from '../../protocol/calls.js'
@@ -29,8 +29,8 @@ import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js
 import type { Clock } from '../../../../base/clock.js'
 import type { Members } from '../../../../base/members.js'
 import type { Descriptor, Frame, Height, SegmentId, Settings, StreamId } from '../../../../chain/index.js'
-import type { Client } from '../../../../client/index.js'
-import type { FindAnswer, FoundRecord } from '../../protocol/service.js'
+import type { Client } from '../../../../api/surface.js'
+import type { FindAnswer, FoundRecord } from '../../../../protocols/find/service.js'
 import type { KeyIndexer } from './key-indexer.js'
 
 /** an answer ends with the record that makes it this large */

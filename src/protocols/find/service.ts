@@ -1,6 +1,6 @@
-import { InvalidArgumentError } from '../../../base/errors.js'
-import { sha256, toHex, wholeNameOf } from '../../../chain/index.js'
-import type { Settings } from '../../../chain/index.js'
+import { InvalidArgumentError } from '../../base/errors.js'
+import { sha256, toHex, wholeNameOf } from '../../chain/index.js'
+import type { Settings } from '../../chain/index.js'
 import type { FindAnswer } from './find.pb.js'
 
 export type { FindAnswer, FindRequest, FoundRecord } from './find.pb.js'

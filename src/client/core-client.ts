@@ -44,12 +44,12 @@ import {
   resolveSettings,
   SCRUB_OPTIONS
 } from './options.js'
-import { PartitionedStream } from './partitions/partitioned-stream.js'
+import { PartitionedStream } from './core-stream.js'
 import { ProvenSegments } from './read/proven-segments.js'
 import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
 import { Reader } from './read/reader.js'
 import { Sessions } from './write/sessions.js'
-import { Stream } from './stream.js'
+import { Stream } from './partition.js'
 import { Transactions } from '../features/transactions/client/transactions.js'
 import { LISTED_MAX } from '../chain/pb/options.pb.js'
 import type { SegmentId, Settings, StreamId } from '../chain/index.js'

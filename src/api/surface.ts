@@ -1,15 +1,15 @@
 /** What a user calls. Knows nodes by the port in `ports.ts` only: neither libp2p nor files. */
 import '../base/polyfill.js'
 
-export { AckedFrame } from './write/acked-frame.js'
-export { StreamBlock, toBlocks, VerifiedBatch } from './read/block.js'
-export type { BlockJson, PlainBlock } from './read/block.js'
-export { SurvivorBatch } from './read/survivor-batch.js'
-export type { ReadBatch } from './read/survivor-batch.js'
-export type { CompactOptions } from './options.js'
-export type { CompactionState } from './stream.js'
+export { AckedFrame } from '../client/write/acked-frame.js'
+export { StreamBlock, toBlocks, VerifiedBatch } from '../client/read/block.js'
+export type { BlockJson, PlainBlock } from '../client/read/block.js'
+export { SurvivorBatch } from '../client/read/survivor-batch.js'
+export type { ReadBatch } from '../client/read/survivor-batch.js'
+export type { CompactOptions } from '../client/options.js'
+export type { CompactionState } from '../client/partition.js'
 export type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
-export { Client } from './client.js'
+export { Client } from '../client/core-client.js'
 export { ClusterArchive } from '../features/archive/client/cluster-archive.js'
 export type {
   ArchiveNodeStatus,
@@ -19,13 +19,13 @@ export type {
   StreamArchivingOptions
 } from '../features/archive/client/cluster-archive.js'
 export type { DamagedObject, StreamArchiveReport } from '../features/archive/protocol/archive.pb.js'
-export { Cluster } from './admin/cluster.js'
+export { Cluster } from '../client/admin/cluster.js'
 export { Delivery } from '../features/groups/client/delivery.js'
-export { Group } from '../features/groups/client/group.js'
+export { Group } from '../features/groups/client/partition-group.js'
 export type { Transaction, TransactionAppendOptions } from '../features/transactions/client/transaction.js'
 export type { TransactionResult, Transactions } from '../features/transactions/client/transactions.js'
 export type { TransactionReport } from '../features/transactions/protocol/transaction.pb.js'
-export { ClusterAccess } from './admin/access.js'
+export { ClusterAccess } from '../client/admin/access.js'
 export type {
   AccessListOptions,
   CredentialOptions,
@@ -33,36 +33,36 @@ export type {
   KeyGroupOptions,
   QuotaOptions,
   RevokeOptions
-} from './admin/access.js'
+} from '../client/admin/access.js'
 export type {
   PartitionedGroup,
   PartitionedGroupOptions,
   PartitionedGroupReport
-} from '../features/groups/client/partitioned-group.js'
+} from '../features/groups/client/group.js'
 export type {
   PairReport,
   PartitionedPipelineHandle,
   PartitionedPipeOptions,
   VerifyPairsOptions
 } from '../features/pipelines/client/partitioned-pipeline.js'
-export type { PartitionedRead, PartitionedReadOptions } from './partitions/partitioned-reader.js'
-export { PartitionedStream } from './partitions/partitioned-stream.js'
+export type { PartitionedRead, PartitionedReadOptions } from '../client/partitions/partitioned-reader.js'
+export { PartitionedStream } from '../client/core-stream.js'
 export type {
   PartitionedAppendOptions,
   PartitionedInfo,
   PartitionedSettings,
   PartitionedTail,
   PartitionedTrimOptions
-} from './partitions/partitioned-stream.js'
+} from '../client/core-stream.js'
 export type {
   PartitionedAppendResult,
   PartitionedWriter,
   PartitionedWriterOptions,
   RouteOptions
-} from './partitions/partitioned-writer.js'
-export { partitionOfKey } from './partitions/partitioner.js'
-export type { Position } from './partitions/position.js'
-export { Stream } from './stream.js'
+} from '../client/partitions/partitioned-writer.js'
+export { partitionOfKey } from '../client/partitions/partitioner.js'
+export type { Position } from '../client/partitions/position.js'
+export { Stream } from '../client/partition.js'
 export { Table } from '../features/tables/client/table.js'
 export type { ProvenRecord, TableData } from '../features/tables/client/table.js'
 export type {
@@ -74,16 +74,16 @@ export type {
 } from '../features/tables/client/table-options.js'
 export type { TableView } from '../features/tables/client/table-view.js'
 export type { TableChange, TableKey } from '../features/tables/client/table-watch.js'
-export { StreamErasures } from './admin/erasures.js'
-export type { EraseOptions, ErasureProgress, ErasureReport, GoneOptions } from './admin/erasures.js'
-export { toLines, toRecords } from './read/transforms.js'
-export type { CutOptions, LineOptions } from './read/transforms.js'
-export { blockBytesMax } from './write/frame-size.js'
-export { Writer } from './write/writer.js'
-export type { AppendResult } from './write/acked-frame.js'
-export { json } from './write/block-data.js'
-export type { BlockData, RecordData } from './write/block-data.js'
-export type { NodeReport, ScrubReport } from './admin/node-reports.js'
+export { StreamErasures } from '../client/admin/erasures.js'
+export type { EraseOptions, ErasureProgress, ErasureReport, GoneOptions } from '../client/admin/erasures.js'
+export { toLines, toRecords } from '../client/read/transforms.js'
+export type { CutOptions, LineOptions } from '../client/read/transforms.js'
+export { blockBytesMax } from '../client/write/frame-size.js'
+export { Writer } from '../client/write/writer.js'
+export type { AppendResult } from '../client/write/acked-frame.js'
+export { json } from '../client/write/block-data.js'
+export type { BlockData, RecordData } from '../client/write/block-data.js'
+export type { NodeReport, ScrubReport } from '../client/admin/node-reports.js'
 export type {
   Holdings,
   NeededSegment,
@@ -93,8 +93,8 @@ export type {
   ReplaceOptions,
   SignedStatement,
   TicketOptions
-} from './admin/cluster.js'
-export type { CloseOptions } from './closing.js'
+} from '../client/admin/cluster.js'
+export type { CloseOptions } from '../client/closing.js'
 export type {
   CallOptions,
   CatalogPlace,
@@ -110,8 +110,8 @@ export type {
   ScrubOptions,
   StreamSettings,
   TrimOptions
-} from './options.js'
-export type { From, Trust } from './validators.js'
+} from '../client/options.js'
+export type { From, Trust } from '../client/validators.js'
 export type { Ack } from '../replication/types.js'
 export type { GroupOrder, GroupPause } from '../features/groups/rules/types.js'
 export type {
@@ -131,8 +131,8 @@ export type { PipeOptions } from '../features/pipelines/client/pipeline.js'
 export type { PipelinePlace } from '../features/pipelines/client/checkpoint.js'
 export type { DeadLetter, GroupLag, GroupMember, GroupReport } from '../features/groups/protocol/service.js'
 export type { NackOptions } from '../features/groups/client/delivery.js'
-export type { NodeConnector } from './ports.js'
-export type { RecoveredStream } from './admin/recover.js'
+export type { NodeConnector } from '../client/ports.js'
+export type { RecoveredStream } from '../client/admin/recover.js'
 export type {
   FetchBatchOptions,
   FetchBlockOptions,
@@ -144,8 +144,8 @@ export type {
   TailOptions,
   VerifyOptions,
   VerifyProgress
-} from './read/read-options.js'
-export type { StreamInfo } from './stream.js'
-export type { Tail } from './read/stream-reads.js'
-export type { VerifiedSurvivors, VerifyResult } from './read/verify.js'
-export type { AppendOptions, FlushOptions, WriterOptions } from './write/write-options.js'
+} from '../client/read/read-options.js'
+export type { StreamInfo } from '../client/partition.js'
+export type { Tail } from '../client/read/stream-reads.js'
+export type { VerifiedSurvivors, VerifyResult } from '../client/read/verify.js'
+export type { AppendOptions, FlushOptions, WriterOptions } from '../client/write/write-options.js'

@@ -2,7 +2,7 @@
  * Asks nodes for the records of a key. No certificate can show that a record is the latest one, or that none is
  * missing, so a majority of the newest segment's shards must give the same answer.
  */
-import { AnySignal } from '../../../base/abort.js'
+import { AnySignal } from '../../base/abort.js'
 import {
   BrokenChainError,
   BusyError,
@@ -11,19 +11,19 @@ import {
   StreamLockedError,
   StreamUnavailableError,
   UnconfirmedError
-} from '../../../base/errors.js'
-import { bytesEqual, decodeDescriptor, hasKey, sha256, Survivor } from '../../../chain/index.js'
-import { fingerprintOf } from '../protocol/service.js'
-import { StreamBlock } from '../../../client/read/block.js'
-import { reportInvalidData } from '../../../client/read/invalid-data.js'
-import { Attempts, isRetryable, isRetryableForKnownStream, retryAfterOf } from '../../../client/routing/attempts.js'
-import { dissentersOf } from '../../../client/routing/majority-votes.js'
-import { FIND } from '../protocol/calls.js'
-import type { DescribedSegment, Height } from '../../../chain/index.js'
-import type { FindAnswer } from '../protocol/service.js'
-import type { ReaderContext } from '../../../client/read/read-plan.js'
-import type { VoteResult } from '../../../client/routing/majority-votes.js'
-import type { Trust } from '../../../client/validators.js'
+} from '../../base/errors.js'
+import { bytesEqual, decodeDescriptor, hasKey, sha256, Survivor } from '../../chain/index.js'
+import { fingerprintOf } from '../../protocols/find/service.js'
+import { StreamBlock } from './block.js'
+import { reportInvalidData } from './invalid-data.js'
+import { Attempts, isRetryable, isRetryableForKnownStream, retryAfterOf } from '../routing/attempts.js'
+import { dissentersOf } from '../routing/majority-votes.js'
+import { FIND } from '../../features/tables/protocol/calls.js'
+import type { DescribedSegment, Height } from '../../chain/index.js'
+import type { FindAnswer } from '../../protocols/find/service.js'
+import type { ReaderContext } from './read-plan.js'
+import type { VoteResult } from '../routing/majority-votes.js'
+import type { Trust } from '../validators.js'
 
 export interface KeyQuery {
   readonly key: Uint8Array

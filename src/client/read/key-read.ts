@@ -1,14 +1,14 @@
 /** Reads the records of one key, with the options of any other read. */
-import { MissedDeletesError, TrimmedError } from '../../../base/errors.js'
-import { firstKeptBy, hasKey, startHeightOf } from '../../../chain/index.js'
-import { FOUND_MAX } from '../../../chain/pb/options.pb.js'
-import { checkOrder } from '../../../client/read/read-options.js'
+import { MissedDeletesError, TrimmedError } from '../../base/errors.js'
+import { firstKeptBy, hasKey, startHeightOf } from '../../chain/index.js'
+import { FOUND_MAX } from '../../chain/pb/options.pb.js'
+import { checkOrder } from './read-options.js'
 import { KeyFinder } from './key-finder.js'
-import type { Height } from '../../../chain/index.js'
-import type { StreamBlock } from '../../../client/read/block.js'
-import type { ReadOptions, STREAM_OPTIONS } from '../../../client/read/read-options.js'
-import type { ReaderContext } from '../../../client/read/read-plan.js'
-import type { From } from '../../../client/validators.js'
+import type { Height } from '../../chain/index.js'
+import type { StreamBlock } from './block.js'
+import type { ReadOptions, STREAM_OPTIONS } from './read-options.js'
+import type { ReaderContext } from './read-plan.js'
+import type { From } from '../validators.js'
 import type { KeyPage, KeyQuery } from './key-finder.js'
 
 /** What a read by key needs from its stream. */

@@ -1,0 +1,204 @@
+import { GroupDiffersError } from '../../../base/errors.js'
+import { listOf, text, whole } from '../../../base/options.js'
+import { groupStreamName, idToHash } from '../../../chain/index.js'
+import { CALL_OPTIONS } from '../../../client/options.js'
+import { place } from '../../../client/validators.js'
+import { GroupConsumer, groupName } from './group-consumer.js'
+import { GROUP_OPTIONS, UPDATE_OPTIONS } from './group-options.js'
+import { GroupMembership } from './group-membership.js'
+import { DEAD_LETTERS_MAX } from '../../../chain/pb/options.pb.js'
+import { GROUP } from '../protocol/calls.js'
+import type { Height } from '../../../chain/index.js'
+import type { LookupAnswer } from '../../../protocols/directory/service.js'
+import type { ControlRequest, DeadLetter, GroupMember, GroupReport } from '../protocol/service.js'
+import type { CallOptions } from '../../../client/options.js'
+import type { ReaderContext } from '../../../client/read/read-plan.js'
+import type { From } from '../../../client/validators.js'
+import type { GroupOptions, GroupUpdate } from './group-options.js'
+import type { GroupStream } from './group-membership.js'
+
+const heightList = listOf(whole(0), DEAD_LETTERS_MAX).or([])
+const pauseReason = text(1_000).or('paused by an admin')
+
+/** An admin's request, without the group's name. */
+type Control = ControlRequest extends infer Each ? Each extends ControlRequest ? Omit<Each, 'stream'> : never : never
+
+/**
+ * A consumer group of a stream. It delivers each block to one of its members until a member acknowledges it. The first
+ * call that uses the group creates it.
+ */
+export class Group extends GroupConsumer {
+  readonly #source: GroupStream
+  readonly #membership: GroupMembership
+
+  constructor (source: GroupStream, name: string, options: GroupOptions | undefined) {
+    const membership = new GroupMembership(source, groupName.check(name, 'group: name'), GROUP_OPTIONS.of(options))
+    super(source.context, membership)
+    this.#source = source
+    this.#membership = membership
+  }
+
+  /**
+   * Creates the group if it doesn't exist, and resolves with its settings; `info` returns its current state. @throws
+   * {GroupDiffersError} {@link NotAllowedError}
+   */
+  async create (options: CallOptions = {}): Promise<GroupReport> {
+    const { signal } = CALL_OPTIONS.group.of(options)
+
+    return await this.#source.context.calls.write(signal, async limits => await this.#membership.create(limits))
+  }
+
+  /** Returns the group's current state. @throws {StreamNotFoundError} if it doesn't exist */
+  async info (options: CallOptions = {}): Promise<GroupReport> {
+    return await this.#atCoordinator(
+      options,
+      async (context, signal) =>
+        await context.router.call(
+          { master: context.stream },
+          async (master, signal) => await context.connector.dialer(GROUP).groupInfo(master, context.stream, signal),
+          { signal }
+        )
+    )
+  }
+
+  /** Lists the group's current members. */
+  async members (options: CallOptions = {}): Promise<readonly GroupMember[]> {
+    return await this.#atCoordinator(
+      options,
+      async (context, signal) =>
+        await context.router.call(
+          { master: context.stream },
+          async (master, signal) => await context.connector.dialer(GROUP).groupMembers(master, context.stream, signal),
+          { signal }
+        )
+    )
+  }
+
+  /** Returns the dead letters: blocks that failed too often or were rejected, until they are retried or skipped. */
+  async deadLetters (options: CallOptions = {}): Promise<readonly DeadLetter[]> {
+    return await this.#atCoordinator(
+      options,
+      async (context, signal) =>
+        await context.router.call(
+          { master: context.stream },
+          async (master, signal) =>
+            await context.connector.dialer(GROUP).groupDeadLetters(master, context.stream, signal),
+          { signal }
+        )
+    )
+  }
+
+  /** Returns the dead letters. @deprecated Use {@link deadLetters}. */
+  async givenUp (options: CallOptions = {}): Promise<readonly DeadLetter[]> {
+    return await this.deadLetters(options)
+  }
+
+  /** Redelivers dead letters: these, or all. @throws {InvalidArgumentError} naming a block that isn't a dead letter */
+  async retry (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
+    await this.#control(
+      { deadLetters: { given: 'retry', heights: heightList.check(heights, 'retry: heights'), all: heights == null } },
+      options
+    )
+  }
+
+  /**
+   * Skips these blocks, which may be dead letters or not; without heights, all dead letters.
+   *
+   * @throws {InvalidArgumentError} naming one that is done, or has not come in yet
+   */
+  async skip (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
+    await this.#control(
+      { deadLetters: { given: 'skip', heights: heightList.check(heights, 'skip: heights'), all: heights == null } },
+      options
+    )
+  }
+
+  /** Permanently deletes the group. Its members get a {@link StreamRemovedError}. A new group may use the name. */
+  async delete (options: CallOptions = {}): Promise<void> {
+    const { signal } = CALL_OPTIONS.group.of(options)
+    const { calls, command } = this.#source.context
+    const { stream } = await calls.run(signal, async signal => await this.#contextOf(signal))
+    await command({ streamRemoved: { streamId: idToHash(stream), graceMs: 0 } }, signal)
+  }
+
+  /**
+   * Changes settings of the group for all members, and leaves the others as they are. The latest update counts. The
+   * order can't change: delete the group and create it again.
+   *
+   * @throws {NotAllowedError} unless the caller is an admin of the stream
+   */
+  async update (settings: GroupUpdate, options: CallOptions = {}): Promise<void> {
+    const { leaseMs, sessionTimeoutMs = leaseMs, maxDeliveries } = UPDATE_OPTIONS.of(settings)
+    await this.#control({
+      change: {
+        ...(sessionTimeoutMs == null ? {} : { sessionTimeoutMs }),
+        ...(maxDeliveries == null ? {} : { maxDeliveries })
+      }
+    }, options)
+  }
+
+  /** Stops deliveries until `resume`. Members keep the blocks that they have. */
+  async pause (reason?: string, options: CallOptions = {}): Promise<void> {
+    await this.#control({ pause: pauseReason.check(reason, 'pause: reason') }, options)
+  }
+
+  async resume (options: CallOptions = {}): Promise<void> {
+    await this.#control({ resume: undefined }, options)
+  }
+
+  /**
+   * Moves the group to another position, forwards or back, and resolves with its height. Deliveries in progress are
+   * cancelled.
+   */
+  async moveTo (position: From, options: CallOptions = {}): Promise<Height> {
+    const to = place.needed.check(position, 'moveTo: position')
+    const { signal } = CALL_OPTIONS.group.of(options)
+    const moveTo = to === 'start'
+      ? 0
+      : await this.#source.context.calls.run(signal, async signal => await this.#source.heightOf(to, signal))
+    await this.#control({ moveTo }, options)
+
+    return moveTo
+  }
+
+  async #control (what: Control, options: CallOptions): Promise<void> {
+    await this.#atCoordinator(options, async (context, signal) => {
+      const request: ControlRequest = { stream: context.stream, ...what }
+      await context.router.call({ master: context.stream }, async (master, signal) => {
+        await context.connector.dialer(GROUP).controlGroup(master, request, signal)
+      }, { signal })
+    })
+  }
+
+  async #atCoordinator<T> (
+    options: CallOptions,
+    work: (context: ReaderContext, signal: AbortSignal) => Promise<T>
+  ): Promise<T> {
+    const { signal } = CALL_OPTIONS.group.of(options)
+    const { calls } = this.#source.context
+
+    return await calls.run(signal, async signal => await work(await this.#contextOf(signal), signal))
+  }
+
+  /**
+   * Checks the stream and returns the context for requests. Nodes find groups by their stream's name, which may belong
+   * to a new stream after a removal. @throws {GroupDiffersError}
+   */
+  async #contextOf (signal: AbortSignal): Promise<ReaderContext> {
+    const { context, name } = this.#source
+    const lookup = async (name: string): Promise<LookupAnswer> =>
+      await context.metadata.lookup({ key: { name }, limit: 1 }, signal)
+    const [source, { stream, genesisBytes }] = await context.router.repeat(
+      signal,
+      async () => await Promise.all([lookup(name), lookup(groupStreamName(name, this.name))])
+    )
+    if (source.stream !== context.stream) {
+      throw new GroupDiffersError(
+        this.name,
+        `it reads ${source.stream}, which has the name of ${context.stream} by now`
+      )
+    }
+
+    return { ...context, stream, genesisBytes }
+  }
+}

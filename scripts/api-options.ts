@@ -13,8 +13,6 @@ export type {
   OpenStreamOptions,
   FetchOptions,
   GroupOptions,
-  PartitionedReadOptions,
-  PartitionedStreamSettings,
   PipeOptions,
   GetOptions,
   PutOptions,

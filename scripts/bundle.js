@@ -46,12 +46,11 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/features/groups/client/member.js',
   'dist/src/features/transactions/client/transactions.js',
   'dist/src/features/pipelines/client/erasure-forwarder.js',
-  'dist/src/features/pipelines/client/copy-writer.js',
   'dist/src/features/pipelines/client/pipeline.js',
-  'dist/src/features/tables/node/compaction/companion-writer.js',
   'dist/src/client/read/key-read.js',
   'dist/src/features/tables/client/table.js',
-  'dist/src/client/core-stream.js'
+  'dist/src/features/groups/client/member-pool.js',
+  'dist/src/client/partitions/partitioned-writer.js'
 ]
 /** packages that load files from their own folders */
 const WITH_ADDONS = ['classic-level', 'mmap-io']

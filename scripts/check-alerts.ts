@@ -18,7 +18,7 @@ import { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../src/n
 import { createNode } from '../src/api/node/create-node.js'
 import { Prometheus } from './alerts/prometheus.js'
 import { provokeFork, provokeLosses, provokeSlowDisk } from './alerts/provoke.js'
-import type { Node } from '../src/node/node.js'
+import type { Node } from '../src/api/node/create-node.js'
 
 const RULES = fileURLToPath(new URL('../../deploy/grafana/', import.meta.url))
 const WINDOW_SECONDS = 30

@@ -57,7 +57,7 @@ async function keepCompacting ({ peers }: Testnet, data: string, signal: AbortSi
   while (await delay(COMPACT_EVERY_MS, true, { signal }).catch(() => false)) {
     try {
       for (const { name } of await client.listStreams({ signal })) {
-        const stream = /^[^/]*-compacted-[^/]*$/.test(name) ? await client.openPartitioned(name, { signal }) : undefined
+        const stream = /^[^/]*-compacted-[^/]*$/.test(name) ? await client.openStream(name, { signal }) : undefined
         await (stream?.settings.compact == null ? undefined : stream.compact({ signal }))
       }
     } catch {

@@ -14,8 +14,8 @@ import { run } from '../nemesis/command.js'
 import { Prometheus } from './prometheus.js'
 import type { Client, Stream, Writer } from '../../src/api/surface.js'
 import type { ClusterFile } from '../../src/node/cluster-file.js'
-import type { Node } from '../../src/node/node.js'
 import type { NodeOptions } from '../../src/node/options.js'
+import type { Node } from '../../src/api/node/create-node.js'
 
 const SLOW_SYNC = fileURLToPath(new URL('../../../scripts/alerts/slow-sync.c', import.meta.url))
 const GIB = 2 ** 30

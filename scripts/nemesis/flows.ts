@@ -92,7 +92,7 @@ class Flows implements Workload {
     const places = await Promise.all(
       FLOW_PIPELINES.map(async name => (await (await this.#client.openStream(name)).pipeline(name).info()).upTo)
     )
-    if (lagBlocks === 0 && places.every(upTo => upTo >= end)) {
+    if (lagBlocks === 0 && places.every(upTo => Number(upTo) >= end)) {
       return undefined
     }
     const pause = paused === '' ? '' : `, which is paused: ${paused}`

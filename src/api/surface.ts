@@ -1,4 +1,4 @@
-/** What a user calls. Knows nodes by the port in `ports.ts` only: neither libp2p nor files. */
+/** What a user calls, in every build. It knows nodes only through `client/ports.ts`: neither libp2p nor files. */
 import '../base/polyfill.js'
 
 export { AckedFrame } from '../client/write/acked-frame.js'
@@ -9,7 +9,6 @@ export type { ReadBatch } from '../client/read/survivor-batch.js'
 export type { CompactOptions } from '../client/options.js'
 export type { CompactionState } from '../client/partition.js'
 export type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
-export { Client } from '../client/core-client.js'
 export { ClusterArchive } from '../features/archive/client/cluster-archive.js'
 export type {
   ArchiveNodeStatus,
@@ -19,9 +18,7 @@ export type {
   StreamArchivingOptions
 } from '../features/archive/client/cluster-archive.js'
 export type { DamagedObject, StreamArchiveReport } from '../features/archive/protocol/archive.pb.js'
-export { Cluster } from '../client/admin/cluster.js'
 export { Delivery } from '../features/groups/client/delivery.js'
-export { Group } from '../features/groups/client/partition-group.js'
 export type { Transaction, TransactionAppendOptions } from '../features/transactions/client/transaction.js'
 export type { TransactionResult, Transactions } from '../features/transactions/client/transactions.js'
 export type { TransactionReport } from '../features/transactions/protocol/transaction.pb.js'
@@ -34,35 +31,9 @@ export type {
   QuotaOptions,
   RevokeOptions
 } from '../client/admin/access.js'
-export type {
-  PartitionedGroup,
-  PartitionedGroupOptions,
-  PartitionedGroupReport
-} from '../features/groups/client/group.js'
-export type {
-  PairReport,
-  PartitionedPipelineHandle,
-  PartitionedPipeOptions,
-  VerifyPairsOptions
-} from '../features/pipelines/client/partitioned-pipeline.js'
-export type { PartitionedRead, PartitionedReadOptions } from '../client/partitions/partitioned-reader.js'
-export { PartitionedStream } from '../client/core-stream.js'
-export type {
-  PartitionedAppendOptions,
-  PartitionedInfo,
-  PartitionedSettings,
-  PartitionedTail,
-  PartitionedTrimOptions
-} from '../client/core-stream.js'
-export type {
-  PartitionedAppendResult,
-  PartitionedWriter,
-  PartitionedWriterOptions,
-  RouteOptions
-} from '../client/partitions/partitioned-writer.js'
+export type { RouteOptions } from '../client/partitions/partitioned-writer.js'
 export { partitionOfKey } from '../client/partitions/partitioner.js'
 export type { Position } from '../client/partitions/position.js'
-export { Stream } from '../client/partition.js'
 export { Table } from '../features/tables/client/table.js'
 export type { ProvenRecord, TableData } from '../features/tables/client/table.js'
 export type {
@@ -74,12 +45,10 @@ export type {
 } from '../features/tables/client/table-options.js'
 export type { TableView } from '../features/tables/client/table-view.js'
 export type { TableChange, TableKey } from '../features/tables/client/table-watch.js'
-export { StreamErasures } from '../client/admin/erasures.js'
 export type { EraseOptions, ErasureProgress, ErasureReport, GoneOptions } from '../client/admin/erasures.js'
 export { toLines, toRecords } from '../client/read/transforms.js'
 export type { CutOptions, LineOptions } from '../client/read/transforms.js'
 export { blockBytesMax } from '../client/write/frame-size.js'
-export { Writer } from '../client/write/writer.js'
 export type { AppendResult } from '../client/write/acked-frame.js'
 export { json } from '../client/write/block-data.js'
 export type { BlockData, RecordData } from '../client/write/block-data.js'
@@ -103,7 +72,6 @@ export type {
   CreateStreamOptions,
   InfoOptions,
   OpenStreamOptions,
-  PartitionedStreamSettings,
   RecoverOptions,
   RemoveStreamOptions,
   RetentionOptions,
@@ -122,13 +90,9 @@ export type {
   GroupOptions,
   GroupUpdate
 } from '../features/groups/client/group-options.js'
-export { PipelineHandle } from '../features/pipelines/client/pipeline-handle.js'
-export type { PipelineReport, VerifyPipelineOptions } from '../features/pipelines/client/pipeline-handle.js'
+export type { PipelineReport } from '../features/pipelines/client/pipeline-handle.js'
 export type { LineageReport } from '../features/pipelines/client/lineage.js'
-export type { PipedStream } from '../features/pipelines/client/streams.js'
 export type { MapBlock } from '../features/pipelines/client/copied-data.js'
-export type { PipeOptions } from '../features/pipelines/client/pipeline.js'
-export type { PipelinePlace } from '../features/pipelines/client/checkpoint.js'
 export type { DeadLetter, GroupLag, GroupMember, GroupReport } from '../features/groups/protocol/service.js'
 export type { NackOptions } from '../features/groups/client/delivery.js'
 export type { NodeConnector } from '../client/ports.js'
@@ -145,7 +109,26 @@ export type {
   VerifyOptions,
   VerifyProgress
 } from '../client/read/read-options.js'
-export type { StreamInfo } from '../client/partition.js'
 export type { Tail } from '../client/read/stream-reads.js'
 export type { VerifiedSurvivors, VerifyResult } from '../client/read/verify.js'
 export type { AppendOptions, FlushOptions, WriterOptions } from '../client/write/write-options.js'
+export { Client, Cluster } from './client.js'
+export { Stream } from './stream.js'
+export { StreamWriter as Writer } from '../client/partitions/partitioned-writer.js'
+export { StreamErasures } from '../client/partitions/stream-erasures.js'
+export { Group } from '../features/groups/client/group.js'
+export { PipelineHandle } from '../features/pipelines/client/partitioned-pipeline.js'
+export type { StreamAppendOptions, StreamInfo } from '../client/core-stream.js'
+export type { PartitionInfo } from '../client/partition.js'
+export type { Read } from '../client/partitions/partitioned-reader.js'
+export type { StreamAppendResult } from '../client/partitions/partitioned-writer.js'
+export type { StreamHandle } from '../client/partitions/partitions.js'
+export type { ExactPosition } from '../client/partitions/position.js'
+export type { StreamErasure } from '../client/partitions/stream-erasures.js'
+export type { GroupInfo } from '../features/groups/client/group.js'
+export type {
+  PairReport,
+  PipelineInfo,
+  PipeOptions,
+  VerifyPipelineOptions
+} from '../features/pipelines/client/partitioned-pipeline.js'

@@ -363,7 +363,9 @@ export class PartitionsChangedError extends CatenaryError {
     fields: { stream: 'text', partitions: 'number' }
   }
   constructor (readonly stream: string, readonly partitions: number) {
-    super(`Stream ${stream} now has ${partitions} partitions. Open it again with openPartitioned`)
+    super(
+      `Stream ${stream} now has ${partitions} partitions, so a height or a token belongs to one of them. Select it with stream.partitions`
+    )
   }
 }
 
@@ -706,22 +708,6 @@ export class ErasureDueError extends CatenaryError {
   }
   constructor (readonly erasure: number) {
     super(`Erasure ${erasure} can no longer be canceled: it is due, and nodes are destroying the data`)
-  }
-}
-
-/** A stream with several partitions was used where only one stream can be. */
-export class HasPartitionsError extends CatenaryError {
-  static override readonly declares: Declaration = {
-    name: 'HasPartitionsError',
-    wireCode: 98,
-    fields: { stream: 'text', partitions: 'number' }
-  }
-  constructor (readonly stream: string, readonly partitions: number) {
-    super(
-      `Stream ${stream} has ${partitions} partitions. Open it with openPartitioned, or name one of them, from ${stream}/0 to ${stream}/${
-        partitions - 1
-      }`
-    )
   }
 }
 

@@ -4,8 +4,9 @@ import { CatenaryError } from '../base/errors.js'
 import { kindOf } from '../chain/index.js'
 import { formatSize, formatTime } from './sizes.js'
 import { makeTable } from './table.js'
-import type { Client, NodeReport, PartitionedStream } from '../api/surface.js'
+import type { Client, NodeReport } from '../api/surface.js'
 import type { Output, Terminal } from './terminal.js'
+import type { Stream } from '../api/surface.js'
 
 type StreamSummary = Awaited<ReturnType<Client['listStreams']>>[number]
 
@@ -63,7 +64,7 @@ export async function listStreams (client: Client, all: boolean, terminal: Termi
 /** Describes the partitions of a stream, in order. */
 export async function listPartitions (
   client: Client,
-  whole: PartitionedStream,
+  whole: Stream,
   signal: AbortSignal
 ): Promise<Listed[]> {
   const numbers = new Map(whole.partitions.map(({ id }, partition) => [id, partition]))

@@ -11,13 +11,11 @@ import {
   kindOf,
   parseToken,
   partitionCountOf,
-  streamIdOf,
-  wholeNameOf
+  streamIdOf
 } from '../chain/index.js'
 import {
   BlockNotFoundError,
   BusyError,
-  HasPartitionsError,
   InvalidArgumentError,
   NotAllowedError,
   ProtocolError,
@@ -27,7 +25,7 @@ import {
 import { shown } from '../base/options.js'
 import { ClusterAccess } from './admin/access.js'
 import { CatalogClient } from './admin/catalog-client.js'
-import { Cluster } from './admin/cluster.js'
+import { CoreCluster } from './admin/cluster.js'
 import { NodeReports } from './admin/node-reports.js'
 import { Recoverer } from './admin/recover.js'
 import { Calls } from './calls.js'
@@ -44,14 +42,14 @@ import {
   resolveSettings,
   SCRUB_OPTIONS
 } from './options.js'
-import { PartitionedStream } from './core-stream.js'
 import { ProvenSegments } from './read/proven-segments.js'
 import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
 import { Reader } from './read/reader.js'
 import { Sessions } from './write/sessions.js'
-import { Stream } from './partition.js'
-import { Transactions } from '../features/transactions/client/transactions.js'
+import { Partition } from './partition.js'
 import { LISTED_MAX } from '../chain/pb/options.pb.js'
+import { CoreStream } from './core-stream.js'
+import { Partitions } from './partitions/partitions.js'
 import type { SegmentId, Settings, StreamId } from '../chain/index.js'
 import type { ListPage, RemovedStream, StreamCreated, StreamSummary } from '../protocols/admin/service.js'
 import type { LookupAnswer, LookupKey, PeerAddresses } from '../protocols/directory/service.js'
@@ -59,8 +57,6 @@ import type { NodeReport, ScrubReport } from './admin/node-reports.js'
 import type { RecoveredStream } from './admin/recover.js'
 import type { StreamBlock } from './read/block.js'
 import type { FetchBlockOptions } from './read/read-options.js'
-import type { Transaction } from '../features/transactions/client/transaction.js'
-import type { TransactionResult } from '../features/transactions/client/transactions.js'
 import type { Trust } from './validators.js'
 import type { CloseOptions } from './closing.js'
 import type { ClientContext } from './client-context.js'
@@ -70,13 +66,13 @@ import type {
   CreateStreamOptions,
   InternalOptions,
   OpenStreamOptions,
-  PartitionedStreamSettings,
   RecoverOptions,
   RemoveStreamOptions,
   ScrubOptions,
   StreamSettings
 } from './options.js'
 import type { NodeConnector } from './ports.js'
+import type { StreamLookups } from './core-stream.js'
 
 /**
  * most streams that are looked up concurrently. The others wait before their request's time limit begins: otherwise
@@ -87,25 +83,23 @@ export const OPENING_MAX = 64
 /** default limit for pending writes when a client is closed, in ms */
 const CLOSE_TIMEOUT_MS = 5000
 
-/** A client of a cluster. It reaches the network only through its connector. */
-export class Client {
+/** A client of a cluster, without any feature. It reaches the network only through its connector. */
+export class CoreClient<S extends CoreStream = CoreStream> {
   readonly #context: ClientContext
   readonly #sessions: Sessions
   readonly #opening = new PQueue({ concurrency: OPENING_MAX })
-  /** handles that stand for a whole stream, and fail if it gets more partitions */
-  readonly #streams = new Map<StreamId, Stream>()
-  readonly #partitions = new Map<StreamId, Stream>()
-  readonly #partitioned = new Map<StreamId, PartitionedStream>()
+  readonly #partitions = new Map<StreamId, Partition>()
+  /** the handles of whole streams by their ids, and those of single partitions by these */
+  readonly #handles = new Map<StreamId | Partition, S>()
   readonly #reports: NodeReports
   readonly #catalog: CatalogClient
   readonly #names: ConfirmedNames
   /** aborted when closing has used up its time */
   readonly #hurry = new AbortController()
   /** the cluster's nodes, for operators */
-  readonly cluster: Cluster
+  readonly cluster: CoreCluster
   /** the cluster's permissions */
   readonly access: ClusterAccess
-  #transactions: Transactions | undefined
   #closing: Promise<void> | undefined
 
   /** Takes over the connector and closes it in `close`. */
@@ -124,7 +118,7 @@ export class Client {
     this.#reports = new NodeReports(context)
     this.#catalog = new CatalogClient(context)
     this.#names = new ConfirmedNames(context, this.#catalog)
-    this.cluster = new Cluster(context, this.#reports, this.#catalog)
+    this.cluster = new CoreCluster(context, this.#reports, this.#catalog)
     this.access = new ClusterAccess(context, this.#catalog)
   }
 
@@ -145,24 +139,26 @@ export class Client {
 
   /**
    * Creates a stream; resolves when a majority of its first segment's shards is open. If a node fails, another one is
-   * tried with the same nonce, so that the stream is created once. With the setting `partitions`, it resolves with a
-   * {@link PartitionedStream}.
+   * tried with the same nonce, so that the stream is created once.
    *
    * @throws {StreamExistsError} if another stream has the name, unless `ifExists` is `open`
    * @throws {InvalidArgumentError} naming the setting that is out of range, or if the name could be mistaken for an id;
    * with `ifExists`, if the existing stream has a different content type
    */
-  async createStream (
+  async createStream (name: string, settings: StreamSettings = {}, options: CreateStreamOptions = {}): Promise<S> {
+    return this.#wholeOf(await this.#createAll(name, settings, options), this.#context.options.trust)
+  }
+
+  /** Like `createStream`, and returns the first partition. @internal */
+  async createPartition (
     name: string,
-    settings: PartitionedStreamSettings,
-    options?: CreateStreamOptions
-  ): Promise<PartitionedStream>
-  async createStream (name: string, settings?: StreamSettings, options?: CreateStreamOptions): Promise<Stream>
-  async createStream (
-    name: string,
-    settings: Partial<PartitionedStreamSettings> = {},
+    settings: StreamSettings = {},
     options: CreateStreamOptions = {}
-  ): Promise<Stream | PartitionedStream> {
+  ): Promise<Partition> {
+    return (await this.#createAll(name, settings, options))[0]!
+  }
+
+  async #createAll (name: string, settings: StreamSettings, options: CreateStreamOptions): Promise<Partition[]> {
     const resolved = resolveSettings(name, settings, this.peerId)
     const { ifExists, signal } = CALL_OPTIONS.createStream.of(options)
     if (isHashId(name)) {
@@ -173,30 +169,18 @@ export class Client {
     }
 
     try {
-      const { stream, genesisBytes, laterGeneses = [] } = await this.#create(resolved, signal)
-      const first = decodeGenesis(genesisBytes).descriptor.settings
-      if (settings.partitions == null) {
-        return this.#open(stream, first, genesisBytes, true)
-      }
-      const { writers, readers, admins } = first
-      const all = [genesisBytes, ...laterGeneses].map(bytes =>
-        this.#open(
-          streamIdOf(bytes),
-          { ...decodeGenesis(bytes).descriptor.settings, writers, readers, admins },
-          bytes,
-          false
-        )
+      const { genesisBytes, laterGeneses = [] } = await this.#create(resolved, signal)
+      const { writers, readers, admins } = decodeGenesis(genesisBytes).descriptor.settings
+      return [genesisBytes, ...laterGeneses].map(bytes =>
+        this.#open(streamIdOf(bytes), { ...decodeGenesis(bytes).descriptor.settings, writers, readers, admins }, bytes)
       )
-      return this.#partitioned.get(stream) ?? this.#join(all, this.#context.options.trust)
     } catch (err) {
       if (ifExists !== 'open' || !(err instanceof StreamExistsError)) {
         throw err
       }
     }
-    const existing = settings.partitions == null
-      ? await this.openStream(name, { signal })
-      : await this.openPartitioned(name, { signal })
-    const { content = 'bytes' } = existing.settings
+    const existing = await this.#openAll(name, this.#context.options.trust, signal)
+    const { content = 'bytes' } = existing[0]!.settings
     if (content !== resolved.content) {
       throw new InvalidArgumentError(
         `createStream: the existing stream ${name} has content ${content}, not ${resolved.content}, and that can't change`
@@ -211,23 +195,9 @@ export class Client {
     return this.#context
   }
 
-  /**
-   * Writes to several streams, and acknowledges a group's blocks, completely or not at all. `work` collects that, and
-   * nothing is sent if it throws. Resolves when all records can be read. A reader may see those of one stream a moment
-   * before those of another.
-   *
-   * @throws {LeaseLostError} if another transaction or member has acknowledged one of the blocks
-   * @throws {StreamLockedError} {@link NotAllowedError} {@link TooLargeError} {@link BusyError} {@link QuotaError}:
-   * nothing was written
-   * @throws {DeadlineError} if the outcome is unknown: all of it may be written, also later
-   */
-  async transaction (work: (tx: Transaction) => unknown, options?: CallOptions): Promise<TransactionResult> {
-    return await this.transactions.commit(work, options)
-  }
-
-  /** the cluster's unfinished transactions */
-  get transactions (): Transactions {
-    return this.#transactions ??= new Transactions(this.#context, async options => await this.listStreams(options))
+  /** what the administration of features needs @internal */
+  get admin (): readonly [ClientContext, NodeReports, CatalogClient] {
+    return [this.#context, this.#reports, this.#catalog]
   }
 
   /** peer ids of the option `trustKeys` @internal */
@@ -250,7 +220,7 @@ export class Client {
    * key isn't a recovery key of the segment, archived segments would be cut off, or this machine's clock is wrong
    * @throws {StreamNotFoundError} {@link NotAllowedError} {@link NoRoomError}
    */
-  async recoverStream (nameOrId: string, options: RecoverOptions = {}): Promise<RecoveredStream> {
+  async recoverStream (nameOrId: string, options: RecoverOptions = {}): Promise<RecoveredStream<S>> {
     const { acceptLoss, recoveryKey: signer, skip, signal } = RECOVER_OPTIONS.of(options)
     if (typeof nameOrId !== 'string' || !isStreamName(nameOrId)) {
       throw new InvalidArgumentError(`recoverStream: expected the name or id of a stream, got ${shown(nameOrId)}`)
@@ -268,11 +238,11 @@ export class Client {
         )
       }
       const { recovery, isNew } = await this.recoverer.recover(nameOrId, { acceptLoss, signer, skip }, signal)
-      const stream = await this.openStream(recovery.stream, { signal })
+      const stream = await this.openPartition(recovery.stream, { signal })
       // it waits for the new segment's master
       await stream.heightOf('end', { signal })
 
-      return { stream, recovery, isNew, missing: await this.recoverer.missing(stream, signal) }
+      return { stream: this.#handleOf(stream), recovery, isNew, missing: await this.recoverer.missing(stream, signal) }
     })
   }
 
@@ -327,93 +297,110 @@ export class Client {
   }
 
   /**
-   * Opens a stream by its name or its id; returns the same handle each time. If the stream gets more partitions, the
-   * handle fails with a `PartitionsChangedError`. The name `orders/3`, or the id of a partition, opens that partition,
-   * and `orders/0` the first one.
+   * Opens a stream by its name or its id; returns the same handle each time. The name `orders/3`, or the id of a later
+   * partition, opens only that partition, and `orders/0` only the first one.
    *
-   * @throws {HasPartitionsError} for the name of a stream with several partitions: use `openPartitioned`
    * @throws {StreamNotFoundError} {@link StreamUnavailableError}
    * @throws {UnconfirmedError} if no majority of the catalog's shards confirms which stream the name means
    */
-  async openStream (nameOrId: string, options: OpenStreamOptions = {}): Promise<Stream> {
+  async openStream (nameOrId: string, options: OpenStreamOptions = {}): Promise<S> {
     const { trust = this.#context.options.trust, signal } = CALL_OPTIONS.openStream.of(options)
+    const all = await this.#openAll(nameOrId, trust, signal)
+    const first = all[0]!
+    if (first.settings.partition != null || (nameOrId !== first.name && nameOrId !== first.id)) {
+      return this.#singleOf(first)
+    }
+    const whole = this.#wholeOf(all, trust)
+    if (whole.parts.count < Math.max(all.length, partitionCountOf(first.settings))) {
+      await whole.refresh({ signal })
+    }
 
-    return this.#openStream(nameOrId, trust, signal)
+    return whole
   }
 
-  async #openStream (nameOrId: string, trust: Trust, signal: AbortSignal | undefined): Promise<Stream> {
+  /** Opens one partition: by the name or id of a whole stream, its first one. @internal */
+  async openPartition (nameOrId: string, options: OpenStreamOptions = {}): Promise<Partition> {
+    const { trust = this.#context.options.trust, signal } = CALL_OPTIONS.openStream.of(options)
+
+    return (await this.#openAll(nameOrId, trust, signal, 1))[0]!
+  }
+
+  /** Opens the first `most` partitions that a name means. An id means one. */
+  async #openAll (
+    nameOrId: string,
+    trust: Trust,
+    signal: AbortSignal | undefined,
+    most?: number
+  ): Promise<Partition[]> {
     // nodes accept requests of up to 1 KiB here: a longer one would cost the client its connection
     if (typeof nameOrId !== 'string' || !isStreamName(nameOrId)) {
       throw new InvalidArgumentError(`openStream: expected the name or id of a stream, got ${shown(nameOrId)}`)
     }
 
-    return this.#ask(
-      signal,
-      () => this.#context.metadata.unavailable(nameOrId),
-      async signal => this.#openBy(isHashId(nameOrId) ? { stream: nameOrId } : { name: nameOrId }, signal, trust)
+    return this.#ask(signal, () => this.#context.metadata.unavailable(nameOrId), async signal => {
+      const key = isHashId(nameOrId) ? { stream: nameOrId } : { name: nameOrId }
+      const { partition, others } = await this.#openBy(key, signal, trust)
+
+      return [partition, ...await this.#openPartitions(others.slice(0, most == null ? undefined : most - 1), signal)]
+    })
+  }
+
+  /** Creates the kind of handle that this client returns. @internal */
+  protected makeStream (parts: Partitions, lookups: StreamLookups): S {
+    return new CoreStream(parts, lookups) as S
+  }
+
+  #wholeOf (all: readonly Partition[], trust: Trust): S {
+    const first = all[0]!
+
+    return this.#handles.get(first.id) ?? this.#keep(
+      first.id,
+      new Partitions(
+        this.#context,
+        all,
+        async (known, least, signal) => this.#openAdded(first, { known, least, trust }, signal)
+      )
     )
   }
 
-  /**
-   * Opens a stream with all its partitions, of which it may have only one; returns the same handle each time.
-   *
-   * @param nameOrId - its name, or the id of its partition 0
-   * @throws as `openStream` does; {@link InvalidArgumentError} for a single partition of a stream
-   */
-  async openPartitioned (nameOrId: string, options: OpenStreamOptions = {}): Promise<PartitionedStream> {
-    const { trust = this.#context.options.trust, signal } = CALL_OPTIONS.openPartitioned.of(options)
-    if (typeof nameOrId !== 'string' || !isStreamName(nameOrId)) {
-      throw new InvalidArgumentError(`openPartitioned: expected the name or id of a stream, got ${shown(nameOrId)}`)
-    }
-    const { metadata } = this.#context
-    const all = await this.#ask(signal, () => metadata.unavailable(nameOrId), async signal => {
-      const name = isHashId(nameOrId) ? (await this.#openBy({ stream: nameOrId }, signal)).name : nameOrId
-      const ids = await this.#idsOf(name, await metadata.lookup({ key: { name }, limit: 1 }, signal), trust, signal)
-      if (isHashId(nameOrId) && ids[0] !== nameOrId) {
-        throw new StreamNotFoundError(nameOrId)
-      }
-      return await this.#openPartitions(ids, signal)
-    })
-    const { id, name, settings } = all[0]!
-    if (settings.partition != null || (nameOrId !== name && nameOrId !== id)) {
-      throw new InvalidArgumentError(
-        `openPartitioned: ${nameOrId} is one partition of ${wholeNameOf(settings)}. Open that stream, or use openStream`
-      )
-    }
-
-    const known = this.#partitioned.get(id)
-    if (known != null) {
-      if (known.partitions.length < all.length) {
-        await known.refresh({ signal })
-      }
-      return known
-    }
-
-    return this.#join(all, trust)
+  #singleOf (partition: Partition): S {
+    return this.#handles.get(partition) ?? this.#keep(partition, new Partitions(this.#context, [partition]))
   }
 
-  /** Creates the handle for a stream with these partitions. */
-  #join (all: readonly Stream[], trust: Trust): PartitionedStream {
-    const handle = new PartitionedStream(this.#context, all, {
-      openAdded: async (known, least, signal) => this.#openAdded(all[0]!, { known, least, trust }, signal),
-      streamOf: async (token, signal) => (await this.openStreamOf(token, { signal })).id
+  /** Returns the handle of the whole stream if this is its only partition. */
+  #handleOf (partition: Partition): S {
+    return partitionCountOf(partition.settings) === 1
+      ? this.#wholeOf([partition], this.#context.options.trust)
+      : this.#singleOf(partition)
+  }
+
+  #keep (key: StreamId | Partition, parts: Partitions): S {
+    const handle = this.makeStream(parts, {
+      handleOf: partition => this.#singleOf(partition),
+      partitionOf: async (token, signal) => (await this.openStreamOf(token, { signal })).id
     })
-    this.#partitioned.set(handle.id, handle)
+    this.#handles.set(key, handle)
 
     return handle
   }
 
   /** Opens the partitions of a stream after the `known` ones. Retries until a node reports at least `least` in all. */
   async #openAdded (
-    { id, name }: Stream,
+    { id, name, settings }: Partition,
     { known, least, trust }: { readonly known: number, readonly least: number, readonly trust: Trust },
     signal: AbortSignal
-  ): Promise<Stream[]> {
+  ): Promise<Partition[]> {
     const { metadata } = this.#context
 
     return this.#ask(signal, () => metadata.unavailable(id), async signal => {
-      const found = await metadata.lookup({ key: { name }, limit: 1 }, signal)
-      if (found.stream === id && Math.max(least, found.partitions?.length ?? 1) <= known) {
+      // a single partition that has lost its name explains that itself, when it is called
+      const isAlone = Math.max(least, known, partitionCountOf(settings)) === 1
+      const found = await metadata.lookup({ key: { name }, limit: 1 }, signal).catch((err: unknown) => {
+        if (!isAlone || !(err instanceof StreamNotFoundError)) {
+          throw err
+        }
+      })
+      if (found == null || (found.stream === id ? Math.max(least, found.partitions?.length ?? 1) <= known : isAlone)) {
         return []
       }
       const ids = await this.#idsOf(name, found, trust, signal, least)
@@ -427,8 +414,8 @@ export class Client {
     })
   }
 
-  async #openPartitions (ids: readonly StreamId[], signal: AbortSignal): Promise<Stream[]> {
-    return await Promise.all(ids.map(async stream => this.#openBy({ stream }, signal, undefined, true)))
+  async #openPartitions (ids: readonly StreamId[], signal: AbortSignal): Promise<Partition[]> {
+    return await Promise.all(ids.map(async stream => (await this.#openBy({ stream }, signal)).partition))
   }
 
   /** Returns the ids of the partitions that a name means, given one node's answer. */
@@ -507,14 +494,13 @@ export class Client {
   }
 
   /**
-   * Restores a removed stream with its name, its partitions and its groups. To read or write one with several
-   * partitions, open it with `openPartitioned`.
+   * Restores a removed stream with its name, its partitions and its groups.
    *
    * @param nameOrId - the id, if several removed streams had the same name
    * @throws {StreamNotFoundError} if it can't be restored; {@link StreamExistsError} if another stream has its name
    * now; {@link NotAllowedError}
    */
-  async restoreStream (nameOrId: string, options: CallOptions = {}): Promise<Stream> {
+  async restoreStream (nameOrId: string, options: CallOptions = {}): Promise<S> {
     const { signal } = CALL_OPTIONS.restoreStream.of(options)
     if (typeof nameOrId !== 'string' || nameOrId === '') {
       throw new InvalidArgumentError(`restoreStream: expected the name or id of a stream, got ${shown(nameOrId)}`)
@@ -525,27 +511,23 @@ export class Client {
       signal
     )
 
-    return this.openStream(nameOrId, { signal }).catch(async (err: unknown) => {
-      if (!(err instanceof HasPartitionsError)) {
-        throw err
-      }
-      const { id, settings, genesis } = await this.openStream(`${nameOrId}/0`, { signal })
-      return this.#open(id, settings, genesis, true)
-    })
+    return await this.openStream(nameOrId, { signal })
   }
 
   /**
-   * Opens the stream that contains, or did contain, the block with this token. @throws {BlockNotFoundError} {@link
-   * StreamUnavailableError}
+   * Opens the stream that contains, or did contain, the block with this token; if it has several partitions, only that
+   * of the block.
+   *
+   * @throws {BlockNotFoundError} {@link StreamUnavailableError}
    */
-  async openStreamOf (token: string, options: CallOptions = {}): Promise<Stream> {
+  async openStreamOf (token: string, options: CallOptions = {}): Promise<S> {
     const { signal } = CALL_OPTIONS.openStream.of(options)
     parseToken(token)
 
     return this.#ask(
       signal,
       () => this.#context.metadata.unavailable(token),
-      async signal => this.#openOf(token, signal)
+      async signal => this.#handleOf(await this.#openOf(token, signal))
     )
   }
 
@@ -564,10 +546,13 @@ export class Client {
     })
   }
 
-  async #openOf (token: string, signal: AbortSignal, trust?: Trust): Promise<Stream> {
-    return await this.#openBy({ segment: token.slice(0, token.indexOf('.')) }, signal, trust).catch((err: unknown) => {
-      throw err instanceof StreamNotFoundError ? new BlockNotFoundError(token) : err
-    })
+  async #openOf (token: string, signal: AbortSignal, trust?: Trust): Promise<Partition> {
+    return await this.#openBy({ segment: token.slice(0, token.indexOf('.')) }, signal, trust).then(
+      ({ partition }) => partition,
+      (err: unknown) => {
+        throw err instanceof StreamNotFoundError ? new BlockNotFoundError(token) : err
+      }
+    )
   }
 
   /**
@@ -627,7 +612,7 @@ export class Client {
     try {
       const [, ...results] = await Promise.allSettled([
         ended,
-        ...[...this.#streams.values(), ...this.#partitions.values(), ...this.#partitioned.values()].map(
+        ...[...this.#handles.values(), ...this.#partitions.values()].map(
           async stream => stream.close({ signal })
         )
       ])
@@ -655,13 +640,12 @@ export class Client {
     return this.#context.calls.run(signal, async signal => this.#context.router.complete(signal, makeError, work))
   }
 
-  /** @param asPartition - the handle continues when the stream gets more partitions, also if it has only one now */
+  /** Opens the partition that a key means. The name of a whole stream also gives the ids of the others. */
   async #openBy (
     key: LookupKey,
     signal: AbortSignal,
-    trust = this.#context.options.trust,
-    asPartition = false
-  ): Promise<Stream> {
+    trust = this.#context.options.trust
+  ): Promise<{ readonly partition: Partition, readonly others: readonly StreamId[] }> {
     const { metadata } = this.#context
     // the queue would add a listener to the signal for each of many partitions
     const opening = this.#opening.add(async () => {
@@ -672,13 +656,13 @@ export class Client {
         }
       })
       const [stream = found.stream, ...others] = 'name' in key ? await this.#idsOf(key.name, found, trust, signal) : []
-      if ('name' in key && others.length > 0) {
-        throw new HasPartitionsError(key.name, others.length + 1)
-      }
 
-      return stream === found.stream ? found : await metadata.lookup({ key: { stream }, limit: 1 }, signal)
+      return {
+        others,
+        answer: stream === found.stream ? found : await metadata.lookup({ key: { stream }, limit: 1 }, signal)
+      }
     })
-    const answer = await unlessAborted(opening, signal)
+    const { answer, others } = await unlessAborted(opening, signal)
     const { stream } = answer
 
     const offered = answer.genesisBytes
@@ -689,11 +673,7 @@ export class Client {
     const settings = currentSettingsOf(await metadata.described(answer, signal)) ??
       (genesisBytes == null ? await this.#settingsOf(stream, signal) : decodeGenesis(genesisBytes).descriptor.settings)
 
-    const isWhole = 'name' in key
-      ? key.name === settings.name && settings.partition == null
-      : !asPartition && partitionCountOf(settings) === 1
-
-    return this.#open(stream, settings, genesisBytes, isWhole)
+    return { partition: this.#open(stream, settings, genesisBytes), others }
   }
 
   /** Checks a node's answer. A segment's id is the hash of the genesis, or of a seal, which names the stream. */
@@ -724,22 +704,17 @@ export class Client {
     return reader.verifier.descriptor.settings
   }
 
-  #open (stream: StreamId, settings: Settings, genesisBytes: Uint8Array | undefined, isWhole: boolean): Stream {
-    const { connector } = this.#context
-    // a node works on single partitions
-    const isFenced = isWhole && !connector.isLocal(connector.peerId)
-    const handles = isFenced ? this.#streams : this.#partitions
-    const known = handles.get(stream)
+  #open (stream: StreamId, settings: Settings, genesisBytes: Uint8Array | undefined): Partition {
+    const known = this.#partitions.get(stream)
     if (known != null) {
       known.renew(settings)
       return known
     }
 
-    const handle = new Stream({
+    const handle = new Partition({
       ...this.#context,
       stream,
       genesisBytes,
-      partitions: isFenced ? 1 : undefined,
       sessions: this.#sessions,
       command: async (order, signal) => {
         await this.#catalog.command(order, signal)
@@ -747,7 +722,7 @@ export class Client {
       submit: async (order, signal, options) => this.#catalog.command(order, signal, options),
       streams: this
     }, settings)
-    handles.set(stream, handle)
+    this.#partitions.set(stream, handle)
 
     return handle
   }

@@ -1,156 +1,170 @@
-import { unlessAborted } from '../base/abort.js'
-import { BlockNotFoundError, InvalidArgumentError } from '../base/errors.js'
-import { abortSignal, listOf, Options, shown, whole } from '../base/options.js'
-import { PARTITIONS_MAX, parseToken, pipelineStreamName, wholePipelineName } from '../chain/index.js'
+import { InvalidArgumentError, BlockNotFoundError } from '../base/errors.js'
+import { abortSignal, listOf, Options, whole } from '../base/options.js'
+import { ownNameOf, PARTITIONS_MAX, parseToken, partitionCountOf, wholeNameOf } from '../chain/index.js'
 import { closeLimit } from './closing.js'
-import { CALL_OPTIONS, resolveChange } from './options.js'
-import { FETCH_BLOCK_OPTIONS, TAIL_OPTIONS } from './read/read-options.js'
-import { createTimeoutMs } from './routing/router.js'
+import { CALL_OPTIONS, resolveChange, signalOf } from './options.js'
 import { appendingOptions } from './partition.js'
-import { Table } from '../features/tables/client/table.js'
-import { blockToErase, recordKey } from './validators.js'
-import { bytesFor } from './write/block-data.js'
-import { APPEND_OPTIONS, checkProvable } from './write/write-options.js'
-import { PartitionedGroup } from '../features/groups/client/group.js'
-import { PartitionedPipeline, PartitionedPipelineHandle } from '../features/pipelines/client/partitioned-pipeline.js'
-import { PartitionedReader } from './partitions/partitioned-reader.js'
-import { PartitionedWriter, partitionNumber } from './partitions/partitioned-writer.js'
+import { StreamReader } from './partitions/partitioned-reader.js'
+import { StreamWriter } from './partitions/partitioned-writer.js'
 import { partitionOfKey, partitionOfRecord } from './partitions/partitioner.js'
-import { Partitions } from './partitions/partitions.js'
-import { formatHeights, needsPartition, position } from './partitions/position.js'
-import type { Proof, Settings, StreamId } from '../chain/index.js'
-import type { Erasure } from '../protocols/admin/service.js'
+import { isHeights, needsPartition, position } from './partitions/position.js'
+import { StreamErasures } from './partitions/stream-erasures.js'
+import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
+import { sumOfResults } from './read/verify.js'
+import { createTimeoutMs } from './routing/router.js'
+import { blockToErase, recordKey } from './validators.js'
+import { Appender } from './write/appender.js'
+import { bytesFor } from './write/block-data.js'
+import { APPEND_OPTIONS } from './write/write-options.js'
+import { partitionNumber } from './validators.js'
+import type { Height, Proof, Recovery, Settings, StreamId, Timestamp } from '../chain/index.js'
 import type { AddPartitionsRequest } from '../protocols/admin/service.js'
 import type { EraseOptions } from './admin/erasures.js'
-import type { ClientContext } from './client-context.js'
 import type { CloseOptions } from './closing.js'
-import type { CallOptions, ChangeableSettings, InfoOptions, RemoveStreamOptions } from './options.js'
+import type { CallOptions, ChangeableSettings, InfoOptions, RemoveStreamOptions, TrimOptions } from './options.js'
+import type { CompactionState, Partition, PartitionInfo } from './partition.js'
+import type { Read } from './partitions/partitioned-reader.js'
+import type { RouteOptions, StreamAppendResult } from './partitions/partitioned-writer.js'
+import type { Partitions } from './partitions/partitions.js'
+import type { ExactPosition, Position } from './partitions/position.js'
+import type { StreamErasure } from './partitions/stream-erasures.js'
 import type { StreamBlock, VerifiedBatch } from './read/block.js'
-import type { FetchBlockOptions, StreamOptions, TailOptions } from './read/read-options.js'
-import type { Tail } from './read/stream-reads.js'
-import type { VerifyResult } from './read/verify.js'
-import type { Stream, StreamInfo } from './partition.js'
-import type { BlockData } from './write/block-data.js'
-import type { AppendOptions } from './write/write-options.js'
-import type { PartitionedGroupOptions } from '../features/groups/client/group.js'
-import type { PartitionedPipeOptions } from '../features/pipelines/client/partitioned-pipeline.js'
-import type { PartitionedRead, PartitionedReadOptions } from './partitions/partitioned-reader.js'
 import type {
-  PartitionedAppendResult,
-  PartitionedWriterOptions,
-  RouteOptions
-} from './partitions/partitioned-writer.js'
-import type { OpenAdded } from './partitions/partitions.js'
-import type { Position } from './partitions/position.js'
+  FetchBatchOptions,
+  FetchBlockOptions,
+  LongPollOptions,
+  PollOptions,
+  ProveOptions,
+  ReadOptions,
+  StreamOptions,
+  TailOptions,
+  VerifyOptions
+} from './read/read-options.js'
+import type { Tail } from './read/stream-reads.js'
 import type { ReadBatch } from './read/survivor-batch.js'
-import type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
+import type { VerifyResult } from './read/verify.js'
+import type { BlockToErase, From } from './validators.js'
+import type { CheckedAppend } from './write/appender.js'
+import type { BlockData } from './write/block-data.js'
+import type { AppendOptions, WriterOptions } from './write/write-options.js'
 
-/** With `expectTail`, `partition` is required. */
-export interface PartitionedAppendOptions extends AppendOptions, RouteOptions {}
+/** With `expectTail`, a stream with several partitions needs `partition`. */
+export interface StreamAppendOptions extends AppendOptions, RouteOptions {}
 
-export interface PartitionedSettings extends ChangeableSettings {
-  /** number of partitions, up to 1,024. It can only grow */
-  readonly partitions?: number | undefined
-}
-
-export interface PartitionedTrimOptions extends CallOptions {
-  readonly before: Position
-}
-
-export interface PartitionedTail {
-  /** the end of all partitions, at which a read can begin */
-  readonly position: string
-  readonly partitions: readonly Tail[]
-}
-
-export interface PartitionedInfo extends Pick<StreamInfo, 'name' | 'stream' | 'settings'> {
+/** A stream, as the nodes report it. The master, the epoch and the segments are those of its first partition. */
+export interface StreamInfo extends PartitionInfo {
   /** true if all partitions are locked */
   readonly locked: boolean
-  readonly partitions: readonly StreamInfo[]
+  readonly partitions: readonly PartitionInfo[]
 }
 
-/** What a stream with partitions needs from its client. */
-interface Lookups {
-  readonly openAdded: OpenAdded
-  /** returns the id of the stream that has a token's block */
-  readonly streamOf: (token: string, signal: AbortSignal | undefined) => Promise<StreamId>
+/** What a stream needs from its client. @internal */
+export interface StreamLookups {
+  /** returns the handle of one partition */
+  readonly handleOf: (partition: Partition) => CoreStream
+  /** returns the id of the partition that has a token's block */
+  readonly partitionOf: (token: string, signal: AbortSignal | undefined) => Promise<StreamId>
 }
 
 const TRIM_OPTIONS = new Options('trim', { before: position.needed, signal: abortSignal })
-const VERIFY_OPTIONS = new Options('verify', { signal: abortSignal })
 const REFRESH_OPTIONS = new Options('refresh', { signal: abortSignal })
 
 /**
- * A stream with all its partitions, of which it may have only one. Records with the same key go to the same partition,
- * and keep their order. Heights, tokens and proofs belong to one partition. Returned by `Client.openPartitioned`.
+ * A stream with all its partitions, or one of them. Records with the same key go to the same partition, and keep their
+ * order. Writers and readers continue when partitions are added.
+ *
+ * Heights, tokens and proofs belong to one partition. So calls such as `poll` and `tail` work while the stream has one,
+ * and on each of `partitions`. Otherwise they throw an {@link InvalidArgumentError}, or a
+ * {@link PartitionsChangedError} if they are the first to notice the added partitions.
  */
-export class PartitionedStream {
-  /** the id of partition 0 */
+export class CoreStream {
+  /** the id of its first partition */
   readonly id: StreamId
   readonly name: string
-  readonly #partitions: Partitions
-  readonly #streamOf: Lookups['streamOf']
-  readonly #writers = new Set<PartitionedWriter>()
-  /** the writer behind `append` */
-  #appending: PartitionedWriter | undefined
+  /** requests to destroy the data of blocks, and what became of them */
+  readonly erasures: StreamErasures
+  /** @internal */
+  readonly parts: Partitions
+  readonly #lookups: StreamLookups
+  readonly #writers = new Set<StreamWriter>()
+  readonly #appender: Appender<StreamWriter, CheckedAppend & RouteOptions, StreamAppendResult>
 
   /** @internal */
-  constructor (context: ClientContext, all: readonly Stream[], { openAdded, streamOf }: Lookups) {
-    const partitions = new Partitions(context, all, openAdded)
-    this.id = partitions.first.id
-    this.name = partitions.first.name
-    this.#partitions = partitions
-    this.#streamOf = streamOf
+  constructor (parts: Partitions, lookups: StreamLookups) {
+    const { first, context: { options } } = parts
+    this.id = first.id
+    this.name = first.name
+    this.parts = parts
+    this.erasures = new StreamErasures(parts)
+    this.#lookups = lookups
+    this.#appender = new Appender(
+      {
+        check: (given?: StreamAppendOptions) => {
+          const { partition, ...rest } = given ?? {}
+          return partition === undefined && !('partition' in Object(given))
+            ? APPEND_OPTIONS.of(given)
+            : { ...APPEND_OPTIONS.of(rest), partition: partitionNumber.check(partition, 'append: partition') }
+        },
+        makeWriter: () => new StreamWriter(parts, appendingOptions(options)),
+        send: async (writer, data, checked) => await writer.add(data, checked),
+        sendIf: async (_, data, checked) => await this.#appendIf(data, checked)
+      },
+      bytesFor(first.settings.content),
+      { clock: options.clock, deadlineMs: options.appendDeadlineMs }
+    )
   }
 
-  /** the partitions that this client knows, as ordinary streams. Reads, writes and `refresh` find added ones */
-  get partitions (): readonly Stream[] {
-    return this.#partitions.all
+  /** the partitions that this client knows, each as a stream of its own. Reads, writes and `refresh` find added ones */
+  get partitions (): readonly this[] {
+    return this.parts.all.map(partition => this.#lookups.handleOf(partition) as this)
   }
 
-  /** the settings of partition 0, as this client last read them */
+  /** the encoded genesis of its first partition, whose hash is the stream's id; undefined if no node has returned it */
+  get genesis (): Uint8Array | undefined {
+    return this.parts.first.genesis
+  }
+
+  /** the settings of its first partition as this client last read them: on opening it, or in `info` or `alter` */
   get settings (): Settings {
-    return this.#partitions.first.settings
+    return this.parts.first.settings
   }
 
   /** Looks for partitions that were added, and returns all. */
-  async refresh (options?: CallOptions): Promise<readonly Stream[]> {
-    return await this.#current(REFRESH_OPTIONS.of(options).signal, async () => this.partitions)
+  async refresh (options?: CallOptions): Promise<readonly this[]> {
+    return await this.parts.current(REFRESH_OPTIONS.of(options).signal, async () => this.partitions)
   }
 
   /**
-   * Appends one block to the partition of its key. Blocks of one partition are written in the order of the calls.
+   * Appends one block to the partition of its key. The blocks of a partition are written in the order of the calls;
+   * calls in the same turn of the event loop share a frame.
    *
-   * @throws as `Stream.append` does; {@link InvalidArgumentError} for `expectTail` without `partition`
+   * @throws {TailMismatchError} if `expectTail` isn't the stream's last data block
+   * @throws {KeyConflictError} if the key's latest record isn't as `ifHeight` or `ifAbsent` expects
+   * @throws {AckTimeoutError} if `ack: 'all'` wasn't reached in time; the block stays in the stream
+   * @throws {DeadlineError} if no acknowledgement arrived in time; the block may have been written
+   * @throws {InvalidArgumentError} if the data can't be written, or an option is invalid
+   * @throws {MalformedRecordError} if the stream contains records, and the data isn't one
+   * @throws {StreamLockedError} {@link NotAllowedError} {@link TooLargeError} {@link StreamUnavailableError}
    */
-  async append (data: BlockData, options?: PartitionedAppendOptions): Promise<PartitionedAppendResult> {
-    const { partition: given, ...rest } = options ?? {}
-    const partition = partitionNumber.check(given, 'append: partition')
-    const { ack, ackTimeoutMs, proof, signal } = checkProvable(APPEND_OPTIONS.of(rest))
-    if ('ifHeight' in rest || rest.ifAbsent === true) {
-      const record = bytesFor(this.settings.content)(data)
-      const chosen = partition ??
-        (this.settings.content === 'records' ? partitionOfRecord(record, this.#partitions.count) : undefined) ?? 0
-      return { ...await this.#partitions.at(chosen).append(record, rest), partition: chosen }
-    }
-    if ('expectTail' in rest) {
-      if (partition == null) {
-        throw needsPartition('append: expectTail')
-      }
-      return { ...await this.#partitions.at(partition).append(data, rest), partition }
-    }
-    this.#partitions.context.calls.checkOpen()
-    signal?.throwIfAborted()
-    if (this.#appending == null || this.#appending.failure != null) {
-      this.#appending = new PartitionedWriter(this.#partitions, appendingOptions(this.#partitions.context.options))
-    }
+  async append (data: BlockData, options?: StreamAppendOptions): Promise<StreamAppendResult> {
+    this.parts.context.calls.checkOpen()
 
-    return await unlessAborted(this.#appending.add(data, { ack, ackTimeoutMs, proof, partition }), signal)
+    return this.#appender.append(data, options)
+  }
+
+  async #appendIf (data: Uint8Array, checked: CheckedAppend & RouteOptions): Promise<StreamAppendResult> {
+    const { partition: given, ...rest } = checked
+    const options = Object.fromEntries(Object.entries(rest).filter(([, value]) => value != null))
+    const isByKey = rest.expectTail == null && this.settings.content === 'records'
+    const index = given ?? (isByKey ? partitionOfRecord(data, this.parts.count) ?? 0 : undefined)
+    const partition = index == null ? this.parts.only('append: expectTail') : this.parts.at(index)
+
+    return { ...await partition.append(data, options), partition: this.parts.base + (index ?? 0) }
   }
 
   /** Creates a writer for many blocks, which batches and pipelines them. Close it after use. */
-  writer (options?: PartitionedWriterOptions): PartitionedWriter {
-    const writer = new PartitionedWriter(this.#partitions, options)
+  writer (options?: WriterOptions): StreamWriter {
+    const writer = new StreamWriter(this.parts, options)
     // keep one failed writer whose error no call has reported: `close` can throw only one
     const untold = [...this.#writers].find(({ failure, isOver }) => failure != null && !isOver)
     for (const other of this.#writers) {
@@ -164,44 +178,64 @@ export class PartitionedStream {
   }
 
   /**
-   * Yields the data blocks of all partitions: those of one partition, and those of one key, in order. An unavailable
-   * partition delays only its own blocks, until the read fails at its deadline.
+   * Yields the stream's data blocks: those of one partition, and those of one key, in order. A majority of each segment's
+   * shards vouches for them. An unavailable partition delays only its own blocks, until the read fails at its deadline.
+   * With `key`, it reads the partition of that key, to which heights then refer.
    *
-   * @throws as `Stream.stream` does, naming the partition
+   * @throws {LostBlocksError} if a recovery has cut off the block of the token, or blocks that were already yielded
+   * @throws {CompactedError} if a compaction has removed the block of the token
+   * @throws {MissedDeletesError} if a compaction has dropped tombstones that the reader hasn't seen
+   * @throws {UnconfirmedError} after the last confirmed block, if until the deadline too few shards are available
+   * @throws {NotKnownYetError} after the last block that is known to be committed, if until the deadline no reachable
+   * node knew whether more blocks follow, because the nodes have just started or lost contact with the others
    */
-  stream (options?: PartitionedReadOptions): PartitionedRead<StreamBlock>
-  /** With `key`, it reads the partition of that key, as `Stream.stream` does. Heights are those of that partition. */
-  stream (options?: StreamOptions): AsyncGenerator<StreamBlock, void, undefined>
-  stream (options?: StreamOptions): AsyncGenerator<StreamBlock, void, undefined> {
+  stream (options?: StreamOptions): Read<StreamBlock> {
     const key = recordKey.check(options?.key, 'stream: key')
 
     return key == null
-      ? new PartitionedReader(this.#partitions, 'stream', options as PartitionedReadOptions).blocks()
-      : this.#partitions.at(partitionOfKey(key, this.#partitions.count)).stream(options)
+      ? new StreamReader(this.parts, 'stream', options).blocks()
+      : this.parts.at(partitionOfKey(key, this.parts.count)).stream(options) as Read<StreamBlock>
   }
 
-  /** Returns all partitions as one table. @throws {InvalidArgumentError} if the stream has no `keyIndex` */
-  table (): Table {
-    return new Table(this.partitions.map(({ tablePartition }) => tablePartition))
+  /** Like `stream`, but yields many blocks at a time: verified frames, and below the horizon survivors. */
+  batches (options?: ReadOptions): Read<ReadBatch> {
+    return new StreamReader(this.parts, 'batches', options).batches()
   }
 
-  /** Like `stream`, but yields the verified frames without decoding blocks. */
-  frames (options?: PartitionedReadOptions): PartitionedRead<VerifiedBatch> {
-    return new PartitionedReader(this.#partitions, 'frames', options).batches() as PartitionedRead<VerifiedBatch>
+  /**
+   * Like `stream`, but yields the verified frames without decoding blocks, for maximum throughput. Includes frames of
+   * all kinds; `blocks()` returns data blocks only. The frames below the horizon of a compacted stream count as
+   * trimmed: use `batches` to get their survivors.
+   */
+  frames (options?: ReadOptions): Read<VerifiedBatch> {
+    return new StreamReader(this.parts, 'frames', options).batches() as Read<VerifiedBatch>
   }
 
-  /** Like `frames`, but includes the survivors of compactions, as `Stream.batches` does. */
-  batches (options?: PartitionedReadOptions): PartitionedRead<ReadBatch> {
-    return new PartitionedReader(this.#partitions, 'batches', options).batches()
+  /**
+   * Returns the blocks after a given one without waiting for new ones; the result may be empty. While no node knows
+   * whether more blocks follow, it retries, and finally returns the blocks that are known.
+   *
+   * @throws {NotKnownYetError} if no following block is known, and no node knows whether one exists
+   */
+  async poll (options?: PollOptions): Promise<StreamBlock[]> {
+    return await this.parts.only('poll: a token').poll(options)
+  }
+
+  /** Like `poll`, but waits up to `waitMs` for at least one block. */
+  async longPoll (options?: LongPollOptions): Promise<StreamBlock[]> {
+    return await this.parts.only('longPoll: a token').longPoll(options)
   }
 
   /** Returns the partition that contains, or did contain, the block with this token. @throws {BlockNotFoundError} */
-  async partitionOf (token: string, options: CallOptions = {}): Promise<Stream> {
-    const { signal } = CALL_OPTIONS.heightOf.of(options)
+  async partitionOf (token: string, options: CallOptions = {}): Promise<this> {
+    return this.#lookups.handleOf(await this.#partitionOf(token, CALL_OPTIONS.heightOf.of(options).signal)) as this
+  }
+
+  async #partitionOf (token: string, signal: AbortSignal | undefined): Promise<Partition> {
     parseToken(token)
-    const id = await this.#streamOf(token, signal)
-    const isIt = (stream: Stream): boolean => stream.id === id
-    const found = this.partitions.find(isIt) ?? (await this.refresh({ signal })).find(isIt)
+    const id = await this.#lookups.partitionOf(token, signal)
+    const find = (): Partition | undefined => this.parts.all.find(partition => partition.id === id)
+    const found = find() ?? await this.parts.current(signal, async () => find())
     if (found == null) {
       throw new BlockNotFoundError(token)
     }
@@ -209,225 +243,328 @@ export class PartitionedStream {
     return found
   }
 
-  /** Returns the block with this token, from any partition. @throws as `Stream.fetch` does */
-  async fetch (token: string, options: FetchBlockOptions = {}): Promise<StreamBlock> {
-    const { signal } = FETCH_BLOCK_OPTIONS.of(options)
-
-    return await (await this.partitionOf(token, { signal })).fetch(token, options)
-  }
-
-  /** Proves a block, given its token or the result of its `append`. The proof names the id of its partition. */
-  async prove (block: string | PartitionedAppendResult): Promise<Proof> {
-    if (typeof block === 'string') {
-      return await (await this.partitionOf(block)).prove(block)
-    }
-    const { partition, ...appended } = Object(block) as PartitionedAppendResult
-    if (partition == null) {
-      throw needsPartition('prove: a height')
-    }
-    if (partition >= this.#partitions.count) {
-      await this.refresh()
+  /** Calls `work` with the partition of a token. It asks the nodes for that only if there may be a choice. */
+  async #withToken<T> (
+    token: string,
+    signal: AbortSignal | undefined,
+    work: (partition: Partition) => Promise<T>
+  ): Promise<T> {
+    if (this.parts.count === 1) {
+      try {
+        return await work(this.parts.first)
+      } catch (err) {
+        if (!(err instanceof BlockNotFoundError) || (await this.refresh({ signal })).length === 1) {
+          throw err
+        }
+      }
     }
 
-    return await this.#partitions.at(partition).prove(appended)
-  }
-
-  /** Returns the end of every partition. */
-  async tail (options: TailOptions = {}): Promise<PartitionedTail> {
-    const checked = TAIL_OPTIONS.of(options)
-    const partitions = await this.#each(checked.signal, async (stream, signal) => stream.tail({ ...checked, signal }))
-
-    return { position: formatHeights(partitions.map(({ end }) => end)), partitions }
-  }
-
-  /** Returns the heights that a position has now, as text such as `0:120,1:77`. */
-  async positionOf (at: Position, options: CallOptions = {}): Promise<string> {
-    const place = position.needed.check(at, 'positionOf: position')
-
-    return await this.#current(
-      CALL_OPTIONS.heightOf.of(options).signal,
-      async signal => formatHeights((await this.#partitions.heightsOf(place, signal)).map(height => height ?? 0))
-    )
-  }
-
-  /** Returns the settings, segments and master of every partition. */
-  async info (options: InfoOptions = {}): Promise<PartitionedInfo> {
-    const { last, signal } = CALL_OPTIONS.info.of(options)
-    const partitions = await this.#each(signal, async (stream, signal) => stream.info({ last, signal }))
-    const { name, id: stream, settings } = this
-
-    return { name, stream, settings, locked: partitions.every(({ locked }) => locked), partitions }
-  }
-
-  /** Verifies the chain of every partition, as `Stream.verify` does. */
-  async verify (options?: CallOptions): Promise<VerifyResult[]> {
-    return await this.#each(VERIFY_OPTIONS.of(options).signal, async (stream, signal) => stream.verify({ signal }))
+    return await work(await this.#partitionOf(token, signal))
   }
 
   /**
-   * Changes settings in all partitions, and then adds partitions. Retention applies to each partition. Everything is
+   * Returns the block with this token. @throws {BlockNotFoundError} {@link NotKnownYetError} if it may exist, and no
+   * reachable node knows it; {@link ErasedError} if its data was erased
+   */
+  async fetch (token: string, options?: FetchBlockOptions): Promise<StreamBlock> {
+    const { signal } = FETCH_BLOCK_OPTIONS.of(options)
+
+    return await this.#withToken(token, signal, async partition => await partition.fetch(token, options))
+  }
+
+  /**
+   * Returns the blocks between two tokens of one partition, both included; without `to`, all up to the tail.
+   *
+   * @throws {BlockNotFoundError} if no block has one of the tokens
+   * @throws {InvalidArgumentError} if `to` comes before `from`
+   */
+  async fetchBatch (options: FetchBatchOptions): Promise<StreamBlock[]> {
+    return await this.#withToken(
+      options?.from,
+      signalOf(options),
+      async partition => await partition.fetchBatch(options)
+    )
+  }
+
+  /**
+   * Returns the end of a partition; `positionOf('end')` returns that of all.
+   * With `fresh`, every block that was acknowledged before the call is below it @default true
+   */
+  async tail (options?: TailOptions): Promise<Tail> {
+    return await this.parts.only('tail: a height').tail(options)
+  }
+
+  /**
+   * Returns the height of the first block that isn't older than `time`; the end if there is none.
+   *
+   * @param time - a Date, microseconds since 1970, or text: a date, a time or an age, as for `from`
+   */
+  async heightAt (time: Date | Timestamp | string, options?: CallOptions): Promise<Height> {
+    return await this.parts.only('heightAt: a height').heightAt(time, options)
+  }
+
+  /**
+   * Returns the current height of a position. For a trimmed position it is the first height that is kept.
+   *
+   * @throws {BlockNotFoundError} if no block has the token
+   */
+  async heightOf (position: From, options?: CallOptions): Promise<Height> {
+    return await this.parts.only('heightOf: a height').heightOf(position, options)
+  }
+
+  /** Returns the heights that a position has now. For a trimmed position they are the first ones that are kept. */
+  async positionOf (at: Position, options: CallOptions = {}): Promise<ExactPosition> {
+    const place = position.needed.check(at, 'positionOf: position')
+    const { parts } = this
+
+    return await parts.current(CALL_OPTIONS.heightOf.of(options).signal, async signal => {
+      const given = await parts.heightsOf(place, signal)
+      const heights = await parts.each(async (stream, index) =>
+        given[index] ?? await stream.heightOf('start', { signal })
+      )
+      // a reader that begins there has no state that a missed delete could leave behind
+      const horizons = isHeights(place) || this.settings.content !== 'records'
+        ? given.horizons
+        : await parts.each(async stream => (await stream.compaction({ signal }))?.horizon)
+
+      return parts.positionOf(Object.assign(heights, { horizons }))
+    })
+  }
+
+  /** Returns the settings, segments and master of every partition, as the nodes currently report them. */
+  async info (options: InfoOptions = {}): Promise<StreamInfo> {
+    const { last, signal } = CALL_OPTIONS.info.of(options)
+    const partitions = await this.parts.eachCurrent(signal, async (stream, signal) => stream.info({ last, signal }))
+
+    return { ...partitions[0]!, locked: partitions.every(({ locked }) => locked), partitions }
+  }
+
+  /** Returns the stream's recoveries, the oldest first, as its seals prove them. */
+  async recoveries (options?: CallOptions): Promise<Recovery[]> {
+    return await this.parts.only('recoveries: a recovery').recoveries(options)
+  }
+
+  /** Returns the number of blocks with a height in `[from, to)`: the difference without the gaps of recoveries. */
+  async countBetween (from: Height, to: Height, options?: CallOptions): Promise<number> {
+    return await this.parts.only('countBetween: a height').countBetween(from, to, options)
+  }
+
+  /** Returns the stream's horizon and generation, as seals prove them; undefined if it was never compacted. */
+  async compaction (options?: CallOptions): Promise<CompactionState | undefined> {
+    return await this.parts.only('compaction: a horizon').compaction(options)
+  }
+
+  /**
+   * Verifies the chain and every seal's certificate, by default from the genesis, and then also the survivors of a
+   * compacted stream. With several partitions it verifies all: the counts are sums, and the heights are those of the first.
+   *
+   * @throws {BrokenChainError} naming height and node; {@link InvalidCertificateError} naming the segment
+   */
+  async verify (options?: VerifyOptions): Promise<VerifyResult> {
+    const { parts } = this
+
+    return sumOfResults(
+      await parts.eachCurrent(signalOf(options), async stream => {
+        if (options?.to != null || (options?.from ?? 'start') !== 'start') {
+          parts.only('verify: a range')
+        }
+        return await stream.verify(options)
+      })
+    )
+  }
+
+  /**
+   * Creates a proof that blocks are in this stream and on the disks of a majority of their shards. It can be verified
+   * without a cluster: see `verifyProof`, and `encodeProof` for the file format. Pass a block's token, the result of an
+   * `append`, or the heights of blocks. The proof contains the data of these blocks, and no other data. It is verified
+   * before it is returned. Below the horizon of a compacted stream, it proves one survivor at a time.
+   * The proof names the id of the blocks' partition.
+   *
+   * @throws {BlockNotFoundError} {@link TrimmedError} if the block doesn't exist, or no longer; also if the block at
+   *   the height isn't the one that was appended
+   * @throws {InvalidCertificateError} {@link InvalidProofError} {@link BrokenChainError} if it is invalid
+   * @throws {InvalidArgumentError} {@link TooLargeError} {@link StreamUnavailableError}
+   */
+  async prove (blocks: string | ProveOptions & RouteOptions): Promise<Proof> {
+    const { parts } = this
+    if (typeof blocks === 'string' && blocks.includes('.')) {
+      return await this.#withToken(blocks, undefined, async partition => await partition.prove(blocks))
+    }
+    if (Object(blocks) !== blocks || !('partition' in (blocks as object))) {
+      parts.only('prove: a height')
+      return await parts.first.prove(blocks)
+    }
+    const { partition, ...rest } = blocks as ProveOptions & RouteOptions
+    const index = partitionNumber.needed.check(partition, 'prove: partition') - parts.base
+    await (index >= parts.count ? this.refresh({ signal: signalOf(rest) }) : undefined)
+
+    return await parts.at(index).prove(rest)
+  }
+
+  /**
+   * Changes settings in all partitions, and then adds partitions; omitted settings keep their values. The changes apply
+   * to the next segments, which start immediately; writers only see the short pause of a segment change. Everything is
    * checked first, so a refusal changes nothing. If partitions fail after that, the error names them: repeat the call.
    *
    * With more partitions, most keys move to another one. Catenary's writers, readers, groups and pipelines keep the
    * order of each key; Kafka's clients don't.
    *
-   * @throws {InvalidArgumentError} for fewer partitions than the stream has, or more for the target of a pipeline
-   * @throws as `Stream.alter` does
+   * @throws {InvalidArgumentError} {@link InvalidDescriptorError} naming the invalid setting; also for fewer partitions
+   * than the stream has, or more for the target of a pipeline
+   * @throws {NotAllowedError} {@link StreamLockedError} {@link StreamUnavailableError}
    */
-  async alter (settings: PartitionedSettings, options: CallOptions = {}): Promise<Settings> {
+  async alter (settings: ChangeableSettings, options: CallOptions = {}): Promise<Settings> {
     const { signal } = CALL_OPTIONS.alter.of(options)
+    const { partitions: count, writers, readers, admins, ...own } = Object(settings) as ChangeableSettings
+    if (
+      !('partitions' in Object(settings)) && resolveChange(settings) != null &&
+      (await this.refresh({ signal })).length === 1
+    ) {
+      return await this.parts.first.alter(settings, { signal })
+    }
     await this.checkAlter(settings, signal)
-    const { partitions: count, writers, readers, admins, ...own } = settings
     if (hasAny(own)) {
-      await this.#each(signal, async (stream, signal) => stream.alter(own, { signal }))
+      await this.parts.eachCurrent(signal, async (stream, signal) => stream.alter(own, { signal }))
     }
     if (count != null) {
       await this.#grow(count, signal)
     }
     // the lists exist once. They come last, because the caller may give up its own permission
     if (hasAny({ writers, readers, admins })) {
-      await this.#partitions.first.alter({ writers, readers, admins }, { signal })
+      await this.parts.first.alter({ writers, readers, admins }, { signal })
     }
 
     return this.settings
   }
 
   /** Throws what `alter` would throw in any partition, and changes nothing. @internal */
-  async checkAlter (settings: PartitionedSettings, signal: AbortSignal | undefined): Promise<void> {
-    const { partitions: given, ...others } = Object(settings) as PartitionedSettings
+  async checkAlter (settings: ChangeableSettings, signal: AbortSignal | undefined): Promise<void> {
+    const { partitions: given, ...others } = Object(settings) as ChangeableSettings
     const partitions = whole(1, PARTITIONS_MAX).check(given, 'alter: partitions')
     const { keyIndex } = partitions == null || hasAny(others) ? resolveChange(others) : {}
     const { writers: _, readers: __, admins: ___, ...own } = others
-    await this.#each(signal, async (stream, signal, partition) => {
+    await this.parts.eachCurrent(signal, async (stream, signal, partition) => {
       const change = partition === 0 ? others : own
       await (hasAny(change) ? stream.checkAlter(change, signal) : undefined)
     })
     if (partitions != null) {
+      this.checkWhole('alter: partitions')
       await this.#addPartitions({ partitions, dryRun: true, keyIndex }, signal)
     }
   }
 
-  /** Compacts every partition, as `Stream.compact` does. Resolves with the result for each. */
-  async compact (options: CallOptions = {}): Promise<CompactionResult[]> {
-    const { signal } = CALL_OPTIONS.compact.of(options)
-    await this.#each(signal, async (stream, signal) => {
-      if ((await stream.provenDescriptor(signal)).settings.compact == null) {
-        throw new InvalidArgumentError(`${stream.name} doesn't have the setting compact, so nothing was compacted`)
-      }
-    })
-
-    return await this.#each(signal, async (stream, signal) => stream.compact({ signal }))
-  }
-
-  /** Trims every partition, as `Stream.trim` does. Resolves with the first position that is kept. */
-  async trim (options: PartitionedTrimOptions): Promise<string> {
+  /**
+   * Permanently deletes the stream's oldest blocks: all segments that end before the given position. Resolves with the
+   * first position that is kept. Readers of deleted blocks get a `TrimmedError`. The segments' seals are kept, so
+   * existing proofs stay valid.
+   *
+   * @throws {InvalidArgumentError} {@link BlockNotFoundError} for an invalid position
+   * @throws {NotAllowedError} {@link StreamLockedError} {@link StreamUnavailableError}
+   */
+  async trim (options: TrimOptions): Promise<ExactPosition> {
     const { before, signal } = TRIM_OPTIONS.of(options)
-    const heights = before === 'end' || before instanceof Date
-      ? undefined
-      : await this.#current(signal, async signal => this.#partitions.heightsOf(before, signal))
-    const trimAll = async (dryRun: boolean): Promise<number[]> =>
-      await this.#each(
-        signal,
-        async (stream, signal, partition) =>
-          stream.trimOrCheck(
-            { before: heights == null ? before as 'end' | Date : heights[partition] ?? 0, signal },
-            dryRun
-          )
+    const { parts } = this
+    const heights = await parts.current(signal, async signal => {
+      if (before === 'end' || before instanceof Date || (parts.count === 1 && !isHeights(before))) {
+        return undefined
+      }
+      // unlike a reader, an admin who names one height hardly means partition 0 alone
+      if (before !== 'start' && !isHeights(before)) {
+        throw needsPartition(`trim: ${typeof before === 'number' ? 'a height' : 'a token'}`)
+      }
+      return await parts.heightsOf(before, signal)
+    })
+    const trimAll = async (dryRun: boolean): Promise<Height[]> =>
+      await parts.each(async (stream, index) =>
+        stream.trimOrCheck({ before: heights == null ? before as From : heights[index] ?? 0, signal }, dryRun)
       )
-    await trimAll(true)
+    await (parts.count > 1 ? trimAll(true) : undefined)
 
-    return formatHeights(await trimAll(false))
+    return parts.positionOf(await trimAll(false))
   }
 
   /**
-   * Requests the erasure of blocks, given their tokens or the blocks themselves, as `Stream.erase` does. Returns one
-   * erasure for each partition that has any of them. If it fails for some partitions, repeating the call is safe.
+   * Requests that the data of these blocks is destroyed on all nodes. Until the delay is over, `erasures.cancel` takes
+   * that back; then no node serves the data any longer, and `erasures.gone` waits until every node has destroyed it.
+   * Position, time, length and hashes of the blocks remain, so the chain and existing proofs stay valid.
+   * It returns one erasure for each partition that has any of the blocks. If it fails for some, repeat the call.
+   *
+   * @throws {NotErasableError} if a block doesn't exist, or was written while the stream wasn't erasable. Nothing is
+   *   requested then
+   * @throws {BlockNotFoundError} {@link TrimmedError} for a token without a block
+   * @throws {NotAllowedError} without the permission `erase`
    */
-  async erase (
-    blocks: ReadonlyArray<string | Pick<StreamBlock, 'height' | 'token'>>,
-    options?: EraseOptions
-  ): Promise<Array<Erasure & { readonly partition: number }>> {
-    const bySegment = new Map<string, Stream>()
-    const byStream = new Map<Stream, Array<typeof blocks[number]>>()
-    for (const block of listOf(blockToErase).needed.check(blocks, 'erase: blocks')) {
+  async erase (blocks: readonly BlockToErase[], options?: EraseOptions): Promise<StreamErasure[]> {
+    const { parts } = this
+    const signal = signalOf(options)
+    const checked = listOf(blockToErase).needed.check(blocks, 'erase: blocks')
+    await this.refresh({ signal })
+    const bySegment = new Map<string, Partition>()
+    const byStream = new Map<Partition, BlockToErase[]>()
+    for (const block of parts.count === 1 ? [] : checked) {
       if (typeof block === 'number') {
         throw needsPartition('erase: a height')
       }
       const token = typeof block === 'string' ? block : block.token
       const segment = token.slice(0, token.indexOf('.'))
-      const stream = bySegment.get(segment) ?? await this.partitionOf(token, { signal: options?.signal })
+      const stream = bySegment.get(segment) ?? await this.#partitionOf(token, signal)
       bySegment.set(segment, stream)
       byStream.set(stream, byStream.get(stream) ?? []).get(stream)!.push(block)
     }
-    await this.#partitions.each(async stream =>
+    if (byStream.size === 0) {
+      byStream.set(parts.first, [...checked])
+    }
+    await parts.each(async stream =>
       byStream.size > 1 && byStream.has(stream)
         ? await stream.erasures.check(byStream.get(stream)!, options)
         : undefined
     )
-    const erasures = await this.#partitions.each(async (stream, partition) =>
-      byStream.has(stream) ? { ...await stream.erase(byStream.get(stream)!, options), partition } : undefined
+    const erasures = await parts.each(async (stream, index) =>
+      byStream.has(stream)
+        ? { ...await stream.erase(byStream.get(stream)!, options), partition: parts.base + index }
+        : undefined
     )
 
     return erasures.filter(erasure => erasure != null)
   }
 
-  /** Returns a consumer group of all partitions. The options apply when the group is created. */
-  group (name: string, options?: PartitionedGroupOptions): PartitionedGroup {
-    return new PartitionedGroup(this.#partitions, name, options)
+  /** Permanently seals every partition. If it fails for some, which the error names, repeat the call. */
+  async lock (options: CallOptions = {}): Promise<void> {
+    await this.parts.eachCurrent(
+      CALL_OPTIONS.lock.of(options).signal,
+      async (stream, signal) => stream.lock({ signal })
+    )
   }
 
   /**
-   * Writes the result of `map` for each block to the partition of its key in another stream, exactly once, as
-   * `Stream.pipe` does. Results of blocks with the same key keep their order. The target can't get more partitions
-   * afterwards.
+   * Removes the stream with its partitions, its groups and the checkpoints of pipelines that write to it. It can no longer be read or
+   * written, and its name is free. Its blocks are deleted after `graceMs`; until then `Client.restoreStream` restores
+   * it.
    *
-   * @throws {InvalidArgumentError} if it needs more than 256 pairs of a source and a target partition
+   * @throws {NotAllowedError} unless the caller was made an admin by name; {@link StreamNotFoundError} if it is already
+   * removed
    */
-  async pipe (target: PartitionedStream, options: PartitionedPipeOptions): Promise<void> {
-    if (!(target instanceof PartitionedStream)) {
-      throw new InvalidArgumentError(`pipe: target must be a stream returned by openPartitioned, got ${shown(target)}`)
-    }
-    await new PartitionedPipeline(this.#partitions, target.#partitions, options).run()
+  async remove (options?: RemoveStreamOptions): Promise<void> {
+    // nodes can't tell partition 0 from the whole stream
+    this.checkWhole('a removal')
+    await this.parts.first.remove(options)
   }
 
-  /** Returns a handle to inspect, verify and delete a pipeline that writes to this stream. */
-  pipeline (name: string): PartitionedPipelineHandle {
-    return new PartitionedPipelineHandle(this.#partitions, name)
-  }
-
-  /** Lists the names of all pipelines that write to any partition, or did so earlier. */
-  async pipelines (options: CallOptions = {}): Promise<string[]> {
-    const prefixes = (await this.refresh(options)).map(({ name }) => pipelineStreamName(name, ''))
-    const names = (await this.#partitions.first.groupSource.context.streams.listStreams(options)).flatMap(
-      ({ name }) => {
-        const prefix = prefixes.find(prefix => name.startsWith(prefix))
-        return prefix == null ? [] : wholePipelineName(name.slice(prefix.length))
-      }
-    )
-
-    return [...new Set(names)]
-  }
-
-  /** Permanently seals every partition. If it fails for some, which the error names, repeat the call. */
-  async lock (options: CallOptions = {}): Promise<void> {
-    await this.#each(CALL_OPTIONS.lock.of(options).signal, async (stream, signal) => stream.lock({ signal }))
-  }
-
-  /** Removes the stream with all partitions, as `Stream.remove` does. */
-  async remove (options: RemoveStreamOptions = {}): Promise<void> {
-    await this.#partitions.first.removeWhole(options)
-  }
-
-  /** Flushes and closes the stream's writers, as `Stream.close` does. */
+  /**
+   * Flushes and closes the stream's writers; new appends and writers remain possible. As with `Writer.close`, blocks
+   * that aren't acknowledged in time are given up: `append` rejects for its own blocks, and `close` for all others.
+   *
+   * @throws {ClosedError} if a writer's blocks were given up; also the errors of `Writer.close`
+   */
   async close (options?: CloseOptions): Promise<void> {
-    const limit = closeLimit(this.#partitions.context.options.clock, options)
+    const limit = closeLimit(this.parts.context.options.clock, options)
     const { signal } = limit
-    const [appending, writers] = [this.#appending, [...this.#writers]]
-    this.#appending = undefined
+    const writers = [...this.#writers]
     this.#writers.clear()
-    const [, ...results] = await Promise.allSettled([
-      appending?.close({ signal }), // the caller of each failed append has received its error
-      ...writers.map(async writer => writer.end({ signal }))
+    const results = await Promise.allSettled([
+      this.#appender.close(signal),
+      ...writers.map(async writer => writer.end({ signal })),
+      ...this.parts.all.map(async partition => partition.close({ signal }))
     ])
     limit.release()
     const failed = results.find(result => result.status === 'rejected')
@@ -436,8 +573,20 @@ export class PartitionedStream {
     }
   }
 
+  /** @throws {InvalidArgumentError} that names the whole stream, if this is one of several partitions @internal */
+  checkWhole (what: string): void {
+    const { settings } = this
+    if (this.parts.isFixed && partitionCountOf(settings) > 1) {
+      throw new InvalidArgumentError(
+        `${ownNameOf(settings)} is one partition, and ${what} applies to all of them. Name the whole stream, ${
+          wholeNameOf(settings)
+        }`
+      )
+    }
+  }
+
   async #addPartitions (request: Omit<AddPartitionsRequest, 'stream'>, signal: AbortSignal | undefined): Promise<void> {
-    const { calls, connector, router } = this.#partitions.context
+    const { calls, connector, router } = this.parts.context
     await calls.write(signal, async limits =>
       router.call(
         { anyNodeTo: `add partitions to ${this.name}` },
@@ -447,30 +596,12 @@ export class PartitionedStream {
   }
 
   async #grow (partitions: number, signal: AbortSignal | undefined): Promise<void> {
-    const { calls, options } = this.#partitions.context
+    const { calls, options } = this.parts.context
     await this.#addPartitions({ partitions }, signal)
     await calls.run(signal, async signal => {
-      await this.#partitions.refresh(signal, partitions)
-      await this.#partitions.sealed(partitions, options.deadlineMs, signal)
+      await this.parts.refresh(signal, partitions)
+      await this.parts.sealed(partitions, options.deadlineMs, signal)
     })
-  }
-
-  /** Runs `work` once the partitions are up to date. */
-  async #current<T> (signal: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return await this.#partitions.context.calls.run(signal, async signal => {
-      await this.#partitions.refresh(signal)
-      return await work(signal)
-    })
-  }
-
-  async #each<T> (
-    signal: AbortSignal | undefined,
-    work: (stream: Stream, signal: AbortSignal, partition: number) => Promise<T>
-  ): Promise<T[]> {
-    return await this.#current(
-      signal,
-      async signal => this.#partitions.each(async (stream, partition) => work(stream, signal, partition))
-    )
   }
 }
 

@@ -218,6 +218,11 @@ function peerIdOfAddress (address: string, name: string): string {
 /** The settings of a new stream. All have defaults. */
 export interface StreamSettings {
   /**
+   * number of partitions, 1 to 1,024; it can only grow. Each has its own master and all settings, keeps what `retention`
+   * says, and keeps the order of its own records @default 1
+   */
+  readonly partitions?: number | undefined
+  /**
    * shards of each segment, 1 to 9; a smaller cluster has fewer. Writes and reads of the open segment need a majority
    * of them, so of two they need both @default 3
    */
@@ -265,12 +270,6 @@ export interface CompactOptions {
   readonly maxLagMs?: number | undefined
   /** a tombstone stays at least this long after its first compaction, in ms @default 1 day */
   readonly tombstoneMs?: number | undefined
-}
-
-/** The settings of a new stream with partitions. Each of them has all settings, and keeps what `retention` says. */
-export interface PartitionedStreamSettings extends StreamSettings {
-  /** number of partitions, 1 to 1,024. Each has its own master, and keeps the order of its own records */
-  readonly partitions: number
 }
 
 /** The settings that can change during a stream's life. */
@@ -328,7 +327,7 @@ const SETTINGS_TABLE = {
   readers: peersOrAll,
   admins: peersOrAll,
   retention: group<RetentionOptions>({ bytes: whole(1), ageMs: whole(1), segments: whole(1) })
-} satisfies OptionTable<ChangeableSettings>
+} satisfies OptionTable<Omit<ChangeableSettings, 'partitions'>>
 
 export const STREAM_SETTINGS = new Options(
   'createStream',
@@ -344,7 +343,7 @@ export const STREAM_SETTINGS = new Options(
     readers: peersOrAll.or([]),
     admins: peersOrAll,
     partitions: whole(1, PARTITIONS_MAX)
-  } satisfies OptionTable<Partial<PartitionedStreamSettings>>
+  } satisfies OptionTable<StreamSettings>
 )
 
 const CHANGED_SETTINGS = new Options('alter', SETTINGS_TABLE)
@@ -355,7 +354,7 @@ const CHANGED_SETTINGS = new Options('alter', SETTINGS_TABLE)
  */
 export function resolveSettings (
   name: string,
-  settings: Partial<PartitionedStreamSettings>,
+  settings: StreamSettings,
   creator: string
 ): Settings {
   const {
@@ -444,9 +443,9 @@ export const CALL_OPTIONS = {
     'createStream',
     { ...CALL_TABLE, ifExists: oneOf('fail', 'open').or('fail') } satisfies OptionTable<CreateStreamOptions>
   ),
-  openStream: new Options('openStream', { ...CALL_TABLE, trust } satisfies OptionTable<OpenStreamOptions>),
-  openPartitioned: new Options('openPartitioned', { ...CALL_TABLE, trust } satisfies OptionTable<OpenStreamOptions>),
+  openStream: new Options('openPartition', { ...CALL_TABLE, trust } satisfies OptionTable<OpenStreamOptions>),
   listStreams: new Options('listStreams', CALL_TABLE),
+  copies: new Options('copies', CALL_TABLE),
   listRemoved: new Options('listRemoved', CALL_TABLE),
   restoreStream: new Options('restoreStream', CALL_TABLE),
   status: new Options('status', CALL_TABLE),
@@ -583,3 +582,8 @@ export const SCRUB_OPTIONS = new Options(
     signal: abortSignal
   } satisfies OptionTable<ScrubOptions>
 )
+
+/** Returns the signal in the options of a call that checks them later; undefined if it is invalid. */
+export function signalOf (options: CallOptions | undefined): AbortSignal | undefined {
+  return options?.signal instanceof AbortSignal ? options.signal : undefined
+}

@@ -5,15 +5,10 @@ import {
   decodeGenesis,
   frameBytesMax,
   idToHash,
-  NONCE_BYTES,
   parseToken,
-  partitionCountOf,
-  pipelineStreamName,
   producerIdOf,
-  startHeightOf,
-  wholeNameOf
+  startHeightOf
 } from '../chain/index.js'
-import { AnySignal } from '../base/abort.js'
 import {
   BlockNotFoundError,
   ErasedError,
@@ -21,18 +16,12 @@ import {
   StreamLockedError,
   TrimmedError
 } from '../base/errors.js'
-import { shown } from '../base/options.js'
-import { StreamErasures } from './admin/erasures.js'
-import { Appender } from './write/appender.js'
+import { PartitionErasures } from './admin/erasures.js'
+import { Appender, partitionSender } from './write/appender.js'
 import { bytesFor } from './write/block-data.js'
 import { toBlocks } from './read/block.js'
 import { closeLimit } from './closing.js'
 import { pastTime, place } from './validators.js'
-import { Group } from '../features/groups/client/partition-group.js'
-import { CopyWriter } from '../features/pipelines/client/copy-writer.js'
-import { lastSequenceOf } from '../features/pipelines/client/idempotent-writer.js'
-import { PipelineHandle } from '../features/pipelines/client/pipeline-handle.js'
-import { PIPE_OPTIONS, Pipeline } from '../features/pipelines/client/pipeline.js'
 import { CALL_OPTIONS, REMOVE_OPTIONS, resolveChange, TRIM_OPTIONS } from './options.js'
 import { timestampOf } from './read/place.js'
 import { Prover } from './read/prover.js'
@@ -54,16 +43,14 @@ import { ANY_HORIZON, StreamReads } from './read/stream-reads.js'
 import { currentSettingsOf } from './routing/metadata-cache.js'
 import { listSegments } from './routing/segment-listing.js'
 import { readByKey } from './read/key-read.js'
-import { Table } from '../features/tables/client/table.js'
 import { verifyStream } from './read/verify.js'
 import { witnessedEnd } from './read/witnessed-end.js'
 import { ANSWER_TIMEOUT_MS, DEADLINE_MS } from './write/write-options.js'
 import { Writer } from './write/writer.js'
 import { RecordReads } from './read/record-reads.js'
 import { GenerationReader } from './read/generation-reader.js'
-import { CompanionWriter } from '../features/tables/node/compaction/companion-writer.js'
 import { proveSurvivor } from './read/survivor-proof.js'
-import { COMPACTION } from '../features/tables/protocol/calls.js'
+import { lastSequenceOf } from './write/sequence-writer.js'
 import type {
   CatalogChange,
   CertifiedSeal,
@@ -87,14 +74,19 @@ import type { ChangeStreamRequest } from '../protocols/admin/service.js'
 import type { CloseOptions } from './closing.js'
 import type { AppendResult } from './write/acked-frame.js'
 import type { AppendContext } from './write/append-queue.js'
+import type { PartitionAppender } from './write/appender.js'
 import type { BlockData } from './write/block-data.js'
 import type { StreamBlock, VerifiedBatch } from './read/block.js'
-import type { GroupOptions } from '../features/groups/client/group-options.js'
-import type { GroupStream } from '../features/groups/client/group-membership.js'
 import type { BlockToErase, From, Trust } from './validators.js'
-import type { PipeOptions } from '../features/pipelines/client/pipeline.js'
-import type { StreamsOfCluster } from '../features/pipelines/client/streams.js'
-import type { CallOptions, ChangeableSettings, InfoOptions, RemoveStreamOptions, TrimOptions } from './options.js'
+import type {
+  CallOptions,
+  ChangeableSettings,
+  CreateStreamOptions,
+  InfoOptions,
+  RemoveStreamOptions,
+  StreamSettings,
+  TrimOptions
+} from './options.js'
 import type {
   FetchBatchOptions,
   FetchBlockOptions,
@@ -108,12 +100,10 @@ import type {
 } from './read/read-options.js'
 import type { ReaderContext } from './read/read-plan.js'
 import type { FramesPlan, Tail } from './read/stream-reads.js'
-import type { TablePartition } from '../features/tables/client/table.js'
 import type { VerifyResult } from './read/verify.js'
 import type { AppendOptions, WriterOptions } from './write/write-options.js'
 import type { Routing } from './write/writer.js'
 import type { ReadBatch } from './read/survivor-batch.js'
-import type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
 
 /**
  * limit of unacknowledged bytes for single appends: unlike a writer's, these calls can be slowed down only by an error
@@ -128,7 +118,8 @@ export function appendingOptions ({ appendDeadlineMs: deadlineMs }: ClientContex
   return { lingerMs: 0, inFlightBytes: APPENDER_IN_FLIGHT_BYTES, deadlineMs, answerTimeoutMs }
 }
 
-export interface StreamInfo {
+/** A partition, as the nodes report it. */
+export interface PartitionInfo {
   readonly name: string
   readonly stream: StreamId
   readonly settings: Settings
@@ -144,7 +135,7 @@ export interface CompactionState extends Pick<Compacted, 'records' | 'bytes' | '
   readonly horizon: Height
 }
 
-type StreamContext = ClientContext & ReaderContext & AppendContext & {
+export type PartitionContext = ClientContext & ReaderContext & AppendContext & {
   /** Signs a command and submits it to the cluster. */
   readonly command: (change: CatalogChange, signal?: AbortSignal) => Promise<void>,
   /** Like `command`. Returns its height in the catalog. */
@@ -155,6 +146,14 @@ type StreamContext = ClientContext & ReaderContext & AppendContext & {
   ) => Promise<Height>,
   /** the other streams of the same cluster */
   readonly streams: StreamsOfCluster
+}
+
+/** The streams of a cluster, as a client opens them. */
+export interface StreamsOfCluster {
+  readonly peerId: string
+  openPartition(nameOrId: string, options?: CallOptions): Promise<Partition>
+  createPartition(name: string, settings?: StreamSettings, options?: CreateStreamOptions): Promise<Partition>
+  listStreams(options?: CallOptions): Promise<ReadonlyArray<{ readonly name: string }>>
 }
 
 /** A range of fewer heights can't cross a gap, which has at least a thousand times as many. */
@@ -168,40 +167,44 @@ function withFixed ({ content: _, ...reported }: Settings, { name, content }: Se
   return { ...reported, name, ...content == null ? {} : { content } }
 }
 
-/** A stream, for reading and writing. Returned by `Client`. */
-export class Stream {
+interface Known {
+  settings: Settings
+  readonly kept: { height: Height }
+}
+
+/** One chain of blocks: a partition of a stream, which may be its only one. Users get a `Stream` instead. */
+export class Partition {
   readonly id: StreamId
   readonly name: string
   readonly #first: Settings
-  #settings: Settings
-  readonly #context: StreamContext
+  /** shared with `fenced` */
+  readonly #known: Known
+  #fenced: Partition | undefined
+  readonly #context: PartitionContext
   readonly #calls: Calls
-  readonly #appender: Appender
-  readonly #tableAppenders: Record<number, Appender> = {}
+  readonly #appenders: Record<number, PartitionAppender> = {}
   readonly #prover: Prover
   /** followers share a read only if they have the same trust */
   readonly #reads: Partial<Record<Trust, StreamReads>> = {}
   /** requests to destroy the data of blocks, and what became of them */
-  readonly erasures: StreamErasures
+  readonly erasures: PartitionErasures
   readonly #writers = new Set<Writer>()
-  readonly #kept = { height: 0 }
 
-  constructor (context: StreamContext, settings: Settings) {
+  constructor (context: PartitionContext, settings: Settings, known?: Known) {
     this.id = context.stream
     const { descriptor, companionOf } = context.genesisBytes == null ? {} : decodeGenesis(context.genesisBytes)
     this.#first = descriptor?.settings ?? settings
     this.name = this.#first.name
-    this.#settings = withFixed(settings, this.#first)
+    this.#known = known ?? { settings: withFixed(settings, this.#first), kept: { height: 0 } }
     this.#context = {
       ...context,
-      kept: this.#kept,
+      kept: this.#known.kept,
       companionOf: companionOf == null ? undefined : { ...context, stream: companionOf, genesisBytes: undefined },
       recoveries: async signal => await context.proven.recoveries(context, signal)
     }
     this.#calls = context.calls
     this.#prover = new Prover({ ...context, trust: 'majority' })
-    this.erasures = new StreamErasures(context, this, this.#prover)
-    this.#appender = this.#makeAppender()
+    this.erasures = new PartitionErasures(context, this, this.#prover)
   }
 
   /** the encoded genesis, whose hash is the stream's id; undefined if no node has returned it */
@@ -211,12 +214,12 @@ export class Stream {
 
   /** the settings as this client last read them: when it opened the stream, or in a later `info` or `alter` */
   get settings (): Settings {
-    return this.#settings
+    return this.#known.settings
   }
 
   /** Updates the settings when the client opens the stream again. */
   renew (settings: Settings): void {
-    this.#settings = withFixed(settings, this.#first)
+    this.#known.settings = withFixed(settings, this.#first)
   }
 
   /**
@@ -234,7 +237,7 @@ export class Stream {
   async append (data: BlockData, options?: AppendOptions): Promise<AppendResult> {
     this.#calls.checkOpen()
 
-    return this.#appender.append(data, options)
+    return this.appender(0).append(data, options)
   }
 
   /** Creates a writer for many blocks, which batches and pipelines them. Close it after use. */
@@ -270,30 +273,6 @@ export class Stream {
     }
 
     return toBlocks(this.#batches(checked))
-  }
-
-  /**
-   * Returns the stream as a table: the latest record of each key.
-   *
-   * @throws {InvalidArgumentError} if the stream has no `keyIndex`, or is one of several partitions
-   */
-  table (): Table {
-    if (partitionCountOf(this.settings) > 1) {
-      throw new InvalidArgumentError(
-        `table: each partition has only some of the keys. Open ${wholeNameOf(this.settings)} with openPartitioned`
-      )
-    }
-
-    return new Table([this.tablePartition])
-  }
-
-  /** what a table needs from the stream @internal */
-  get tablePartition (): TablePartition {
-    return {
-      stream: this,
-      context: this.#context,
-      appender: index => this.#tableAppenders[index] ??= this.#makeAppender()
-    }
   }
 
   /** Like `stream`, but yields many blocks at a time: verified frames, and below the horizon survivors. */
@@ -434,7 +413,7 @@ export class Stream {
   }
 
   /** Returns the stream's settings, segments and master, as the nodes currently report them. */
-  async info (options: InfoOptions = {}): Promise<StreamInfo> {
+  async info (options: InfoOptions = {}): Promise<PartitionInfo> {
     const { last, signal } = CALL_OPTIONS.info.of(options)
     const { metadata } = this.#context
 
@@ -445,7 +424,7 @@ export class Stream {
       if (segments.length === 0) {
         throw metadata.unavailable(this.id) // the node that answered first has become unreachable
       }
-      this.renew(currentSettingsOf(answer) ?? this.#settings)
+      this.renew(currentSettingsOf(answer) ?? this.#known.settings)
 
       return { name: this.name, stream: this.id, settings: this.settings, locked, master, epoch, segments }
     })
@@ -533,7 +512,7 @@ export class Stream {
     const { writers, readers, admins, ...change } = resolveChange(settings)
     const { signal } = CALL_OPTIONS.alter.of(options)
     const lists = Object.entries({ writers, readers, admins }).filter(([, peers]) => peers != null)
-    const before = this.#settings
+    const before = this.#known.settings
     if (Object.keys(change).length > 0) {
       await (lists.length > 0 ? this.checkAlter(settings, signal) : undefined)
       const descriptorBytes = await this.#changeSettings({ change }, signal)
@@ -547,13 +526,13 @@ export class Stream {
     // last, because the caller may give up its own permission
     if (lists.length > 0) {
       await this.#context.submit(this.#listsChange({ writers, readers, admins }), signal)
-      this.#settings = { ...this.#settings, ...Object.fromEntries(lists) }
+      this.#known.settings = { ...this.#known.settings, ...Object.fromEntries(lists) }
     }
 
-    return this.#settings
+    return this.#known.settings
   }
 
-  /** Throws what `alter` would throw, and changes nothing. @internal */
+  /** Throws what `alter` would throw, and changes nothing. */
   async checkAlter (settings: ChangeableSettings, signal: AbortSignal | undefined): Promise<void> {
     const { writers, readers, admins, ...change } = resolveChange(settings)
     if (Object.keys(change).length > 0) {
@@ -565,7 +544,7 @@ export class Stream {
   }
 
   async #changeSettings (request: Omit<ChangeStreamRequest, 'stream'>, signal?: AbortSignal): Promise<Uint8Array> {
-    return await this.#change(
+    return await this.callMaster(
       signal,
       async (master, signal) => this.#context.connector.changeStream(master, { stream: this.id, ...request }, signal)
     )
@@ -589,7 +568,7 @@ export class Stream {
     return await this.trimOrCheck(options, false)
   }
 
-  /** Like `trim`. A dry run throws the same errors, and changes nothing. @internal */
+  /** Like `trim`. A dry run throws the same errors, and changes nothing. */
   async trimOrCheck (options: TrimOptions, dryRun: boolean): Promise<Height> {
     const { before, signal } = TRIM_OPTIONS.of(options)
     const { connector, options: { clock } } = this.#context
@@ -599,36 +578,14 @@ export class Stream {
       )
     }
     const height = await this.heightOf(before, { signal })
-    const descriptorBytes = await this.#change(
+    const descriptorBytes = await this.callMaster(
       signal,
       async (master, signal) => connector.trimStream(master, { stream: this.id, before: height, dryRun }, signal)
     )
 
-    this.#kept.height = Math.max(this.#kept.height, startHeightOf(decodeDescriptor(descriptorBytes)))
+    this.#known.kept.height = Math.max(this.#known.kept.height, startHeightOf(decodeDescriptor(descriptorBytes)))
 
-    return this.#kept.height
-  }
-
-  /**
-   * Compacts everything that the stream has now, despite `minLagMs`, and resolves when that is committed.
-   *
-   * @throws {InvalidArgumentError} if the stream doesn't have the setting `compact`
-   * @throws {CompactionError} if a disk is too full, or no majority of the shards confirms the result
-   * @throws {NotAllowedError} {@link StreamLockedError} {@link StreamUnavailableError}
-   */
-  async compact (options: CallOptions = {}): Promise<CompactionResult> {
-    const { signal } = CALL_OPTIONS.compact.of(options)
-    const { connector, options: { clock } } = this.#context
-    const request = { stream: this.id, nonce: clock.randomHex(NONCE_BYTES) }
-    while (true) {
-      const result = await this.#change(
-        signal,
-        async (master, signal) => connector.dialer(COMPACTION).compactStream(master, request, signal)
-      )
-      if (result != null) {
-        return result
-      }
-    }
+    return this.#known.kept.height
   }
 
   /** Returns the stream's horizon and generation, as seals prove them; undefined if it was never compacted. */
@@ -646,32 +603,12 @@ export class Stream {
     return { horizon: firstKept!.height, records, bytes, time, start, deletesEnd }
   }
 
-  /** Keeps the master from compacting the stream for three minutes, or ends that. @internal */
-  async holdCompaction (release: boolean, signal: AbortSignal): Promise<void> {
-    const { connector } = this.#context
-    await this.#change(
-      signal,
-      async (master, signal) =>
-        connector.dialer(COMPACTION).holdCompaction(master, { stream: this.id, release }, signal)
-    )
-  }
-
-  /** Makes the master of this companion trim it. Only nodes may. @internal */
-  async tendCompanion (beforePlan: boolean, signal: AbortSignal): Promise<void> {
-    const { connector } = this.#context
-    await this.#change(
-      signal,
-      async (master, signal) =>
-        connector.dialer(COMPACTION).tendCompanion(master, { stream: this.id, beforePlan }, signal)
-    )
-  }
-
-  /** Returns a reader of the generation that a proven segment names. @internal */
+  /** Returns a reader of the generation that a proven segment names. */
   generationOf (segment: DescribedSegment): GenerationReader {
     return new GenerationReader(this.#context, segment)
   }
 
-  /** Returns the segment with a number, by default the newest one, as certified seals prove it. @internal */
+  /** Returns the segment with a number, by default the newest one, as certified seals prove it. */
   async provenSegment (signal: AbortSignal, number?: number): Promise<DescribedSegment> {
     const { proven } = this.#context
 
@@ -679,11 +616,6 @@ export class Stream {
       signal,
       async signal => number == null ? proven.newest(this.#context, signal) : proven.at(this.#context, number, signal)
     )
-  }
-
-  /** Creates a writer of generations to this companion. @internal */
-  companionWriter (): CompanionWriter {
-    return new CompanionWriter(this, this.#context)
   }
 
   /**
@@ -700,68 +632,20 @@ export class Stream {
     return this.erasures.request(blocks, options)
   }
 
-  /**
-   * Returns a consumer group of the stream, which delivers each block to one of its members. The options apply when the
-   * group is created.
-   */
-  group (name: string, options?: GroupOptions): Group {
-    return new Group(this.groupSource, name, options)
+  /** Yields the batches of a range that is known to be committed. @param last - the batch before it, if any */
+  decided (from: Height, until: Height | undefined, signal: AbortSignal, last?: ReadBatch): AsyncIterable<ReadBatch> {
+    return this.#calls.iterate(signal, signal => this.#readsWith().decided(from, until, signal, last))
   }
 
-  /** what its groups need from the stream @internal */
-  get groupSource (): GroupStream {
-    return {
-      name: this.name,
-      stream: this,
-      context: this.#context,
-      heightOf: async (position, signal) => this.heightOf(position, { signal }),
-      read: (from, until, signal, last) =>
-        this.#calls.iterate(signal, signal => this.#readsWith().decided(from, until, signal, last))
-    }
-  }
-
-  /**
-   * Writes the result of `map` for each block to another stream, of this or another cluster: exactly once and in order,
-   * even if the pipeline is stopped, killed and restarted, or runs several times. Resolves when this stream has ended
-   * or the signal aborts.
-   *
-   * @throws {PipelineStoppedError} with the token of a block for which `map` fails repeatedly
-   * @throws {TrimmedError} if the next block was trimmed
-   * @throws {MissedDeletesError} if a compaction has dropped tombstones that the pipeline hasn't copied
-   * @throws {InvalidArgumentError} {@link NotAllowedError} {@link StreamLockedError} if the target has ended
-   */
-  async pipe (target: Stream, options: PipeOptions): Promise<void> {
-    const { signal, ...checked } = PIPE_OPTIONS.of(options)
-    if (!(target instanceof Stream)) {
-      const hint = 'partitions' in Object(target)
-        ? '. For a target with partitions, open the source with openPartitioned'
-        : ''
-      throw new InvalidArgumentError(
-        `pipe: target must be a stream returned by openStream, got ${shown(target)}${hint}`
-      )
-    }
-    const context = target.#context
-    const pipeline = new Pipeline({ source: this, target, context, streams: context.streams, ...checked })
-
-    await context.calls.run(undefined, async closing => {
-      const joined = new AnySignal(signal, closing)
-      try {
-        await pipeline.run(joined.signal, closing)
-      } finally {
-        joined.release()
-      }
-    })
-  }
-
-  /** Updates `settings` from the newest segment, and returns true if the stream is locked. @internal */
+  /** Updates `settings` from the newest segment, and returns true if the stream is locked. */
   async refresh (signal: AbortSignal): Promise<boolean> {
     const answer = await this.#ask(signal, async signal => this.#context.metadata.newest(this.id, signal))
-    this.renew(currentSettingsOf(answer) ?? this.#settings)
+    this.renew(currentSettingsOf(answer) ?? this.#known.settings)
 
     return answer.locked
   }
 
-  /** Creates the writer of this partition for a writer of the whole stream, which also closes it. @internal */
+  /** Creates the writer of this partition for a writer of the whole stream, which also closes it. */
   partitionWriter (options: WriterOptions, routing: Routing): Writer {
     const { backoff, clock } = this.#context.options
     const queue = { backoff, clock, partitions: routing.partitions }
@@ -769,7 +653,7 @@ export class Stream {
     return new Writer(this.#context, this.frameBytesMax, options, queue, undefined, routing)
   }
 
-  /** Returns the last sequence of this client's producer with this name; 0 if the master knows none. @internal */
+  /** Returns the last sequence of this client's producer with this name; 0 if the master knows none. */
   async lastSequenceOf (producerName: string, signal: AbortSignal): Promise<Sequence> {
     const context = this.#context
     const { backoff, clock } = context.options
@@ -781,7 +665,6 @@ export class Stream {
 
   /**
    * Like `frames` or `batches`, but throws a `PartitionsChangedError` at the first segment with more partitions.
-   * @internal
    */
   framesToFence (
     options: ReadOptions,
@@ -794,14 +677,13 @@ export class Stream {
     return this.#calls.iterate<ReadBatch>(plan.signal, signal => reads[call](plan, signal))
   }
 
-  /** Returns the descriptor of the newest segment, as certified seals prove it. @internal */
+  /** Returns the descriptor of the newest segment, as certified seals prove it. */
   async provenDescriptor (signal: AbortSignal): Promise<Descriptor> {
     return (await this.provenSegment(signal)).descriptor
   }
 
   /**
    * Returns the verified seals of all segments with a number in `[from, to)`; without `to`, up to the newest segment.
-   * @internal
    */
   async seals (from: number, to: number | undefined, signal: AbortSignal | undefined): Promise<CertifiedSeal[]> {
     const { proven } = this.#context
@@ -822,38 +704,9 @@ export class Stream {
     )
   }
 
-  /** Returns the highest end that a majority of the newest segment's shards reports. @internal */
+  /** Returns the highest end that a majority of the newest segment's shards reports. */
   async witnessedEnd (signal: AbortSignal): Promise<Height> {
     return this.#calls.run(signal, async signal => witnessedEnd(this.#context, signal))
-  }
-
-  /** Opens a writer of copies of another stream's blocks, which may be in a backup. @internal */
-  async copyWriter (name: string, source: StreamId, options: CallOptions = {}): Promise<CopyWriter> {
-    const { streams } = this.#context
-
-    return this.#calls.run(
-      options.signal,
-      async signal => CopyWriter.open(name, source, this, this.#context, streams, signal)
-    )
-  }
-
-  /** Returns a handle to inspect, verify and delete a pipeline that writes to this stream. */
-  pipeline (name: string): PipelineHandle {
-    return new PipelineHandle({
-      target: this,
-      streams: this.#context.streams,
-      clock: this.#context.options.clock,
-      command: this.#context.command
-    }, name)
-  }
-
-  /** Lists the names of all pipelines that write to this stream or did so earlier. */
-  async pipelines (options: CallOptions = {}): Promise<string[]> {
-    const prefix = pipelineStreamName(this.name, '')
-
-    return (await this.#context.streams.listStreams(options)).flatMap(({ name }) =>
-      name.startsWith(prefix) ? name.slice(prefix.length) : []
-    )
   }
 
   /** Permanently seals the stream. Succeeds if it is already locked. */
@@ -861,7 +714,7 @@ export class Stream {
     const { signal } = CALL_OPTIONS.lock.of(options)
     try {
       const { connector } = this.#context
-      await this.#change(signal, async (master, signal) => connector.lockStream(master, this.id, signal))
+      await this.callMaster(signal, async (master, signal) => connector.lockStream(master, this.id, signal))
     } catch (err) {
       if (!(err instanceof StreamLockedError)) {
         throw err
@@ -870,7 +723,7 @@ export class Stream {
   }
 
   /**
-   * Removes the stream with its groups and the checkpoints of pipelines that write to it. It can no longer be read or
+   * Removes the whole stream with its groups and the checkpoints of pipelines that write to it. It can no longer be read or
    * written, and its name is free. Its blocks are deleted after `graceMs`; until then `Client.restoreStream` restores
    * it.
    *
@@ -878,20 +731,6 @@ export class Stream {
    * removed
    */
   async remove (options: RemoveStreamOptions = {}): Promise<void> {
-    const { connector } = this.#context
-    // nodes can't tell partition 0 from the whole stream
-    if (partitionCountOf(this.settings) > 1 && !connector.isLocal(connector.peerId)) {
-      throw new InvalidArgumentError(
-        `remove: a single partition can't be removed. To remove all, open ${
-          wholeNameOf(this.settings)
-        } with openPartitioned`
-      )
-    }
-    await this.removeWhole(options)
-  }
-
-  /** Removes the stream with all its partitions. @internal */
-  async removeWhole (options: RemoveStreamOptions): Promise<void> {
     const { graceMs, signal } = REMOVE_OPTIONS.of(options)
     await this.#context.command({ streamRemoved: { streamId: idToHash(this.id), graceMs } }, signal)
   }
@@ -908,7 +747,8 @@ export class Stream {
     const writers = [...this.#writers]
     this.#writers.clear()
     const results = await Promise.allSettled([
-      ...[this.#appender, ...Object.values(this.#tableAppenders)].map(async appender => appender.close(signal)),
+      this.#fenced?.close({ signal }),
+      ...Object.values(this.#appenders).map(async appender => appender.close(signal)),
       ...writers.map(async writer => writer.end({ signal }))
     ])
     limit.release()
@@ -918,18 +758,31 @@ export class Stream {
     }
   }
 
-  /** what a queue of appends needs of this handle @internal */
-  get appendContext (): AppendContext & Pick<StreamContext, 'options' | 'partitions'> {
+  /** what features need to read and write this partition */
+  get context (): PartitionContext {
     return this.#context
   }
 
-  /** @internal */
+  /**
+   * This partition as the only one of its stream: its reads and writes throw a `PartitionsChangedError` once the stream
+   * has more.
+   */
+  get fenced (): Partition {
+    return this.#fenced ??= new Partition({ ...this.#context, partitions: 1 }, this.settings, this.#known)
+  }
+
+  /** Returns one of several appenders, whose conditional appends don't wait for each other. `close` closes them. */
+  appender (index: number): PartitionAppender {
+    return this.#appenders[index] ??= this.#makeAppender()
+  }
+
+  /** the limit for the size of a frame, in bytes */
   get frameBytesMax (): number {
     return frameBytesMax({ capacity: this.settings.segmentBytes, settings: this.settings })
   }
 
   /** Calls the stream's master to change the stream. Repeats the call if its answer is lost. */
-  async #change<T> (
+  async callMaster<T> (
     signal: AbortSignal | undefined,
     call: (master: PeerAddresses, signal: AbortSignal) => Promise<T>
   ): Promise<T> {
@@ -942,13 +795,12 @@ export class Stream {
     return this.#calls.run(signal, async signal => router.complete(signal, () => metadata.unavailable(this.id), work))
   }
 
-  #makeAppender (): Appender {
+  #makeAppender (): PartitionAppender {
     const { options } = this.#context
 
     return new Appender(
-      () => this.#makeWriter(appendingOptions(options)),
+      partitionSender(() => this.#makeWriter(appendingOptions(options)), async () => (await this.tail()).token == null),
       bytesFor(this.#first.content),
-      async () => (await this.tail()).token == null,
       { clock: options.clock, deadlineMs: options.appendDeadlineMs }
     )
   }

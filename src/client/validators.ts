@@ -1,5 +1,5 @@
 /** Validators for the options of a client's calls, besides numbers, choices and texts. */
-import { isHashId, isPeerId, parseToken, PEERS_MAX } from '../chain/index.js'
+import { isHashId, isPeerId, parseToken, PARTITIONS_MAX, PEERS_MAX } from '../chain/index.js'
 import { custom, listOf, oneOf, whole } from '../base/options.js'
 import { parseFuture, parsePast } from '../base/times.js'
 import { bytesOf } from './write/block-data.js'
@@ -23,6 +23,7 @@ export type BlockToErase = string | Height | { readonly height: Height, readonly
 const TIME_WORDS = 'a Date, microseconds since 1970, or text such as 2030-01-31T12:00 or 24h'
 
 export const height: Validator<Height> = whole(0)
+export const partitionNumber = whole(0, PARTITIONS_MAX - 1)
 export const token = custom<string>('a token', isToken)
 export const heightOrToken = custom<Height | string>('a height or a token', value => isHeight(value) || isToken(value))
 export const blockToErase = custom<BlockToErase>('a height, a token or a block', value => {
@@ -71,7 +72,7 @@ function isHeight (value: unknown): boolean {
   return Number.isSafeInteger(value) && value as number >= 0
 }
 
-function isPlace (value: unknown): boolean {
+export function isPlace (value: unknown): boolean {
   return value === 'start' || value === 'end' || isToken(value) || isHeight(value) || isTime(value)
 }
 

@@ -3,7 +3,8 @@ import { NONCE_BYTES, signCommand, stampCommand } from '../chain/index.js'
 import { installCatalogSnapshot } from '../cluster/catalog-snapshot.js'
 import type { Events } from '../base/events.js'
 import type { Height, CatalogChange, Signer } from '../chain/index.js'
-import type { Client, Stream } from '../api/surface.js'
+import type { CoreClient } from '../client/core-client.js'
+import type { Partition } from '../client/partition.js'
 import type { FollowedBlock } from '../cluster/catalog-store.js'
 import type { CatalogActor } from '../cluster/catalog.js'
 import type { CatalogWriter } from '../cluster/catalog-writer.js'
@@ -16,7 +17,7 @@ const RECHECK_PAUSE_MS = 100
 export interface CatalogStreamOptions extends SnapshotOptions {
   readonly signer: Signer
   /** the node's own client */
-  readonly client: Client
+  readonly client: CoreClient
   readonly catalog: Pick<CatalogActor, 'reached'>
   readonly services: { readonly admin: Pick<AdminService, 'command'> }
   /** `catalog:read`: the catalog was read to its end for the first time in this run */
@@ -46,7 +47,7 @@ export class CatalogStream implements CatalogWriter {
 
   async *follow (from: number, signal: AbortSignal): AsyncIterable<FollowedBlock> {
     const { client, cluster } = this.#options
-    const stream = await client.openStream(cluster, { signal })
+    const stream = await client.openPartition(cluster, { signal })
     for await (const { height, timestamp, data } of stream.stream({ from, follow: true, signal })) {
       yield { height, timestamp, data }
     }
@@ -88,10 +89,10 @@ export class CatalogStream implements CatalogWriter {
     await this.#rechecking.run()
   }
 
-  async #open (): Promise<Stream> {
+  async #open (): Promise<Partition> {
     const { client, cluster, clock } = this.#options
 
-    return await client.openStream(cluster, { signal: clock.timeout(LOOKUP_TIMEOUT_MS) })
+    return await client.openPartition(cluster, { signal: clock.timeout(LOOKUP_TIMEOUT_MS) })
   }
 
   async #catchUp (): Promise<void> {

@@ -4,7 +4,6 @@ import { DIRECTORY } from '../protocols/directory/calls.js'
 import { OBSERVE } from '../protocols/observe/calls.js'
 import { RECOVER } from '../protocols/recover/calls.js'
 import { callsBy, localCalls } from '../protocols/wire/calls.js'
-import { Client } from '../api/surface.js'
 import { wireConnector } from '../client/wire-connector.js'
 import type { Clock } from '../base/clock.js'
 import type { Members } from '../base/members.js'
@@ -25,6 +24,7 @@ import type { FeatureList } from './feature-list.js'
 import type { Answers, Served } from './served.js'
 import type { BidiStream } from '../protocols/wire/streaming-rpc.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
+import type { ClientOptions } from '../client/options.js'
 
 export interface NodeServices {
   readonly append: Pick<NodeAppendService, 'append' | 'place'>
@@ -48,20 +48,20 @@ export interface OwnClientOptions {
   readonly clock: Clock
 }
 
+/** `CoreClient`, or one with features. */
+export type ClientClass<C> = new(connector: NodeConnector, options: ClientOptions) => C
+
 /**
  * Returns a client that calls this node in-process.
  *
  * @param asksOnce - for the node's internal calls, whose callers should soon learn that a request can't be served now
  */
-export function clientOf (
-  options: OwnClientOptions,
-  asksOnce: boolean
-): Client {
+export function clientOf<C> (kind: ClientClass<C>, options: OwnClientOptions, asksOnce: boolean): C {
   const { members, signer, network, verify, tracer, invalidData, clock } = options
   const wire = wireConnector(signer, network, verify, async () => {}, tracer)
   const others = members.all().filter(({ peerId }) => peerId !== signer.peerId)
 
-  return new Client(localConnector(options, wire, asksOnce), {
+  return new kind(localConnector(options, wire, asksOnce), {
     peers: [{ peerId: signer.peerId, addresses: [] }, ...others],
     onInvalidData: (peerId, err) => {
       invalidData.report(peerId, err)

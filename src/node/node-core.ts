@@ -14,10 +14,10 @@ import { NodeRuntime } from './runtime.js'
 import { ServiceList } from './service-list.js'
 import { invariant } from '../base/errors.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
-import type { Client } from '../api/surface.js'
 import type { NodeParts } from './node-parts.js'
 import type { Service } from './service-list.js'
 import type { Feature, NodeFeature } from './feature.js'
+import type { ClientClass } from './local-connector.js'
 
 /** limit for reading the catalog during a readiness check, in ms: probes time out after a second */
 const READ_TIMEOUT_MS = 500
@@ -124,7 +124,8 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
   ({ removal }) => removal
 ]
 
-export class NodeCore {
+export class NodeCore<C = unknown> {
+  readonly #clientClass: ClientClass<C>
   readonly peerId: string
   /** resolves when the catalog has removed this node from its cluster: stop it then */
   readonly removed: Promise<void>
@@ -134,7 +135,8 @@ export class NodeCore {
   #hasStarted = false
 
   /** @param features - each after those that it uses */
-  constructor (parts: NodeParts, features: readonly Feature[]) {
+  constructor (parts: NodeParts, features: readonly Feature[], clientClass: ClientClass<C>) {
+    this.#clientClass = clientClass
     const runtime = new NodeRuntime(parts, features.flatMap(({ listeners = [] }) => listeners))
     addFeatures(runtime, features)
     const { events, gate, shards } = runtime
@@ -195,8 +197,8 @@ export class NodeCore {
     return withNodeNames(text, peerId => this.#runtime.catalog.member(peerId)?.name)
   }
 
-  client (): Client {
-    return clientOf(this.#runtime, false)
+  client (): C {
+    return clientOf(this.#clientClass, this.#runtime, false)
   }
 
   /** URL of the node's health checks and metrics */

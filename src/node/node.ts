@@ -25,24 +25,24 @@ import { thisProcess } from '../base/process-mark.js'
 import { removeLockHolder, writeLockHolder } from './lock-holder.js'
 import { validatorsOf } from './option-kinds.js'
 import { NODE_OPTIONS } from './options.js'
-import type { Client } from '../api/surface.js'
 import type { Logger } from '../base/log.js'
 import type { LockHolder } from './lock-holder.js'
 import type { NodeOptions } from './options.js'
 import type { Feature } from './feature.js'
 import type { Checked } from '../base/options.js'
 import type { ValidatorsOf } from './option-kinds.js'
+import type { ClientClass } from './local-connector.js'
 
 const OPTIONS = new Options('createNode', validatorsOf(NODE_OPTIONS))
 
-export interface Node {
+export interface RunningNode<C> {
   readonly peerId: string
   /** multiaddrs with the peer id */
   readonly addresses: readonly string[]
   /** URL of the health checks and metrics, if they are served */
   readonly http: string | undefined
   /** returns a client that calls this node in-process */
-  client(): Client
+  client(): C
   /** resolves when the catalog has removed this node from its cluster: stop it then. Its files are kept */
   readonly removed: Promise<void>
   /** Stops serving, syncs all data and releases the data directory. Idempotent. */
@@ -62,14 +62,15 @@ export function checkNodeOptions (options: NodeOptions): CheckedNodeOptions {
  *
  * @param featuresOf - gets the first multiaddr at which other nodes reach this one
  */
-export async function startNode (
+export async function startNode<C> (
   nodeOptions: CheckedNodeOptions,
+  clientClass: ClientClass<C>,
   featuresOf: (announced: string | undefined) => Promise<readonly Feature[]>
-): Promise<Node> {
+): Promise<RunningNode<C>> {
   const { cluster, data, name, listen, announce = [], dht, gossip, http, firstPeers, onLog } = nodeOptions
   const endpointAt = http == null ? undefined : parseHttpAddress(http)
   const recentLines = new RecentLines()
-  let core: NodeCore | undefined
+  let core: NodeCore<C> | undefined
   const logger = (part: string): Logger =>
     partLogger(part, unnamed => {
       const line = { ...unnamed, node: core?.name, message: core?.withNames(unnamed.message) ?? unnamed.message }
@@ -106,63 +107,67 @@ export async function startNode (
         log('%s: %e', what, err)
       }
     })
-    core = new NodeCore({
-      cluster,
-      name,
-      members,
-      storage,
-      signer: signerOf(privateKey),
-      verify: trusting(verifySignature, cluster.trustKeys),
-      clock: systemClock,
-      network: new Libp2pNetwork(host.libp2p),
-      host: {
-        ...host,
-        protocols: host.libp2p,
-        async start () {
-          await host.start()
-          await noteLockHolder(log, data, { ...lockHolder, addresses: host.addresses() })
+    core = new NodeCore(
+      {
+        cluster,
+        name,
+        members,
+        storage,
+        signer: signerOf(privateKey),
+        verify: trusting(verifySignature, cluster.trustKeys),
+        clock: systemClock,
+        network: new Libp2pNetwork(host.libp2p),
+        host: {
+          ...host,
+          protocols: host.libp2p,
+          async start () {
+            await host.start()
+            await noteLockHolder(log, data, { ...lockHolder, addresses: host.addresses() })
+          },
+          async stop () {
+            await host.stop()
+            await noteLockHolder(log, data)
+          }
         },
-        async stop () {
-          await host.stop()
-          await noteLockHolder(log, data)
-        }
-      },
-      nodeOptions,
-      logger,
-      recentLines,
-      beside: runtime => [
-        disk,
-        new IdleMemory(runtime),
+        nodeOptions,
+        logger,
+        recentLines,
+        beside: runtime => [
+          disk,
+          new IdleMemory(runtime),
+          metricHistory,
+          ...firstPeers == null
+            ? []
+            : [
+              searchForPeers(firstPeers, {
+                libp2p: host.libp2p,
+                cluster,
+                name: () => core?.name ?? '',
+                members,
+                addresses: () => host.addresses(),
+                incarnation: storage.incarnation,
+                log: logger('members')
+              })
+            ]
+        ],
+        meter: metricHistory,
         metricHistory,
-        ...firstPeers == null
-          ? []
-          : [
-            searchForPeers(firstPeers, {
-              libp2p: host.libp2p,
-              cluster,
-              name: () => core?.name ?? '',
-              members,
-              addresses: () => host.addresses(),
-              incarnation: storage.incarnation,
-              log: logger('members')
-            })
-          ]
-      ],
-      meter: metricHistory,
-      metricHistory,
-      tracer: await openTelemetry(),
-      endpoint: endpointAt == null || meter == null
-        ? undefined
-        : new HttpEndpoint({
-          ...endpointAt,
-          metrics: meter,
-          unready: async () => [
-            ...disk.trouble == null ? [] : [`the data directory can't be written to: ${disk.trouble}`],
-            ...await core?.whyUnready() ?? []
-          ],
-          unstoppable: async reserve => await core?.whyUnstoppable(reserve) ?? []
-        })
-    }, features)
+        tracer: await openTelemetry(),
+        endpoint: endpointAt == null || meter == null
+          ? undefined
+          : new HttpEndpoint({
+            ...endpointAt,
+            metrics: meter,
+            unready: async () => [
+              ...disk.trouble == null ? [] : [`the data directory can't be written to: ${disk.trouble}`],
+              ...await core?.whyUnready() ?? []
+            ],
+            unstoppable: async reserve => await core?.whyUnstoppable(reserve) ?? []
+          })
+      },
+      features,
+      clientClass
+    )
     await core.start()
     const { maps, chain, index } = nativeParts()
     log('started: %s is listening at %s', core.peerId, core.addresses.join(', '))

@@ -33,10 +33,10 @@ import { StreamCreator } from './services/stream-creator.js'
 import { StopCheck } from './services/stop-check.js'
 import { tracedAppends } from './services/traced-appends.js'
 import { ShardRuntime } from './shard-runtime.js'
+import { CoreClient } from '../client/core-client.js'
 import type { Logger } from '../base/log.js'
 import type { Tracer } from '../base/tracer.js'
 import type { StreamId } from '../chain/index.js'
-import type { Client } from '../api/surface.js'
 import type { MemberList } from '../cluster/member-list.js'
 import type { Directory } from '../directory/directory.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
@@ -92,7 +92,7 @@ export class NodeRuntime extends ShardRuntime {
   readonly invalidData: InvalidDataLog
   readonly stopCheck: StopCheck
   /** the node's own client */
-  readonly client: Client
+  readonly client: CoreClient
 
   constructor (parts: NodeParts, listeners: readonly string[]) {
     super({ ...parts, log: parts.logger('node') })
@@ -144,7 +144,7 @@ export class NodeRuntime extends ShardRuntime {
     }
     this.stopCheck = new StopCheck(this)
     this.invalidData = new InvalidDataLog(this)
-    this.client = clientOf(this, true)
+    this.client = clientOf(CoreClient, this, true)
   }
 
   /** Returns the known addresses of a node. */

@@ -13,13 +13,13 @@ import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { PROTOCOLS } from '../../src/api/protocol-ids.js'
 import { SUBSCRIBE, GROUP } from '../../src/features/groups/protocol/calls.js'
 import { OBSERVE } from '../../src/protocols/observe/calls.js'
-import { FIND } from '../../src/features/tables/protocol/calls.js'
 import { RECOVER } from '../../src/protocols/recover/calls.js'
 import { TRANSACTION } from '../../src/features/transactions/protocol/calls.js'
 import { OPEN } from '../../src/protocols/open/calls.js'
 import { READ } from '../../src/protocols/read/calls.js'
 import { REPLICATE_PROTOCOL } from '../../src/protocols/replicate/codec.js'
 import { RESERVE } from '../../src/protocols/reserve/calls.js'
+import { FIND } from '../../src/protocols/find/calls.js'
 
 const run = promisify(execFile)
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))

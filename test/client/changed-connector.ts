@@ -1,10 +1,10 @@
 import type { NodeConnector } from '../../src/client/ports.js'
 import type { GROUP } from '../../src/features/groups/protocol/calls.js'
 import type { CreditRequest, SubscriberMessage, SubscriptionEvent } from '../../src/features/groups/protocol/service.js'
-import type { FIND } from '../../src/features/tables/protocol/calls.js'
 import type { TRANSACTION } from '../../src/features/transactions/protocol/calls.js'
 import type { PeerAddresses } from '../../src/protocols/directory/service.js'
 import type { DialerOf } from '../../src/protocols/wire/calls.js'
+import type { FIND } from '../../src/protocols/find/calls.js'
 
 /** The calls of the core and of the features, by their names. `subscribe` joins a group. */
 export type CallsByName =

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { DeadlineError, NodeNeededError } from '../../src/base/errors.js'
-import { Cluster } from '../../src/client/admin/cluster.js'
+import { Cluster } from '../../src/api/client.js'
 import { Calls } from '../../src/client/calls.js'
 import { ManualClock } from '../manual-clock.js'
 import { rejection } from './support.js'

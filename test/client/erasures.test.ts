@@ -28,7 +28,7 @@ describe('a request to erase blocks', () => {
 
   const hashOf = (index: number): Uint8Array => parseToken(tokens[index]!).block
   const check = async (from: number, to: number, lastHash = hashOf(to - 1)): Promise<void> =>
-    checkErasable({ ranges: [{ from, to }], lastHash }, all.stream)
+    checkErasable({ ranges: [{ from, to }], lastHash }, all.stream.parts.first)
 
   it('contains the hash of the last block, however the blocks are given', async () => {
     await all.stream.erase([tokens[3]!, 1])
@@ -49,9 +49,9 @@ describe('a request to erase blocks', () => {
     log.seal(cluster.shards.slice(1))
 
     cluster.erasures = [{ ...erasure, nodes: [outside, first] }]
-    expect(await stream.erasures.confirmedDue(signal)).to.have.length(0)
+    expect(await stream.parts.first.erasures.confirmedDue(signal)).to.have.length(0)
     cluster.erasures = [{ ...erasure, nodes: [first, second] }]
-    expect(await stream.erasures.confirmedDue(signal)).to.have.length(1)
+    expect(await stream.parts.first.erasures.confirmedDue(signal)).to.have.length(1)
   })
 
   it('is forwarded without a majority of the shards only if all other nodes agree', async () => {
@@ -62,9 +62,9 @@ describe('a request to erase blocks', () => {
     cluster.node(0).isDown = true
 
     cluster.erasures = [{ ...erasure, nodes: [cluster.node(1).peerId] }]
-    expect(await stream.erasures.confirmedDue(signal)).to.have.length(0)
+    expect(await stream.parts.first.erasures.confirmedDue(signal)).to.have.length(0)
     cluster.erasures = [erasure]
-    expect(await stream.erasures.confirmedDue(signal)).to.have.length(1)
+    expect(await stream.parts.first.erasures.confirmedDue(signal)).to.have.length(1)
   })
 
   it('is confirmed by shards that a walk over the seals finds, which continues after an interruption', async () => {
@@ -82,9 +82,9 @@ describe('a request to erase blocks', () => {
       return seals(peer, { ...request, limit: 1 }, signal)
     }
 
-    expect((await rejection(stream.erasures.confirmedDue(stop.signal))).message).to.equal('interrupted')
+    expect((await rejection(stream.parts.first.erasures.confirmedDue(stop.signal))).message).to.equal('interrupted')
     asked.fill(-1)
-    expect(await stream.provenDescriptor(new AbortController().signal)).to.have.property('number', 2)
+    expect(await stream.parts.first.provenDescriptor(new AbortController().signal)).to.have.property('number', 2)
     expect(asked.find(from => from >= 0)).to.equal(1)
   })
 

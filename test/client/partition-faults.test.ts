@@ -3,10 +3,11 @@ import { StreamUnavailableError, UnreachableError } from '../../src/base/errors.
 import { Calls } from '../../src/client/calls.js'
 import { MemberPool } from '../../src/features/groups/client/member-pool.js'
 import { Partitions } from '../../src/client/partitions/partitions.js'
-import { PartitionedWriter } from '../../src/client/partitions/partitioned-writer.js'
+import { StreamWriter } from '../../src/client/partitions/partitioned-writer.js'
 import { failureOf } from '../cluster/eventually.js'
 import { ManualClock } from '../manual-clock.js'
-import type { GroupMember, Stream } from '../../src/api/surface.js'
+import type { GroupMember } from '../../src/api/surface.js'
+import type { Partition } from '../../src/client/partition.js'
 
 /** Returns partitions that have these counts in their open segments, and never change. */
 function partitionsWith (clock: ManualClock, counts: readonly number[]): Partitions {
@@ -18,13 +19,13 @@ function partitionsWith (clock: ManualClock, counts: readonly number[]): Partiti
   }))
   const context = { calls: new Calls(), connector: { peerId: 'peer' }, options: { clock, backoff: {} } }
 
-  return new Partitions(context as never, streams as unknown as Stream[], async () => [])
+  return new Partitions(context as never, streams as unknown as Partition[], async () => [])
 }
 
 describe('a new writer of a stream that is growing', () => {
   it('routes nothing while a partition has no fence, and names it at its deadline', async () => {
     const clock = new ManualClock()
-    const writer = new PartitionedWriter(partitionsWith(clock, [3, 2, 3]), { deadlineMs: 1000 })
+    const writer = new StreamWriter(partitionsWith(clock, [3, 2, 3]), { deadlineMs: 1000 })
     const failure = failureOf(writer.append('one'))
     await clock.advance(0)
     await clock.advance(999)

@@ -118,7 +118,7 @@ describe('a stream with many segments', () => {
   it('has no valid proof that skips to a segment of other shards, or backwards', async () => {
     grow(10, number => number < 5 ? cluster.shards.slice(0, 3) : cluster.shards.slice(2, 5))
     const stream = await open()
-    const all = await stream.seals(0, undefined, undefined)
+    const all = await stream.parts.first.seals(0, undefined, undefined)
     const proof = await stream.prove({ height: 18 })
     const failure = async (...seals: CertifiedSeal[]): Promise<Error> =>
       rejection(verifyProof({ ...proof, seals }, verifySignature))

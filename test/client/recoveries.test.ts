@@ -288,7 +288,7 @@ describe('a recovered stream', () => {
 
     it("isn't fully searched for copies to erase if it has results of lost blocks", async () => {
       const copying = { name: 'copy', source: stream.id, target: target.id, targetName: target.name }
-      stream.erasures.copies = async () => ({ pipelines: [copying], unread: 0 })
+      stream.copies = async () => ({ pipelines: [copying], unread: 0 })
       const search = async (): Promise<readonly string[]> =>
         (await findCopies(clients[0]!, [{ stream, blocks: [{ height: 0 }] }], stop.signal)).unsearched
       await log.recover(5)

@@ -8,12 +8,12 @@ describe('the end of a stream that nodes witness', () => {
     await appendNumbers(stream, 0, 5)
     for (const commitEnd of [1, 99]) {
       cluster.node(0).readAs = event => event.type === 'segment' ? { ...event, commitEnd } : event
-      expect(await stream.witnessedEnd(signal)).to.equal(5)
+      expect(await stream.parts.first.witnessedEnd(signal)).to.equal(5)
     }
 
     cluster.node(1).kill()
     cluster.node(2).kill()
-    expect(await stream.witnessedEnd(signal)).to.equal(0)
+    expect(await stream.parts.first.witnessedEnd(signal)).to.equal(0)
     await client.close()
   })
 })

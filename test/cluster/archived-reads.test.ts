@@ -231,7 +231,7 @@ describe('segments that only the archive has', function () {
       .to.deep.equal([['missing', 1]])
     // a restore repeats erasures in segments that nodes reject until then
     const { height } = appended.missing[9]!
-    await streams.missing.erasures.repeat([{ from: height, to: height + 1 }], AbortSignal.timeout(50_000))
+    await streams.missing.parts.first.erasures.repeat([{ from: height, to: height + 1 }], AbortSignal.timeout(50_000))
   })
 
   it('lack erased data, whether that was erased before or after their upload', async () => {

@@ -52,7 +52,13 @@ describe('an erasure in the source of a pipeline', function () {
 
   function forwarder (to = target, unwritten: HeightRange[] = [], state?: ForwardedErasures): ErasureForwarder {
     return new ErasureForwarder(
-      { source, target: to, name: 'copy', unwritten: () => unwritten, clock: systemClock },
+      {
+        source: source.parts.first,
+        target: to.parts.first,
+        name: 'copy',
+        unwritten: () => unwritten,
+        clock: systemClock
+      },
       state
     )
   }
@@ -104,14 +110,14 @@ describe('an erasure in the source of a pipeline', function () {
     expect(deliveries.map(({ block }) => toText(block.record().value!))).to.deep.equal(['alan'])
     await deliveries[0]!.ack()
 
-    await eventually('the group has done all blocks', async () => (await group.info()).floor > heights[2]!)
+    await eventually('the group has done all blocks', async () => Number((await group.info()).floor) > heights[2]!)
     await group.close()
   })
 
   it('is forwarded only once it is due, once all its copies are written, and once', async () => {
     await copy()
     await source.erase([heights[0]!])
-    const { height } = await source.erase([heights[2]!], { delayMs: 0 })
+    const { height } = (await source.erase([heights[2]!], { delayMs: 0 }))[0]!
     const unwritten = [{ from: heights[2]!, to: Infinity }]
     const first = forwarder(target, unwritten)
     await first.forward(signal)
@@ -167,9 +173,10 @@ describe('an erasure in the source of a pipeline', function () {
     await source.erase([heights[0]!], { delayMs: 0 })
     await source.erase([heights[1]!], { delayMs: 0 })
     const refusal = new NotErasableError(1, 'its segment is not erasable')
-    const erase = target.erase.bind(target)
-    target.erase = async () => {
-      target.erase = erase
+    const partition = target.parts.first
+    const erase = partition.erase.bind(partition)
+    partition.erase = async () => {
+      partition.erase = erase
       throw refusal
     }
     const first = forwarder()
@@ -184,10 +191,13 @@ describe('an erasure in the source of a pipeline', function () {
     await source.erase([heights[0]!], { delayMs: 0 })
     await source.erase([heights[1]!], { delayMs: 0 })
     const together = (await source.erasures.list()).map(erasure => ({ ...erasure, due: 999 }))
-    source.erasures.list = source.erasures.confirmedDue = async () => together
-    const erase = target.erase.bind(target)
+    const { erasures } = source.parts.first
+    erasures.list = erasures.confirmedDue = async () => together
+    const partition = target.parts.first
+    const erase = partition.erase.bind(partition)
     let calls = 0
-    target.erase = async (...given) => ++calls === 2 ? await Promise.reject(new BusyError('not now')) : erase(...given)
+    partition.erase = async (...given) =>
+      ++calls === 2 ? await Promise.reject(new BusyError('not now')) : erase(...given)
     const first = forwarder()
 
     expect(await failureOf(first.forward(signal))).to.be.instanceOf(BusyError)

@@ -20,8 +20,8 @@ import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { loadKey } from '../../src/transport/keys.js'
 import { eventually } from './eventually.js'
 import type { Client, Stream } from '../../src/api/surface.js'
-import type { Node } from '../../src/node/node.js'
 import type { NodeStatus } from '../../src/protocols/admin/service.js'
+import type { Node } from '../../src/api/node/create-node.js'
 
 const SEGMENT_BYTES = 64 * 1024
 

@@ -11,8 +11,8 @@ import { patienceMs } from '../patience.js'
 import type { Client } from '../../src/api/surface.js'
 import type { ConnectOptions } from '../../src/api/connect.js'
 import type { ClusterFile } from '../../src/node/cluster-file.js'
-import type { Node } from '../../src/node/node.js'
 import type { NodeOptions } from '../../src/node/options.js'
+import type { Node } from '../../src/api/node/create-node.js'
 
 export type LocalOptions =
   Partial<

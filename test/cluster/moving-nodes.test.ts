@@ -10,7 +10,7 @@ import { createNode } from '../../src/api/node/create-node.js'
 import { eventually, failureOf } from './eventually.js'
 import type { Client } from '../../src/api/surface.js'
 import type { ClusterFile } from '../../src/node/cluster-file.js'
-import type { Node } from '../../src/node/node.js'
+import type { Node } from '../../src/api/node/create-node.js'
 
 describe('a client that knows one address without a peer id', () => {
   let root: string

@@ -121,7 +121,7 @@ describe('partitions on nodes', () => {
     expect(await entriesOf(async () => await calls.createGroup(node, { ...request, source: ids[0]! }, giveUpSignal())))
       .to.equal(1)
     await (await client.openStream(ids[1]!)).append('after the group')
-    await (await client.openPartitioned('billed')).group('billing').pause('for a deployment')
+    await (await client.openStream('billed')).group('billing').pause('for a deployment')
     const [, , added] = await calls.addPartitions(node, { stream: ids[0]!, partitions: 3 }, giveUpSignal())
     await (await client.openStream(added!)).append('before its group')
 
@@ -228,7 +228,7 @@ describe('partitions on nodes', () => {
     await second.append('kept')
     await haveSizes(8, 8)
 
-    await (await client.openPartitioned('scratch')).remove()
+    await (await client.openStream('scratch')).remove()
     await haveSizes(4 / 1024, 264 / 1024) // a header; and a frame with zeros after it
     await client.restoreStream(ids[0]!)
     await haveSizes(8, 8)

@@ -17,7 +17,7 @@ describe('recovery keys', () => {
   })
 
   async function keysAfterSeals (stream: Stream): Promise<Array<readonly string[] | undefined>> {
-    return (await stream.seals(0, undefined, giveUpSignal())).map(({ frameBytes }) =>
+    return (await stream.parts.first.seals(0, undefined, giveUpSignal())).map(({ frameBytes }) =>
       decodeSeal([...parseFrame(frameBytes).data()][0]!).successor?.recoveryKeys
     )
   }

@@ -51,7 +51,7 @@ describe('trimming', () => {
       InvalidArgumentError
     )
     const from = await stream.trim({ before: before.token })
-    const left = blocks.filter(({ height }) => height >= from)
+    const left = blocks.filter(({ height }) => height >= Number(from))
     expect(from).to.be.greaterThan(0).and.at.most(before.height)
     // though nodes may learn of it later
     expect((await collect({ from: 'start' })).map(({ token }) => token)).to.deep.equal(left.map(({ token }) => token))

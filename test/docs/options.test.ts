@@ -14,7 +14,6 @@ describe('docs/api/options.md', () => {
     ConsumeBatchOptions: BATCH_OPTIONS.of({}),
     ConsumeOptions: CONSUME_OPTIONS.of({}),
     GroupOptions: GROUP_OPTIONS.of({}),
-    PartitionedStreamSettings: STREAM_SETTINGS.of({}),
     PipeOptions: PIPE_OPTIONS.of({ name: 'any' }),
     StreamOptions: STREAM_OPTIONS.of({}),
     WriterOptions: resolveWriterOptions({})

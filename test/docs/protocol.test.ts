@@ -10,12 +10,12 @@ import { COPY } from '../../src/protocols/copy/calls.js'
 import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { SUBSCRIBE, GROUP } from '../../src/features/groups/protocol/calls.js'
 import { OBSERVE } from '../../src/protocols/observe/calls.js'
-import { FIND } from '../../src/features/tables/protocol/calls.js'
 import { RECOVER } from '../../src/protocols/recover/calls.js'
 import { TRANSACTION } from '../../src/features/transactions/protocol/calls.js'
 import { OPEN } from '../../src/protocols/open/calls.js'
 import { HASHES, READ } from '../../src/protocols/read/calls.js'
 import { RESERVE } from '../../src/protocols/reserve/calls.js'
+import { FIND } from '../../src/protocols/find/calls.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const PAGE = readFileSync(join(ROOT, 'docs/protocol.md'), 'utf8')

@@ -207,7 +207,7 @@ describe('a backup of a cluster', () => {
   it('cuts a stream again that is trimmed beyond its cut before it is copied', async () => {
     const stream = await client.createStream('brisk', { segmentBytes: SEGMENT_BYTES })
     await stream.append('an old snapshot')
-    const cut = await cutStream(stream, undefined, SIGNAL)
+    const cut = await cutStream(stream.parts.first, undefined, SIGNAL)
     const from = await stream.trim({ before: 'end' })
     const { height } = await stream.append('a new snapshot')
     const path = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
@@ -241,16 +241,16 @@ describe('a backup of a cluster', () => {
     expect(wrong.stderr).to.include(`key ${other} can't restore orders`).and.include(client.peerId)
 
     // a master seals its segment within a second after a change of the keys, unless it is malicious
-    const descriptor = await orders.provenDescriptor(SIGNAL)
-    orders.provenDescriptor = async () => ({ ...descriptor, recoveryKeys: [other] })
+    const descriptor = await orders.parts.first.provenDescriptor(SIGNAL)
+    orders.parts.first.provenDescriptor = async () => ({ ...descriptor, recoveryKeys: [other] })
     const { outdated } = await backup(client, directory).finally(() =>
-      Reflect.deleteProperty(orders, 'provenDescriptor')
+      Reflect.deleteProperty(orders.parts.first, 'provenDescriptor')
     )
     expect(outdated).to.deep.equal([{ name: 'orders', recoveryKeys: [other] }])
   })
 
   it('believes no trim, lock, setting, end or block that only one node reports', async () => {
-    const stream = await client.openStream('orders')
+    const stream = await client.openPartition('orders')
     const { end } = await stream.tail()
     await eventually('the other nodes know the end', async () => await stream.witnessedEnd(SIGNAL) === end)
     const info = await stream.info()
@@ -291,12 +291,13 @@ describe('a backup of a cluster', () => {
     const closed = await client.createStream('closed')
     await closed.alter({ erasable: false, readers: [client.peerId] })
     await closed.lock()
-    const info = closed.info.bind(closed)
-    closed.info = async () => await info().then(told => ({ ...told, settings: { ...told.settings, readers: ['*'] } }))
-    const openStream = async (...parameters: Parameters<Client['openStream']>): Promise<Stream> =>
-      parameters[0] === closed.id ? closed : await client.openStream(...parameters)
+    const info = closed.parts.first.info.bind(closed.parts.first)
+    closed.parts.first.info = async () =>
+      await info().then(told => ({ ...told, settings: { ...told.settings, readers: ['*'] } }))
+    const openPartition: Client['openPartition'] = async (...parameters) =>
+      parameters[0] === closed.id ? closed.parts.first : await client.openPartition(...parameters)
     const { peerId, access, cluster, recoverer } = client
-    await backup({ peerId, access, cluster, recoverer, openStream } as Client, folder)
+    await backup({ peerId, access, cluster, recoverer, openPartition } as Client, folder)
 
     const { streams } = await (await BackupFolder.open(folder)).manifest()
     const { settings, isLocked } = streams.find(({ name }) => name === 'closed')!
@@ -309,17 +310,17 @@ describe('a backup of a cluster', () => {
   it('fails rather than believe one node that a stream was removed, or that the catalog is empty', async () => {
     const { peerId, access, cluster, recoverer } = client
     const catalog = await client.openStream((await BackupFolder.open(folder)).cluster)
-    const openStream = async (...parameters: Parameters<Client['openStream']>): Promise<Stream> =>
-      parameters[0] === orders.id ? Promise.reject(new StreamNotFoundError('orders')) : client.openStream(...parameters)
-    expect(await failureOf(backup({ peerId, access, cluster, recoverer, openStream } as Client, folder)))
+    const openPartition: Client['openPartition'] = async (id, options) =>
+      id === orders.id ? Promise.reject(new StreamNotFoundError('orders')) : client.openPartition(id, options)
+    expect(await failureOf(backup({ peerId, access, cluster, recoverer, openPartition } as Client, folder)))
       .to.be.instanceOf(StreamNotFoundError)
 
     const path = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
-    catalog.frames = async function* () {}
+    catalog.parts.first.frames = async function* () {}
     try {
       expect(await failureOf(backup(client, path))).to.be.instanceOf(StreamUnavailableError)
     } finally {
-      Reflect.deleteProperty(catalog, 'frames')
+      Reflect.deleteProperty(catalog.parts.first, 'frames')
       await rm(path, { recursive: true })
     }
   })
@@ -327,14 +328,15 @@ describe('a backup of a cluster', () => {
   it('leaves out a stream that is removed meanwhile', async () => {
     const { peerId, access, cluster, recoverer } = client
     const brief = await client.createStream('brief', { segmentBytes: SEGMENT_BYTES })
-    const openStream = async (...parameters: Parameters<Client['openStream']>): Promise<Stream> =>
+    const openPartition: Client['openPartition'] = async (...parameters) =>
       parameters[0] === brief.id
         ? brief.remove().then(async () => Promise.reject(new StreamNotFoundError('brief')))
-        : client.openStream(...parameters)
+        : client.openPartition(...parameters)
 
-    expect((await backup({ peerId, access, cluster, recoverer, openStream } as Client, folder)).removed).to.deep.equal([
-      'brief'
-    ])
+    expect((await backup({ peerId, access, cluster, recoverer, openPartition } as Client, folder)).removed).to.deep
+      .equal([
+        'brief'
+      ])
   })
 
   it('names the file for which the disk is full, keeps earlier runs valid, and continues', async () => {

@@ -378,7 +378,7 @@ describe('the console', () => {
           return await connector.seals(peer, request, signal)
         }
         await using page = new Client({ ...connector, seals }, { peers: cluster.file.nodes }, { checkpoints })
-        await (await page.openStream(stream.id)).provenDescriptor(systemClock.timeout(60_000))
+        await (await page.openStream(stream.id)).parts.first.provenDescriptor(systemClock.timeout(60_000))
       })
       return Math.min(...asked)
     }

@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import { filesWith } from '../cluster/data-files.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
+import { askToTend } from '../../src/features/tables/client/compaction.js'
 
 describe('a compacted stream with a damaged survivor', () => {
   let cluster: LocalCluster
@@ -26,8 +27,11 @@ describe('a compacted stream with a damaged survivor', () => {
     expect(await codesOf(...checks)).to.deep.equal([0, 0, 0])
 
     // this seals the companion: damage in an open segment would be found when the node starts
-    await (await cluster.node(0).client().openStream('prices/1/compacted'))
-      .tendCompanion(true, new AbortController().signal)
+    await askToTend(
+      await cluster.node(0).client().openPartition('prices/1/compacted'),
+      true,
+      new AbortController().signal
+    )
     await cluster.stopNode(0)
     for (const file of await filesWith(cluster.dir, 'the price')) {
       const bytes = await readFile(file)

@@ -71,7 +71,7 @@ describe('the commands for erasures and backups, in a cluster with permissions',
 
     const reader = await keyWith(['read'], 'orders*')
     const { peerId: subject } = await reader.connect()
-    expect(await failureOf((await (await reader.connect()).openStream('orders')).erasures.copies())).to.be.instanceOf(
+    expect(await failureOf((await (await reader.connect()).openStream('orders')).copies())).to.be.instanceOf(
       NotAllowedError
     )
     await operator.access.grant({ subject, rights: ['erase'], streams: 'orders' })

@@ -4,7 +4,8 @@ import { NotAllowedError } from '../../src/base/errors.js'
 import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { GrantedRight } from '../../src/access/rules.js'
-import type { Client, PartitionedStream } from '../../src/api/surface.js'
+import type { Client } from '../../src/api/surface.js'
+import type { Stream } from '../../src/api/surface.js'
 
 const SETTINGS = { content: 'records', replication: 1, segmentBytes: 1 << 20, partitions: 2 } as const
 
@@ -35,7 +36,7 @@ describe('partitions in a closed cluster', () => {
     return client
   }
 
-  async function valuesOf (stream: PartitionedStream): Promise<string[]> {
+  async function valuesOf (stream: Stream): Promise<string[]> {
     const values = []
     for await (const block of stream.stream()) {
       values.push(block.text())
@@ -51,7 +52,7 @@ describe('partitions in a closed cluster', () => {
       copies: ['append', 'read'],
       'copies/pipelines/copy': ['create', 'append', 'read']
     })
-    const [source, target] = [await client.openPartitioned('orders'), await client.openPartitioned('copies')]
+    const [source, target] = [await client.openStream('orders'), await client.openStream('copies')]
     await source.pipe(target, { name: 'copy' })
 
     expect(await valuesOf(target)).to.deep.equal(['old', 'new'])
@@ -67,7 +68,7 @@ describe('partitions in a closed cluster', () => {
     })
     await operator.createStream('dead', { content: 'records', replication: 1 })
     const handled: string[] = []
-    await (await client.openPartitioned('orders')).group('billing', { deadLetters: 'dead' }).consume(({ block }) => {
+    await (await client.openStream('orders')).group('billing', { deadLetters: 'dead' }).consume(({ block }) => {
       handled.push(block.text())
     })
 

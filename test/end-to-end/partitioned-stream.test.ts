@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import {
   BlockNotFoundError,
-  HasPartitionsError,
   InvalidArgumentError,
   PartitionsChangedError,
   StreamLockedError,
@@ -14,7 +13,8 @@ import { verifySignature } from '../../src/transport/signatures.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { byKey, collect, records } from '../cluster/keyed-records.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { Client, Delivery, PartitionedStream, StreamBlock, StreamSettings } from '../../src/api/surface.js'
+import type { Client, Delivery, StreamBlock, StreamSettings } from '../../src/api/surface.js'
+import type { Stream } from '../../src/api/surface.js'
 
 describe('a stream with partitions', () => {
   let cluster: LocalCluster
@@ -30,20 +30,20 @@ describe('a stream with partitions', () => {
     await cluster.stop()
   })
 
-  const create = async (partitions: number, settings: StreamSettings = {}): Promise<PartitionedStream> =>
+  const create = async (partitions: number, settings: StreamSettings = {}): Promise<Stream> =>
     await client.createStream(`orders-${made++}`, {
       content: 'records',
       segmentBytes: 1 << 20,
       partitions,
       ...settings
     })
-  const write = async (stream: PartitionedStream, from: number, to: number): Promise<void> => {
+  const write = async (stream: Stream, from: number, to: number): Promise<void> => {
     await using writer = stream.writer()
     await writer.sink(records(from, to))
   }
   /** Adds partitions through another client, so that `client` has to find that out. */
-  const grow = async ({ name }: PartitionedStream, partitions: number): Promise<void> => {
-    await (await admin.openPartitioned(name)).alter({ partitions })
+  const grow = async ({ name }: Stream, partitions: number): Promise<void> => {
+    await (await admin.openStream(name)).alter({ partitions })
   }
   const asksForPartition = async (call: () => unknown): Promise<void> => {
     const err = await failureOf((async () => await call())())
@@ -56,21 +56,18 @@ describe('a stream with partitions', () => {
       const orders = await create(3)
       const { name, partitions } = orders
 
-      expect(await failureOf(client.openStream(name))).to.be.instanceOf(HasPartitionsError).and.include({
-        partitions: 3
-      })
-      expect(await client.openPartitioned(orders.id)).to.equal(orders)
+      expect(await client.openStream(name)).to.equal(orders)
+      expect(await client.openStream(orders.id)).to.equal(orders)
       expect(await client.openStream(`${name}/0`)).to.equal(partitions[0])
       expect(await client.openStream(`${name}/2`)).to.equal(partitions[2])
-      for (const one of [`${name}/0`, `${name}/1`, partitions[1]!.id]) {
-        expect(await failureOf(client.openPartitioned(one)), one).to.be.instanceOf(InvalidArgumentError)
-      }
+      expect(await client.openStream(partitions[1]!.id)).to.equal(partitions[1])
+      expect(partitions[0]).not.to.equal(orders)
     })
 
     it('may be an ordinary stream', async () => {
       const plain = await client.createStream('plain')
       await plain.append('one')
-      const whole = await client.openPartitioned('plain')
+      const whole = await client.openStream('plain')
 
       expect(await whole.append('two')).to.include({ partition: 0, height: 1 })
       expect((await collect(whole.stream())).map(block => block.text())).to.deep.equal(['one', 'two'])
@@ -108,7 +105,8 @@ describe('a stream with partitions', () => {
       await using writer = orders.writer()
       await writer.sink(Array.from({ length: 2 * 1024 + 5 }, String))
 
-      expect((await orders.tail()).partitions.map(({ end }) => end)).to.have.members([1024, 1024, 5])
+      expect(await Promise.all(orders.partitions.map(async partition => await partition.heightOf('end')))).to.have
+        .members([1024, 1024, 5])
     })
 
     it('appends to a chosen partition, and finds a block by its token', async () => {
@@ -134,7 +132,7 @@ describe('a stream with partitions', () => {
       const second = orders.stream({ from: first.position, limit: 100 })
       blocks.push(...await collect(second))
       expect(blocks).to.have.length(170)
-      const { position } = await orders.tail()
+      const position = await orders.positionOf('end')
       await write(orders, 300, 400)
       blocks.push(...await collect(orders.stream({ from: second.position, until: position })))
 
@@ -276,7 +274,7 @@ describe('a stream with partitions', () => {
       const plain = await client.createStream(`orders-${made++}`, { content: 'records' })
       await using first = plain.writer({ name: 'shipper' })
       await first.sink(records(0, 40))
-      const orders = await client.openPartitioned(plain.name)
+      const orders = await client.openStream(plain.name)
       for (const [partitions, to] of [[3, 80], [5, 120]] as const) {
         await grow(orders, partitions)
         await using next = orders.writer({ name: 'shipper', lastSequence: 10 })
@@ -294,7 +292,7 @@ describe('a stream with partitions', () => {
       await plain.append('one')
       const read = plain.stream({ follow: true })
       await read.next()
-      await grow(await client.openPartitioned(plain.name), 2)
+      await grow(await client.openStream(plain.name), 2)
 
       expect(await failureOf(plain.append('two'))).to.be.instanceOf(PartitionsChangedError).and.include({
         partitions: 2
@@ -330,7 +328,7 @@ describe('a stream with partitions', () => {
   describe('with a group', () => {
     /** Consumes until the function returned is called. */
     const consume = (
-      stream: PartitionedStream,
+      stream: Stream,
       handle: (delivery: Delivery) => unknown,
       concurrency = 4
     ): () => Promise<void> => {
@@ -357,7 +355,7 @@ describe('a stream with partitions', () => {
 
       expect(byKey(handled)).to.deep.equal(byKey(records(0, 200)))
       expect(most).to.equal(2)
-      expect(await orders.group('billing').info()).to.include({ lagBlocks: 0, floor: (await orders.tail()).position })
+      expect(await orders.group('billing').info()).to.include({ lagBlocks: 0, floor: await orders.positionOf('end') })
     })
 
     it('divides the partitions among its consumers, and takes over those of one that leaves', async () => {
@@ -365,7 +363,7 @@ describe('a stream with partitions', () => {
       const group = orders.group('billing', { order: 'key' })
       await group.create()
       const handled: StreamBlock[] = []
-      const stops = [orders, await admin.openPartitioned(orders.name)].map(
+      const stops = [orders, await admin.openStream(orders.name)].map(
         stream => consume(stream, ({ block }) => handled.push(block))
       )
       await eventually('each serves its share', async () => {
@@ -449,12 +447,12 @@ describe('a stream with partitions', () => {
       await write(source, 0, 100)
       await source.lock()
       await source.pipe(target, { name: 'copy' })
-      const placed = async (stream: PartitionedStream): Promise<string[]> =>
+      const placed = async (stream: Stream): Promise<string[]> =>
         (await collect(stream.stream())).map(block => `${block.partition}:${block.height} ${block.text()}`)
 
       expect(await placed(target)).to.have.members(await placed(source))
       expect(await target.pipelines()).to.deep.equal(['copy'])
-      expect((await target.pipeline('copy').info()).map(pair => [pair.sourcePartition, pair.targetPartition]))
+      expect((await target.pipeline('copy').info()).pairs.map(pair => [pair.sourcePartition, pair.targetPartition]))
         .to.deep.equal([[0, 0], [1, 1], [2, 2]])
     })
 
@@ -484,10 +482,10 @@ describe('a stream with partitions', () => {
       const [source, target] = [await create(1), await create(1)]
       await grow(target, 2)
       await source.lock()
-      const [reads, writes] = [await admin.openPartitioned(source.name), await admin.openPartitioned(target.name)]
+      const [reads, writes] = [await admin.openStream(source.name), await admin.openStream(target.name)]
       await reads.pipe(writes, { name: 'copy' })
 
-      expect((await target.pipeline('copy').info()).map(pair => pair.targetPartition)).to.deep.equal([0, 1])
+      expect((await target.pipeline('copy').info()).pairs.map(pair => pair.targetPartition)).to.deep.equal([0, 1])
       expect((await failureOf(reads.pipe(writes, { name: 'copy@1' }))).message).to.contain('copy@1 is reserved')
     })
 
@@ -511,7 +509,7 @@ describe('a stream with partitions', () => {
     const impatient = await cluster.connect(undefined, { deadlineMs: 4000 })
     const partitions: number[] = []
     const err = await failureOf((async () => {
-      for await (const { partition } of (await impatient.openPartitioned(orders.name)).stream()) {
+      for await (const { partition } of (await impatient.openStream(orders.name)).stream()) {
         partitions.push(partition)
       }
     })())

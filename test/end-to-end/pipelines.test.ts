@@ -5,6 +5,8 @@ import { systemClock } from '../../src/base/clock.js'
 import { BLOCK_BYTES_MAX, PRODUCERS_MAX } from '../../src/chain/index.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { decodePipelineCheckpoint } from '../../src/features/pipelines/client/checkpoint.js'
+import { pipelineStreamName } from '../../src/chain/index.js'
 import type { Client, PipeOptions, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const text = ({ data }: StreamBlock): string => Buffer.from(data).toString()
@@ -228,12 +230,8 @@ describe('a pipeline', () => {
     const target = await client.createStream('busy', { segmentBytes: 64 * 1024 })
     const ending = new AbortController()
     await write(source, 0, 2)
-    let scannedTo = 0
     const piping = (await own.openStream('seldom')).pipe(await own.openStream('busy'), {
       name: 'errors',
-      onProgress: ({ targetEnd }) => {
-        scannedTo = targetEnd
-      },
       signal: ending.signal
     })
     await eventually('two blocks', async () => (await read(target)).length === 2)
@@ -245,7 +243,11 @@ describe('a pipeline', () => {
       }))
     }
     const { end } = await target.tail()
-    await eventually("it has scanned the other writers' blocks", () => scannedTo >= end)
+    const checkpoints = await client.openStream(pipelineStreamName('busy', 'errors'))
+    await eventually("it has scanned the other writers' blocks", async () => {
+      const { data } = await checkpoints.fetch((await checkpoints.tail()).token!)
+      return decodePipelineCheckpoint(data).targetEnd >= end
+    })
     await target.trim({ before: 'end' })
     await write(source, 2, 4)
     await Promise.race([piping, eventually('two more', async () => (await read(target)).length === 2)])

@@ -14,7 +14,8 @@ import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { RawClient } from '../features/kafka/raw-client.js'
-import type { Client, PartitionedStream, StreamSettings } from '../../src/api/surface.js'
+import type { Client, StreamSettings } from '../../src/api/surface.js'
+import type { Stream } from '../../src/api/surface.js'
 
 describe('a refused command', () => {
   let cluster: LocalCluster
@@ -32,13 +33,13 @@ describe('a refused command', () => {
     await cluster.stop()
   })
 
-  const create = async (name: string, settings: StreamSettings = {}): Promise<PartitionedStream> =>
+  const create = async (name: string, settings: StreamSettings = {}): Promise<Stream> =>
     await client.createStream(name, { content: 'records', segmentBytes: 1 << 20, partitions: 2, ...settings })
   const run = async (line: string): ReturnType<typeof runCommand> => await runCommand(cluster, line.split(' '))
   /** Returns the error of a call, which must not change any partition's settings, segments or erasures. */
   const refusalOf = async <T>({ name }: { readonly name: string }, call: () => Promise<T>): Promise<unknown> => {
     const state = async (): Promise<unknown> =>
-      await Promise.all((await (await client.openPartitioned(name)).refresh()).map(async partition => {
+      await Promise.all((await (await client.openStream(name)).refresh()).map(async partition => {
         const [{ end }, { settings, segments }] = [await partition.tail(), await partition.info()]
         return {
           end,
@@ -74,7 +75,7 @@ describe('a refused command', () => {
       'ErasureRequested.delayMs': { erasureRequested: { streamId, runs, reference: '', lastHash: new Uint8Array(0) } },
       'NodeRemoved.draining': { nodeRemoved: { peerId: cluster.node(0).peerId } }
     })) {
-      const err = await failureOf(stream.groupSource.context.command(change))
+      const err = await failureOf(stream.parts.first.context.command(change))
       expect(err).to.be.instanceOf(InvalidArgumentError).with.property('message').that.contains(`${field} is missing`)
     }
     expect((await stream.poll()).map(block => block.text())).to.deep.equal(['kept'])
@@ -179,6 +180,6 @@ describe('a refused command', () => {
     await audit.trim({ before: 'end' })
     await audit.alter({ compact: true })
     await Promise.all(['c', 'd'].map(async value => audit.append({ key: 'a', value }, { partition: 1 })))
-    expect((await audit.compact()).map(({ records }) => records)).to.deep.equal([0, 1])
+    expect(await audit.compact()).to.include({ records: 1 })
   })
 })

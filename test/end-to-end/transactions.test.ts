@@ -22,6 +22,7 @@ import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
+import { callMaster } from '../../src/features/transactions/client/transactions.js'
 import type { Client, Delivery, Stream, StreamSettings, Transaction } from '../../src/api/surface.js'
 
 describe('transactions', () => {
@@ -134,8 +135,8 @@ describe('transactions', () => {
 
     it('route records by the partitions that a stream has when they commit', async () => {
       const whole = await create('growing')
-      const partitioned = await client.openPartitioned('growing')
-      await (await (await cluster.operator()).openPartitioned('growing')).alter({ partitions: 4 })
+      const partitioned = await client.openStream('growing')
+      await (await (await cluster.operator()).openStream('growing')).alter({ partitions: 4 })
       const keys = ['a', 'b', 'c', 'd', 'e', 'f']
 
       expect(await failureOf(client.transaction(tx => tx.append(whole, { value: 'x' }))))
@@ -184,7 +185,7 @@ describe('transactions', () => {
       const stream = await create('forgotten')
       for (const isAnswerLost of [false, true]) {
         const other = await cluster.operator()
-        const calls = await other.transactions.callMaster(stream.id, async calls => calls)
+        const calls = await callMaster(other.context, stream.id, async calls => calls)
         const commit = calls.commitTransaction.bind(calls)
         let attempts = 0
         calls.commitTransaction = async (peer, request, signal) => {

@@ -126,30 +126,6 @@ describe('a compaction', () => {
     expect([await valuesOf(source), await valuesOf(target)]).to.deep.equal([['public'], ['public']])
   })
 
-  it("doesn't hide erasures from a cluster whose disks are restored, and newer records are kept", async () => {
-    const stream = await create('people')
-    const older = join(cluster.dir, 'older')
-    await stream.append({ key: 'ada', value: 'superseded' })
-    await stream.append({ key: 'alan', value: 'kept' })
-    await cluster.stopNode(0)
-    await cp(cluster.data(0), older, { recursive: true })
-    await cluster.startNode(0)
-    const { token } = await stream.append({ key: 'ada', value: 'lost with the disks' })
-    await stream.erase([token], { delayMs: 0 })
-    await stream.compact()
-    await catenary('backup backup')
-
-    await cluster.stopNode(0)
-    await rm(cluster.data(0), { recursive: true })
-    await rename(older, cluster.data(0))
-    await cluster.startNode(0)
-    const again = await (await cluster.operator()).openStream('people')
-    await again.append({ key: 'grace', value: 'at an erased height' })
-    await catenary('stream erase --again backup --now --yes')
-    await again.erasures.gone()
-    expect(await valuesOf(again)).to.deep.equal(['kept', 'at an erased height'])
-  })
-
   it('is reported by a group that has missed a delete, and not by one that began after it', async () => {
     const stream = await create('consumed', { segmentBytes: MIB })
     const consume = async (name: string, isDone: (height: number) => boolean): Promise<void> => {

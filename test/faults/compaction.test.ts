@@ -27,6 +27,7 @@ import { runCommand } from '../cluster/run-command.js'
 import { rejection } from '../client/support.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { verifySignature } from '../../src/transport/signatures.js'
+import { holdCompaction } from '../../src/features/tables/client/compaction.js'
 import type { Client, CompactOptions, ReadOptions, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const SMALL = { segmentBytes: 64 * 1024 }
@@ -320,7 +321,7 @@ describe('a compacted stream', () => {
     const second = group.consume(({ block }) => {
       seen.add(textOf(block))
     }, { signal: again.signal })
-    await eventually('the group is done', async () => seen.size >= 2 && (await group.info()).floor >= 3)
+    await eventually('the group is done', async () => seen.size >= 2 && Number((await group.info()).floor) >= 3)
     again.abort()
     await second
     expect([...seen].sort()).to.deep.equal(['a=2', 'b=1'])
@@ -373,10 +374,10 @@ describe('a compacted stream', () => {
     const stream = await create()
     const { signal } = new AbortController()
     await write(stream, 'a=1', 'a=2')
-    await stream.holdCompaction(false, signal)
+    await holdCompaction(stream.parts.first, false, signal)
     await rejection(stream.compact({ signal: AbortSignal.timeout(300) }))
     expect(await stream.compaction()).to.equal(undefined)
-    await stream.holdCompaction(true, signal)
+    await holdCompaction(stream.parts.first, true, signal)
     expect((await stream.compact()).records).to.equal(1)
   })
 

@@ -56,7 +56,7 @@ describe('erased data', () => {
   })
 
   it('can be kept by canceling the request, and needs a block and a permission', async () => {
-    const { height, dueAt, requestedAt } = await stream.erase([secrets[0]!.token], { reference: 'TICKET-9' })
+    const { height, dueAt, requestedAt } = (await stream.erase([secrets[0]!.token], { reference: 'TICKET-9' }))[0]!
     expect(dueAt - requestedAt).to.equal(24 * 3_600_000_000)
     await stream.erasures.cancel(height)
     expect((await stream.erasures.list())[0]).to.deep.include({ reference: 'TICKET-9', blocks: 1, ranges: [] })
@@ -79,7 +79,7 @@ describe('erased data', () => {
     const away = cluster.nodes.find(({ peerId }) => peerId !== cluster.nodes[0]!.peerId)!
     await away.kill('SIGKILL')
     const master = await cluster.masterOf(client, stream)
-    const { height, due } = await stream.erase(secrets.map(({ token }) => token), { delayMs: 0 })
+    const { height, due } = (await stream.erase(secrets.map(({ token }) => token), { delayMs: 0 }))[0]!
     expect(due).to.equal(height)
     expect(await failureOf(stream.erasures.cancel(height))).to.be.instanceOf(ErasureDueError)
     for (const { peerId } of cluster.nodes.filter(node => node !== away)) {

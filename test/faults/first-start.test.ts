@@ -13,7 +13,7 @@ import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { Client } from '../../src/api/surface.js'
 import type { ClusterFile } from '../../src/node/cluster-file.js'
 import type { LogLine } from '../../src/observe/log-lines.js'
-import type { Node } from '../../src/node/node.js'
+import type { Node } from '../../src/api/node/create-node.js'
 
 const FOUNDERS = ['pod-0', 'pod-1', 'pod-2']
 

@@ -48,7 +48,7 @@ describe('a stream that grows from three partitions to five while masters are ki
     const [admin, ...others] = clients as [Client, ...Client[]]
     const orders = await admin.createStream('orders', { content: 'records', segmentBytes: 1 << 20, partitions: 3 })
     await orders.group('billing', { order: 'key', sessionTimeoutMs: 5000 }).create()
-    const handles = await Promise.all(others.map(async client => client.openPartitioned('orders')))
+    const handles = await Promise.all(others.map(async client => client.openStream('orders')))
     const [read, handled, written] = [new KeyOrder(), new KeyOrder(), new Map<string, number>()]
     const [writing, consuming] = [new AbortController(), new AbortController()]
     const { signal } = consuming
@@ -116,6 +116,8 @@ describe('a stream that grows from three partitions to five while masters are ki
 
     expect(read).to.deep.include({ last: written, early: [], repeats: 0 })
     expect(handled).to.deep.include({ last: written, early: [] })
-    expect((await orders.tail()).partitions.map(({ token }) => token != null)).to.deep.equal(Array(5).fill(true))
+    expect(await Promise.all(orders.partitions.map(async one => (await one.tail()).token != null))).to.deep.equal(
+      Array(5).fill(true)
+    )
   })
 })

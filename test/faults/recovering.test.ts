@@ -27,7 +27,7 @@ import { LocalCluster } from '../cluster/local-cluster.js'
 import { giveUpSignal } from '../patience.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { RecoveryPlan } from '../../src/client/admin/recover.js'
-import type { NodeConnector, PartitionedStream, RecoveredStream, Stream } from '../../src/api/surface.js'
+import type { NodeConnector, RecoveredStream, Stream } from '../../src/api/surface.js'
 
 const CATENARY = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
 const SEGMENT_BYTES = 64 * 1024
@@ -47,7 +47,7 @@ describe('a stream that has permanently lost its majority', () => {
   let operator: Client
   let host: Awaited<ReturnType<typeof createClientHost>>
   const written = new Map<string, Written>()
-  let parcels: PartitionedStream
+  let parcels: Stream
   let lostPartitions: number[]
   const refusals = new Map<string, Error>()
 
@@ -215,7 +215,7 @@ describe('a stream that has permanently lost its majority', () => {
     it(`gets exactly one recovery if the command is killed after each of its calls, and ${what}`, async () => {
       const { stream: { name }, blocks } = written.get(title)!
       const killedAfter = new Set<string>()
-      let result: RecoveredStream | undefined
+      let result: RecoveredStream<Stream> | undefined
       for (let budget = 1; result == null; budget++) {
         const kill = new AbortController()
         let calls = 0
@@ -310,7 +310,7 @@ describe('a stream that has permanently lost its majority', () => {
     for (const partition of lostPartitions) {
       await operator.recoverStream(`parcels/${partition}`, { acceptLoss: true })
     }
-    const whole = await operator.openPartitioned('parcels')
+    const whole = await operator.openStream('parcels')
     await Promise.all(whole.partitions.map(async (_, partition) => whole.append('after', { partition })))
 
     expect(whole.partitions.map(({ id }) => id)).to.deep.equal(parcels.partitions.map(({ id }) => id))
@@ -358,7 +358,7 @@ describe('a stream that has permanently lost its majority', () => {
     for (const other of await operator.listStreams()) {
       if (![stream.id, cluster.file.cluster].includes(other.stream) && other.partitionOf == null) {
         await (other.name === parcels.name
-          ? await operator.openPartitioned(other.name)
+          ? await operator.openStream(other.name)
           : await operator.openStream(other.stream)).remove()
       }
     }

@@ -70,7 +70,7 @@ describe('a cluster that is restored from a backup', () => {
     const client = await old.operator()
     const catalog = await client.openStream(old.file.cluster)
     const setKeys = async (keys: string[]): Promise<void> => {
-      const { number } = await catalog.provenDescriptor(SIGNAL)
+      const { number } = await catalog.parts.first.provenDescriptor(SIGNAL)
       await client.cluster.setRecoveryKeys(keys)
       await eventually('the catalog has the keys', async () => (await client.cluster.catalog()).number > number)
     }
@@ -214,7 +214,7 @@ describe('a cluster that is restored from a backup', () => {
     const cluster = await restored(1)
     const catalog = await (await cluster.operator()).openStream(old.file.cluster)
     const { number } = cluster.file.checkpoint!
-    const [seal] = await catalog.seals(number - 1, number, SIGNAL)
+    const [seal] = await catalog.parts.first.seals(number - 1, number, SIGNAL)
     const check = (checkpoint: Checkpoint | undefined) => (): void => {
       const options = { clusterFile: { ...cluster.file, checkpoint }, clock: systemClock, logger: partLogger }
       new CatalogActor(options as unknown as CatalogActorOptions).checkSeal(seal!.certificate, number - 1)

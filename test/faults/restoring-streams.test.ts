@@ -17,7 +17,7 @@ import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import type { RestorePlan } from '../../src/features/backup/index.js'
-import type { Client, PartitionedStream, Stream, StreamSettings } from '../../src/api/surface.js'
+import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 
@@ -41,7 +41,7 @@ describe('a restore in a living cluster', () => {
     return stream
   }
 
-  async function purge (...streams: Array<Stream | PartitionedStream>): Promise<void> {
+  async function purge (...streams: Array<Stream>): Promise<void> {
     for (const stream of streams) {
       await stream.remove({ graceMs: 0 })
     }
@@ -125,12 +125,12 @@ describe('a restore in a living cluster', () => {
 
   it('brings back and copies all partitions of a stream that has grown, with their groups', async () => {
     const wide = await client.createStream('wide', { content: 'records', partitions: 2, segmentBytes: SEGMENT_BYTES })
-    const append = async (to: PartitionedStream, from: number): Promise<void> => {
+    const append = async (to: Stream, from: number): Promise<void> => {
       for (let key = from; key < from + 30; key++) {
         await to.append({ key: String(key % 30), value: String(key) })
       }
     }
-    const valuesOf = async ({ partitions }: PartitionedStream): Promise<string[][]> =>
+    const valuesOf = async ({ partitions }: Stream): Promise<string[][]> =>
       await Promise.all(
         partitions.map(async one => (await one.poll()).map(block => String(Buffer.from(block.record().value!))))
       )
@@ -152,13 +152,13 @@ describe('a restore in a living cluster', () => {
       return skipped.length === 0
     })
     expect(names.size).to.equal(22)
-    const restored = await (await cluster.operator()).openPartitioned('wide')
+    const restored = await (await cluster.operator()).openStream('wide')
     expect(restored.partitions.map(({ id }) => id)).to.deep.equal(wide.partitions.map(({ id }) => id))
     expect(await valuesOf(restored)).to.deep.equal(kept)
     for (let round = 0; round < 2; round++) {
       await restore(client, folder, { streams: ['wide'], prefix: 'old/', run: 1 })
     }
-    expect(await valuesOf(await client.openPartitioned('old/wide'))).to.deep.equal(kept)
+    expect(await valuesOf(await client.openStream('old/wide'))).to.deep.equal(kept)
     expect((await failureOf(restore(client, folder, { streams: ['wide/1'], prefix: 'one/' }))).message)
       .to.equal('wide/1 is a partition: copy wide instead')
 

@@ -10,8 +10,8 @@ import { createNode } from '../../src/api/node/create-node.js'
 import { eventually } from '../cluster/eventually.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { JoinOptions } from '../../src/node/join.js'
-import type { Node } from '../../src/node/node.js'
 import type { LogLine } from '../../src/observe/log-lines.js'
+import type { Node } from '../../src/api/node/create-node.js'
 
 const BLOCKS = 20
 

@@ -27,7 +27,6 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.FileFailedError('fdatasync: EIO'),
   new errors.NoRoomError(67_108_864, 0),
   new errors.PartitionsChangedError('orders', 5),
-  new errors.HasPartitionsError('orders', 5),
   new errors.DirectoryLockedError('/data'),
   new errors.WrongDirectoryError('/data', 'another cluster'),
   new errors.StreamNotFoundError('orders'),

@@ -1,6 +1,6 @@
 import { connect } from '../../../src/api/connect.js'
 import { SELF } from '../harness/figure.js'
-import type { PartitionedStream, Stream } from '../../../src/api/surface.js'
+import type { Stream } from '../../../src/api/surface.js'
 import type { BenchCase } from '../harness/case.js'
 
 const COPIES = 3
@@ -59,7 +59,7 @@ async function cpuSeconds (work: () => Promise<void>): Promise<number> {
   return (user + system) / 1e6
 }
 
-async function write (stream: Stream | PartitionedStream, records: number): Promise<void> {
+async function write (stream: Stream, records: number): Promise<void> {
   const keys = Array.from({ length: KEYS }, (_, index) => Buffer.from(`customer-${index}`))
   const value = Buffer.alloc(SIZE)
   const writer = stream.writer()
@@ -71,7 +71,7 @@ async function write (stream: Stream | PartitionedStream, records: number): Prom
   await writer.close()
 }
 
-async function read (stream: Stream | PartitionedStream, records: number): Promise<void> {
+async function read (stream: Stream, records: number): Promise<void> {
   let count = 0
   for await (const { data } of stream.stream()) {
     count += data.length > SIZE ? 1 : 0

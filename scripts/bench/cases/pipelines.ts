@@ -77,8 +77,8 @@ async function restarts (member: Member, from: string, times: number): Promise<n
     name: 'filter',
     map,
     signal: stopping.signal,
-    onProgress: ({ upTo }) => {
-      upTo >= end && stopping.abort()
+    onProgress: upTo => {
+      Number(upTo) >= end && stopping.abort()
     }
   })
 

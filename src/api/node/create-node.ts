@@ -1,8 +1,12 @@
 import { openStore } from '../../features/archive/store/open-store.js'
 import { checkNodeOptions, startNode } from '../../node/node.js'
 import { nodeFeatures } from './features.js'
-import type { Node } from '../../node/node.js'
+import { Client } from '../client.js'
 import type { NodeOptions } from '../../node/options.js'
+import type { RunningNode } from '../../node/node.js'
+
+/** A node that runs in this process. */
+export interface Node extends RunningNode<Client> {}
 
 /**
  * Starts a node; resolves when it serves requests.
@@ -17,7 +21,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
   const archiveStore = archive == null ? undefined : openStore(archive, { dataDir: data })
 
   // the last two are loaded only if they are used, which shortens a start
-  return await startNode(checked, async announced => [
+  return await startNode(checked, Client, async announced => [
     ...nodeFeatures(archiveStore),
     ...console == null ? [] : [(await import('../../features/console/feature.js')).webConsole(console, checked)],
     ...kafka.length === 0 ? [] : [(await import('../../features/kafka/feature.js')).kafka(checked, announced)]

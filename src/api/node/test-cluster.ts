@@ -14,7 +14,7 @@ import { initCluster, nodeFolder } from '../../node/cluster-file.js'
 import { createNode } from './create-node.js'
 import type { OptionTable } from '../../base/options.js'
 import type { ClusterFile } from '../../node/cluster-file.js'
-import type { Node } from '../../node/node.js'
+import type { Node } from './create-node.js'
 
 export interface TestClusterOptions {
   /** number of nodes; streams have a copy on each, up to their `replication` @default 1 */

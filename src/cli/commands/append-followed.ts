@@ -15,9 +15,9 @@ import { configFolder } from '../../api/find-cluster.js'
 import { renameFile } from '../../storage/disk/portable-files.js'
 import { closerOf } from '../closing.js'
 import { followFile } from '../followed-file.js'
-import { openAny } from '../open-stream.js'
 import { recordMaker } from '../records.js'
 import { formatCount } from '../sizes.js'
+import { openSelected } from '../open-stream.js'
 import type { Client } from '../../api/surface.js'
 import type { FilePosition } from '../followed-file.js'
 import type { RecordOptions } from '../records.js'
@@ -59,7 +59,7 @@ export async function appendFollowed (
 ): Promise<void> {
   const { interrupt } = terminal
   const path = resolve(terminal.cwd, options.follow)
-  const stream = await openAny(client, options.name, interrupt, options.partition)
+  const stream = await openSelected(client, options, interrupt)
   const stateFile = options.state == null
     ? join(
       configFolder(terminal.env),

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { frameBytesMax } from '../../chain/index.js'
-import { blockBytesMax, PartitionedStream } from '../../api/surface.js'
+import { blockBytesMax } from '../../api/surface.js'
 import {
   AckTimeoutError,
   MalformedRecordError,
@@ -16,7 +16,7 @@ import { durationOption, numberOption, textOption } from '../arguments.js'
 import { closerOf } from '../closing.js'
 import { defineCommand } from '../command.js'
 import { BlockInput, checkTarget, findSources, InterruptedError } from '../input.js'
-import { onePartition, openAny, partitionOption } from '../open-stream.js'
+import { onePartition, partitionOption } from '../open-stream.js'
 import { Progress } from '../progress.js'
 import { ProofPieces } from '../proof-pieces.js'
 import { parseHeader, recordMaker, recordOptions } from '../records.js'
@@ -25,7 +25,8 @@ import { ProgressCounter } from '../progress-counter.js'
 import { UnfinishedError } from '../unfinished-error.js'
 import { UsageError } from '../usage-error.js'
 import { appendFollowed } from './append-followed.js'
-import type { Client, PartitionedWriter, Writer } from '../../api/surface.js'
+import { openSelected } from '../open-stream.js'
+import type { Client, Writer } from '../../api/surface.js'
 import type { RecordOptions } from '../records.js'
 import type { Output, Terminal } from '../terminal.js'
 
@@ -207,7 +208,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   if (options.proof != null && proofFile != null) {
     await checkTarget(options.proof, proofFile, sources)
   }
-  const stream = await openAny(client, options.name, interrupt, options.partition).catch((err: unknown) => {
+  const stream = await openSelected(client, options, interrupt).catch((err: unknown) => {
     throw interrupt.aborted ? new UnfinishedError(err, ['nothing was appended'], { appended: 0 }) : err
   })
   const proving = proofFile == null ? undefined : onePartition(stream, 'A proof')
@@ -230,22 +231,19 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
     progress.update(count)
   })
   const writing = { ack: options.ack, lingerMs: options.lingerMs, deadlineMs: options.deadlineMs ?? DELAY_MS_MAX }
-  const writer: Writer | PartitionedWriter = stream instanceof PartitionedStream
-    ? stream.writer({
-      ...writing,
-      onAck: (acked, partition) => {
+  const writer: Writer = stream.writer({
+    ...writing,
+    onAck: (acked, partition) => {
+      if (stream.parts.count > 1) {
         tally.addOfPartition(acked, partition, writer.ackedSequence)
-      }
-    })
-    : stream.writer({
-      ...writing,
-      onAck: acked => {
+      } else {
         tally.add(acked)
       }
-    })
+    }
+  })
   const close = closerOf(writer, terminal.interrupt, () => tally.blocks)
   const startedAt = performance.now()
-  const pieces = proving == null ? undefined : new ProofPieces(writer as Writer, tally)
+  const pieces = proving == null ? undefined : new ProofPieces(writer, tally)
   let failure: unknown
   const orFail = async (step: () => Promise<void>): Promise<void> => {
     await step().catch((err: unknown) => {
@@ -289,7 +287,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
     return
   }
 
-  const left = whatIsLeft(input, tally, { ...options, hasPartitions: stream instanceof PartitionedStream }, failure)
+  const left = whatIsLeft(input, tally, { ...options, hasPartitions: stream.partitions.length > 1 }, failure)
   const lines = [...left.lines, ...proven == null ? [] : [proven]]
   const isEndOfStandardInput = failure instanceof InterruptedError && options.files.length === 0
   if (!isEndOfStandardInput) {
@@ -301,7 +299,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
 async function write (
   input: BlockInput,
   toData: ReturnType<typeof recordMaker>,
-  writer: Writer | PartitionedWriter,
+  writer: Writer,
   tally: ProgressCounter,
   pieces: ProofPieces | undefined
 ): Promise<void> {

@@ -2,39 +2,34 @@
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { resolveLocation } from '../../features/archive/store/open-store.js'
-import { lostErasures } from '../../features/backup/lost-erasures.js'
 import { trimmedRecords } from '../../features/backup/trimmed-records.js'
 import { CatenaryError, NotAllowedError, StreamLockedError } from '../../base/errors.js'
 import { fromText, hasKey } from '../../chain/index.js'
-import { PartitionedStream } from '../../api/surface.js'
 import { dueOf } from '../../client/admin/erasures.js'
 import { rangesOfErasures } from '../../client/read/erasure-pages.js'
 import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
 import { findCopies, streamsWithCopies } from '../../features/pipelines/commands/erase-copies.js'
-import { nameOf, onePartition, openAny, partitionsOf } from '../open-stream.js'
+import { nameOf, onePartition } from '../open-stream.js'
 import { formatCount, formatTime } from '../sizes.js'
 import { UsageError } from '../usage-error.js'
 import type { Height } from '../../chain/index.js'
 import type { Client, Stream } from '../../api/surface.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { FoundBlocks } from '../../features/pipelines/commands/erase-copies.js'
-import type { AnyStream } from '../open-stream.js'
 import type { Output, Terminal } from '../terminal.js'
 
 /** most blocks in one request, if they may all be separate */
 const BLOCKS_AT_ONCE = 16_384
 
 interface EraseArguments {
-  /** undefined with `again`: all streams */
-  readonly name?: string
+  readonly name: string
   readonly blocks?: readonly string[]
   readonly list?: string
   readonly recordKey?: string
   readonly tombstone: boolean
   readonly backup?: string
-  readonly again?: string
   readonly reference?: string
   readonly now: boolean
   readonly derived: boolean
@@ -45,12 +40,12 @@ interface EraseArguments {
 type NamedErasure = Erasure & { readonly name: string }
 
 export const eraseCommand = defineCommand<EraseArguments>(
-  'erase [name] [blocks..]',
+  'erase <name> [blocks..]',
   'destroy the data of single blocks on all nodes',
   {
     options: cli =>
       cli
-        .positional('name', { type: 'string', describe: "the stream's name or id" })
+        .positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
         .positional('blocks', { type: 'string', array: true, describe: 'tokens or heights of the blocks' })
         .option('list', textOption('file with tokens or heights, one per line'))
         .option(
@@ -64,12 +59,6 @@ export const eraseCommand = defineCommand<EraseArguments>(
             'with --record-key in a stream with a key index: first delete the key, so that views drop its value. The tombstone contains the key; --no-tombstone omits it'
         })
         .option('backup', textOption('with --record-key: also the trimmed records that only this backup still has'))
-        .option(
-          'again',
-          textOption(
-            'what was erased according to this backup: repeats it after all nodes were restored from older disks'
-          )
-        )
         .option(
           'reference',
           textOption('your own reference, e.g. the number of a ticket; no personal data')
@@ -97,11 +86,11 @@ export const eraseCommand = defineCommand<EraseArguments>(
           describe: 'erase without confirmation, which is only requested on a terminal'
         }),
     run: given => {
-      const { name, blocks = [], list, recordKey, again, cancel } = given
-      const ways = [blocks.length > 0, list != null, recordKey != null, again != null, cancel != null].filter(Boolean)
-      if (ways.length !== 1 || (name == null && again == null)) {
+      const { name, blocks = [], list, recordKey, cancel } = given
+      const ways = [blocks.length > 0, list != null, recordKey != null, cancel != null].filter(Boolean)
+      if (ways.length !== 1) {
         throw new UsageError(
-          'Name the stream and the blocks to erase: their tokens or heights, --list FILE, or --record-key KEY'
+          'Name the blocks to erase: their tokens or heights, --list FILE, or --record-key KEY'
         )
       }
       if (given.backup != null && recordKey == null) {
@@ -110,13 +99,10 @@ export const eraseCommand = defineCommand<EraseArguments>(
 
       return async ({ client, terminal, output }) => {
         if (cancel != null) {
-          await cancelErasure(client, name!, cancel, terminal, output)
+          await cancelErasure(client, name, cancel, terminal, output)
           return
         }
-        const found = again == null
-          ? await blocksIn(client, { ...given, name: name! }, terminal)
-          : await lostErasures(client, resolveLocation(terminal.cwd, again), name, terminal.interrupt)
-        await eraseBlocks(client, found, given, terminal, output)
+        await eraseBlocks(client, await blocksIn(client, given, terminal), given, terminal, output)
       }
     }
   }
@@ -129,7 +115,7 @@ async function eraseBlocks (
   terminal: Terminal,
   output: Output
 ): Promise<void> {
-  const { name = 'the cluster', now, derived, yes } = given
+  const { name, now, derived, yes } = given
   const signal = terminal.interrupt
   const { copies, unsearched } = derived ? await findCopies(client, found, signal) : { copies: [], unsearched: [] }
   const left = [...unsearched]
@@ -170,7 +156,7 @@ async function eraseBlocks (
   for (const part of wanted) {
     try {
       for (const [named, options] of requestsFor(part, given, signal)) {
-        requested.push({ ...await part.stream.erase(named, options), name: nameOf(part.stream) })
+        requested.push({ ...await part.stream.parts.first.erase(named, options), name: nameOf(part.stream) })
       }
     } catch (err) {
       if (requested.length === 0 || !(err instanceof CatenaryError)) {
@@ -196,7 +182,7 @@ async function deleteKey (
     const { stream } = part
     // a refused erasure must not delete the key
     for (const [named, options] of requestsFor(part, given, signal)) {
-      await stream.erasures.check(named, options)
+      await stream.parts.first.erasures.check(named, options)
     }
     try {
       const { height } = await stream.append({ key: given.recordKey }, { signal })
@@ -240,13 +226,13 @@ function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {
 /** Returns the blocks that the arguments name, which may be in several partitions. */
 async function blocksIn (
   client: Client,
-  { name, blocks = [], list, recordKey, backup, derived }: EraseArguments & { readonly name: string },
+  { name, blocks = [], list, recordKey, backup, derived }: EraseArguments,
   { cwd, interrupt: signal }: Terminal
 ): Promise<FoundBlocks[]> {
   if (recordKey == null) {
     const texts = list == null ? blocks : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
     const named = await byPartition(
-      await openAny(client, name, signal),
+      await client.openStream(name, { signal }),
       texts.map(text => text.trim()).filter(text => text !== ''),
       signal
     )
@@ -255,10 +241,10 @@ async function blocksIn (
 
   const key = fromText(recordKey)
   const found: FoundBlocks[] = []
-  for (const stream of partitionsOf(await openAny(client, name, signal))) {
+  for (const stream of (await client.openStream(name, { signal })).partitions) {
     const kept = await blocksOfKey(stream, key, signal)
     // asked afterwards, so that blocks which are trimmed meanwhile aren't missed
-    const descriptor = await stream.provenDescriptor(signal)
+    const descriptor = await stream.parts.first.provenDescriptor(signal)
     const below = Math.min(descriptor.firstKept?.height ?? 0, kept[0]?.height ?? Infinity)
     const trimmed = below === 0 || backup == null ? [] : await trimmedRecords(resolveLocation(cwd, backup), {
       cluster: (await client.status({ signal })).find(({ status }) => status != null)!.status!.cluster,
@@ -281,11 +267,11 @@ async function blocksIn (
 
 /** Finds the partition of each token. @param texts - heights and tokens */
 async function byPartition (
-  whole: AnyStream,
+  whole: Stream,
   texts: readonly string[],
   signal: AbortSignal
 ): Promise<Map<Stream, string[]>> {
-  if (!(whole instanceof PartitionedStream)) {
+  if (whole.partitions.length === 1) {
     return new Map([[whole, [...texts]]])
   }
   const bySegment = new Map<string, Stream>()
@@ -309,7 +295,7 @@ async function blocksNamed (stream: Stream, texts: readonly string[], signal: Ab
       const height = Number(text)
       found.set(height, found.get(height) ?? { height })
     } else {
-      const height = await stream.erasures.heightOf(text, signal)
+      const height = await stream.parts.first.erasures.heightOf(text, signal)
       found.set(height, { height, token: text })
     }
   }
@@ -338,7 +324,7 @@ async function cancelErasure (
   { interrupt: signal }: Terminal,
   output: Output
 ): Promise<void> {
-  for (const stream of partitionsOf(await openAny(client, name, signal))) {
+  for (const stream of (await client.openStream(name, { signal })).partitions) {
     if ((await stream.erasures.list({ signal })).some(({ height }) => height === erasure)) {
       await stream.erasures.cancel(erasure, { signal })
       await output.summary({ name: stream.name, canceled: erasure }, [`canceled erasure ${erasure} of ${stream.name}`])

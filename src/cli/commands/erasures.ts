@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { encodeErasureFile, toBase64, toHex } from '../../chain/index.js'
 import { textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
-import { nameOf, openAny, partitionsOf } from '../open-stream.js'
+import { nameOf } from '../open-stream.js'
 import { formatCount, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
 import type { ErasureProgress, ErasureReport, Stream } from '../../api/surface.js'
@@ -36,7 +36,7 @@ export const erasuresCommand = defineCommand(
         .option('statement', textOption("write the nodes' signed statements to this file, which verify-proof checks")),
     run: ({ name, wait, statement }) => async ({ client, terminal: { cwd, interrupt: signal }, output }) => {
       const all: StreamReport[] = []
-      const streams = partitionsOf(await openAny(client, name, signal))
+      const streams = (await client.openStream(name, { signal })).partitions
       for (const stream of streams) {
         const report = wait
           ? await stream.erasures.gone({ onProgress: progressNotes(stream, output), signal })

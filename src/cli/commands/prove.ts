@@ -2,11 +2,10 @@ import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { encodeProof, encodeSeals } from '../../chain/index.js'
 import { InvalidArgumentError } from '../../base/errors.js'
-import { PartitionedStream } from '../../api/surface.js'
 import { named, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from '../../features/backup/commands/from-archive.js'
-import { onePartition, openAny } from '../open-stream.js'
+import { onePartition } from '../open-stream.js'
 import { checkToken, logPlace } from '../place.js'
 import type { Proof } from '../../chain/index.js'
 import type { LocalContext } from '../command.js'
@@ -52,8 +51,8 @@ export const command = defineCommand(
       const wanted = wantedOf(block)
       return async context => {
         const { client, terminal: { cwd, interrupt: signal }, output } = context
-        const whole = await openAny(client, name, signal)
-        const stream = whole instanceof PartitionedStream && typeof wanted === 'string'
+        const whole = await client.openStream(name, { signal })
+        const stream = whole.partitions.length > 1 && typeof wanted === 'string'
           ? await whole.partitionOf(wanted, { signal })
           : onePartition(whole, 'A height')
         if (log != null && out != null) {
@@ -74,7 +73,12 @@ export const command = defineCommand(
           return
         }
         const proof = await stream.prove(typeof wanted === 'string' ? wanted : { ...wanted, signal })
-        await print(proof, seals, async () => encodeSeals(stream.id, await stream.seals(0, undefined, signal)), context)
+        await print(
+          proof,
+          seals,
+          async () => encodeSeals(stream.id, await stream.parts.first.seals(0, undefined, signal)),
+          context
+        )
       }
     }
   }

@@ -1,31 +1,23 @@
 import { BlockNotFoundError, ClosedError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { describeTime } from '../../base/times.js'
-import { PartitionedStream, partitionOfKey } from '../../api/surface.js'
+import { partitionOfKey } from '../../api/surface.js'
 import { formatHeights } from '../../client/partitions/position.js'
 import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, positionOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from '../../features/backup/commands/from-archive.js'
-import { onePartition, openAny, partitionOption } from '../open-stream.js'
+import { onePartition, partitionOption } from '../open-stream.js'
 import { checkToken } from '../place.js'
 import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../records.js'
 import { UsageError } from '../usage-error.js'
+import { openSelected } from '../open-stream.js'
 import type { Settings } from '../../chain/index.js'
-import type {
-  Client,
-  From,
-  PartitionedRead,
-  PartitionedReadOptions,
-  ReadBatch,
-  ReadOptions,
-  Stream,
-  StreamBlock
-} from '../../api/surface.js'
+import type { Client, From, ReadBatch, Stream, StreamBlock } from '../../api/surface.js'
 import type { Definition } from '../command.js'
-import type { AnyStream } from '../open-stream.js'
 import type { Syntax } from '../syntax.js'
 import type { Output, Terminal } from '../terminal.js'
+import type { Read } from '../../api/surface.js'
 
 export const command = readingCommand('read <name>', 'print blocks up to the current end', false)
 
@@ -143,14 +135,18 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
   const from = after != null || last != null ? undefined : options.from ?? (follow ? 'end' : 'start')
   const { interrupt: signal } = terminal
 
-  let merged: PartitionedRead<ReadBatch> | undefined
+  let merged: Read<ReadBatch> | undefined
 
   try {
-    const opened = await openAny(client, options.name, signal, options.partition)
-    const stream = recordKey != null && opened instanceof PartitionedStream
+    const opened = await openSelected(client, options, signal)
+    const stream = recordKey != null && opened.partitions.length > 1
       ? opened.partitions[partitionOfKey(Buffer.from(recordKey), opened.partitions.length)]!
       : opened
-    if (after != null || last != null || typeof from === 'number' || typeof until === 'number') {
+    // a position from the time when the stream had one partition stays valid
+    if (
+      last != null ||
+      (stream.parts.counts[0]! > 1 && (after != null || typeof from === 'number' || typeof until === 'number'))
+    ) {
       onePartition(stream, after != null ? '--after' : last != null ? '--last' : 'A height')
     }
     const place = follow && from === 'end' ? await endAt(stream, terminal) : from
@@ -159,12 +155,10 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
         `following ${stream.name}${typeof place === 'number' ? ` from height ${place}` : ''}`
       ])
     }
-    const range = { from: place, until, limit, follow, signal }
-    const batches = stream instanceof PartitionedStream
-      ? merged = stream.batches(range as PartitionedReadOptions)
-      : recordKey == null
-      ? batchesOf(stream, { ...range, after, last })
-      : oneByOne(stream.stream({ ...range, after, last, key: recordKey }))
+    const range = { from: place, after, last, until, limit, follow, signal }
+    const batches = recordKey == null
+      ? withinEnd(merged = stream.batches(range), after != null || typeof place === 'string')
+      : oneByOne(stream.stream({ ...range, key: recordKey }))
     const isEmpty = await print(batches, stream.settings, options, terminal, output) === 0
     if (terminal.stdout.destroyed) {
       return
@@ -175,7 +169,7 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
       ])
     } else if (
       isEmpty && recordKey == null && (typeof place === 'number' || place instanceof Date) &&
-      !(stream instanceof PartitionedStream)
+      stream.partitions.length === 1
     ) {
       const { end, timestamp } = await stream.tail({ signal })
       const at = typeof place === 'number' ? `height ${place}` : describeTime(place)
@@ -193,7 +187,8 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
     }
   } finally {
     const position = merged?.position
-    if (position != null && (follow || limit > 0) && !terminal.stdout.destroyed) {
+    // with one partition, the last token says the same
+    if (position != null && typeof position !== 'number' && (follow || limit > 0) && !terminal.stdout.destroyed) {
       output.say({ event: 'stopped', position }, [`to continue, use --from ${position}`])
     }
   }
@@ -231,12 +226,12 @@ async function print (
   return count
 }
 
-/** Reads batches. A position beyond the end yields nothing, whether the stream is locked or not. */
-async function* batchesOf (stream: Stream, options: ReadOptions): AsyncGenerator<ReadBatch> {
+/** A height beyond the end yields nothing, whether the stream is locked or not. @param isExact - it is a token */
+async function* withinEnd (batches: Read<ReadBatch>, isExact: boolean): AsyncGenerator<ReadBatch> {
   try {
-    yield* stream.batches(options)
+    yield* batches
   } catch (err) {
-    if (!(err instanceof BlockNotFoundError) || typeof options.from === 'string' || options.after != null) {
+    if (!(err instanceof BlockNotFoundError) || isExact) {
       throw err
     }
   }
@@ -252,8 +247,8 @@ async function* oneByOne (blocks: AsyncIterable<StreamBlock>): AsyncGenerator<{ 
  * Returns where the stream ended when the command was started, so that blocks appended while it connected are included.
  * If the local clock is behind the stream's last block, it is corrected by the difference.
  */
-async function endAt (stream: AnyStream, terminal: Terminal): Promise<From> {
-  return stream instanceof PartitionedStream
+async function endAt (stream: Stream, terminal: Terminal): Promise<From> {
+  return stream.partitions.length > 1
     ? formatHeights(
       await inParallel(stream.partitions, ASKED_AT_ONCE, async partition => endOfOne(partition, terminal))
     )

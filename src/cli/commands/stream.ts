@@ -15,7 +15,6 @@ import {
 } from '../../chain/index.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { describeTime } from '../../base/times.js'
-import { PartitionedStream } from '../../api/surface.js'
 import { parseHeights } from '../../client/partitions/position.js'
 import { durationOption, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
 import { nodeInTable } from '../addresses.js'
@@ -23,7 +22,7 @@ import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from '../../features/backup/commands/from-archive.js'
 import { isConfirmed } from '../confirm.js'
 import { placeWords } from '../../features/groups/commands/group-arguments.js'
-import { checkWhole, nameOf, onePartition, openAny, openOne, partitionsOf } from '../open-stream.js'
+import { nameOf, onePartition } from '../open-stream.js'
 import { logPlace } from '../place.js'
 import { Progress } from '../progress.js'
 import { describeRecovery, recoveryJson, recoveryKeyOf, recoveryKeyOption, skipOption } from '../recoveries.js'
@@ -43,11 +42,11 @@ import {
   describeCompaction,
   withCompact
 } from '../../features/tables/commands/compact.js'
-import type { Client, From, Position, VerifyOptions, VerifyResult } from '../../api/surface.js'
+import type { Client, From, VerifyOptions, VerifyResult } from '../../api/surface.js'
 import type { Settings } from '../../chain/index.js'
-import type { AnyStream } from '../open-stream.js'
 import type { Output, Terminal } from '../terminal.js'
 import type { Syntax } from '../syntax.js'
+import type { Stream } from '../../api/surface.js'
 
 /** least bytes of a frame: a block of eight bytes */
 const FRAME_BYTES_MIN = FRAME_HEADER_BYTES + 8
@@ -161,9 +160,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
         }
         return async ({ client, keyFile, terminal, output }) => {
           const options = { signal: terminal.interrupt }
-          const stream = partitions === 1
-            ? await client.createStream(name, settings, options)
-            : await client.createStream(name, { ...settings, partitions }, options)
+          const stream = await client.createStream(name, { ...settings, partitions }, options)
           await configureArchive(client, stream, { archive, keepLocal }, options.signal).catch((err: unknown) => {
             output.note(
               `created ${name}, but without the options for the archive. An admin sets them with: catenary stream alter`
@@ -171,7 +168,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             throw err
           })
           const copies = Math.min(
-            ...partitionsOf(stream).map(({ genesis }) =>
+            ...stream.partitions.map(({ genesis }) =>
               genesis == null ? Infinity : decodeGenesis(genesis).descriptor.shards.length
             )
           )
@@ -267,7 +264,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
         ) =>
         async ({ client, terminal, output }) => {
           const signal = terminal.interrupt
-          let stream = await openAny(client, name, signal)
+          const stream = await client.openStream(name, { signal })
           const given = {
             partitions,
             replication,
@@ -284,10 +281,9 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           }
           const change = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
           if (writers != null || readers != null || admins != null || partitions != null) {
-            checkWhole(stream, partitions == null ? 'a list of peers' : '--partitions')
+            stream.checkWhole(partitions == null ? 'a list of peers' : '--partitions')
           }
           if (partitions != null) {
-            stream = await client.openPartitioned(stream.id, { signal })
             await confirmGrowth(stream, { partitions, yes }, terminal, output)
           }
           if ((archive ?? keepLocal) != null && Object.keys(change).length > 0) {
@@ -348,7 +344,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
     defineCommand('lock <name>', 'make a stream permanently read-only', {
       options: withName,
       run: ({ name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-        const stream = await openAny(client, name, signal)
+        const stream = await client.openStream(name, { signal })
         await stream.lock({ signal })
         await output.summary({ name: nameOf(stream), stream: stream.id, locked: true }, [`locked ${nameOf(stream)}`])
       }
@@ -364,8 +360,8 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             default: '24h'
           }),
       run: ({ name, grace: graceMs }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-        const stream = await openAny(client, name, signal).then(async stream => {
-          checkWhole(stream, 'a removal')
+        const stream = await client.openStream(name, { signal }).then(async stream => {
+          stream.checkWhole('a removal')
           await stream.remove({ graceMs, signal })
           return stream
         }, async (err: unknown) => {
@@ -467,7 +463,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
         })
       },
       run: ({ name, lineage, log }) => async ({ client, terminal, output }) => {
-        const stream = await openAny(client, name, terminal.interrupt)
+        const stream = await client.openStream(name, { signal: terminal.interrupt })
         if (log != null) {
           onePartition(stream, 'A transparency log')
         }
@@ -486,14 +482,14 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
 /** Applies the options for the archive, which the catalog has instead of the settings. Returns rows that show them. */
 async function configureArchive (
   client: Client,
-  stream: AnyStream,
+  stream: Stream,
   { archive, keepLocal }: { readonly archive?: 'on' | 'off', readonly keepLocal?: number | 'cluster' },
   signal: AbortSignal
 ): Promise<Array<Record<string, string>>> {
   if (archive == null && keepLocal == null) {
     return []
   }
-  checkWhole(stream, archive == null ? '--keep-local' : '--archive')
+  stream.checkWhole(archive == null ? '--keep-local' : '--archive')
   await client.cluster.archive.configureStream(stream.id, {
     archive: archive == null ? undefined : archive === 'on',
     keepLocalMs: keepLocal,
@@ -507,7 +503,7 @@ async function configureArchive (
 }
 
 async function confirmGrowth (
-  { name, partitions: { length } }: PartitionedStream,
+  { name, partitions: { length } }: Stream,
   { partitions, yes }: { readonly partitions: number, readonly yes: boolean },
   terminal: Terminal,
   output: Output
@@ -525,7 +521,7 @@ async function confirmGrowth (
 /** Shows a row for each partition, also if some are unavailable. */
 async function showPartitions (
   client: Client,
-  whole: PartitionedStream,
+  whole: Stream,
   signal: AbortSignal,
   output: Output
 ): Promise<void> {
@@ -578,12 +574,12 @@ const SEGMENTS_SHOWN = 100
 
 async function showStream (client: Client, name: string, terminal: Terminal, output: Output): Promise<void> {
   const signal = terminal.interrupt
-  const stream = await openAny(client, name, signal)
-  if (stream instanceof PartitionedStream) {
+  const stream = await client.openStream(name, { signal })
+  if (stream.partitions.length > 1) {
     await showPartitions(client, stream, signal, output)
     return
   }
-  const info = await stream.info({ last: output.isJson ? undefined : SEGMENTS_SHOWN, signal })
+  const { partitions: _, ...info } = await stream.info({ last: output.isJson ? undefined : SEGMENTS_SHOWN, signal })
   // the newest end would require a majority, and a recent one is enough here
   const tail = await stream.tail({ fresh: false, signal })
   const recoveries = await stream.recoveries({ signal })
@@ -673,13 +669,14 @@ async function trimStream (
     throw new UsageError(`--before: ${describeTime(before)} is in the future; to delete all blocks, use end`)
   }
   const signal = terminal.interrupt
-  const stream = await openAny(client, name, signal)
-  const place = stream instanceof PartitionedStream
-    ? await stream.positionOf(before as Position, { signal }) // it rejects a single height itself
-    : await stream.heightOf(before, { signal })
+  const stream = await client.openStream(name, { signal })
+  if (typeof before === 'number') {
+    onePartition(stream, 'A height')
+  }
+  const place = await stream.positionOf(before, { signal })
   const heights = typeof place === 'string' ? parseHeights(place)! : [place]
   const deleted = { segments: 0, blocks: 0 }
-  for (const [index, partition] of partitionsOf(stream).entries()) {
+  for (const [index, partition] of stream.partitions.entries()) {
     const height = heights[index] ?? 0
     const { segments } = await partition.info({ signal })
     const { end } = await partition.tail({ signal })
@@ -702,19 +699,19 @@ async function trimStream (
   } else {
     output.note(`nothing to delete: no segment of ${stream.name} ends before ${from}`)
   }
-  const keptFrom = await stream.trim({ before: place as never, signal }) // a height, or text for partitions
+  const keptFrom = await stream.trim({ before: place, signal })
   await output.summary({ name: stream.name, stream: stream.id, from: keptFrom, deleted }, [
     `${nameOf(stream)} now starts at ${placeWords(keptFrom)}`
   ])
 }
 
-async function verifyAll (stream: AnyStream, terminal: Terminal, output: Output): Promise<void> {
+async function verifyAll (stream: Stream, terminal: Terminal, output: Output): Promise<void> {
   const all = []
-  for (const partition of partitionsOf(stream)) {
+  for (const partition of stream.partitions) {
     all.push(await verifyStream(partition, nameOf(partition), terminal, output))
   }
   await output.result(
-    stream instanceof PartitionedStream ? { partitions: all.map(({ result }) => result) } : all[0]!.result,
+    stream.partitions.length > 1 ? { partitions: all.map(({ result }) => result) } : all[0]!.result,
     all.map(({ text }) => text).join('\n\n')
   )
 }
@@ -782,7 +779,7 @@ async function verifyPublished (
   output: Output
 ): Promise<void> {
   const { verifyLog } = await import('../../features/publish/index.js')
-  const stream = await openOne(client, name, 'A transparency log', signal)
+  const stream = onePartition(await client.openStream(name, { signal }), 'A transparency log')
   const result = await verifyLog(stream, { log: logPlace(cwd, log), signal })
   await output.result(
     result,

@@ -1,7 +1,6 @@
 /** Operations on the cluster's nodes, for operators: membership, tickets, and removal without data loss. */
 import { InvalidArgumentError, NodeLossError, NodeNeededError, NodeNotFoundError } from '../../base/errors.js'
 import { isPeerId, majority, NONCE_BYTES, readStatement, whyNotRecoveryKeys } from '../../chain/index.js'
-import { ClusterArchive } from '../../features/archive/client/cluster-archive.js'
 import { makeTicket, readTicket, SEED_BYTES } from './ticket.js'
 import { CLUSTER_OPTIONS } from '../options.js'
 import { STATED_MAX } from '../../chain/pb/options.pb.js'
@@ -100,9 +99,7 @@ export interface Holdings {
 type Found = HeldSegment & { readonly holders: Set<string> }
 
 /** The nodes of a cluster. Calls about one node accept its name or its peer id. */
-export class Cluster {
-  /** the object store or directory to which nodes move sealed segments */
-  readonly archive: ClusterArchive
+export class CoreCluster {
   readonly #context: ClientContext
   readonly #reports: NodeReports
   readonly #catalog: CatalogClient
@@ -111,7 +108,6 @@ export class Cluster {
     this.#context = context
     this.#reports = reports
     this.#catalog = catalog
-    this.archive = new ClusterArchive(context, reports, catalog)
   }
 
   /**

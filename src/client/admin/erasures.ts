@@ -26,7 +26,6 @@ import { hashAt } from '../read/hash-at.js'
 import { blockToErase } from '../validators.js'
 import { NodeReports } from './node-reports.js'
 import { ANY_HORIZON } from '../read/stream-reads.js'
-import { COPIES } from '../../features/pipelines/protocol/calls.js'
 import type { OptionTable } from '../../base/options.js'
 import type {
   Block,
@@ -47,7 +46,6 @@ import type { ReadOptions, StreamOptions } from '../read/read-options.js'
 import type { ReaderContext } from '../read/read-plan.js'
 import type { BlockToErase } from '../validators.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
-import type { StreamCopies } from '../../features/pipelines/protocol/copies.pb.js'
 
 /** how long an erasure can be canceled, unless the caller chooses another time: 24 hours, in ms */
 export const DELAY_MS = 24 * 3_600_000
@@ -91,7 +89,6 @@ const SIGNAL_OPTIONS = {
   erasures: new Options('erasures', { signal: abortSignal }),
   cancelErasure: new Options('cancelErasure', { signal: abortSignal }),
   erasureReport: new Options('erasureReport', { signal: abortSignal }),
-  copies: new Options('erasures.copies', { signal: abortSignal }),
   evidence: new Options('erasures.evidence', { signal: abortSignal })
 }
 const GONE_OPTIONS = new Options(
@@ -141,8 +138,8 @@ interface BlocksOfStream {
   stream(options: StreamOptions): AsyncIterable<Pick<Block, 'height' | 'data'>>
 }
 
-/** The erasures of one stream. */
-export class StreamErasures {
+/** The erasures of one partition. */
+export class PartitionErasures {
   readonly #context: ErasureContext
   readonly #reports: NodeReports
   readonly #blocks: BlocksOfStream
@@ -265,23 +262,6 @@ export class StreamErasures {
       }
       throw err
     })
-  }
-
-  /**
-   * Returns the pipelines and dead-letter streams of this cluster that copy this stream or its copies, as one node
-   * reports them. It includes streams that the client can't see.
-   *
-   * @throws {NotAllowedError} without the permission `erase`
-   */
-  async copies (options: CallOptions = {}): Promise<StreamCopies> {
-    const { calls, connector, router, stream } = this.#context
-
-    return await calls.run(SIGNAL_OPTIONS.copies.of(options).signal, async signal =>
-      await router.call(
-        { anyNodeTo: 'find the copies' },
-        async (peer, signal) => await connector.dialer(COPIES).findCopies(peer, { stream }, signal),
-        { signal }
-      ))
   }
 
   /**

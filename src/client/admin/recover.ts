@@ -42,7 +42,7 @@ import type {
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { ClientContext } from '../client-context.js'
-import type { Stream } from '../partition.js'
+import type { Partition } from '../partition.js'
 import type { CatalogClient } from './catalog-client.js'
 import type { Cut } from './choose-cut.js'
 import type { RecoverySource, SourceSegment } from './recovery-source.js'
@@ -53,8 +53,8 @@ const CLOCKS_APART_MICROS = 10 * 60_000_000
 const REPEATED_MICROS = 60 * 60_000_000
 
 /** The result of `Client.recoverStream`. */
-export interface RecoveredStream {
-  readonly stream: Stream
+export interface RecoveredStream<S> {
+  readonly stream: S
   readonly recovery: Recovery
   /** false if an earlier or concurrent call has recorded the recovery, and this one has only completed it */
   readonly isNew: boolean
@@ -143,7 +143,7 @@ export class Recoverer {
     nameOrId: string,
     options: SigningOptions & { readonly acceptLoss: boolean },
     signal: AbortSignal
-  ): Promise<Pick<RecoveredStream, 'recovery' | 'isNew'>> {
+  ): Promise<Pick<RecoveredStream<never>, 'recovery' | 'isNew'>> {
     const plan = await this.plan(await this.survey(nameOrId, signal), [], signal)
     const { name, cut } = plan
     if (plan.needs === 'nothing') {
@@ -466,7 +466,7 @@ export class Recoverer {
   }
 
   /** Returns the heights of a stream's sealed segments that no member has, and that aren't archived. */
-  async missing (stream: Stream, signal: AbortSignal): Promise<HeightRange[]> {
+  async missing (stream: Partition, signal: AbortSignal): Promise<HeightRange[]> {
     const { segments } = await stream.info({ signal })
     const { members, archivedBelow } = await this.survey(stream.id, signal)
     const missing: HeightRange[] = []

@@ -7,53 +7,37 @@
  */
 import { AnySignal } from '../../base/abort.js'
 import { ClosedError, PartitionsChangedError } from '../../base/errors.js'
-import { abortSignal, custom, flag, Options, whole } from '../../base/options.js'
+import { Options } from '../../base/options.js'
 import { WINDOW_BYTES } from '../../protocols/wire/window.js'
 import { BlockGenerator } from '../read/block-generator.js'
-import { peer, recordKey, trust } from '../validators.js'
-import { firstCountOf, namePartition } from './partitions.js'
-import { formatHeights, needsPartition, position } from './position.js'
+import { recordKey } from '../validators.js'
+import { firstCountOf } from './partitions.js'
+import { isHeights, needsPartition, position } from './position.js'
+import { checkedRange, checkStart, READ_TABLE as PARTITION_READ_TABLE } from '../read/read-options.js'
+import { SurvivorBatch } from '../read/survivor-batch.js'
+import { PARTITIONS_MAX } from '../../chain/index.js'
 import type { Height } from '../../chain/index.js'
 import type { StreamBlock } from '../read/block.js'
 import type { ReadOptions } from '../read/read-options.js'
-import type { Stream } from '../partition.js'
+import type { Partition } from '../partition.js'
 import type { Partitions } from './partitions.js'
-import type { Position } from './position.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
+import type { ExactPosition, Heights } from './position.js'
+import type { From } from '../validators.js'
 
 /** most partitions that a read which doesn't follow has open: with 8, a record takes a quarter more CPU time */
 const OPEN_MAX = 4
 
-export interface PartitionedReadOptions extends Omit<ReadOptions, 'from' | 'until' | 'after' | 'last'> {
-  /** where each partition begins; to resume a reader, pass its `position` @default 'start' */
-  readonly from?: Position | undefined
-  /** where each partition stops @default the end */
-  readonly until?: Position | undefined
-}
-
 /** The blocks or batches of a read, with its position. */
-export interface PartitionedRead<T> extends AsyncGenerator<T, void, undefined> {
-  /** the position after everything that was yielded; undefined until the read has found its start */
-  readonly position: string | undefined
+export interface Read<T> extends AsyncGenerator<T, void, undefined> {
+  /**
+   * the position after everything that was yielded: pass it as `from` to resume. It is undefined until the read has found
+   * its start, and for a read by key
+   */
+  readonly position: ExactPosition | undefined
 }
 
-const ofOnePartition = custom<never>('omitted', () => {
-  throw needsPartition('it')
-})
-
-const READ_TABLE = {
-  from: position.or('start'),
-  until: position,
-  after: ofOnePartition,
-  last: ofOnePartition,
-  follow: flag.or(false),
-  limit: whole(0).or(0),
-  fresh: flag,
-  horizon: whole(0),
-  node: peer,
-  trust,
-  signal: abortSignal
-}
+const READ_TABLE = { ...PARTITION_READ_TABLE, from: position, until: position }
 
 const OPTIONS = {
   stream: new Options('stream', { ...READ_TABLE, key: recordKey }),
@@ -62,9 +46,11 @@ const OPTIONS = {
 }
 
 interface Cursor {
-  readonly stream: Stream
+  readonly stream: Partition
   /** the next height; undefined for the start */
   height: Height | undefined
+  /** the partition's horizon when the reader began, if it was compacted */
+  horizon: Height | undefined
   readonly until: Height | undefined
   /** the count of the segments that it reads, or waits to read */
   count: number
@@ -82,7 +68,7 @@ interface Step {
   readonly failure?: { readonly err: unknown }
 }
 
-export class PartitionedReader {
+export class StreamReader {
   readonly #partitions: Partitions
   readonly #call: 'frames' | 'batches'
   readonly #options: ReturnType<typeof OPTIONS.frames.of>
@@ -97,24 +83,30 @@ export class PartitionedReader {
   #current: { readonly partition: number, readonly blocks: ReturnType<ReadBatch['blocks']> } | undefined
 
   /** @throws {InvalidArgumentError} naming the invalid option of the call */
-  constructor (partitions: Partitions, call: keyof typeof OPTIONS, options: PartitionedReadOptions | undefined) {
+  constructor (partitions: Partitions, call: keyof typeof OPTIONS, options: ReadOptions | undefined) {
     this.#partitions = partitions
     this.#options = OPTIONS[call].of(options)
+    const { from, until, after, last } = this.#options
+    checkStart({ from, after, last })
+    checkedRange({ from: isHeights(from) ? undefined : from, until: isHeights(until) ? undefined : until }, 'until')
+    if (last != null && partitions.count > 1) {
+      throw needsPartition(`${call}: last`)
+    }
     this.#call = call === 'frames' ? call : 'batches'
     this.#left = this.#options.limit === 0 ? Infinity : this.#options.limit
   }
 
   /** Its batches are those of frames if the call is `frames`. */
-  batches (): PartitionedRead<ReadBatch> {
+  batches (): Read<ReadBatch> {
     return this.#withPosition(
       this.#partitions.context.calls.iterate(this.#options.signal, signal => this.#merge(signal, batch => batch))
     )
   }
 
-  blocks (): PartitionedRead<StreamBlock> {
+  blocks (): Read<StreamBlock> {
     const take = (batch: ReadBatch): { blocks: () => ReturnType<ReadBatch['blocks']> } => {
       const blocks = batch.blocks()
-      this.#current = { partition: batch.partition, blocks }
+      this.#current = { partition: batch.partition - this.#partitions.base, blocks }
       return { blocks: () => blocks }
     }
 
@@ -130,22 +122,75 @@ export class PartitionedReader {
     return Math.min(...this.#cursors.map(({ state, count }) => state === 'over' ? Infinity : count))
   }
 
-  #withPosition<T> (values: AsyncGenerator<T, void, undefined>): PartitionedRead<T> {
-    const get = (): string | undefined => {
-      const heights = this.#cursors.map(({ height }) => height)
+  #withPosition<T> (values: AsyncGenerator<T, void, undefined>): Read<T> {
+    const get = (): ExactPosition | undefined => {
+      const heights = this.#heights()
       if (this.#current != null) {
         heights[this.#current.partition] = this.#current.blocks.height
       }
-      return heights.length === 0 ? undefined : formatHeights(heights)
+      return heights.length === 0 ? undefined : this.#partitions.positionOf(heights)
     }
 
-    return Object.defineProperty(values, 'position', { get }) as PartitionedRead<T>
+    return Object.defineProperty(values, 'position', { get }) as Read<T>
+  }
+
+  #heights (): Heights & Array<Height | undefined> {
+    return Object.assign(this.#cursors.map(({ height }) => height), {
+      horizons: this.#cursors.map(({ horizon }) => horizon)
+    })
+  }
+
+  /** Reads the only partition. Returns true if the stream has got more, with which the read continues. */
+  async *#readOne<T> (signal: AbortSignal, take: (batch: ReadBatch) => T): AsyncGenerator<T, boolean, undefined> {
+    const { from, until, horizon, after, last, follow, limit, fresh, node, trust } = this.#options
+    const partition = this.#partitions.only('a read')
+    const options = {
+      from: from as From,
+      until: until as From,
+      horizon,
+      after,
+      last,
+      follow,
+      limit,
+      fresh,
+      node,
+      trust
+    }
+    try {
+      for await (const batch of partition[this.#call]({ ...options, signal })) {
+        if (this.#cursors.length === 0) {
+          this.#add(partition, batch.from, horizon, undefined)
+        }
+        this.#left -= this.#left === Infinity ? 0 : batch.count
+        this.#advance(this.#cursors[0]!, batch)
+        yield take(batch)
+      }
+    } catch (err) {
+      if (!(err instanceof PartitionsChangedError)) {
+        throw err
+      }
+      await this.#partitions.refresh(signal, err.partitions)
+      return this.#left > 0
+    }
+
+    return false
+  }
+
+  #advance (cursor: Cursor, batch: ReadBatch): void {
+    cursor.height = batch.to
+    // only the first batch tells it: a later compaction may drop deletes that the reader hasn't seen
+    cursor.horizon ??= batch instanceof SurvivorBatch ? batch.horizon : 0
   }
 
   async *#merge<T> (outer: AbortSignal, take: (batch: ReadBatch) => T): AsyncGenerator<T, void, undefined> {
     const reading = new AnySignal(outer)
     const { signal } = reading
     try {
+      const { from, until } = this.#options
+      const isOne = this.#partitions.count === 1 && !isHeights(from) && !isHeights(until)
+      if (isOne && !(yield* this.#readOne(signal, take))) {
+        return
+      }
       await this.#begin(signal)
       while (this.#open > 0) {
         const { cursor, batches, batch, failure } = this.#steps.shift() ?? await this.#nextStep()
@@ -157,7 +202,7 @@ export class PartitionedReader {
         }
         const wanted = this.#left === Infinity ? batch : batch.first(this.#left)
         this.#left -= this.#left === Infinity ? 0 : wanted.count
-        cursor.height = wanted.to
+        this.#advance(cursor, wanted)
         yield take(wanted)
         if (this.#left === 0) {
           return
@@ -170,21 +215,39 @@ export class PartitionedReader {
   }
 
   async #begin (signal: AbortSignal): Promise<void> {
-    const { from, until } = this.#options
+    const { from, until, horizon } = this.#options
     const partitions = this.#partitions
     await partitions.refresh(signal)
     const { all } = partitions
-    const starts = await partitions.heightsOf(from, signal)
+    const hasBegun = this.#cursors.length > 0
+    const starts = hasBegun ? this.#heights() : await this.#starts(signal)
     const ends = until == null ? undefined : await partitions.heightsOf(until, signal)
-    all.forEach((stream, partition) => {
-      this.#add(stream, starts[partition], ends == null ? undefined : ends[partition] ?? 0)
+    // a time is resolved to a height, from which a read would count as one that resumes
+    const horizons = !hasBegun && from instanceof Date && partitions.first.settings.content === 'records'
+      ? await partitions.each(async stream => (await stream.compaction({ signal }))?.horizon)
+      : starts.horizons
+    this.#cursors.length = 0
+    all.forEach((stream, index) => {
+      this.#add(stream, starts[index], horizons?.[index] ?? horizon, ends == null ? undefined : ends[index] ?? 0)
     })
     this.#openPassable(signal)
   }
 
-  #add (stream: Stream, height: Height | undefined, until: Height | undefined): void {
+  async #starts (signal: AbortSignal): Promise<Heights> {
+    const { from = 'start', after, last } = this.#options
+    const partitions = this.#partitions
+    if (last != null) {
+      throw needsPartition('last')
+    }
+    const heights = await partitions.heightsOf(after ?? from, signal)
+
+    return after == null ? heights : [heights[0]! + 1]
+  }
+
+  #add (stream: Partition, height: Height | undefined, horizon: Height | undefined, until: Height | undefined): void {
     const state = until != null && until <= (height ?? 0) ? 'over' : 'waiting'
-    this.#cursors.push({ stream, height, until, count: firstCountOf(stream), state, seeksFence: false })
+    const count = this.#partitions.isFixed ? PARTITIONS_MAX : firstCountOf(stream)
+    this.#cursors.push({ stream, height, horizon, until, count, state, seeksFence: false })
   }
 
   async #nextStep (): Promise<Step> {
@@ -203,7 +266,7 @@ export class PartitionedReader {
     }
     const { err } = failure
     if (!(err instanceof PartitionsChangedError)) {
-      throw namePartition(err, cursor.stream)
+      throw this.#partitions.named(err, this.#cursors.indexOf(cursor))
     }
 
     Object.assign(cursor, { count: err.partitions, state: 'waiting', seeksFence: false })
@@ -211,13 +274,13 @@ export class PartitionedReader {
       await this.#partitions.refresh(signal, err.partitions)
     }
     for (const stream of this.#partitions.all.slice(this.#cursors.length)) {
-      this.#add(stream, undefined, until == null ? undefined : 0)
+      this.#add(stream, undefined, undefined, until == null ? undefined : 0)
     }
   }
 
   /** Starts the reads that the barrier allows. */
   #openPassable (signal: AbortSignal): void {
-    const { follow, limit, fresh, horizon, node, trust } = this.#options
+    const { follow, limit, fresh, node, trust } = this.#options
     const cursors = this.#cursors
     const highest = Math.max(...cursors.map(({ state, count }) => state === 'waiting' ? count : 0))
     for (const cursor of cursors.filter(({ state, count }) => state === 'atEnd' && count < highest)) {
@@ -230,7 +293,7 @@ export class PartitionedReader {
 
     for (const cursor of cursors) {
       if (cursor.state === 'waiting' && cursor.count <= barrier && (follow || this.#open < OPEN_MAX)) {
-        const { stream, height: from, until, count, seeksFence } = cursor
+        const { stream, height: from, horizon, until, count, seeksFence } = cursor
         const options = { from, until, follow: follow || seeksFence, limit, fresh, horizon, node, trust, signal }
         cursor.state = 'reading'
         this.#open++

@@ -16,8 +16,8 @@ import {
   PartitionsChangedError,
   TooLargeError
 } from '../../base/errors.js'
-import { Options, shown, whole } from '../../base/options.js'
-import { BlockCursor, frameBytesMax, fromText, PARTITIONS_MAX } from '../../chain/index.js'
+import { Options, shown } from '../../base/options.js'
+import { BlockCursor, frameBytesMax, fromText, PARTITIONS_MAX, producerIdOf } from '../../chain/index.js'
 import { PRODUCER_NAME_MAX } from '../../chain/pb/options.pb.js'
 import { closeLimit } from '../closing.js'
 import { CALL_OPTIONS } from '../options.js'
@@ -26,34 +26,27 @@ import { blockBytesMax } from '../write/frame-size.js'
 import { FLUSH_OPTIONS, resolveWriterOptions } from '../write/write-options.js'
 import { sinkInto } from '../write/writer.js'
 import { partitionOfKey, partitionOfRecord, partitionOfSequence } from './partitioner.js'
-import { namePartition } from './partitions.js'
-import { needsPartition } from './position.js'
-import type { Sequence } from '../../chain/index.js'
+import { partitionNumber } from '../validators.js'
+import type { Receipt, Sequence } from '../../chain/index.js'
 import type { CloseOptions } from '../closing.js'
 import type { CallOptions } from '../options.js'
 import type { AckedFrame, AppendResult } from '../write/acked-frame.js'
 import type { PendingAppend } from '../write/append-queue.js'
 import type { BlockData, ToBytes } from '../write/block-data.js'
-import type { WriterOptions } from '../write/write-options.js'
+import type { FlushOptions, WriterOptions } from '../write/write-options.js'
 import type { BlockSource, FrameOptions, Writer } from '../write/writer.js'
 import type { Partitions } from './partitions.js'
-
-export interface PartitionedWriterOptions extends Omit<WriterOptions, 'onAck'> {
-  /** called for every acknowledged frame, in the order of its partition; must not throw */
-  readonly onAck?: ((acked: AckedFrame, partition: number) => void) | undefined
-}
 
 export interface RouteOptions {
   /** the partition to write to @default that of the record's key; without a key, the partitions take turns */
   readonly partition?: number | undefined
 }
 
-/** The position of a block that was appended to a stream with partitions. */
-export interface PartitionedAppendResult extends AppendResult {
+/** The position of a block that was appended to a stream. */
+export interface StreamAppendResult extends AppendResult {
   readonly partition: number
 }
 
-export const partitionNumber = whole(0, PARTITIONS_MAX - 1)
 const ROUTE_OPTIONS = new Options('write', { partition: partitionNumber })
 
 /** a producer's name ends with the count */
@@ -63,7 +56,7 @@ const HELD_BYTES = 64
 
 /** What a caller has asked for one record. Most records have none. */
 interface Wishes extends FrameOptions, RouteOptions {
-  readonly result?: PromiseWithResolvers<PartitionedAppendResult>
+  readonly result?: PromiseWithResolvers<StreamAppendResult>
 }
 
 /** The writer of one partition under one count. */
@@ -90,15 +83,16 @@ interface FormerRoutes extends Routes {
 }
 
 /**
- * Writes blocks to the partitions of a stream, like a {@link Writer}. Records with the same key keep their order, also
- * while partitions are added. A failure in one partition ends the writer.
+ * Writes blocks to a stream, in batches and pipelined. Blocks have sequence numbers, so a block that is sent again is
+ * written once. The blocks of one partition, and the records of one key, keep their order, also while partitions are
+ * added. A failure in any partition is final: it rejects every later call, and unacknowledged blocks may have been written.
  */
-export class PartitionedWriter {
+export class StreamWriter {
   /** the producer's name */
   readonly name: string
   readonly #partitions: Partitions
   readonly #options: ReturnType<typeof resolveWriterOptions>
-  readonly #onAck: PartitionedWriterOptions['onAck']
+  readonly #onAck: WriterOptions['onAck']
   readonly #toBytes: ToBytes
   readonly #hasKeys: boolean
   readonly #blockBytesMax: number
@@ -127,8 +121,8 @@ export class PartitionedWriter {
   #failure: Error | undefined
 
   /** @internal */
-  constructor (partitions: Partitions, options: PartitionedWriterOptions | undefined) {
-    this.#options = resolveWriterOptions(options as WriterOptions)
+  constructor (partitions: Partitions, options: WriterOptions | undefined) {
+    this.#options = resolveWriterOptions(options)
     const { name, lastSequence = 0 } = this.#options
     if (name != null && name.length > NAME_LENGTH_MAX) {
       throw new InvalidArgumentError(`writer: name is ${shown(name)}, not text of 1 to ${NAME_LENGTH_MAX} characters`)
@@ -147,6 +141,11 @@ export class PartitionedWriter {
     if (partitions.isSealed(count) && (name == null || partitions.counts.length === 1)) {
       this.#routes = { count, lanes: [] }
     }
+  }
+
+  /** id of the producer, which the blocks contain: `Stream.prove` can leave out the data of others */
+  get producer (): Uint8Array {
+    return producerIdOf(this.#partitions.context.connector.peerId, this.#producerOf(this.#partitions.count))
   }
 
   /** sequence of the last accepted block, which may not be written yet */
@@ -186,7 +185,10 @@ export class PartitionedWriter {
    * Accepts one block and copies its data. Returns false when the limit of unacknowledged bytes is reached: wait for
    * `drained()` before writing more.
    *
-   * @throws as `Writer.write` does; {@link InvalidArgumentError} if the stream doesn't have the partition
+   * @throws {InvalidArgumentError} if the data can't be written, or the stream doesn't have the partition
+   * @throws {MalformedRecordError} if the data is invalid in a stream of records
+   * @throws {TooLargeError} if it doesn't fit into a frame of the stream
+   * @throws {BusyError} if twice the limit is unacknowledged, because the caller didn't wait for `drained()`
    */
   write (data: BlockData, options?: RouteOptions): boolean {
     this.#take(data, options === undefined ? undefined : ROUTE_OPTIONS.of(options))
@@ -195,13 +197,13 @@ export class PartitionedWriter {
   }
 
   /** Writes one block and waits for its acknowledgement. */
-  async append (data: BlockData, options?: RouteOptions): Promise<PartitionedAppendResult> {
+  async append (data: BlockData, options?: RouteOptions): Promise<StreamAppendResult> {
     return await this.add(data, ROUTE_OPTIONS.of(options))
   }
 
   /** Like `append`, with options for the block's frame. @internal */
-  async add (data: BlockData, options: FrameOptions & RouteOptions): Promise<PartitionedAppendResult> {
-    const result = Promise.withResolvers<PartitionedAppendResult>()
+  async add (data: BlockData, options: FrameOptions & RouteOptions): Promise<StreamAppendResult> {
+    const result = Promise.withResolvers<StreamAppendResult>()
     this.#take(data, { ...options, result })
     try {
       return await result.promise
@@ -220,18 +222,20 @@ export class PartitionedWriter {
   }
 
   /**
-   * Sends all accepted blocks and resolves when they are acknowledged.
+   * Sends all accepted blocks and resolves when they are acknowledged. With `proof`, which needs a stream with one
+   * partition, it resolves with a receipt that covers everything written; `Stream.prove` creates a proof from it.
    *
    * @throws {AckTimeoutError} if frames didn't reach every shard in time; the writer remains usable
    * @throws the error that ended the writer
    */
-  async flush (options?: CallOptions): Promise<void> {
+  async flush (options: FlushOptions & { readonly proof: true }): Promise<Receipt>
+  async flush (options?: FlushOptions & { readonly proof?: false }): Promise<void>
+  async flush (options?: FlushOptions): Promise<Receipt | void> {
     const { proof, signal } = FLUSH_OPTIONS.of(options)
-    if (proof) {
-      throw needsPartition('flush: a receipt')
-    }
     signal?.throwIfAborted()
     const last = this.#sequence
+    const receipt = proof ? this.#receipt(signal) : undefined
+    receipt?.catch(() => {/* thrown below, unless the writer has a better reason */})
     this.#send()
     while (this.#failure == null && this.ackedSequence < last) {
       await unlessAborted(this.#change(), signal)
@@ -242,6 +246,15 @@ export class PartitionedWriter {
     if (missing != null) {
       throw missing
     }
+
+    return await receipt
+  }
+
+  async #receipt (signal: AbortSignal | undefined): Promise<Receipt> {
+    this.#partitions.only('flush: a receipt')
+    const { writer } = this.#routes!.lanes[0] ??= this.#openLane(0, 1)
+
+    return await writer.flush({ proof: true, signal })
   }
 
   /**
@@ -292,7 +305,10 @@ export class PartitionedWriter {
     await this.end()
   }
 
-  /** Writes an iterable of blocks, or of lists of blocks, and flushes, as `Writer.sink` does. */
+  /**
+   * Writes an iterable of blocks, or of lists of blocks, at the pace that the stream accepts, and flushes. Use it as
+   * the last stage of a pipe.
+   */
   readonly sink = async (source: BlockSource): Promise<void> => {
     try {
       await sinkInto(this, source, this.#ending.signal, this.#partitions.context.options.clock)
@@ -376,7 +392,7 @@ export class PartitionedWriter {
     } catch (err) {
       // the partition's frames are smaller than those of partition 0: the record has its sequence and can't be left out
       this.#hold(data, sequence)
-      this.#fail(namePartition(err as Error, this.#partitions.at(partition)))
+      this.#fail(this.#partitions.named(err as Error, partition))
     }
     this.#count(lane)
 
@@ -384,7 +400,7 @@ export class PartitionedWriter {
   }
 
   #partitionOf (data: Uint8Array, sequence: Sequence, wishes: Wishes | undefined, count: number): number {
-    return wishes?.partition ?? (this.#hasKeys ? partitionOfRecord(data, count) : undefined) ??
+    return count === 1 ? 0 : wishes?.partition ?? (this.#hasKeys ? partitionOfRecord(data, count) : undefined) ??
       partitionOfSequence(sequence - 1, this.#first, count)
   }
 
@@ -398,7 +414,7 @@ export class PartitionedWriter {
     const writer = stream.partitionWriter(
       { ...this.#options, name: this.#producerOf(count), onAck: undefined },
       {
-        partitions: count,
+        partitions: this.#partitions.isFixed ? undefined : count,
         isNew: this.#options.name == null,
         pendingBytes: () => this.#bytes,
         onFrame: pending => {
@@ -414,7 +430,7 @@ export class PartitionedWriter {
             this.#reportedCount = Math.max(this.#reportedCount, err.partitions)
             this.#reroute()
           } else if (!this.#ending.signal.aborted) {
-            this.#fail(namePartition(err, stream))
+            this.#fail(this.#partitions.named(err, partition))
           }
         }
       }
@@ -432,7 +448,8 @@ export class PartitionedWriter {
 
   /** Handles the outcome of a frame. A frame that failed stays in its lane, where `ackedSequence` stops at it. */
   #onAnswer (lane: Lane, pending: PendingAppend, err?: Error): void {
-    const { partition, frames } = lane
+    const { frames } = lane
+    const partition = this.#partitions.base + lane.partition
     if (err == null || err instanceof AckTimeoutError) {
       this.#missing ??= err
       frames.splice(frames.indexOf(pending), 1)

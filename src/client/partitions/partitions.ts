@@ -1,13 +1,22 @@
 import PQueue from 'p-queue'
 import { Backoff } from '../../base/backoff.js'
 import { TimeLimit } from '../../base/deadline.js'
-import { CatenaryError, ClosedError, InvalidArgumentError, StreamUnavailableError } from '../../base/errors.js'
-import { decodeGenesis, partitionCountOf } from '../../chain/index.js'
+import {
+  BlockNotFoundError,
+  CatenaryError,
+  ClosedError,
+  InvalidArgumentError,
+  StreamUnavailableError
+} from '../../base/errors.js'
+import { decodeGenesis, decodeSeal, parseFrame, partitionCountOf } from '../../chain/index.js'
 import { isRetryableForKnownStream } from '../routing/attempts.js'
-import type { Height } from '../../chain/index.js'
+import { formatHeights, isHeights, needsPartition } from './position.js'
+import { shown } from '../../base/options.js'
+import { AnySignal } from '../../base/abort.js'
+import type { Height, StreamId } from '../../chain/index.js'
 import type { ClientContext } from '../client-context.js'
-import type { Stream } from '../partition.js'
-import type { Place } from './position.js'
+import type { Partition } from '../partition.js'
+import type { ExactPosition, Heights, Place } from './position.js'
 
 /** most partitions that one call works on concurrently */
 const CALLS_MAX = 16
@@ -15,27 +24,46 @@ const CALLS_MAX = 16
 const LISTED_MAX = 8
 
 /** Opens the partitions after the `known` ones. It fails unless there are at least `least` in all. */
-export type OpenAdded = (known: number, least: number, signal: AbortSignal) => Promise<readonly Stream[]>
+export type OpenAdded = (known: number, least: number, signal: AbortSignal) => Promise<readonly Partition[]>
 
-/** The partitions of a stream that a client knows. Their number only grows. */
+/** A `Stream`. */
+export interface StreamHandle {
+  readonly id: StreamId
+  readonly name: string
+  /** @internal */
+  readonly parts: Partitions
+}
+
+/** Returns the partitions of a handle that a user has passed. @throws {InvalidArgumentError} for anything else */
+export function partsOf (handle: StreamHandle, what: string): Partitions {
+  const { parts } = Object(handle) as Partial<StreamHandle>
+  if (!(parts instanceof Partitions)) {
+    throw new InvalidArgumentError(`${what} must be a stream returned by openStream, got ${shown(handle)}`)
+  }
+
+  return parts
+}
+
+/** The partitions of a stream that a client knows, whose number only grows; or a fixed one of them. */
 export class Partitions {
   readonly context: ClientContext
-  #all: readonly Stream[]
-  readonly #openAdded: OpenAdded
+  #all: readonly Partition[]
+  readonly #openAdded: OpenAdded | undefined
   /** the highest count that all partitions are known to have in their open segments */
   #sealed = 0
 
-  constructor (context: ClientContext, all: readonly Stream[], openAdded: OpenAdded) {
+  /** @param openAdded - undefined for a fixed partition */
+  constructor (context: ClientContext, all: readonly Partition[], openAdded?: OpenAdded) {
     this.context = context
     this.#all = Object.freeze([...all])
     this.#openAdded = openAdded
   }
 
-  get all (): readonly Stream[] {
+  get all (): readonly Partition[] {
     return this.#all
   }
 
-  get first (): Stream {
+  get first (): Partition {
     return this.#all[0]!
   }
 
@@ -43,13 +71,54 @@ export class Partitions {
     return this.#all.length
   }
 
+  /** true if this is one partition, which was selected by its number, and not a whole stream */
+  get isFixed (): boolean {
+    return this.#openAdded == null
+  }
+
+  /** the number of the first partition in its stream */
+  get base (): number {
+    return this.first.settings.partition ?? 0
+  }
+
+  /**
+   * Returns the partition for a call with heights. It fails with a `PartitionsChangedError` if more were added.
+   *
+   * @throws {InvalidArgumentError} that begins with `what`, if there are several
+   */
+  only (what: string): Partition {
+    if (this.count > 1) {
+      throw needsPartition(what)
+    }
+
+    return this.isFixed ? this.first : this.first.fenced
+  }
+
+  /** Adds the partition to the message of an error, in which nodes name it by its id. Returns the error. */
+  named<T> (err: T, partition: number): T {
+    if (this.count > 1 && err instanceof CatenaryError && !(err instanceof ClosedError)) {
+      err.message = err.message.startsWith('Partition ') ? err.message : `Partition ${partition}: ${err.message}`
+    }
+
+    return err
+  }
+
+  /** Returns the position that has these heights. */
+  positionOf (heights: Heights): ExactPosition {
+    const [height] = heights
+
+    return this.count === 1 && height != null && height >= (heights.horizons?.[0] ?? 0)
+      ? height
+      : formatHeights(heights, this.base)
+  }
+
   /** every count that the stream has had, in ascending order */
   get counts (): number[] {
-    return [...new Set(this.#all.map(firstCountOf))]
+    return this.isFixed ? [1] : [...new Set(this.#all.map(firstCountOf))]
   }
 
   /** @throws {InvalidArgumentError} if the stream doesn't have this partition */
-  at (partition: number): Stream {
+  at (partition: number): Partition {
     const stream = this.#all[partition]
     if (stream == null) {
       throw new InvalidArgumentError(
@@ -65,7 +134,7 @@ export class Partitions {
   /** Looks for partitions that were added. @param least - a count that the stream is known to have reached */
   async refresh (signal: AbortSignal, least = 0): Promise<void> {
     const known = this.#all
-    const added = await this.#openAdded(known.length, least, signal)
+    const added = await this.#openAdded?.(known.length, least, signal) ?? []
     if (known.length + added.length > this.count) {
       this.#all = Object.freeze([...known, ...added])
     }
@@ -108,15 +177,67 @@ export class Partitions {
     this.#sealed = Math.max(this.#sealed, count)
   }
 
-  /** Returns the height of a place in each partition; undefined for its start. */
-  async heightsOf (place: Place, signal: AbortSignal): Promise<Array<Height | undefined>> {
+  /**
+   * Returns the height of a place in each partition; undefined for its start.
+   *
+   * @throws {InvalidArgumentError} for a partition that doesn't exist, or a single height from a time with several
+   */
+  async heightsOf (place: Place, signal: AbortSignal): Promise<Heights> {
     if (place === 'end' || place instanceof Date) {
       return await this.each(async stream => await stream.heightOf(place, { signal }))
     }
-    const heights = place === 'start' ? [] : place
-    this.at(Math.max(0, heights.length - 1))
+    const heights: Heights = place === 'start'
+      ? []
+      : isHeights(place)
+      ? place
+      : [await this.#heightOfOne(place, signal)]
+    const base = isHeights(place) ? this.base : 0
+    if (!this.isFixed) {
+      this.at(Math.max(0, heights.length - 1))
+    }
 
-    return this.#all.map((_, partition) => heights[partition])
+    return Object.assign(this.#all.map((_, index) => heights[base + index]), {
+      horizons: heights.horizons?.slice(base)
+    })
+  }
+
+  /** Such a position was valid while the stream had one partition. The added ones have only later blocks. */
+  async #heightOfOne (place: Height | string, signal: AbortSignal): Promise<Height> {
+    const refusal = (): Error => needsPartition(typeof place === 'number' ? 'a height' : 'a token')
+    if (this.counts[0]! > 1) {
+      throw refusal()
+    }
+    const height = await this.first.heightOf(place, { signal }).catch((err: unknown) => {
+      throw this.count > 1 && err instanceof BlockNotFoundError ? refusal() : err
+    })
+    if (this.count > 1 && height > (await fenceOf(this.first, 2, signal) ?? Infinity)) {
+      throw refusal()
+    }
+
+    return height
+  }
+
+  /** Runs `work` as a call of the client, once the partitions are up to date. */
+  async current<T> (signal: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return await this.context.calls.run(signal, async signal => {
+      await this.refresh(signal)
+      return await work(signal)
+    })
+  }
+
+  /** Like `each`, once the partitions are up to date. */
+  async eachCurrent<T> (
+    signal: AbortSignal | undefined,
+    work: (stream: Partition, signal: AbortSignal, partition: number) => Promise<T>
+  ): Promise<T[]> {
+    await this.current(signal, async () => {})
+    // each partition makes calls of its own, and the client waits for those that write when it is closed
+    const joined = new AnySignal(signal)
+    try {
+      return await this.each(async (stream, partition) => await work(stream, joined.signal, partition))
+    } finally {
+      joined.release()
+    }
   }
 
   /**
@@ -124,7 +245,7 @@ export class Partitions {
    *
    * @throws the first failure, whose message names the partitions that failed
    */
-  async each<T> (work: (stream: Stream, partition: number) => Promise<T>): Promise<T[]> {
+  async each<T> (work: (stream: Partition, partition: number) => Promise<T>): Promise<T[]> {
     const all = this.#all
     const queue = new PQueue({ concurrency: CALLS_MAX })
     const results = await Promise.allSettled(
@@ -138,8 +259,8 @@ export class Partitions {
       return results.map(result => (result as PromiseFulfilledResult<T>).value)
     }
     // one error for several partitions is the reason of a signal, which isn't ours to change
-    if (first.err instanceof CatenaryError && !others.some(({ err }) => err === first.err)) {
-      namePartition(first.err, all[first.partition]!)
+    if (all.length > 1 && first.err instanceof CatenaryError && !others.some(({ err }) => err === first.err)) {
+      this.named(first.err, first.partition)
       const listed = others.slice(0, LISTED_MAX).map(({ partition }) => partition).join(', ')
       first.err.message += others.length === 0
         ? ''
@@ -150,25 +271,31 @@ export class Partitions {
 }
 
 /** Returns the number of partitions that the stream had when this one was created. */
-export function firstCountOf ({ genesis, settings }: Stream): number {
+export function firstCountOf ({ genesis, settings }: Partition): number {
   return partitionCountOf(genesis == null ? settings : decodeGenesis(genesis).descriptor.settings)
 }
 
-/** Adds the partition to the message of an error, in which nodes name it by its id. Returns the error. */
-export function namePartition<T> (err: T, { settings: { partition = 0 } }: Stream): T {
-  if (err instanceof CatenaryError && !(err instanceof ClosedError) && !err.message.startsWith('Partition ')) {
-    err.message = `Partition ${partition}: ${err.message}`
+/** Returns the height after a partition's blocks with a lower count; undefined while it may get more of them. */
+export async function fenceOf (stream: Partition, count: number, signal: AbortSignal): Promise<Height | undefined> {
+  if (firstCountOf(stream) >= count) {
+    return 0
+  }
+  for (const { frameBytes } of await stream.seals(0, undefined, signal)) {
+    const { successor } = decodeSeal(parseFrame(frameBytes).data().next().value!)
+    if (successor != null && partitionCountOf(successor.settings) >= count) {
+      return successor.baseHeight
+    }
   }
 
-  return err
+  return await stream.refresh(signal) ? (await stream.tail({ signal })).end : undefined
 }
 
-function hasCount ({ settings }: Stream, count: number): boolean {
+function hasCount ({ settings }: Partition, count: number): boolean {
   return partitionCountOf(settings) >= count
 }
 
 /** Updates a partition's settings, and returns true if it is locked. */
-async function isLockedNow (stream: Stream, signal: AbortSignal): Promise<boolean> {
+async function isLockedNow (stream: Partition, signal: AbortSignal): Promise<boolean> {
   try {
     return await stream.refresh(signal)
   } catch (err) {

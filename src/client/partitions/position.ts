@@ -1,61 +1,80 @@
-/** Positions in a stream with partitions: one height for each partition, as text such as `0:120,1:77`. */
+/** Positions in a stream: one height for each partition, as text such as `0:120,1:77`. */
 import { InvalidArgumentError } from '../../base/errors.js'
 import { custom } from '../../base/options.js'
 import { parsePast } from '../../base/times.js'
-import { PARTITIONS_MAX, TOKEN_LENGTH } from '../../chain/index.js'
+import { PARTITIONS_MAX } from '../../chain/index.js'
+import { isPlace } from '../validators.js'
 import type { Height } from '../../chain/index.js'
+import type { From } from '../validators.js'
 
 /**
  * A position in all partitions: `start`, `end`, a time as in `From`, or one height for each partition, as text such as
- * `0:120,1:77`. A partition that the text leaves out is at its start.
+ * `0:120,1:77`. A partition that the text leaves out is at its start. A single height or a token is a position while the
+ * stream has one partition, and stays one when partitions are added later.
  */
-export type Position = string | Date
+export type Position = From
 
-/** A checked position. A list has the heights by partition, and lacks those that are at their start. */
-export type Place = 'start' | 'end' | Date | ReadonlyArray<Height | undefined>
+/** A position as a stream reports it: a height if that says everything, and otherwise text such as `0:120,1:77`. */
+export type ExactPosition = Height | string
 
-const HEIGHTS = /^\d{1,4}:\d{1,16}(,\d{1,4}:\d{1,16})*$/
+/** The heights of a position by partition. It lacks those that are at their start. */
+export type Heights = ReadonlyArray<Height | undefined> & {
+  /** for a reader below the horizon of a compacted partition: the horizon when it began */
+  readonly horizons?: ReadonlyArray<Height | undefined>
+}
+
+/** A checked position. */
+export type Place = From | Heights
+
+const PAIR = String.raw`\d{1,4}:\d{1,16}(@\d{1,16})?`
+const HEIGHTS = new RegExp(`^${PAIR}(,${PAIR})*$`)
 
 /** converts a {@link Position} to a {@link Place} */
 export const position = custom<Place>(
-  "'start', 'end', a height for each partition such as 0:120,1:77, or a time: a Date, or text such as 24h",
-  value => value === 'start' || value === 'end' || Array.isArray(value) || (value instanceof Date && +value >= 0),
-  given => {
-    if (typeof given === 'number' || (typeof given === 'string' && given.length === TOKEN_LENGTH && given[0] === 'b')) {
-      throw needsPartition(typeof given === 'number' ? 'a height' : 'a token')
-    }
-    return typeof given === 'string'
-      ? parseHeights(given) ?? parsePast(given) ?? given
-      : Array.isArray(given)
-      ? null
-      : given
-  }
+  "'start', 'end', a token, a height, heights by partition such as 0:120,1:77, or a time since 1970: a Date, or text such as 2030-01-31T12:00 or 24h",
+  value => Array.isArray(value) || isPlace(value),
+  given =>
+    typeof given === 'string' ? parseHeights(given) ?? parsePast(given) ?? given : Array.isArray(given) ? null : given
 )
 
+export function isHeights (place: Place | undefined): place is Heights {
+  return Array.isArray(place)
+}
+
 /**
- * Returns the heights in text such as `0:120,1:77`, by partition; undefined for other text.
+ * Returns the heights in text such as `0:120,1:77@90`, where 90 is a horizon; undefined for other text.
  *
  * @throws {InvalidArgumentError} if a partition is named twice, or a number is out of range
  */
-export function parseHeights (text: string): Array<Height | undefined> | undefined {
+export function parseHeights (text: string): Heights | undefined {
   if (!HEIGHTS.test(text)) {
     return undefined
   }
-  const heights: Array<Height | undefined> = []
+  const [heights, horizons]: [Array<Height | undefined>, Array<Height | undefined>] = [[], []]
   for (const pair of text.split(',')) {
-    const [partition, height] = pair.split(':').map(Number) as [number, Height]
-    if (partition >= PARTITIONS_MAX || !Number.isSafeInteger(height) || heights[partition] != null) {
+    const [partition, height, horizon] = pair.split(/[:@]/).map(Number) as [number, Height, Height?]
+    if (
+      partition >= PARTITIONS_MAX || ![height, horizon ?? 0].every(Number.isSafeInteger) || heights[partition] != null
+    ) {
       throw new InvalidArgumentError(`${pair} is out of range, or names its partition a second time`)
     }
     heights[partition] = height
+    horizons[partition] = horizon
   }
 
-  return heights
+  return horizons.some(horizon => horizon != null) ? Object.assign(heights, { horizons }) : heights
 }
 
-/** Writes heights by partition as text. It leaves out those that are undefined, and is `start` if all are. */
-export function formatHeights (heights: ReadonlyArray<Height | undefined>): string {
-  return heights.flatMap((height, partition) => height == null ? [] : `${partition}:${height}`).join() || 'start'
+/**
+ * Writes heights as text. It leaves out those that are undefined, and is `start` if all are.
+ *
+ * @param base - the number of the first height's partition
+ */
+export function formatHeights (heights: Heights, base = 0): string {
+  return heights.flatMap((height, index) => {
+    const horizon = heights.horizons?.[index] ?? 0
+    return height == null ? [] : `${base + index}:${height}${height < horizon ? `@${horizon}` : ''}`
+  }).join() || 'start'
 }
 
 /** Returns the error for something that only one partition has, such as a height. */

@@ -57,7 +57,7 @@ export interface StreamOptions extends ReadOptions {
   readonly key?: RecordData['key']
 }
 
-const READ_TABLE = {
+export const READ_TABLE = {
   from: place,
   after: token,
   last: whole(0),
@@ -91,7 +91,9 @@ export function checkedRange<
 }
 
 /** @throws {InvalidArgumentError} if several options define the start */
-export function checkStart (options: { readonly from?: From, readonly after?: string, readonly last?: number }): void {
+export function checkStart (
+  options: { readonly from?: unknown, readonly after?: string, readonly last?: number }
+): void {
   const given = (['from', 'after', 'last'] as const).filter(name => options[name] != null)
   if (given.length > 1) {
     throw new InvalidArgumentError(`${given.join(' and ')} can't be combined: each sets where the read starts`)

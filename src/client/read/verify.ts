@@ -42,6 +42,27 @@ export interface VerifyResult {
   readonly recoveries: readonly Recovery[]
 }
 
+/** Adds up the counts of several partitions. Everything else is that of the first. */
+export function sumOfResults (all: readonly VerifyResult[]): VerifyResult {
+  const sums = <K extends string>(
+    counted: ReadonlyArray<Readonly<Record<K, number>>>,
+    ...names: K[]
+  ): Record<K, number> =>
+    Object.fromEntries(names.map(name => [name, counted.reduce((sum, each) => sum + each[name], 0)])) as Record<
+      K,
+      number
+    >
+  const survivors = all.flatMap(({ survivors }) => survivors ?? [])
+
+  return {
+    ...all[0]!,
+    ...sums(all, 'segments', 'frames', 'bytes', 'erased', 'certificates'),
+    ...survivors.length === 0 ? {} : { survivors: sums(survivors, 'records', 'erased', 'bytes') },
+    blocks: sums(all.map(({ blocks }) => blocks), 'data', 'seal', 'snapshot', 'producers'),
+    locked: all.every(({ locked }) => locked)
+  }
+}
+
 export interface VerifiedSurvivors {
   /** their number, including those whose data was erased */
   readonly records: number

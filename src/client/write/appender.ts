@@ -11,21 +11,74 @@ import type { BlockData, ToBytes } from './block-data.js'
 import type { AppendOptions } from './write-options.js'
 import type { Writer } from './writer.js'
 
-type Condition = Pick<QueuedAppend, 'expectTail' | 'expectKey'>
-type CheckedOptions = ReturnType<typeof APPEND_OPTIONS.of>
+export type CheckedAppend = ReturnType<typeof APPEND_OPTIONS.of>
+
+/** What an appender needs of its writer. */
+type Appending = Pick<Writer, 'failure' | 'close'> & { flush(): Promise<void> }
+
+/** How an appender reaches one partition, or all of a stream. */
+export interface Sender<W extends Appending, O extends CheckedAppend, R> {
+  /** @throws {InvalidArgumentError} naming the invalid option */
+  check(options: AppendOptions | undefined): O
+  makeWriter(): W
+  send(writer: W, data: Uint8Array, options: O): Promise<R>
+  /** Sends an append with a condition. Nothing else is in flight. */
+  sendIf(writer: W, data: Uint8Array, options: O): Promise<R>
+}
+
+export type PartitionAppender = Appender<Writer, CheckedAppend, AppendResult>
+
+/** @param isEmpty - returns true if the partition has no data */
+export function partitionSender (
+  makeWriter: () => Writer,
+  isEmpty: () => Promise<boolean>
+): Sender<Writer, CheckedAppend, AppendResult> {
+  const sendIf = async (writer: Writer, data: Uint8Array, options: CheckedAppend): Promise<AppendResult> => {
+    const { ack, ackTimeoutMs, proof, expectTail, ifHeight } = options
+    const condition: Pick<QueuedAppend, 'expectTail' | 'expectKey'> = expectTail == null
+      ? { expectKey: ifHeight ?? 'absent' }
+      : { expectTail: expectTail === 'empty' ? expectTail : parseToken(expectTail).block }
+    const pending = writer.addExpecting(data, { ...condition, ack, ackTimeoutMs, proof })
+    try {
+      return resultIn(await pending.acked, 0)
+    } catch (err) {
+      if (err instanceof KeyConflictError) {
+        writer.takeBack()
+      } else if (err instanceof TailMismatchError) {
+        writer.takeBack()
+        if (expectTail === 'empty' && await isEmpty().catch(() => false)) {
+          // everything was trimmed, and nothing was written after the last trimmed block
+          return await sendIf(writer, data, { ...options, expectTail: err.tail })
+        }
+      }
+      throw err
+    }
+  }
+
+  return {
+    check: options => APPEND_OPTIONS.of(options),
+    makeWriter,
+    async send (writer, data, options) {
+      const { pending: queued, index } = writer.add(data, options)
+      const { acked } = await queued
+
+      return resultIn(await acked, index)
+    },
+    sendIf
+  }
+}
 
 /**
- * Implements `Stream.append`. It sends all calls, in order, through one writer, so that they get sequence numbers and
- * are safe to retry. After a failure, the next call gets a new writer with another producer name.
+ * Implements `append`. It sends all calls, in order, through one writer, so that they get sequence numbers and are safe
+ * to retry. After a failure, the next call gets a new writer with another producer name.
  */
-export class Appender {
-  readonly #makeWriter: () => Writer
+export class Appender<W extends Appending, O extends CheckedAppend, R> {
+  readonly #sender: Sender<W, O, R>
   readonly #toBytes: ToBytes
-  readonly #isEmpty: () => Promise<boolean>
   readonly #clock: Clock
   /** limit for one append, in ms */
   readonly #deadlineMs: number
-  #writer: Writer | undefined
+  #writer: W | undefined
   /** settles after the last conditional append, which must be alone in flight */
   #alone: Promise<unknown> | undefined
   /** when the last conditional append was written or rejected */
@@ -35,23 +88,20 @@ export class Appender {
   /** appends of this and earlier generations are given up */
   #givenUp = -1
 
-  /** @param isEmpty - returns true if the stream has no data */
   constructor (
-    makeWriter: () => Writer,
+    sender: Sender<W, O, R>,
     toBytes: ToBytes,
-    isEmpty: () => Promise<boolean>,
     { clock, deadlineMs }: { readonly clock: Clock, readonly deadlineMs: number }
   ) {
-    this.#makeWriter = makeWriter
-    this.#isEmpty = isEmpty
+    this.#sender = sender
     this.#toBytes = toBytes
     this.#clock = clock
     this.#deadlineMs = deadlineMs
   }
 
   /** Appends the data as it is at the moment of the call. */
-  async append (data: BlockData, options: AppendOptions | undefined): Promise<AppendResult> {
-    const checked = APPEND_OPTIONS.of(options)
+  async append (data: BlockData, options: AppendOptions | undefined): Promise<R> {
+    const checked = this.#sender.check(options)
     const { signal } = checked
     checkCondition('append', options)
     signal?.throwIfAborted()
@@ -86,15 +136,12 @@ export class Appender {
     }
   }
 
-  async #append (data: Uint8Array, options: CheckedOptions): Promise<AppendResult> {
+  async #append (data: Uint8Array, options: O): Promise<R> {
     const { expectTail, ifHeight, ifAbsent, signal } = checkProvable(options)
     const generation = this.#generation
     if (expectTail != null || ifHeight != null || ifAbsent) {
-      const condition: Condition = expectTail == null
-        ? { expectKey: ifHeight ?? 'absent' }
-        : { expectTail: expectTail === 'empty' ? expectTail : parseToken(expectTail).block }
       const copy = Uint8Array.from(data)
-      return this.#takeTurn(signal, async () => this.#appendAlone(copy, condition, options, generation))
+      return this.#takeTurn(signal, async () => this.#appendAlone(copy, options, generation))
     }
     if (this.#alone != null) {
       const copy = Uint8Array.from(data)
@@ -110,43 +157,17 @@ export class Appender {
     return this.#appendShared(data, options, generation)
   }
 
-  async #appendShared (data: Uint8Array, options: CheckedOptions, generation: number): Promise<AppendResult> {
-    const { pending: queued, index } = this.#current(generation).add(data, options)
-    const { acked } = await queued
-
-    return resultIn(await acked, index)
+  async #appendShared (data: Uint8Array, options: O, generation: number): Promise<R> {
+    return await this.#sender.send(this.#current(generation), data, options)
   }
 
   /** Appends with nothing else in flight, so that a rejection leaves no gap in the sequence. */
-  async #appendAlone (
-    data: Uint8Array,
-    condition: Condition,
-    options: CheckedOptions,
-    generation: number,
-    isRepeat = false
-  ): Promise<AppendResult> {
-    const { ack, ackTimeoutMs, proof } = options
-    const before = this.#current(generation)
-    await before.flush().catch(() => {
+  async #appendAlone (data: Uint8Array, options: O, generation: number): Promise<R> {
+    await this.#current(generation).flush().catch(() => {
       // the caller of each failed append has received its error; a failed writer is replaced below
     })
 
-    const writer = this.#current(generation)
-    const pending = writer.addExpecting(data, { ...condition, ack, ackTimeoutMs, proof })
-    try {
-      return resultIn(await pending.acked, 0)
-    } catch (err) {
-      if (err instanceof KeyConflictError) {
-        writer.takeBack()
-      } else if (err instanceof TailMismatchError) {
-        writer.takeBack()
-        if (condition.expectTail === 'empty' && !isRepeat && await this.#isEmpty().catch(() => false)) {
-          // everything was trimmed, and nothing was written after the last trimmed block
-          return this.#appendAlone(data, { expectTail: parseToken(err.tail).block }, options, generation, true)
-        }
-      }
-      throw err
-    }
+    return await this.#sender.sendIf(this.#current(generation), data, options)
   }
 
   /**
@@ -176,12 +197,12 @@ export class Appender {
   }
 
   /** @throws {ClosedError} if the calls of that generation are given up */
-  #current (generation: number): Writer {
+  #current (generation: number): W {
     if (generation <= this.#givenUp) {
       throw new ClosedError('not written: closed before it was sent')
     }
     if (this.#writer == null || this.#writer.failure != null) {
-      this.#writer = this.#makeWriter()
+      this.#writer = this.#sender.makeWriter()
     }
 
     return this.#writer

@@ -119,7 +119,7 @@ export interface WriterOptions {
   /** limit for a node's answer, in ms, after which another node is tried @default 5000 */
   readonly answerTimeoutMs?: number | undefined
   /** called for every acknowledged frame, in order; must not throw */
-  readonly onAck?: ((acked: AckedFrame) => void) | undefined
+  readonly onAck?: ((acked: AckedFrame, partition: number) => void) | undefined
 }
 
 const WRITER_OPTIONS = new Options(

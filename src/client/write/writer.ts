@@ -50,8 +50,8 @@ export type BlockSource = AsyncIterable<BlockData | readonly BlockData[]> | Iter
 
 /** Connects the writer of one partition to the writer of the whole stream, which numbers the blocks. */
 export interface Routing {
-  /** the count by which the blocks are routed */
-  readonly partitions: number
+  /** the count by which the blocks are routed; undefined if they are meant for this partition whatever the count is */
+  readonly partitions: number | undefined
   /** no earlier writer has had the producer's name */
   readonly isNew: boolean
   /** returns the unacknowledged bytes of all partitions, which share the windows of their nodes */
@@ -95,6 +95,8 @@ export class Writer {
   readonly #toBytes: ToBytes
   readonly #queue: AppendQueue
   readonly #routing: Routing | undefined
+  /** other partitions get the sequences that this one skips */
+  readonly #hasGaps: boolean
   #sequence: Sequence
   #open: OpenFrame | undefined
   #lastAcked: Promise<unknown> | undefined
@@ -132,11 +134,12 @@ export class Writer {
     this.#blockBytesMax = blockBytesMax(frameBytesMax)
     this.#toBytes = toBytes
     this.#routing = routing
-    this.#sequence = routing == null ? resolved.lastSequence ?? 0 : 0
+    this.#hasGaps = (routing?.partitions ?? 1) > 1
+    this.#sequence = this.#hasGaps ? 0 : resolved.lastSequence ?? 0
     this.#producer = producerIdOf(context.connector.peerId, this.name)
     const { deadlineMs, answerTimeoutMs } = resolved
     const resumes = routing?.isNew ?? resolved.name == null ? 'always' : 'afterNewBlock'
-    const continues = routing?.isNew === false
+    const continues = this.#hasGaps && routing?.isNew === false
     const all = { deadlineMs, answerTimeoutMs, resumes, continues, ...queueOptions } as const
     this.#queue = new AppendQueue(context, this.name, all, () => {
       this.#onSettled()
@@ -452,7 +455,7 @@ export class Writer {
     const builder = new FrameBuilder({
       producer: this.#producer,
       sequence,
-      sequences: this.#routing != null,
+      sequences: this.#hasGaps,
       bytesMax: this.#frameBytesMax,
       bytesExpected: Math.ceil(this.#frameLength * (1 + SPARE_PART)),
       clock: this.#clock
@@ -548,7 +551,7 @@ export class Writer {
       this.#last = parts.at(-1)
       this.#late = undefined
       for (const part of parts) {
-        this.#options.onAck?.(part)
+        this.#options.onAck?.(part, 0)
       }
     }, (err: unknown) => {
       span?.end(err)

@@ -31,7 +31,7 @@ import { copyWithCompanion } from './copy-compacted.js'
 import { companionOf } from './backed-up-survivors.js'
 import type { OptionTable } from '../../base/options.js'
 import type { HeightRange, StreamId } from '../../chain/index.js'
-import type { Client } from '../../api/surface.js'
+import type { CoreClient } from '../../client/core-client.js'
 import type { BackedUpStream, BackupHole, Manifest } from './manifest.js'
 import type { CopyContext, StreamCut } from './copy-stream.js'
 import type { DescribedCut } from './copy-compacted.js'
@@ -101,7 +101,11 @@ export interface BackupReport {
  * @throws {StreamUnavailableError} naming the streams that couldn't be read, after completing a run with all others
  * @throws {ArchiveUnavailableError} {@link InvalidBackupError} naming the file and what to do
  */
-export async function backup (client: Client, directory: string, options: BackupOptions = {}): Promise<BackupReport> {
+export async function backup (
+  client: CoreClient,
+  directory: string,
+  options: BackupOptions = {}
+): Promise<BackupReport> {
   const { bytesPerSecond, keep, onProgress, signal: given = new AbortController().signal } = BACKUP_OPTIONS.of(options)
   const cluster = await clusterWithRights(client, BACKUP_RIGHTS, 'back up', given)
   const folder = await BackupFolder.claim(directory, cluster, client.trustKeys)
@@ -113,7 +117,7 @@ export async function backup (client: Client, directory: string, options: Backup
     const known = await newestStreams(folder)
     const moment = new Date(systemClock.nowMicros() / 1000)
 
-    const catalog = await client.openStream(cluster, { signal })
+    const catalog = await client.openPartition(cluster, { signal })
     await checkHistory(catalog, known.get(cluster), signal)
     const saved = await savedState(folder, catalog.genesis!, known.get(cluster)?.end ?? 0)
     const state = copyOf(saved)
@@ -169,7 +173,7 @@ export async function backup (client: Client, directory: string, options: Backup
     const { current } = partOf(state, recoveryKeys)
     const outdated: Array<BackupReport['outdated'][number]> = []
     const cutNamed = async (id: StreamId): Promise<DescribedCut> => {
-      const stream = await client.openStream(id, { signal })
+      const stream = await client.openPartition(id, { signal })
       const descriptor = await stream.provenDescriptor(signal)
       const { recoveryKeys = [] } = descriptor
       const cut = await cutStream(stream, known.get(id), signal)

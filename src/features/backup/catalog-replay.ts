@@ -19,7 +19,8 @@ import { streams } from '../../cluster/state/streams.js'
 import { verifySignature } from '../../transport/signatures.js'
 import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import type { CatalogCommand, Frame, StreamId } from '../../chain/index.js'
-import type { Client, Stream } from '../../api/surface.js'
+import type { CoreClient } from '../../client/core-client.js'
+import type { Partition } from '../../client/partition.js'
 import type { CatalogState } from '../../cluster/state/catalog-state.js'
 import type { NamedStream } from '../../cluster/state/streams.js'
 import type { BackupFolder } from './backup-folder.js'
@@ -55,7 +56,7 @@ export async function replayCatalog (
  * @throws {StreamUnavailableError} if a node ends the read before an end that a majority reports
  */
 export async function applyNew (
-  catalog: Stream,
+  catalog: Partition,
   state: CatalogState,
   signal: AbortSignal,
   onApplied?: OnApplied
@@ -78,8 +79,12 @@ export async function applyNew (
 }
 
 /** Returns the present state of a running cluster's catalog. */
-export async function currentCatalog (client: Client, cluster: StreamId, signal: AbortSignal): Promise<CatalogState> {
-  const catalog = await client.openStream(cluster, { signal })
+export async function currentCatalog (
+  client: CoreClient,
+  cluster: StreamId,
+  signal: AbortSignal
+): Promise<CatalogState> {
+  const catalog = await client.openPartition(cluster, { signal })
   const state = foundCatalog(catalog.genesis!)
   await applyNew(catalog, state, signal)
 
@@ -105,7 +110,7 @@ async function applyFrame (state: CatalogState, frame: Frame, onApplied: OnAppli
  * malicious one could keep a stream out of the backup while the stream's own nodes are away.
  */
 export async function wasRemoved (
-  catalog: Stream,
+  catalog: Partition,
   since: CatalogState,
   stream: StreamId,
   signal: AbortSignal

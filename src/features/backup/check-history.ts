@@ -7,7 +7,7 @@ import { firstSegment, namedBySeal } from '../../chain/index.js'
 import { hasLastBlock } from './copy-stream.js'
 import { lostBlocks } from './lost-blocks.js'
 import type { DescribedSegment, Recovery } from '../../chain/index.js'
-import type { Stream } from '../../api/surface.js'
+import type { Partition } from '../../client/partition.js'
 import type { BackedUpStream } from './manifest.js'
 
 /**
@@ -16,7 +16,7 @@ import type { BackedUpStream } from './manifest.js'
  * @throws {InvalidArgumentError} if it was restored with a new key since
  */
 export async function checkHistory (
-  catalog: Stream,
+  catalog: Partition,
   before: BackedUpStream | undefined,
   signal: AbortSignal
 ): Promise<void> {

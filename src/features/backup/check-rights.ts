@@ -2,7 +2,7 @@ import { ALL, INCLUDED_IN } from '../../access/rules.js'
 import { NotAllowedError } from '../../base/errors.js'
 import type { GrantedRight } from '../../access/rules.js'
 import type { StreamId } from '../../chain/index.js'
-import type { Client } from '../../api/surface.js'
+import type { CoreClient } from '../../client/core-client.js'
 
 /**
  * Returns the id of the client's cluster.
@@ -10,7 +10,7 @@ import type { Client } from '../../api/surface.js'
  * @throws {NotAllowedError} naming the first of the rights that the client's key doesn't have on all streams
  */
 export async function clusterWithRights (
-  client: Client,
+  client: CoreClient,
   rights: readonly GrantedRight[],
   action: string,
   signal: AbortSignal

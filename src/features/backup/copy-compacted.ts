@@ -3,6 +3,7 @@ import { systemClock } from '../../base/clock.js'
 import { StreamLockedError, StreamUnavailableError } from '../../base/errors.js'
 import { toHex } from '../../chain/index.js'
 import { hasGeneration } from './backed-up-survivors.js'
+import { holdCompaction } from '../tables/client/compaction.js'
 import type { Compacted, Descriptor, StreamId } from '../../chain/index.js'
 import type { StreamCut } from './copy-stream.js'
 import type { BackedUpStream } from './manifest.js'
@@ -39,7 +40,7 @@ export async function copyWithCompanion (
   }
   let isHeld = false
   const hold = async (release: boolean): Promise<void> => {
-    await stream.holdCompaction(release, signal).catch((err: unknown) => {
+    await holdCompaction(stream, release, signal).catch((err: unknown) => {
       if (!(err instanceof StreamLockedError)) {
         throw err
       }

@@ -36,7 +36,7 @@ import type {
   StreamId
 } from '../../chain/index.js'
 import type { WantedSegment } from '../../client/admin/recover.js'
-import type { Stream } from '../../api/surface.js'
+import type { Partition } from '../../client/partition.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
@@ -62,7 +62,7 @@ interface StreamStart {
 
 /** Where a stream ends in this run. */
 export interface StreamCut extends StreamStart {
-  readonly stream: Stream
+  readonly stream: Partition
   readonly genesis: Uint8Array
   readonly isLocked: boolean
   readonly end: Height
@@ -87,7 +87,7 @@ export type CopiedStream = Omit<BackedUpStream, 'name' | 'settings' | 'erased'> 
  * @throws {InvalidBackupError} if the cluster has lost blocks of that run, and no recovery has cut them off
  */
 export async function cutStream (
-  stream: Stream,
+  stream: Partition,
   before: BackedUpStream | undefined,
   signal: AbortSignal
 ): Promise<StreamCut> {
@@ -152,7 +152,7 @@ function isRecoveredSince (before: BackedUpStream, { recoveries }: Pick<StreamCu
  * compared with the run's last block when it is copied.
  */
 async function continues (
-  stream: Stream,
+  stream: Partition,
   before: BackedUpStream,
   seals: readonly CertifiedSeal[],
   signal: AbortSignal
@@ -167,7 +167,7 @@ async function continues (
 
 /** Returns true if a stream has the last block that a run has of it, or if the run has none. */
 export async function hasLastBlock (
-  stream: Stream,
+  stream: Partition,
   before: BackedUpStream,
   signal: AbortSignal
 ): Promise<boolean> {
@@ -177,7 +177,7 @@ export async function hasLastBlock (
 }
 
 /** Returns the height after the last block, which is before the gap if nothing was written since a recovery. */
-async function endOfBlocks (stream: Stream, signal: AbortSignal): Promise<Pick<StreamCut, 'end' | 'recoveries'>> {
+async function endOfBlocks (stream: Partition, signal: AbortSignal): Promise<Pick<StreamCut, 'end' | 'recoveries'>> {
   const end = Math.max(await stream.witnessedEnd(signal), await stream.heightOf('end', { signal }))
   const all = end < WITHOUT_GAP_BLOCKS ? [] : await stream.recoveries({ signal })
   const recoveries = all.filter(({ resumeAt }) => resumeAt <= end)
@@ -187,7 +187,7 @@ async function endOfBlocks (stream: Stream, signal: AbortSignal): Promise<Pick<S
 }
 
 /** Returns all seals before a receipt's segment: a proof skips some, but each ends a file of the backup. */
-async function sealsBefore (stream: Stream, { segment }: Receipt, signal: AbortSignal): Promise<CertifiedSeal[]> {
+async function sealsBefore (stream: Partition, { segment }: Receipt, signal: AbortSignal): Promise<CertifiedSeal[]> {
   const seals = await stream.seals(0, undefined, signal)
   const count = 1 + seals.findIndex(({ certificate }) => hashToId(certificate.hash) === segment)
   if (count === 0 && segment !== stream.id) {
@@ -197,7 +197,7 @@ async function sealsBefore (stream: Stream, { segment }: Receipt, signal: AbortS
   return seals.slice(0, count)
 }
 
-async function provenStart (stream: Stream, signal: AbortSignal): Promise<StreamStart> {
+async function provenStart (stream: Partition, signal: AbortSignal): Promise<StreamStart> {
   return startIn(await stream.provenDescriptor(signal))
 }
 
@@ -212,7 +212,7 @@ export function segmentSettingsOf (settings: BackedUpStream['settings'] & Partia
 }
 
 /** Returns true if the block that the shards have signed last is a seal that ends the stream. */
-async function endsWithLock (stream: Stream, { end, hash }: Receipt, signal: AbortSignal): Promise<boolean> {
+async function endsWithLock (stream: Partition, { end, hash }: Receipt, signal: AbortSignal): Promise<boolean> {
   for await (const { frames } of stream.frames({ from: end - 1, until: end, signal })) {
     const seal = frames.find(({ kind, lastHash }) => kind === BlockKind.seal && bytesEqual(lastHash, hash))
     if (seal != null) {

@@ -2,7 +2,7 @@
 import { ConsoleSite } from './site.js'
 import type { Members } from '../../base/members.js'
 import type { Logger } from '../../base/log.js'
-import type { Client } from '../../api/surface.js'
+import type { CoreClient } from '../../client/core-client.js'
 import type { HttpAddress } from '../../observe/http-address.js'
 
 export interface NodeConsoleOptions extends HttpAddress {
@@ -15,7 +15,7 @@ export interface NodeConsoleOptions extends HttpAddress {
 /** What the console uses of a node. */
 export interface NodeConsoleRuntime {
   readonly members: Pick<Members, 'all'>
-  readonly client: Client
+  readonly client: CoreClient
   readonly log: Logger
 }
 

@@ -4,7 +4,7 @@ import { systemClock } from '../../base/clock.js'
 import { Login } from './login.js'
 import { ConsoleSite } from './site.js'
 import type { Clock } from '../../base/clock.js'
-import type { Client } from '../../api/surface.js'
+import type { CoreClient } from '../../client/core-client.js'
 import type { ConsoleSession } from './site.js'
 
 export interface ConsoleServer {
@@ -43,7 +43,7 @@ const CREDENTIAL_MS = 12 * 3_600_000
  * @throws {InvalidArgumentError} if the port can't be used, or there is no page in the directory
  */
 export async function startConsole (
-  client: Client,
+  client: CoreClient,
   { port = 0, page, dashboard, isPublic = false, onCode = () => {}, clock = systemClock }: ConsoleOptions = {}
 ): Promise<ConsoleServer> {
   const login = isPublic ? undefined : new Login(clock, onCode)
@@ -77,7 +77,7 @@ export async function startConsole (
  * Returns undefined if the user only has the permissions of everyone. The page's key has these, too, and nodes accept
  * no credential for them.
  */
-async function credentialFor (holder: string, { access, peerId }: Client): Promise<ConsoleSession['credential']> {
+async function credentialFor (holder: string, { access, peerId }: CoreClient): Promise<ConsoleSession['credential']> {
   const entries = await access.list({ peer: peerId })
   if (entries.length > 0 && entries.every(({ subject }) => subject === ALL)) {
     return undefined

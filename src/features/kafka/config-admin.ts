@@ -175,7 +175,7 @@ export class ConfigAdmin {
     // this node's shard may lag behind a change
     if (settings == null || overriddenBy(stored, settings).size > 0) {
       const signal = clock.timeout(LOOKUP_TIMEOUT_MS)
-      const info = await client.openStream(stream, { signal }).then(async opened => {
+      const info = await client.openPartition(stream, { signal }).then(async opened => {
         await opened.tail({ fresh: true, signal }) // waits for the segment that a change has begun
         return await opened.info({ last: 1, signal })
       }).catch(() => undefined)
@@ -255,7 +255,7 @@ export class ConfigAdmin {
       ...compact === false && cleanupOf(stored).includes('compact') ? { keyIndex: false, compact } : {},
       ...isNamed(['segment.bytes']) ? { segmentBytes } : {}
     }
-    const topic = Object.keys(settings).length > 0 ? await client.openPartitioned(whole.stream) : undefined
+    const topic = Object.keys(settings).length > 0 ? await client.openStream(whole.stream) : undefined
     if (validateOnly) {
       await topic?.checkAlter(settings, undefined)
       return

@@ -105,7 +105,8 @@ export class DeleteRecords {
     if (owner?.role !== 'master' || !await isConfirmedLeader(owner)) {
       return { errorCode: KAFKA.notLeader }
     }
-    const dataEnd = owner.dataEnd ?? ((await (await client.openStream(stream)).tail({ fresh: true })).height ?? -1) + 1
+    const dataEnd = owner.dataEnd ??
+      ((await (await client.openPartition(stream)).tail({ fresh: true })).height ?? -1) + 1
     const start = startOf(this.#runtime, stream)
     const end = Math.max(start, dataEnd)
     const height = offset === HIGH_WATERMARK ? end : offset
@@ -150,7 +151,7 @@ export class DeleteRecords {
     }
     const { capacity } = (oldest == null ? undefined : await segments.descriptorOf(oldest.segment)) ?? owner.descriptor
     if (kept.baseBytes - (oldest?.baseBytes ?? 0) >= capacity / 2) {
-      await (await client.openStream(stream)).trim({ before: kept.baseHeight })
+      await (await client.openPartition(stream)).trim({ before: kept.baseHeight })
     }
   }
 }

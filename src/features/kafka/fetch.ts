@@ -422,7 +422,12 @@ export class Fetch {
     }
     let next = from
     for await (
-      const read of (await client.openStream(stream, { signal })).batches({ from, until, horizon: ANY_HORIZON, signal })
+      const read of (await client.openPartition(stream, { signal })).batches({
+        from,
+        until,
+        horizon: ANY_HORIZON,
+        signal
+      })
     ) {
       if (!(read instanceof SurvivorBatch)) {
         return read.from // a node that doesn't know of the compaction yet still has all frames
@@ -515,7 +520,7 @@ export class Fetch {
     if (known != null) {
       return known
     }
-    const { height } = await (await this.#runtime.client.openStream(stream)).tail({ fresh: true })
+    const { height } = await (await this.#runtime.client.openPartition(stream)).tail({ fresh: true })
     const found = height == null ? startOf(this.#runtime, stream) : height + 1
     // a record may have been written meanwhile
     if (owner?.dataEnd == null) {
@@ -561,7 +566,7 @@ export class Fetch {
       if (at > before) {
         continue
       }
-      const handle = await client.openStream(stream, { signal })
+      const handle = await client.openPartition(stream, { signal })
       for await (const batch of handle.batches({ from: at, until: to, horizon: ANY_HORIZON, signal })) {
         for (const frame of batch.frames.filter(({ end }) => end > at)) {
           at = frame.end

@@ -11,7 +11,7 @@ import type { Members } from '../../base/members.js'
 import type { Meter } from '../../base/meter.js'
 import type { Height, StreamId, VerifySignature } from '../../chain/index.js'
 import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
-import type { Client } from '../../api/surface.js'
+import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
 import type { CatalogWriter } from '../../cluster/catalog-writer.js'
 import type { Directory } from '../../directory/directory.js'
@@ -66,7 +66,7 @@ export interface GatewayRuntime {
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly directory: Pick<Directory, 'masterOf' | 'cache'>
   /** the node's own client */
-  readonly client: Client
+  readonly client: CoreClient
   readonly services: {
     readonly transaction: {
       /** Returns the stream of the coordinator with this number, and creates it if necessary. */

@@ -278,7 +278,7 @@ export class TopicAdmin {
       throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
     }
     demandAdmin(this.#runtime, peer, whole, KAFKA.topicDeletionDisabled)
-    await (await client.openStream(whole.stream)).remove()
+    await (await client.openPartition(whole.stream)).remove()
     await catalogStream.catchUp() // another node may have taken the command
 
     return topicId([whole])

@@ -2,7 +2,7 @@ import { bytesEqual, parseFrame } from '../../chain/index.js'
 import { InvalidLogError } from '../../base/errors.js'
 import { readEntries, TILE_WIDTH } from './tiles.js'
 import type { CertifiedSeal, Height } from '../../chain/index.js'
-import type { Stream } from '../../api/surface.js'
+import type { Partition } from '../../client/partition.js'
 import type { ReadLogFile, TileBuilder } from './tiles.js'
 
 export interface EntriesOptions {
@@ -18,7 +18,7 @@ export interface EntriesOptions {
 
 /** Adds the hashes of a stream's next blocks to a log. @throws {InvalidLogError} if they don't follow its last entry */
 export async function addEntries (
-  stream: Stream,
+  stream: Partition,
   builder: TileBuilder,
   { from, until, follow, signal, onFull }: EntriesOptions
 ): Promise<void> {

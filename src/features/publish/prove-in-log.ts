@@ -18,11 +18,13 @@ import { KEY_FILE, readCheckpoint } from './publish.js'
 import { TileTree } from './tiles.js'
 import { indexOf, readRecoveries } from './logged-recoveries.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
+import { partsOf } from '../../client/partitions/partitions.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height } from '../../chain/index.js'
-import type { Stream } from '../../api/surface.js'
+import type { Partition } from '../../client/partition.js'
 import type { Checkpoint, NoteKey } from './checkpoint.js'
 import type { LogFiles } from './log-files.js'
+import type { StreamHandle } from '../../client/partitions/partitions.js'
 
 export interface LogOptions {
   /** the log's URL or directory, or its files */
@@ -82,7 +84,12 @@ export async function openLog ({ log, signal }: LogOptions): Promise<OpenedLog> 
  * @throws {InvalidLogError} if the log is invalid, or doesn't belong to the stream
  * @throws {BlockNotFoundError} {@link TrimmedError} if the stream has no such data block, or no longer
  */
-export async function proveInLog (stream: Stream, block: string | Height, options: LogOptions): Promise<LoggedBlock> {
+export async function proveInLog (
+  handle: StreamHandle,
+  block: string | Height,
+  options: LogOptions
+): Promise<LoggedBlock> {
+  const stream = partsOf(handle, 'proveInLog: the stream').only('A transparency log')
   const { log, signal } = LOG_OPTIONS.of(options)
   const height = typeof block === 'number' ? block : (await stream.fetch(block, { signal })).height
   const { files, checkpoint } = await openLog({ log, signal })
@@ -114,7 +121,7 @@ export async function proveInLog (stream: Stream, block: string | Height, option
  * hash covers.
  */
 async function readBlock (
-  stream: Stream,
+  stream: Partition,
   height: Height,
   signal: AbortSignal | undefined
 ): Promise<{ readonly entry: Uint8Array, readonly extra: Uint8Array, readonly data: Uint8Array }> {

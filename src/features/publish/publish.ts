@@ -35,14 +35,16 @@ import { parsePolicy } from './policy.js'
 import { readEntries, storedSize, TileBuilder, TileTree } from './tiles.js'
 import { cosign } from './witnesses.js'
 import { heightAfter, indexOf, readRecoveries, writeRecoveries } from './logged-recoveries.js'
+import { partsOf } from '../../client/partitions/partitions.js'
 import type { Height, Recovery, Signer } from '../../chain/index.js'
 import type { OptionTable } from '../../base/options.js'
-import type { Stream } from '../../api/surface.js'
+import type { Partition } from '../../client/partition.js'
 import type { Checkpoint, NoteKey } from './checkpoint.js'
 import type { LogFiles } from './log-files.js'
 import type { Policy } from './policy.js'
 import type { EntriesOptions } from './entries.js'
 import type { LoggedRecovery } from './logged-recoveries.js'
+import type { StreamHandle } from '../../client/partitions/partitions.js'
 
 /** file with the newest checkpoint */
 export const CHECKPOINT_FILE = 'checkpoint'
@@ -116,7 +118,7 @@ const PUBLISH_OPTIONS = new Options(
 
 /** What a round of publishing works with. */
 interface Publication {
-  readonly stream: Stream
+  readonly stream: Partition
   readonly to: LogFiles
   readonly key: NoteKey
   readonly signer: Signer
@@ -139,7 +141,8 @@ interface Publication {
  * @throws {TrimmedError} if the stream's next block was deleted before it was published
  * @throws {InvalidArgumentError} if an option is invalid, or the stream has the durability `interval`
  */
-export async function publish (stream: Stream, options: PublishOptions): Promise<Checkpoint | undefined> {
+export async function publish (handle: StreamHandle, options: PublishOptions): Promise<Checkpoint | undefined> {
+  const stream = partsOf(handle, 'publish: the stream').only('A transparency log')
   const {
     to,
     origin,

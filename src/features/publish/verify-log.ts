@@ -5,10 +5,12 @@ import { formatNoteKey } from './checkpoint.js'
 import { openLog } from './prove-in-log.js'
 import { TileBuilder } from './tiles.js'
 import { heightAfter, indexOf, readRecoveries, spansOf } from './logged-recoveries.js'
+import { partsOf } from '../../client/partitions/partitions.js'
 import type { Height } from '../../chain/index.js'
-import type { Stream } from '../../api/surface.js'
+import type { Partition } from '../../client/partition.js'
 import type { LogOptions } from './prove-in-log.js'
 import type { LoggedRecovery } from './logged-recoveries.js'
+import type { StreamHandle } from '../../client/partitions/partitions.js'
 
 export interface VerifiedLog {
   readonly origin: string
@@ -28,7 +30,8 @@ export interface VerifiedLog {
  *
  * @throws {InvalidLogError} if it doesn't
  */
-export async function verifyLog (stream: Stream, options: LogOptions): Promise<VerifiedLog> {
+export async function verifyLog (handle: StreamHandle, options: LogOptions): Promise<VerifiedLog> {
+  const stream = partsOf(handle, 'verifyLog: the stream').only('A transparency log')
   const { signal } = options
   const { files, key, checkpoint: { size, root, origin } } = await openLog(options)
   const read = async (path: string): Promise<Uint8Array | undefined> => await files.read(path)
@@ -83,7 +86,7 @@ export async function verifyLog (stream: Stream, options: LogOptions): Promise<V
  * @throws {InvalidLogError} if the list doesn't match the stream's recoveries. No signature covers it
  */
 async function withUnpublished (
-  stream: Stream,
+  stream: Partition,
   logged: readonly LoggedRecovery[],
   size: number,
   signal: AbortSignal | undefined

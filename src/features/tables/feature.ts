@@ -8,7 +8,8 @@ import { KeyConditions } from './node/keys/key-conditions.js'
 import { KeyIndexer } from './node/keys/key-indexer.js'
 import { KeySearch } from './node/keys/key-search.js'
 import { checkTableSettings } from './node/table-rules.js'
-import { COMPACTION, FIND } from './protocol/calls.js'
+import { COMPACTION } from './protocol/calls.js'
+import { FIND } from '../../protocols/find/calls.js'
 import type { Feature } from '../../node/feature.js'
 
 export const tables: Feature = {

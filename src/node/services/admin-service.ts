@@ -73,7 +73,7 @@ import type { Eraser } from '../../actors/maintenance/eraser.js'
 import type { Trimmer } from '../../actors/maintenance/trimmer.js'
 import type { ChangeQuota } from './change-quota.js'
 import type { StreamCreator } from './stream-creator.js'
-import type { Client } from '../../api/surface.js'
+import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogStream } from '../catalog-stream.js'
 import type { FeatureList } from '../feature-list.js'
 
@@ -91,7 +91,7 @@ export interface NodeAdminServiceOptions extends NodeStatusOptions {
   readonly sealHistory: Pick<SealHistory, 'findLast'>
   readonly eraser: Pick<Eraser, 'state'>
   /** the node's own client */
-  readonly client: Client
+  readonly client: CoreClient
   readonly features: Pick<FeatureList, 'change'>
   readonly stopCheck: StopCheck
   readonly log: Logger

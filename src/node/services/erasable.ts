@@ -5,7 +5,7 @@
 import { bytesEqual } from '../../chain/index.js'
 import { BlockNotFoundError, NotErasableError, TrimmedError } from '../../base/errors.js'
 import type { HeightRange } from '../../chain/index.js'
-import type { Stream } from '../../api/surface.js'
+import type { Partition } from '../../client/partition.js'
 import type { ProvenChain } from '../../client/admin/erasures.js'
 
 export interface RequestedErasure {
@@ -22,7 +22,11 @@ export interface RequestedErasure {
  *
  * @throws {NotErasableError} naming the first block that can't be erased
  */
-export async function checkErasable (requested: RequestedErasure, stream: Stream, signal?: AbortSignal): Promise<void> {
+export async function checkErasable (
+  requested: RequestedErasure,
+  stream: Partition,
+  signal?: AbortSignal
+): Promise<void> {
   await stream.erasures.inspect(signal, async (chain, signal) => {
     await checkInChain(requested, chain, signal)
   })

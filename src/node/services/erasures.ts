@@ -6,7 +6,7 @@ import { checkErasable } from './erasable.js'
 import type { ErasureState } from '../../actors/maintenance/eraser.js'
 import type { Clock } from '../../base/clock.js'
 import type { ErasureStatement, HeightRange, StreamId } from '../../chain/index.js'
-import type { Client } from '../../api/surface.js'
+import type { CoreClient } from '../../client/core-client.js'
 import type { ErasureRequested } from '../../chain/pb/catalog.pb.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { Erasure, ListErasuresRequest } from '../../protocols/admin/service.js'
@@ -76,9 +76,9 @@ function clipped (runs: readonly HeightRange[], { from, to }: HeightRange): Heig
  */
 export async function checkErasureRequest (
   { streamId, runs, lastHash }: Pick<ErasureRequested, 'streamId' | 'runs' | 'lastHash'>,
-  { client, clock }: { readonly client: Client, readonly clock: Clock }
+  { client, clock }: { readonly client: CoreClient, readonly clock: Clock }
 ): Promise<void> {
   const signal = clock.timeout(STREAM_TIMEOUT_MS)
-  const stream = await client.openStream(hashToId(streamId), { signal })
+  const stream = await client.openPartition(hashToId(streamId), { signal })
   await checkErasable({ ranges: decodeRuns(runs), lastHash }, stream, signal)
 }

@@ -42,7 +42,7 @@ import type { CatenaryError } from '../../base/errors.js'
 import type { Members } from '../../base/members.js'
 import type { Descriptor, Genesis, Settings, Shard, StreamId } from '../../chain/index.js'
 import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
-import type { Client } from '../../api/surface.js'
+import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
 import type { Placement } from '../../placement/placement.js'
 import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../../protocols/admin/service.js'
@@ -76,7 +76,7 @@ export interface StreamCreatorOptions {
   readonly shards: Pick<ShardManager, 'open'>
   readonly peers: Pick<ShardPeers, 'open'>
   /** the node's own client */
-  readonly client: Pick<Client, 'openStream'>
+  readonly client: Pick<CoreClient, 'openPartition'>
   readonly clock: Clock
 }
 
@@ -278,7 +278,7 @@ export class StreamCreator {
     const { client, clock } = this.#options
     const signal = clock.timeout(MASTER_TIMEOUT_MS)
     try {
-      const partition = await client.openStream(stream, { signal })
+      const partition = await client.openPartition(stream, { signal })
       await partition.tail({ fresh: true, signal })
       const { settings, locked } = await partition.info({ last: 1, signal })
       if (locked) {

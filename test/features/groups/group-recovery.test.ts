@@ -40,7 +40,10 @@ describe('a group after a recovery', () => {
       fenceBase: 1000
     } as const
     await own.append(
-      encodeGroupBlock({ commands: [{ type: 'created', settings, start: await placeAt(stream, 0) }], snapshotAt: 0 })
+      encodeGroupBlock({
+        commands: [{ type: 'created', settings, start: await placeAt(stream.parts.first, 0) }],
+        snapshotAt: 0
+      })
     )
     const read = (): never => {
       throw new UnknownSegmentError('on this node')
@@ -106,7 +109,9 @@ describe('a group after a recovery', () => {
     world.log.put([Buffer.from('unread')])
     const { resumeAt } = await world.log.recover(6)
     world.log.put([Buffer.from('new')])
-    const lag = await lagOf(world.stream, coordinator.state, world.log.end, systemClock, { countedBytes: 1 })
+    const lag = await lagOf(world.stream.parts.first, coordinator.state, world.log.end, systemClock, {
+      countedBytes: 1
+    })
     expect(lag.lagBlocks).to.equal(7 + 2) // the estimate includes the recovery's control blocks
 
     await start()
@@ -116,7 +121,7 @@ describe('a group after a recovery', () => {
 
   it('can be moved into the gap, and finds no deferred blocks there', async () => {
     const { resumeAt } = await world.log.recover(5)
-    await coordinator.submit({ type: 'move', to: await placeAt(world.stream, 1e6) })
+    await coordinator.submit({ type: 'move', to: await placeAt(world.stream.parts.first, 1e6) })
     expect(coordinator.state.next.height).to.equal(resumeAt)
 
     for (const from of [5, 1e6]) {

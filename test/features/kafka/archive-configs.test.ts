@@ -57,7 +57,7 @@ describe("Kafka's configs for tiered storage", () => {
     expect(await alter('tiered', { [LOCAL_MS]: '-1' })).to.equal(KAFKA.none)
     expect(await described('tiered')).to.deep.equal(['true', '-1'])
 
-    const [first] = (await client.openPartitioned('tiered')).partitions
+    const [first] = (await client.openStream('tiered')).partitions
     await client.cluster.archive.configureStream(first!.id, { archive: false, keepLocalMs: 5 })
     expect(await described('tiered')).to.deep.equal(['false', '5'])
   })

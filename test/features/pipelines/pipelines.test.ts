@@ -274,7 +274,7 @@ describe('a pipeline that is stopped, or can not write', () => {
     const { source: log, node } = await start()
     const never = new AbortController().signal
     const hold = await PipelineLock.take(
-      log,
+      log.parts.first,
       {
         ...me,
         run: '11'.repeat(16),

@@ -10,9 +10,10 @@ import { oneOf } from './machine.js'
 import { misgrow } from './misgrow.js'
 import { TraceHash } from './trace-hash.js'
 import { must, Violation } from './violation.js'
-import type { PartitionedStream, StreamBlock } from '../../../src/api/surface.js'
+import type { StreamBlock } from '../../../src/api/surface.js'
 import type { SimProcess } from './sim-process.js'
 import type { BrokenNode, NodeOutcome } from './world.js'
+import type { Stream } from '../../../src/api/surface.js'
 
 const MACHINES = 4
 const WRITERS = 2
@@ -113,7 +114,7 @@ export class GrowthSimulation extends CalmCluster {
   }
 
   /** Adds partitions, while some nodes are slow to learn of them, and a master is killed at about the same time. */
-  async #grow (orders: PartitionedStream, partitions: number): Promise<void> {
+  async #grow (orders: Stream, partitions: number): Promise<void> {
     const ids = orders.partitions.map(({ id }) => id)
     this.#lags = new Map()
     const growing = orders.alter({ partitions })
@@ -194,7 +195,7 @@ export class GrowthSimulation extends CalmCluster {
   async #open (peer: number): Promise<Opened> {
     const { client, process } = this.start(peerIdOf(peer))
 
-    return { orders: await client.openPartitioned('orders'), process }
+    return { orders: await client.openStream('orders'), process }
   }
 
   #watch (work: Promise<unknown>): void {
@@ -231,7 +232,7 @@ export class GrowthSimulation extends CalmCluster {
 }
 
 interface Opened {
-  readonly orders: PartitionedStream
+  readonly orders: Stream
   readonly process: SimProcess
 }
 

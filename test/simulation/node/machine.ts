@@ -14,6 +14,7 @@ import { SimDisk } from './sim-disk.js'
 import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
 import { nodeFeatures } from '../../../src/api/node/features.js'
+import { Client } from '../../../src/api/client.js'
 import type { Member } from '../../../src/base/members.js'
 import type { SegmentId } from '../../../src/chain/index.js'
 import type { Logger } from '../../../src/base/log.js'
@@ -200,38 +201,42 @@ export class Machine implements SimMachine {
         }
       }
     )
-    const core = new NodeCore({
-      cluster,
-      members: life.members,
-      storage,
-      signer: signerOf(this.peerId),
-      verify,
-      clock: process,
-      network: host,
-      host: {
-        protocols: host.protocols,
-        content: life.content,
-        news: life.news,
-        addresses: () => [],
-        connected: () => host.connected(),
-        remember: async () => {},
-        start: async () => {
-          network.attach(host)
+    const core = new NodeCore(
+      {
+        cluster,
+        members: life.members,
+        storage,
+        signer: signerOf(this.peerId),
+        verify,
+        clock: process,
+        network: host,
+        host: {
+          protocols: host.protocols,
+          content: life.content,
+          news: life.news,
+          addresses: () => [],
+          connected: () => host.connected(),
+          remember: async () => {},
+          start: async () => {
+            network.attach(host)
+          },
+          stop: async () => {}
         },
-        stop: async () => {}
+        nodeOptions: {
+          scrubPeriodMs: this.#world.broken.has('blind-scrubber') ? 0 : this.#world.profile.scrubPeriodMs,
+          trimDelayMs: archive?.trimDelayMs ?? TRIM_DELAY_MS,
+          ...(this.#world.profile.moves ? { repairDelayMs: REPAIR_DELAY_MS, lostAfterMs: LOST_AFTER_MS } : {})
+        },
+        maintenance: {
+          ...archive?.maintenance,
+          ...(this.isLiar || this.#world.broken.has('trusted-clock') ? { clockApartMaxMs: Infinity } : {}),
+          ...(this.#world.profile.moves ? { dropEveryMs: DROP_EVERY_MS } : {})
+        },
+        logger: name => this.#logger(`${process.name} ${name}`)
       },
-      nodeOptions: {
-        scrubPeriodMs: this.#world.broken.has('blind-scrubber') ? 0 : this.#world.profile.scrubPeriodMs,
-        trimDelayMs: archive?.trimDelayMs ?? TRIM_DELAY_MS,
-        ...(this.#world.profile.moves ? { repairDelayMs: REPAIR_DELAY_MS, lostAfterMs: LOST_AFTER_MS } : {})
-      },
-      maintenance: {
-        ...archive?.maintenance,
-        ...(this.isLiar || this.#world.broken.has('trusted-clock') ? { clockApartMaxMs: Infinity } : {}),
-        ...(this.#world.profile.moves ? { dropEveryMs: DROP_EVERY_MS } : {})
-      },
-      logger: name => this.#logger(`${process.name} ${name}`)
-    }, [...nodeFeatures(archive?.store), ...this.#world.kafka == null ? [] : [this.#world.kafka(life)]])
+      [...nodeFeatures(archive?.store), ...this.#world.kafka == null ? [] : [this.#world.kafka(life)]],
+      Client
+    )
     life.storage = storage
     life.core = core
     core.removed.then(() => {

@@ -4,7 +4,7 @@
  * reader or a group passes a fence without waiting for the other partitions.
  */
 import { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
-import { PartitionedReader } from '../../../src/client/partitions/partitioned-reader.js'
+import { StreamReader } from '../../../src/client/partitions/partitioned-reader.js'
 import { Partitions } from '../../../src/client/partitions/partitions.js'
 import { GroupBarrier } from '../../../src/features/groups/node/group-barrier.js'
 import type { BrokenNode } from './world.js'
@@ -23,9 +23,9 @@ export function misgrow (mistakes: readonly BrokenNode[]): () => void {
   if (mistakes.includes('hasty-writer')) {
     Partitions.prototype.sealed = async () => {}
   }
-  const { barrier } = Object.getOwnPropertyDescriptors(PartitionedReader.prototype)
+  const { barrier } = Object.getOwnPropertyDescriptors(StreamReader.prototype)
   if (mistakes.includes('hasty-reader')) {
-    PartitionedReader.prototype.barrier = () => Infinity
+    StreamReader.prototype.barrier = () => Infinity
   }
   const { pass } = Object.getOwnPropertyDescriptors(GroupBarrier.prototype)
   if (mistakes.includes('hasty-group')) {
@@ -35,7 +35,7 @@ export function misgrow (mistakes: readonly BrokenNode[]): () => void {
   return () => {
     Object.defineProperties(SegmentOwner.prototype, { append })
     Object.defineProperties(Partitions.prototype, { sealed })
-    Object.defineProperties(PartitionedReader.prototype, { barrier })
+    Object.defineProperties(StreamReader.prototype, { barrier })
     Object.defineProperties(GroupBarrier.prototype, { pass })
   }
 }

@@ -184,7 +184,7 @@ export class SimErasures {
     }
     if (random(this.#world.random) < 0.3) {
       this.#canceled.add(height)
-      const erasure = await this.#insist(async () => await stream.erase([height]))
+      const erasure = (await this.#insist(async () => await stream.erase([height])))[0]!
       await this.#insist(async () => {
         const listed = await stream.erasures.list()
         if (listed.find(({ height }) => height === erasure.height)?.canceled == null) {

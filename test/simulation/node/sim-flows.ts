@@ -124,7 +124,7 @@ export class SimFlows {
     // one that died before its first note has none
     const infos = await Promise.allSettled(names.map(async name => await target.pipeline(name).info()))
 
-    return infos.some(info => info.status === 'fulfilled' && info.value.upTo >= end)
+    return infos.some(info => info.status === 'fulfilled' && Number(info.value.upTo) >= end)
   }
 
   /** One runner after the other, each with a key of its own. */

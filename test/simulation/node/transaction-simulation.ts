@@ -119,7 +119,7 @@ export class TransactionSimulation extends CalmCluster {
     const group = input.group('native')
     await this.pass(HEAL_MS, () => this.#working === 0)
     must(this.#working === 0, () => `${this.#working} clients are stuck`)
-    await this.until(this.#atRest(async () => (await group.info()).floor >= NATIVE_INPUTS))
+    await this.until(this.#atRest(async () => Number((await group.info()).floor) >= NATIVE_INPUTS))
     stop.abort()
     await this.until(this.#atRest(async () => (await this.operator.transactions.list()).length === 0))
     await this.until(this.#check())

@@ -17,6 +17,7 @@ import type { DiskOfProcess } from './disk-of-process.js'
 import type { SimDisk, Snapshot } from './sim-disk.js'
 import type { SimHost, SimNetwork } from './sim-network.js'
 import type { SimProcess, WallClock } from './sim-process.js'
+import type { Client } from '../../../src/api/client.js'
 
 /** A node that runs, or is starting. */
 export interface Life {
@@ -27,7 +28,7 @@ export interface Life {
   readonly news: SimNews
   readonly members: MemberList
   storage?: DiskStorage
-  core?: NodeCore
+  core?: NodeCore<Client>
 }
 
 export interface SimMachine {

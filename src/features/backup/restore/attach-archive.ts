@@ -3,10 +3,12 @@ import { InvalidArgumentError } from '../../../base/errors.js'
 import { joined } from '../../../chain/heights.js'
 import { recoveryOf } from '../../../chain/index.js'
 import { RUNS_MAX } from '../../../cluster/state/erasures.js'
+import { ClusterArchive } from '../../archive/client/cluster-archive.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { HeightRange } from '../../../chain/index.js'
 import type { RecoveryPlan } from '../../../client/admin/recover.js'
-import type { Client, Stream } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
+import type { Partition } from '../../../client/partition.js'
 import type { ArchiveSource } from './archive-source.js'
 
 /** What a restore leaves in the archive of one stream. */
@@ -26,9 +28,13 @@ export interface ArchivedPart {
  *
  * @throws {InvalidArgumentError} if the cluster was restored with a new key, and doesn't use an archive yet
  */
-export async function checkNotDrill (client: Client, { location }: ObjectStore, signal: AbortSignal): Promise<void> {
+export async function checkNotDrill (
+  client: CoreClient,
+  { location }: ObjectStore,
+  signal: AbortSignal
+): Promise<void> {
   const isTrusting = (client.trustKeys ?? []).length > 0
-  if (isTrusting && !(await client.cluster.archive.status({ inspect: false, signal })).enabled) {
+  if (isTrusting && !(await new ClusterArchive(...client.admin).status({ inspect: false, signal })).enabled) {
     throw new InvalidArgumentError(
       `Nothing was restored, because a trusted key suggests a drill, which would take the archive ${location} from the original cluster and could delete its objects. In a drill, restore without the archive. If the original cluster is gone, or this is a copy of its archive, pass takeOver (--take-over on the command line)`
     )
@@ -40,7 +46,7 @@ export async function checkNotDrill (client: Client, { location }: ObjectStore, 
  *
  * @throws {InvalidArgumentError} unless all nodes use this archive
  */
-export async function takeOver (client: Client, store: ObjectStore, signal: AbortSignal): Promise<void> {
+export async function takeOver (client: CoreClient, store: ObjectStore, signal: AbortSignal): Promise<void> {
   const claims = async (): Promise<string[]> => {
     const keys: string[] = []
     for await (const { key } of store.list('claims/', { signal })) {
@@ -49,11 +55,11 @@ export async function takeOver (client: Client, store: ObjectStore, signal: Abor
     return keys
   }
   const before = await claims()
-  const { enabled: wasEnabled } = await client.cluster.archive.status({ inspect: false, signal })
-  const { nodes } = await client.cluster.archive.enable({ takeOver: true, signal })
+  const { enabled: wasEnabled } = await new ClusterArchive(...client.admin).status({ inspect: false, signal })
+  const { nodes } = await new ClusterArchive(...client.admin).enable({ takeOver: true, signal })
   if ((await claims()).every(key => before.includes(key))) {
     if (!wasEnabled) {
-      await client.cluster.archive.disable({ signal })
+      await new ClusterArchive(...client.admin).disable({ signal })
     }
     throw new InvalidArgumentError(
       `The nodes use the archive ${
@@ -130,7 +136,11 @@ export async function erasedSince (
 }
 
 /** Requests the erasure of blocks without a delay. */
-export async function eraseAgain (stream: Stream, ranges: readonly HeightRange[], signal: AbortSignal): Promise<void> {
+export async function eraseAgain (
+  stream: Partition,
+  ranges: readonly HeightRange[],
+  signal: AbortSignal
+): Promise<void> {
   for (let at = 0; at < ranges.length; at += RUNS_MAX) {
     await stream.erasures.repeat(ranges.slice(at, at + RUNS_MAX), signal)
   }

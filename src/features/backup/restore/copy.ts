@@ -20,8 +20,11 @@ import { backedUpCatalog } from '../backup-source.js'
 import { currentCatalog, isGone } from '../catalog-replay.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { generationIn, survivorsOf } from '../backed-up-survivors.js'
+import { CopyWriter } from '../../pipelines/client/copy-writer.js'
+import { PairHandle } from '../../pipelines/client/pipeline-handle.js'
 import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
-import type { Client, Stream } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
+import type { Partition } from '../../../client/partition.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { BackedUpStream, Manifest } from '../manifest.js'
 import type { Found, Runs } from './runs.js'
@@ -130,11 +133,11 @@ async function partitionsOf (runs: Runs, first: Found): Promise<Found[]> {
 
 /** Returns the copy's partitions. @param exists - an interrupted restore has created it */
 async function targetsOf (
-  client: Client,
+  client: CoreClient,
   partitions: readonly Found[],
   { prefix, exists }: { readonly prefix: string, readonly exists: boolean },
   signal: AbortSignal
-): Promise<readonly Stream[]> {
+): Promise<readonly Partition[]> {
   const { name, settings: { content = 'bytes', erasable = false, retention, compact: _, ...others } } =
     partitions[0]!.backedUp
   const settings = {
@@ -148,23 +151,30 @@ async function targetsOf (
     admins: []
   }
   const whole = exists
-    ? await client.openPartitioned(prefix + name, { signal })
+    ? await client.openStream(prefix + name, { signal })
     : await client.createStream(prefix + name, settings, { signal })
 
-  return whole.partitions
+  return whole.parts.all
 }
 
 async function copyBlocks (
   { runs: { folder }, signal, onRead }: Restoring,
   { manifest, backedUp }: Found,
-  target: Stream,
+  target: Partition,
   erased: readonly HeightRange[]
 ): Promise<void> {
   const { locked: isComplete } = await target.info({ last: 1, signal })
   if (isComplete) {
     return
   }
-  const writer = await target.copyWriter(copierOf(manifest), backedUp.id, { signal })
+  const writer = await CopyWriter.open(
+    copierOf(manifest),
+    backedUp.id,
+    target,
+    target.context,
+    target.context.streams,
+    signal
+  )
   try {
     if (writer.next === 0 && (await target.tail({ signal })).token != null) {
       throw new InvalidArgumentError(
@@ -212,18 +222,15 @@ function copierOf ({ moment }: Manifest): string {
  * {InvalidArgumentError} if other streams have the names, or others have written to these
  */
 async function findTargets (
-  client: Client,
+  client: CoreClient,
   streams: readonly Found[],
   prefix: string,
   signal: AbortSignal
 ): Promise<ReadonlySet<StreamId>> {
   const targets = new Set<StreamId>()
   const taken: string[] = []
-  await inParallel(streams, STREAMS_AT_ONCE, async ({ manifest, backedUp: { id, name, settings } }) => {
-    const opening = settings.partition == null
-      ? client.openPartitioned(prefix + name, { signal }).then(({ partitions }) => partitions[0])
-      : client.openStream(prefix + name, { signal })
-    const found = await opening.catch((err: unknown) => {
+  await inParallel(streams, STREAMS_AT_ONCE, async ({ manifest, backedUp: { id, name } }) => {
+    const found = await client.openPartition(prefix + name, { signal }).catch((err: unknown) => {
       if (err instanceof StreamNotFoundError) {
         return undefined
       }
@@ -257,7 +264,7 @@ async function findTargets (
  * others have written to it after the copies.
  */
 async function stateOf (
-  target: Stream,
+  target: Partition,
   copier: Uint8Array,
   signal: AbortSignal
 ): Promise<'restored' | 'used' | 'foreign'> {
@@ -290,9 +297,9 @@ async function stateOf (
 
 /** Sets the stream's own permissions unless it has some already, and locks it if it was locked. */
 async function finish (
-  client: Client,
+  client: CoreClient,
   { id, settings, isLocked }: BackedUpStream,
-  { target, copier }: { readonly target: Stream, readonly copier: string },
+  { target, copier }: { readonly target: Partition, readonly copier: string },
   signal: AbortSignal
 ): Promise<void> {
   const { writers, readers, admins, compact } = settings
@@ -311,7 +318,7 @@ async function finish (
   }
   // if the original is in the same cluster, its erasures apply to the copies, too
   if (!await exists(client, id, signal)) {
-    await target.pipeline(copier).delete({ signal }).catch((err: unknown) => {
+    await new PairHandle(target, copier).delete({ signal }).catch((err: unknown) => {
       if (!isGone(err)) {
         throw err
       }
@@ -319,8 +326,8 @@ async function finish (
   }
 }
 
-async function exists (client: Client, stream: StreamId, signal: AbortSignal): Promise<boolean> {
-  return await client.openStream(stream, { signal }).then(() => true, (err: unknown) => {
+async function exists (client: CoreClient, stream: StreamId, signal: AbortSignal): Promise<boolean> {
+  return await client.openPartition(stream, { signal }).then(() => true, (err: unknown) => {
     if (isGone(err)) {
       return false
     }

@@ -290,7 +290,7 @@ async function lacksSegments ({ client, signal }: Restoring, { stream, members, 
     return true
   }
 
-  return (await client.recoverer.missing(await client.openStream(stream, { signal }), signal)).length > 0
+  return (await client.recoverer.missing(await client.openPartition(stream, { signal }), signal)).length > 0
 }
 
 async function trimmedOf (

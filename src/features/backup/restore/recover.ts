@@ -63,7 +63,7 @@ export async function recoverStreams (
     if (sources.length > 0 && offered.from < offered.to) {
       await recoverer.serve(plan, offered, signal)
     }
-    const opened = await client.openStream(stream, { signal })
+    const opened = await client.openPartition(stream, { signal })
     // it waits for the new segment's master
     await opened.heightOf('end', { signal })
     await eraseAgain(opened, erased, signal)

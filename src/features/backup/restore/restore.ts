@@ -14,7 +14,7 @@ import { recoverStreams } from './recover.js'
 import { Runs } from './runs.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { Signer } from '../../../chain/index.js'
-import type { Client } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
 import type { RestoreOptions, RestorePlan, RestoreProgress, RestoreReport, Restoring } from './types.js'
 
 const LOCATION_LENGTH_MAX = 4096
@@ -52,7 +52,11 @@ const RESTORE_OPTIONS = new Options(
  * @throws {InvalidBackupError} if the manifest is damaged, or a file that is to be copied
  * @throws {NotAllowedError} unless the client's key has the right `operate`
  */
-export async function restore (client: Client, directory: string, given: RestoreOptions = {}): Promise<RestoreReport> {
+export async function restore (
+  client: CoreClient,
+  directory: string,
+  given: RestoreOptions = {}
+): Promise<RestoreReport> {
   const options = RESTORE_OPTIONS.of(given)
   const { run: chosen, prefix, bytesPerSecond, onPlan, onProgress, signal = new AbortController().signal } = options
   if (options.archive != null && prefix != null) {

@@ -1,6 +1,6 @@
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { Height, HeightRange, Recovery, Settings, Signer, StreamId } from '../../../chain/index.js'
-import type { Client } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
 import type { Runs } from './runs.js'
 
 export interface RestoreOptions {
@@ -117,7 +117,7 @@ export interface RestoreReport extends Omit<RestorePlan, 'streams'> {
 
 /** What the steps of a restore share. */
 export interface Restoring {
-  readonly client: Client
+  readonly client: CoreClient
   readonly runs: Runs
   readonly archive: ObjectStore | undefined
   readonly options: RestoreOptions

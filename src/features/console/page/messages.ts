@@ -1,6 +1,7 @@
 /** What the page and its worker send each other. */
 import type { Recovery, Settings } from '../../../chain/index.js'
-import type { DeadLetter, GroupMember, GroupReport, PipelineReport } from '../../../api/surface.js'
+import type { DeadLetter, GroupMember, GroupReport } from '../../groups/protocol/service.js'
+import type { PipelineReport } from '../../pipelines/client/pipeline-handle.js'
 import type { AccessEntry, Erasure } from '../../../protocols/admin/service.js'
 import type { Series, StreamSize } from '../../../protocols/observe/service.js'
 import type { Place } from './view/address.js'

@@ -21,7 +21,6 @@ import {
   BlockNotFoundError,
   CompactedError,
   ErasedError,
-  HasPartitionsError,
   InvalidArgumentError,
   LostBlocksError,
   ProducerForgottenError,
@@ -295,18 +294,18 @@ export class DeadLetters {
 async function openTarget ({ target, source, streams }: DeadLettersOptions, signal: AbortSignal): Promise<PipedStream> {
   const { replication, writers, readers, admins } = source.settings
 
-  return await openOrCreate(streams, target, {
+  const opened = await openOrCreate(streams, target, {
     content: 'records',
     replication,
     writers,
     readers,
     admins: [...new Set([...admins, streams.peerId])]
-  }, signal).catch((err: unknown) => {
-    throw err instanceof HasPartitionsError
-      ? new InvalidArgumentError(
-        `deadLetters: ${target} has several partitions, and dead letters go to one. Use a stream that does not exist yet, or one without partitions`,
-        { cause: err }
-      )
-      : err
-  })
+  }, signal)
+  if (opened.name === target && opened.settings.partition == null && (opened.settings.partitions ?? 1) > 1) {
+    throw new InvalidArgumentError(
+      `deadLetters: ${target} has several partitions, and dead letters go to one. Use a stream that does not exist yet, or one without partitions`
+    )
+  }
+
+  return opened
 }

@@ -6,39 +6,17 @@ import { DeadLetters } from './dead-letters.js'
 import { SESSION_TIMEOUT_MS } from './group-options.js'
 import { Member } from './member.js'
 import { GROUP } from '../protocol/calls.js'
-import type { Height, CatalogChange } from '../../../chain/index.js'
+import type { Height } from '../../../chain/index.js'
 import type { GroupPause } from '../rules/types.js'
 import type { GroupReport } from '../protocol/service.js'
 import type { Calls } from '../../../client/calls.js'
-import type { PipedStream, StreamsOfCluster } from '../../pipelines/client/streams.js'
-import type { ReaderContext } from '../../../client/read/read-plan.js'
 import type { CallLimits } from '../../../client/routing/router.js'
-import type { From } from '../../../client/validators.js'
-import type { AppendContext } from '../../../client/write/append-queue.js'
 import type { Pool } from './member.js'
 import type { CONSUME_OPTIONS, GROUP_OPTIONS } from './group-options.js'
-import type { ReadBatch } from '../../../client/read/survivor-batch.js'
+import type { Partition } from '../../../client/partition.js'
 
 /** how long a member that has left continues to copy dead letters */
 const LAST_DEAD_LETTERS_MS = 5_000
-
-/** What a group needs from its stream. */
-export interface GroupStream {
-  readonly name: string
-  readonly stream: PipedStream
-  readonly context: ReaderContext & AppendContext & {
-    readonly calls: Calls,
-    readonly streams: StreamsOfCluster,
-    readonly command: (change: CatalogChange, signal?: AbortSignal) => Promise<void>
-  }
-  readonly heightOf: (position: From, signal: AbortSignal) => Promise<Height>
-  readonly read: (
-    from: Height,
-    until: Height | undefined,
-    signal: AbortSignal,
-    last?: ReadBatch
-  ) => AsyncIterable<ReadBatch>
-}
 
 /** How a member takes part. */
 export type MemberPlan = Omit<ReturnType<typeof CONSUME_OPTIONS.of>, 'onError'> & {
@@ -62,7 +40,7 @@ export interface Membership {
 
 /** Creates a group if necessary, and lets this client join and leave it. */
 export class GroupMembership implements Membership {
-  readonly #source: GroupStream
+  readonly #source: Partition
   readonly name: string
   readonly #options: ReturnType<typeof GROUP_OPTIONS.of>
   /** the copying of dead letters, by member */
@@ -72,7 +50,7 @@ export class GroupMembership implements Membership {
   /** where a new group begins, once it is looked up */
   #start: Height | undefined
 
-  constructor (source: GroupStream, name: string, options: ReturnType<typeof GROUP_OPTIONS.of>) {
+  constructor (source: Partition, name: string, options: ReturnType<typeof GROUP_OPTIONS.of>) {
     this.#source = source
     this.name = name
     this.#options = options
@@ -86,7 +64,7 @@ export class GroupMembership implements Membership {
       ? 0
       : from === 'end'
       ? undefined
-      : this.#start ??= await this.#source.heightOf(from, limits.signal)
+      : this.#start ??= await this.#source.heightOf(from, { signal: limits.signal })
     const request = {
       source: stream,
       name: this.name,
@@ -100,7 +78,7 @@ export class GroupMembership implements Membership {
     const report = await router.call(
       { anyNodeTo: `make group ${this.name}` },
       async (peer, signal) => await connector.dialer(GROUP).createGroup(peer, request, signal),
-      { ...limits, answerMs: createTimeoutMs(this.#source.stream.settings.partitions) }
+      { ...limits, answerMs: createTimeoutMs(this.#source.settings.partitions) }
     )
     this.#checkMade(report)
 
@@ -159,7 +137,7 @@ export class GroupMembership implements Membership {
       )
     }
     const deadLetters = await this.#openDeadLetters(group, signal)
-    const { context, read } = this.#source
+    const { context } = this.#source
     const member = new Member({
       context: { ...context, stream: group.stream, genesisBytes: undefined },
       closed: context.calls.closed,
@@ -171,7 +149,7 @@ export class GroupMembership implements Membership {
       isKeyTogether: repeatKeys && group.order !== 'any',
       onPause,
       pool,
-      read
+      read: (...range) => this.#source.decided(...range)
     }, signal)
     context.calls.hold(member.left)
     if (deadLetters != null) {
@@ -201,7 +179,8 @@ export class GroupMembership implements Membership {
   }
 
   async #openDeadLetters ({ stream: group }: GroupReport, signal: AbortSignal): Promise<DeadLetters | undefined> {
-    const { context, stream: source } = this.#source
+    const source = this.#source
+    const { context } = source
     const { deadLetters: target } = this.#options
 
     return target == null ? undefined : await DeadLetters.open({

@@ -5,35 +5,30 @@ import { GroupMembership } from './group-membership.js'
 import { GROUP_OPTIONS } from './group-options.js'
 import { CALL_OPTIONS } from '../../../client/options.js'
 import { MemberPool } from './member-pool.js'
-import { formatHeights, needsPartition, position } from '../../../client/partitions/position.js'
+import { formatHeights, isHeights, position } from '../../../client/partitions/position.js'
+import { PartitionGroup } from './partition-group.js'
 import type { Height } from '../../../chain/index.js'
 import type { DeadLetter, GroupMember, GroupReport } from '../protocol/service.js'
-import type { Group } from './partition-group.js'
 import type { MemberPlan, Membership, Supply } from './group-membership.js'
 import type { GroupOptions, GroupUpdate } from './group-options.js'
 import type { CallOptions } from '../../../client/options.js'
 import type { CallLimits } from '../../../client/routing/router.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
-import type { Place, Position } from '../../../client/partitions/position.js'
+import type { ExactPosition, Heights, Place, Position } from '../../../client/partitions/position.js'
 
 /** the reason of the pause while a group is moved */
 const MOVING = 'it is being moved'
-
-export interface PartitionedGroupOptions extends Omit<GroupOptions, 'from'> {
-  /** where a new group begins. In partitions that are added later, it begins at the start @default 'end' */
-  readonly from?: Position | undefined
-}
 
 /**
  * The state of a group in all partitions. Numbers of blocks and bytes are sums, `members` counts the consumers, and
  * reasons name the first partition that has one.
  */
-export interface PartitionedGroupReport extends Omit<GroupReport, 'floor' | 'next' | 'end'> {
+export interface GroupInfo extends Omit<GroupReport, 'floor' | 'next' | 'end'> {
   /** the position below which all blocks are completed */
-  readonly floor: string
+  readonly floor: ExactPosition
   /** the position up to which the group has read */
-  readonly next: string
-  readonly end: string
+  readonly next: ExactPosition
+  readonly end: ExactPosition
   readonly partitions: readonly GroupReport[]
 }
 
@@ -47,7 +42,7 @@ class PoolMembership implements Membership {
   /** where a new group begins, once it is looked up */
   #starts: Height[] | undefined
 
-  constructor (partitions: Partitions, name: string, options: PartitionedGroupOptions | undefined) {
+  constructor (partitions: Partitions, name: string, options: GroupOptions | undefined) {
     this.name = groupName.check(name, 'group: name')
     this.#partitions = partitions
     this.#from = position.or('end').check(options?.from, 'group: from')
@@ -57,9 +52,10 @@ class PoolMembership implements Membership {
 
   /** Creates the group in all partitions, unless it exists. */
   async create (limits: CallLimits & { readonly signal: AbortSignal }): Promise<GroupReport> {
-    if (typeof this.#from !== 'string' && this.#starts == null) {
-      await this.#partitions.refresh(limits.signal)
-      this.#starts = (await this.#partitions.heightsOf(this.#from, limits.signal)).map(height => height ?? 0)
+    const partitions = this.#partitions
+    if (this.#from !== 'start' && this.#from !== 'end' && this.#starts == null) {
+      await partitions.refresh(limits.signal)
+      this.#starts = Array.from(await partitions.heightsOf(this.#from, limits.signal), height => height ?? 0)
     }
 
     return await this.#of(0).create(limits, this.#starts)
@@ -67,7 +63,7 @@ class PoolMembership implements Membership {
 
   async join (how: MemberPlan, signal: AbortSignal): Promise<Supply> {
     const partitions = this.#partitions
-    const first = partitions.first.group(this.name)
+    const first = new PartitionGroup(partitions.first, this.name)
     await this.create({ signal })
 
     return new MemberPool({
@@ -85,7 +81,7 @@ class PoolMembership implements Membership {
 
   #of (partition: number): GroupMembership {
     return this.#memberships[partition] ??= new GroupMembership(
-      this.#partitions.at(partition).groupSource,
+      this.#partitions.at(partition),
       this.name,
       // partition 0 has already reported settings that differ, and the others take them over
       partition === 0 ? this.#options : GROUP_OPTIONS.of({ from: 'start', deadLetters: this.#options.deadLetters })
@@ -94,24 +90,31 @@ class PoolMembership implements Membership {
 }
 
 /**
- * A consumer group of a stream with partitions: an ordinary {@link Group} in each of them. Its members share the
- * partitions, and `concurrency` limits a member's handlers for all of them together. Order, fences and dead letters
- * belong to one partition. With order `key`, the records of a key are handled in order also when partitions are added.
+ * A consumer group of a stream. It delivers each block to one of its members until a member acknowledges it. The first
+ * call that uses the group creates it.
+ *
+ * Its members share the partitions, and `concurrency` limits a member's handlers for all of them together. Order, fences
+ * and dead letters belong to one partition. With order `key`, the records of a key are handled in order also when
+ * partitions are added.
  */
-export class PartitionedGroup extends GroupConsumer {
+export class Group extends GroupConsumer {
   readonly #partitions: Partitions
-  readonly #membership: PoolMembership
+  readonly #membership: PoolMembership | GroupMembership
 
   /** @internal */
-  constructor (partitions: Partitions, name: string, options: PartitionedGroupOptions | undefined) {
-    const membership = new PoolMembership(partitions, name, options)
+  constructor (partitions: Partitions, name: string, options: GroupOptions | undefined) {
+    const membership = partitions.isFixed
+      ? new GroupMembership(partitions.first, groupName.check(name, 'group: name'), GROUP_OPTIONS.of(options))
+      : new PoolMembership(partitions, name, options)
     super(partitions.context, membership)
     this.#partitions = partitions
     this.#membership = membership
   }
 
   /**
-   * Creates the group in all partitions if it doesn't exist, and resolves with its settings, as partition 0 has them.
+   * Creates the group if it doesn't exist, and resolves with its settings; `info` returns its current state.
+   *
+   * @throws {GroupDiffersError} {@link NotAllowedError}
    */
   async create (options: CallOptions = {}): Promise<GroupReport> {
     const { signal } = CALL_OPTIONS.group.of(options)
@@ -120,43 +123,62 @@ export class PartitionedGroup extends GroupConsumer {
   }
 
   /** Returns the group's current state. @throws {StreamNotFoundError} if it doesn't exist */
-  async info (options: CallOptions = {}): Promise<PartitionedGroupReport> {
-    return sumOfReports(await this.#each(options, async (group, options) => await group.info(options)))
+  async info (options: CallOptions = {}): Promise<GroupInfo> {
+    const reports = await this.#each(options, async (group, options) => await group.info(options))
+
+    return sumOfReports(reports, heights => this.#partitions.positionOf(heights))
   }
 
   /** Lists the group's current members. A consumer is listed once for each partition that it serves. */
   async members (options: CallOptions = {}): Promise<Array<GroupMember & { readonly partition: number }>> {
-    return withPartitions(await this.#each(options, async (group, options) => await group.members(options)))
+    return withPartitions(
+      this.#partitions,
+      await this.#each(options, async (group, options) => await group.members(options))
+    )
   }
 
-  /** Returns the dead letters of all partitions. */
+  /** Returns the dead letters: blocks that failed too often or were rejected, until they are retried or skipped. */
   async deadLetters (options: CallOptions = {}): Promise<Array<DeadLetter & { readonly partition: number }>> {
-    return withPartitions(await this.#each(options, async (group, options) => await group.deadLetters(options)))
+    return withPartitions(
+      this.#partitions,
+      await this.#each(options, async (group, options) => await group.deadLetters(options))
+    )
   }
 
-  /** Redelivers all dead letters. For single ones, use the group of their partition. */
-  async retry (heights?: readonly never[], options: CallOptions = {}): Promise<void> {
-    checkNoHeights(heights, 'retry')
-    await this.#each(options, async (group, options) => group.retry(undefined, options))
+  /**
+   * Redelivers dead letters: these, or all. Heights need a stream with one partition, or the group of `partitions[3]`.
+   *
+   * @throws {InvalidArgumentError} naming a block that isn't a dead letter
+   */
+  async retry (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
+    await this.#each(options, async (group, options) => group.retry(this.#checked(heights, 'retry'), options))
   }
 
-  /** Skips all dead letters. For single blocks, use the group of their partition. */
-  async skip (heights?: readonly never[], options: CallOptions = {}): Promise<void> {
-    checkNoHeights(heights, 'skip')
-    await this.#each(options, async (group, options) => group.skip(undefined, options))
+  /**
+   * Skips these blocks, which may be dead letters or not; without heights, all dead letters.
+   *
+   * @throws {InvalidArgumentError} naming one that is done, or has not come in yet
+   */
+  async skip (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
+    await this.#each(options, async (group, options) => group.skip(this.#checked(heights, 'skip'), options))
   }
 
-  /** Permanently deletes the group in all partitions. */
+  /** Permanently deletes the group. Its members get a {@link StreamRemovedError}. A new group may use the name. */
   async delete (options: CallOptions = {}): Promise<void> {
-    await this.#partitions.first.group(this.name).delete(options)
+    await new PartitionGroup(this.#partitions.first, this.name).delete(options)
   }
 
-  /** Changes settings in all partitions, as `Group.update` does. If it fails for some, repeat it. */
+  /**
+   * Changes settings of the group for all members, and leaves the others as they are. The latest update counts. The
+   * order can't change: delete the group and create it again. If it fails for some partitions, repeat it.
+   *
+   * @throws {NotAllowedError} unless the caller is an admin of the stream
+   */
   async update (settings: GroupUpdate, options: CallOptions = {}): Promise<void> {
     await this.#each(options, async (group, options) => group.update(settings, options))
   }
 
-  /** Stops deliveries in all partitions until `resume`. */
+  /** Stops deliveries until `resume`. Members keep the blocks that they have. */
   async pause (reason?: string, options: CallOptions = {}): Promise<void> {
     await this.#each(options, async (group, options) => group.pause(reason, options))
   }
@@ -166,10 +188,11 @@ export class PartitionedGroup extends GroupConsumer {
   }
 
   /**
-   * Moves the group in all partitions, and resolves with its new position. If partitions were ever added, it pauses the
-   * group meanwhile, so that no key gets ahead in its later partition. If it fails, repeat it: the group stays paused.
+   * Moves the group, forwards or back, and resolves with its new position. Deliveries in progress are cancelled. If
+   * partitions were ever added, it pauses the group meanwhile,
+   * so that no key gets ahead in its later partition. If it fails, repeat it: the group stays paused.
    */
-  async moveTo (to: Position, options: CallOptions = {}): Promise<string> {
+  async moveTo (to: Position, options: CallOptions = {}): Promise<ExactPosition> {
     const place = position.needed.check(to, 'moveTo: position')
     const { signal } = CALL_OPTIONS.group.of(options)
     const partitions = this.#partitions
@@ -178,7 +201,7 @@ export class PartitionedGroup extends GroupConsumer {
       const heights = await partitions.heightsOf(place, signal)
       // before any partition is paused or moved
       await partitions.each(async (stream, partition) => {
-        const height = Array.isArray(place) ? heights[partition] ?? 0 : 0
+        const height = partitions.count > 1 && isHeights(place) ? heights[partition] ?? 0 : 0
         if (height > 0 && height > (await stream.tail({ signal })).end) {
           throw new InvalidArgumentError(`${stream.name} has no block below height ${height}`)
         }
@@ -205,27 +228,38 @@ export class PartitionedGroup extends GroupConsumer {
       )
     }
 
-    return formatHeights(moved)
+    return partitions.positionOf(moved)
+  }
+
+  #checked (heights: readonly Height[] | undefined, call: string): readonly Height[] | undefined {
+    if (heights != null && heights.length !== 0) {
+      this.#partitions.only(`${call}: a height`)
+    }
+
+    return heights
   }
 
   async #each<T> (
     options: CallOptions,
-    work: (group: Group, options: CallOptions, partition: number) => Promise<T>
+    work: (group: PartitionGroup, options: CallOptions, partition: number) => Promise<T>
   ): Promise<T[]> {
     const partitions = this.#partitions
 
     return await partitions.context.calls.run(CALL_OPTIONS.group.of(options).signal, async signal => {
       await partitions.refresh(signal)
+      if (partitions.count === 1) {
+        return [await work(new PartitionGroup(partitions.first, this.name), { signal }, 0)]
+      }
       // fails if the group doesn't exist, before it is completed in partitions that were added
-      await partitions.first.group(this.name).members({ signal })
+      await new PartitionGroup(partitions.first, this.name).members({ signal })
 
       return await partitions.each(async (stream, partition) => {
-        const group = stream.group(this.name, { from: 'start' })
+        const group = new PartitionGroup(stream, this.name)
         return await work(group, { signal }, partition).catch(async (err: unknown) => {
           if (!(err instanceof StreamNotFoundError)) {
             throw err
           }
-          await group.create({ signal })
+          await new GroupMembership(stream, this.name, GROUP_OPTIONS.of({ from: 'start' })).create({ signal })
           return await work(group, { signal }, partition)
         })
       })
@@ -234,7 +268,10 @@ export class PartitionedGroup extends GroupConsumer {
 }
 
 /** Combines the reports of a group's partitions. */
-export function sumOfReports (partitions: readonly GroupReport[]): PartitionedGroupReport {
+export function sumOfReports (
+  partitions: readonly GroupReport[],
+  positionOf: (heights: Heights) => ExactPosition = formatHeights
+): GroupInfo {
   type Counted = 'leased' | 'waiting' | 'lost' | 'deadLetters' | 'lagBlocks' | 'lagBytes'
   const sum = (field: Counted): number => partitions.reduce((sum, report) => sum + report[field], 0)
   const reason = (field: 'paused' | 'full' | 'barrier'): string => {
@@ -250,9 +287,9 @@ export function sumOfReports (partitions: readonly GroupReport[]): PartitionedGr
     resumesItself: partitions.find(({ paused }) => paused !== '')?.resumesItself ?? false,
     full: reason('full'),
     barrier: reason('barrier') || undefined,
-    floor: formatHeights(partitions.map(({ floor }) => floor)),
-    next: formatHeights(partitions.map(({ next }) => next)),
-    end: formatHeights(partitions.map(({ end }) => end)),
+    floor: positionOf(partitions.map(({ floor }) => floor)),
+    next: positionOf(partitions.map(({ next }) => next)),
+    end: positionOf(partitions.map(({ end }) => end)),
     leased: sum('leased'),
     waiting: sum('waiting'),
     lost: sum('lost'),
@@ -265,12 +302,9 @@ export function sumOfReports (partitions: readonly GroupReport[]): PartitionedGr
   }
 }
 
-function withPartitions<T> (lists: ReadonlyArray<readonly T[]>): Array<T & { readonly partition: number }> {
-  return lists.flatMap((list, partition) => list.map(item => ({ ...item, partition })))
-}
-
-function checkNoHeights (heights: readonly unknown[] | undefined, call: string): void {
-  if (heights != null && heights.length !== 0) {
-    throw needsPartition(`${call}: a height`)
-  }
+function withPartitions<T> (
+  { base }: Partitions,
+  lists: ReadonlyArray<readonly T[]>
+): Array<T & { readonly partition: number }> {
+  return lists.flatMap((list, index) => list.map(item => ({ ...item, partition: base + index })))
 }

@@ -13,7 +13,6 @@ import { listedSession } from '../protocol/session.js'
 import { ANEW_MS, TURN_MS } from './group-options.js'
 import { warnOfPause } from './group-membership.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
-import { namePartition } from '../../../client/partitions/partitions.js'
 import type { Clock } from '../../../base/clock.js'
 import type { GroupPause } from '../rules/types.js'
 import type { GroupMember } from '../protocol/service.js'
@@ -302,7 +301,7 @@ export class MemberPool implements Supply {
       }
     }, (err: Error) => {
       if (!serving.signal.aborted && !isRetryable(err)) {
-        this.#ending.abort(namePartition(err, partitions.at(partition)))
+        this.#ending.abort(partitions.named(err, partition))
       }
       serving.abort(err) // an unavailable partition delays only itself: the next assignment tries again
     })

@@ -3,9 +3,8 @@ import { listOf, text, whole } from '../../../base/options.js'
 import { groupStreamName, idToHash } from '../../../chain/index.js'
 import { CALL_OPTIONS } from '../../../client/options.js'
 import { place } from '../../../client/validators.js'
-import { GroupConsumer, groupName } from './group-consumer.js'
-import { GROUP_OPTIONS, UPDATE_OPTIONS } from './group-options.js'
-import { GroupMembership } from './group-membership.js'
+import { groupName } from './group-consumer.js'
+import { UPDATE_OPTIONS } from './group-options.js'
 import { DEAD_LETTERS_MAX } from '../../../chain/pb/options.pb.js'
 import { GROUP } from '../protocol/calls.js'
 import type { Height } from '../../../chain/index.js'
@@ -14,8 +13,8 @@ import type { ControlRequest, DeadLetter, GroupMember, GroupReport } from '../pr
 import type { CallOptions } from '../../../client/options.js'
 import type { ReaderContext } from '../../../client/read/read-plan.js'
 import type { From } from '../../../client/validators.js'
-import type { GroupOptions, GroupUpdate } from './group-options.js'
-import type { GroupStream } from './group-membership.js'
+import type { GroupUpdate } from './group-options.js'
+import type { Partition } from '../../../client/partition.js'
 
 const heightList = listOf(whole(0), DEAD_LETTERS_MAX).or([])
 const pauseReason = text(1_000).or('paused by an admin')
@@ -23,29 +22,14 @@ const pauseReason = text(1_000).or('paused by an admin')
 /** An admin's request, without the group's name. */
 type Control = ControlRequest extends infer Each ? Each extends ControlRequest ? Omit<Each, 'stream'> : never : never
 
-/**
- * A consumer group of a stream. It delivers each block to one of its members until a member acknowledges it. The first
- * call that uses the group creates it.
- */
-export class Group extends GroupConsumer {
-  readonly #source: GroupStream
-  readonly #membership: GroupMembership
+/** Inspects and controls the group of one partition. {@link Group} describes the calls. */
+export class PartitionGroup {
+  readonly name: string
+  readonly #source: Partition
 
-  constructor (source: GroupStream, name: string, options: GroupOptions | undefined) {
-    const membership = new GroupMembership(source, groupName.check(name, 'group: name'), GROUP_OPTIONS.of(options))
-    super(source.context, membership)
+  constructor (source: Partition, name: string) {
+    this.name = groupName.check(name, 'group: name')
     this.#source = source
-    this.#membership = membership
-  }
-
-  /**
-   * Creates the group if it doesn't exist, and resolves with its settings; `info` returns its current state. @throws
-   * {GroupDiffersError} {@link NotAllowedError}
-   */
-  async create (options: CallOptions = {}): Promise<GroupReport> {
-    const { signal } = CALL_OPTIONS.group.of(options)
-
-    return await this.#source.context.calls.write(signal, async limits => await this.#membership.create(limits))
   }
 
   /** Returns the group's current state. @throws {StreamNotFoundError} if it doesn't exist */
@@ -86,11 +70,6 @@ export class Group extends GroupConsumer {
           { signal }
         )
     )
-  }
-
-  /** Returns the dead letters. @deprecated Use {@link deadLetters}. */
-  async givenUp (options: CallOptions = {}): Promise<readonly DeadLetter[]> {
-    return await this.deadLetters(options)
   }
 
   /** Redelivers dead letters: these, or all. @throws {InvalidArgumentError} naming a block that isn't a dead letter */
@@ -155,7 +134,7 @@ export class Group extends GroupConsumer {
     const { signal } = CALL_OPTIONS.group.of(options)
     const moveTo = to === 'start'
       ? 0
-      : await this.#source.context.calls.run(signal, async signal => await this.#source.heightOf(to, signal))
+      : await this.#source.context.calls.run(signal, async signal => await this.#source.heightOf(to, { signal }))
     await this.#control({ moveTo }, options)
 
     return moveTo

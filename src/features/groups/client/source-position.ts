@@ -3,7 +3,7 @@ import { idToHash, toHex, verifyFrame, ZERO_HASH } from '../../../chain/index.js
 import { InvalidArgumentError, ProtocolError, TrimmedError } from '../../../base/errors.js'
 import type { Frame, Height } from '../../../chain/index.js'
 import type { SourcePosition } from '../rules/types.js'
-import type { Stream } from '../../../client/partition.js'
+import type { Partition } from '../../../client/partition.js'
 
 /** the hash of a position below the horizon of a compacted stream, which is checked by its height only */
 export const UNKNOWN_HASH = toHex(ZERO_HASH)
@@ -12,7 +12,7 @@ export const UNKNOWN_HASH = toHex(ZERO_HASH)
  * Returns the position of a height, or of the first block that is kept, if that is higher. @throws
  * {InvalidArgumentError} if the stream doesn't reach that height
  */
-export async function placeAt (stream: Stream, height: Height): Promise<SourcePosition> {
+export async function placeAt (stream: Partition, height: Height): Promise<SourcePosition> {
   // this needs no block, which might have to come from the archive
   if (height === 0 && (await stream.provenDescriptor(new AbortController().signal)).firstKept == null) {
     return { height, hash: toHex(idToHash(stream.id)) }

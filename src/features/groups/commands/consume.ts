@@ -4,14 +4,13 @@ import { ClosedError } from '../../../base/errors.js'
 import { contentOf } from '../../../client/read/block-content.js'
 import { numberOption, textOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
-import { groupOf, groupOptionsOf, placeWords, whyPaused, withGroupOptions } from './group-arguments.js'
-import { openAny } from '../../../cli/open-stream.js'
+import { groupOptionsOf, placeWords, whyPaused, withGroupOptions } from './group-arguments.js'
 import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../../../cli/records.js'
 import { NoShellError, ShellCommand } from '../../../cli/shell-command.js'
 import { UsageError } from '../../../cli/usage-error.js'
 import type { Client, Delivery, GroupOptions } from '../../../api/surface.js'
-import type { AnyStream } from '../../../cli/open-stream.js'
 import type { Output, Terminal } from '../../../cli/terminal.js'
+import type { Stream } from '../../../api/surface.js'
 
 interface ConsumeArguments {
   readonly stream: string
@@ -96,10 +95,10 @@ async function consume (
   const { interrupt } = terminal
   const enough = new AnySignal(interrupt)
   const { signal } = enough
-  const stream = await openAny(client, name, signal)
+  const stream = await client.openStream(name, { signal })
   const isRecord = stream.settings.content === 'records'
   const print = format == null ? valueOf : parseFormat(format)
-  const handle = groupOf(stream, group, options)
+  const handle = stream.group(group, options)
   let left = limit === 0 ? Infinity : limit
   /** those that are not being processed yet */
   let free = left
@@ -203,7 +202,7 @@ function asObject ({ block, deliveries, fence }: Delivery, isRecord: boolean): o
 async function runCommand (
   command: string,
   { block, deliveries, fence, signal }: Delivery,
-  stream: AnyStream,
+  stream: Stream,
   { cwd, env, stderr }: Terminal
 ): Promise<void> {
   const isRecord = stream.settings.content === 'records'

@@ -1,16 +1,8 @@
 /** What the commands `group` and `consume` share. */
-import { PartitionedStream } from '../../../api/surface.js'
 import { durationOption, numberOption, positionOption } from '../../../cli/arguments.js'
-import type {
-  From,
-  Group,
-  GroupOptions,
-  GroupReport,
-  PartitionedGroup,
-  PartitionedGroupOptions
-} from '../../../api/surface.js'
-import type { AnyStream } from '../../../cli/open-stream.js'
+import type { From, Group, GroupOptions, GroupReport } from '../../../api/surface.js'
 import type { Syntax } from '../../../cli/syntax.js'
+import type { Stream } from '../../../api/surface.js'
 
 interface NewGroup {
   readonly order: 'any' | 'key' | 'strict' | undefined
@@ -53,14 +45,6 @@ export function groupOptionsOf ({ order, maxDeliveries, sessionTimeout, from }: 
     sessionTimeoutMs: sessionTimeout,
     from
   }
-}
-
-/** Returns a group of a stream with or without partitions. */
-export function groupOf (stream: AnyStream, name: string, options?: GroupOptions): Group | PartitionedGroup {
-  // it rejects a single height itself
-  return stream instanceof PartitionedStream
-    ? stream.group(name, options as PartitionedGroupOptions)
-    : stream.group(name, options)
 }
 
 /** Describes a height, or a position in all partitions. */

@@ -1,6 +1,5 @@
 import { InvalidArgumentError, NotAllowedError } from '../../../base/errors.js'
 import { groupStreamName } from '../../../chain/index.js'
-import { PartitionedStream } from '../../../api/surface.js'
 import { formatHeights, parseHeights } from '../../../client/partitions/position.js'
 import { GROUP_STREAMS } from '../../kafka/groups/group-streams.js'
 import { readOffsets } from '../../kafka/groups/offsets.js'
@@ -8,7 +7,6 @@ import { peerInTable } from '../../../cli/addresses.js'
 import { everyOption, positionOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
 import {
-  groupOf,
   groupOptionsOf,
   maxDeliveriesOption,
   placeWords,
@@ -16,37 +14,30 @@ import {
   whyPaused,
   withGroupOptions
 } from './group-arguments.js'
-import { checkWhole, nameOf, onePartition, openAny, partitionsOf } from '../../../cli/open-stream.js'
+import { nameOf, onePartition } from '../../../cli/open-stream.js'
 import { formatCount, formatDuration, formatSize } from '../../../cli/sizes.js'
 import { makeTable } from '../../../cli/table.js'
 import { UsageError } from '../../../cli/usage-error.js'
 import { eachLook } from '../../../cli/watch.js'
+import { openSelected } from '../../../cli/open-stream.js'
 import type { Height, StreamId } from '../../../chain/index.js'
-import type {
-  From,
-  Group,
-  GroupReport,
-  PartitionedGroup,
-  PartitionedGroupReport,
-  Position,
-  Stream
-} from '../../../api/surface.js'
+import type { From, Group, GroupReport, Stream } from '../../../api/surface.js'
 import type { ClusterContext } from '../../../cli/command.js'
-import type { AnyStream } from '../../../cli/open-stream.js'
 import type { Syntax } from '../../../cli/syntax.js'
+import type { GroupInfo } from '../../../api/surface.js'
 
 /**
  * Returns the groups of Kafka clients that have a position in a stream; none if the caller may not read their state.
  */
 async function kafkaGroupsOf (
-  source: AnyStream,
+  source: Stream,
   state: Stream,
   signal: AbortSignal
 ): Promise<Array<{ readonly group: string, readonly stream: StreamId, readonly committed: Height | string }>> {
   try {
     return [...await readOffsets(state, signal)].flatMap(([group, offsets]) => {
-      const heights = partitionsOf(source).map(({ id }) => offsets.get(id)?.offset)
-      const committed = source instanceof PartitionedStream ? formatHeights(heights) : heights[0]!
+      const heights = source.partitions.map(({ id }) => offsets.get(id)?.offset)
+      const committed = source.partitions.length > 1 ? formatHeights(heights) : heights[0]!
       return heights.every(height => height == null) ? [] : [{ group, stream: state.id, committed }]
     })
   } catch (err) {
@@ -79,7 +70,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
     defineCommand('create <stream> <group>', 'create a group, whose members share the blocks of a stream', {
       options: cli => withGroupOptions(withGroup(cli)),
       run: ({ stream, group, ...settings }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-        const made = groupOf(await openAny(client, stream, signal), group, groupOptionsOf(settings))
+        const made = (await client.openStream(stream, { signal })).group(group, groupOptionsOf(settings))
         await made.create({ signal })
         const report = await made.info({ signal })
         await output.summary(report, [
@@ -90,7 +81,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
     defineCommand('list <stream>', 'list the groups of a stream', {
       options: withStream,
       run: ({ stream: name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-        const source = await openAny(client, name, signal)
+        const source = await client.openStream(name, { signal })
         const prefix = groupStreamName(source.name, '')
         const names = await client.listStreams({ signal })
         const groups: Array<{ readonly group: string, readonly stream: string, readonly committed?: Height | string }> =
@@ -193,8 +184,8 @@ export const command = defineCommand('group', 'create, show and manage consumer 
           .option('to', { ...positionOption('where the group continues'), demandOption: true })
           .option('dry-run', { type: 'boolean', default: false, describe: 'only show what would change' }),
       run: ({ stream: name, group, to, dryRun }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-        const stream = await openAny(client, name, signal)
-        const handle = groupOf(stream, group)
+        const stream = await client.openStream(name, { signal })
+        const handle = stream.group(group)
         const { floor, leased } = await handle.info({ signal })
         const height = await placeToMoveTo(stream, group, to, signal)
         if (!dryRun) {
@@ -250,8 +241,8 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       options: withGroup,
       run: ({ stream, group }) => async context => {
         const signal = context.terminal.interrupt
-        const source = await openAny(context.client, stream, signal)
-        checkWhole(source, 'deleting a group')
+        const source = await context.client.openStream(stream, { signal })
+        source.checkWhole('deleting a group')
         await source.group(group).delete({ signal })
         await context.output.summary({ group, deleted: true }, [`deleted group ${group}`])
       }
@@ -263,24 +254,20 @@ async function openGroup (
   { client, terminal: { interrupt: signal } }: ClusterContext,
   stream: string,
   group: string
-): Promise<Group | PartitionedGroup> {
-  return groupOf(await openAny(client, stream, signal), group)
+): Promise<Group> {
+  return (await client.openStream(stream, { signal })).group(group)
 }
 
 /** Returns a height, or one for each partition. @throws {InvalidArgumentError} if it is beyond the end */
 async function placeToMoveTo (
-  stream: AnyStream,
+  stream: Stream,
   group: string,
   to: From,
   signal: AbortSignal
 ): Promise<Height | string> {
-  const place = stream instanceof PartitionedStream
-    ? await stream.positionOf(to as Position, { signal })
-    : to === 'start'
-    ? 0
-    : await stream.heightOf(to, { signal })
+  const place = to === 'start' && stream.partitions.length === 1 ? 0 : await stream.positionOf(to, { signal })
   const heights = typeof place === 'string' ? parseHeights(place)! : [place]
-  for (const [index, partition] of partitionsOf(stream).entries()) {
+  for (const [index, partition] of stream.partitions.entries()) {
     const [height = 0, { end }] = [heights[index], await partition.tail({ signal })]
     if (height > end) {
       throw new InvalidArgumentError(
@@ -322,12 +309,12 @@ function settleDeadLetters (
 ): (context: ClusterContext) => Promise<void> {
   return async context => {
     const { client, terminal: { interrupt: signal }, output } = context
-    const source = await openAny(client, stream, signal)
-    const handle = groupOf(source, group)
+    const source = await client.openStream(stream, { signal })
+    const handle = source.group(group)
     const byStream = new Map<Stream, Height[]>()
     for (const { partition, height } of named) {
       const one = onePartition(
-        partition == null ? source : await openAny(client, stream, signal, partition),
+        partition == null ? source : await openSelected(client, { name: stream, partition }, signal),
         'A height'
       )
       byStream.set(one, [...byStream.get(one) ?? [], height])
@@ -372,7 +359,7 @@ function describeGroup (
     lagBytes,
     oldestMs,
     isEstimate
-  }: GroupReport | PartitionedGroupReport
+  }: GroupInfo
 ): string {
   const facts = makeTable()
   facts.push(
@@ -405,8 +392,8 @@ function describeGroup (
   return facts.toString()
 }
 
-function describePartitions (report: GroupReport | PartitionedGroupReport): string {
-  if (!('partitions' in report)) {
+function describePartitions (report: GroupInfo): string {
+  if (report.partitions.length === 1) {
     return ''
   }
   const table = makeTable([

@@ -12,7 +12,8 @@ import { partitionsIn } from './group-source.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/log.js'
 import type { Height, StreamId } from '../../../chain/index.js'
-import type { Client, Stream } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
+import type { Partition } from '../../../client/partition.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { CatalogStream } from '../../../node/catalog-stream.js'
 
@@ -28,7 +29,7 @@ export interface GroupBarrierOptions {
   readonly catalog: Pick<CatalogActor, 'byName' | 'partitionCount' | 'partitionsOf'>
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>
   /** the node's own client */
-  readonly client: Pick<Client, 'openStream'>
+  readonly client: Pick<CoreClient, 'openPartition'>
   readonly clock: Clock
   readonly logger: (name: string) => Logger
 }
@@ -110,7 +111,7 @@ export class GroupBarrier {
   async #isDone (partition: NamedStream, group: StreamId | undefined, partitions: number): Promise<boolean> {
     const { client, clock } = this.#options
     const signal = clock.timeout(CHECK_TIMEOUT_MS)
-    const source = await client.openStream(partition.stream, { signal })
+    const source = await client.openPartition(partition.stream, { signal })
     const { settings, locked } = await source.info({ last: 1, signal })
     if (!locked && partitionCountOf(settings) < partitions) {
       return false
@@ -129,7 +130,8 @@ export class GroupBarrier {
       return 0
     }
     try {
-      return stateOf(await readHistory(logOf(await client.openStream(group, { signal })), group, signal), clock).floor
+      return stateOf(await readHistory(logOf(await client.openPartition(group, { signal })), group, signal), clock)
+        .floor
     } catch (err) {
       if (err instanceof ClosedError) {
         return 0
@@ -140,7 +142,12 @@ export class GroupBarrier {
 }
 
 /** Returns true if a data block at or after a height was written while there were fewer than so many partitions. */
-async function hasDataBefore (source: Stream, from: Height, partitions: number, signal: AbortSignal): Promise<boolean> {
+async function hasDataBefore (
+  source: Partition,
+  from: Height,
+  partitions: number,
+  signal: AbortSignal
+): Promise<boolean> {
   try {
     for await (const batch of source.frames({ from, signal })) {
       if (partitionsIn(batch) >= partitions) {

@@ -4,7 +4,7 @@ import { TrimmedError } from '../../../base/errors.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height } from '../../../chain/index.js'
-import type { Stream } from '../../../api/surface.js'
+import type { Partition } from '../../../client/partition.js'
 import type { GroupState } from '../rules/group-state.js'
 import type { GroupLag } from '../protocol/service.js'
 
@@ -17,7 +17,7 @@ export interface LagOptions {
 }
 
 export async function lagOf (
-  source: Stream,
+  source: Partition,
   state: Pick<GroupState, 'floor' | 'isLeft'>,
   end: Height,
   clock: Pick<Clock, 'nowMicros'>,

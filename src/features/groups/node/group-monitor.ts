@@ -8,7 +8,8 @@ import { Job } from '../../../actors/runtime/job.js'
 import { lagOf } from './group-lag.js'
 import type { Meter } from '../../../base/meter.js'
 import type { Height, StreamId } from '../../../chain/index.js'
-import type { Client, Stream } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
+import type { Partition } from '../../../client/partition.js'
 import type { GroupState } from '../rules/group-state.js'
 import type { CommittedPosition } from '../rules/types.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
@@ -46,14 +47,14 @@ export interface GroupMonitorOptions {
   /** return the positions of groups that are coordinated here and whose state isn't in a stream of their own */
   readonly positions: Iterable<() => Iterable<CommittedPosition>>
   /** the node's own client */
-  readonly client: Client
+  readonly client: CoreClient
   readonly meter: Meter
   readonly clock: Clock
   readonly logger: (name: string) => Logger
 }
 
 interface MeasuredSource {
-  readonly blocks: Stream
+  readonly blocks: Partition
   readonly end: Height
 }
 
@@ -180,7 +181,7 @@ export class GroupMonitor extends Job {
     const { client, clock } = this.#options
     let source = sources.get(id)
     if (source == null) {
-      const blocks = await client.openStream(id, { signal })
+      const blocks = await client.openPartition(id, { signal })
       source = { blocks, end: await blocks.heightOf('end', { signal }) }
       sources.set(id, source)
     }

@@ -38,7 +38,7 @@ import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/log.js'
 import type { Settings, StreamId } from '../../../chain/index.js'
-import type { Stream } from '../../../api/surface.js'
+import type { Partition } from '../../../client/partition.js'
 import type { GroupState } from '../rules/group-state.js'
 import type { Run } from '../../../chain/heights.js'
 import type { GroupCommand, GroupOrder } from '../rules/types.js'
@@ -134,7 +134,7 @@ export class NodeGroupService implements GroupService {
     if (catalog.byStream(id) == null) {
       await catalogStream.catchUp() // the caller may have learned of a new partition from another node
     }
-    const source = await client.openStream(id)
+    const source = await client.openPartition(id)
     // a stream that the caller may not find looks missing
     await access.check(peer, 'find', { stream: source.id }).catch((err: unknown) => {
       throw err instanceof NotAllowedError ? new StreamNotFoundError(id) : err
@@ -146,7 +146,7 @@ export class NodeGroupService implements GroupService {
     if (catalog.byName(group) == null) {
       await this.#create(source, request, peer)
     }
-    const made = await client.openStream(catalog.byName(group)?.stream ?? group)
+    const made = await client.openPartition(catalog.byName(group)?.stream ?? group)
 
     const report = await this.#begun(made, source, request)
       .catch(
@@ -173,7 +173,7 @@ export class NodeGroupService implements GroupService {
   }
 
   /** Creates the group's missing streams on all partitions. */
-  async #create (source: Stream, request: CreateGroupRequest, peer: string): Promise<void> {
+  async #create (source: Partition, request: CreateGroupRequest, peer: string): Promise<void> {
     const { catalog, creator, self } = this.#options
     const { name } = request
     const partitions = catalog.partitionsOf(source.id)
@@ -202,7 +202,7 @@ export class NodeGroupService implements GroupService {
    * Begins a group that no member has used yet on the other partitions, so that all start at about the same moment. An
    * earlier request may have failed before it got to all of them.
    */
-  async #beginOthers (made: Stream, source: Stream, request: CreateGroupRequest): Promise<void> {
+  async #beginOthers (made: Partition, source: Partition, request: CreateGroupRequest): Promise<void> {
     const { catalog, client } = this.#options
     const others = catalog.partitionsOf(source.id).filter(({ stream }) => stream !== source.id)
     if (others.length === 0 || source.settings.partition != null || (await made.tail()).end > 1) {
@@ -211,13 +211,17 @@ export class NodeGroupService implements GroupService {
     await inParallel(others, BEGIN_CONCURRENCY, async partition => {
       const group = catalog.byName(groupStreamName(partition.name, request.name))
       if (group != null) {
-        await this.#begun(await client.openStream(group.stream), await client.openStream(partition.stream), request)
+        await this.#begun(
+          await client.openPartition(group.stream),
+          await client.openPartition(partition.stream),
+          request
+        )
       }
     })
   }
 
   /** Validates a new group before anything is created. */
-  async #checkNew (source: Stream, settings: Settings, request: CreateGroupRequest, peer: string): Promise<void> {
+  async #checkNew (source: Partition, settings: Settings, request: CreateGroupRequest, peer: string): Promise<void> {
     const { access, catalog, client } = this.#options
     const { name, order, sessionTimeoutMs, start = 0, starts } = request
     const partitions = catalog.partitionsOf(source.id)
@@ -242,7 +246,7 @@ export class NodeGroupService implements GroupService {
     await inParallel([...partitions.entries()], BEGIN_CONCURRENCY, async ([index, { stream }]) => {
       const height = starts?.[index] ?? start
       if (height > 0) {
-        await placeAt(await client.openStream(stream), height)
+        await placeAt(await client.openPartition(stream), height)
       }
     })
   }
@@ -252,7 +256,7 @@ export class NodeGroupService implements GroupService {
    * added after the group was created, it begins at the start: otherwise it would skip the first records. There it is
    * also paused if it is on partition 0.
    */
-  async #beginning (source: Stream, request: CreateGroupRequest): Promise<NewGroup> {
+  async #beginning (source: Partition, request: CreateGroupRequest): Promise<NewGroup> {
     const { catalog, client } = this.#options
     const { name, order = 'any', sessionTimeoutMs, maxDeliveries, start, starts } = request
     const partition = catalog.byStream(source.id)
@@ -262,7 +266,11 @@ export class NodeGroupService implements GroupService {
     if (partition == null || whole == null || first == null) {
       return { order, sessionTimeoutMs, maxDeliveries, start: own }
     }
-    const settings = await this.#begun(await client.openStream(first.stream), await client.openStream(whole), request)
+    const settings = await this.#begun(
+      await client.openPartition(first.stream),
+      await client.openPartition(whole),
+      request
+    )
     if (partition.height < first.height) {
       return { ...settings, start: own }
     }
@@ -272,7 +280,7 @@ export class NodeGroupService implements GroupService {
   }
 
   /** Returns a group's settings. Reads them once for all members that join within a few seconds. */
-  async #begun (made: Stream, source: Stream, request: CreateGroupRequest): Promise<GroupReport> {
+  async #begun (made: Partition, source: Partition, request: CreateGroupRequest): Promise<GroupReport> {
     this.#checkNotGone(made.id)
     const known = this.#known.get(made.id)
     if (known != null) {
@@ -293,7 +301,7 @@ export class NodeGroupService implements GroupService {
   }
 
   /** Writes a group's settings if its stream is empty: the client that created the stream may have failed before. */
-  async #begin (made: Stream, source: Stream, request: CreateGroupRequest): Promise<GroupReport> {
+  async #begin (made: Partition, source: Partition, request: CreateGroupRequest): Promise<GroupReport> {
     const { clock } = this.#options
     const read = async (): Promise<GroupReport> =>
       reportOf(made.id, await readHistory(logOf(made), made.id, clock.timeout(START_TIMEOUT_MS)))
@@ -346,7 +354,7 @@ export class NodeGroupService implements GroupService {
     const { clock, client } = this.#options
     const coordinator = await this.#coordinator(stream, peer)
     const { state } = coordinator
-    const blocks = await client.openStream(state.settings.source)
+    const blocks = await client.openPartition(state.settings.source)
     const { end } = await blocks.tail()
     const lag = await lagOf(blocks, state, end, clock)
     const {
@@ -399,7 +407,7 @@ export class NodeGroupService implements GroupService {
   /** Reads a group's state from its stream, without coordinating it. */
   async readState (stream: StreamId, signal: AbortSignal): Promise<GroupState> {
     const { client, clock } = this.#options
-    const group = await client.openStream(stream, { signal })
+    const group = await client.openPartition(stream, { signal })
 
     return stateOf(await readHistory(logOf(group), stream, signal), clock)
   }
@@ -426,7 +434,7 @@ export class NodeGroupService implements GroupService {
     const coordinator = await this.#coordinator(request.stream, peer)
     this.#barrier.forget()
     if ('moveTo' in request) {
-      const source = await this.#options.client.openStream(coordinator.state.settings.source)
+      const source = await this.#options.client.openPartition(coordinator.state.settings.source)
       await coordinator.submit({ type: 'move', to: await placeAt(source, request.moveTo) })
     } else if ('change' in request) {
       const { sessionTimeoutMs } = request.change
@@ -523,7 +531,7 @@ export class NodeGroupService implements GroupService {
 
   async #load (stream: StreamId, signal: AbortSignal): Promise<GroupCoordinator> {
     const { client, clock, logger } = this.#options
-    const group = await client.openStream(stream)
+    const group = await client.openPartition(stream)
     if (kindOf(group.name).name !== 'group') {
       throw new StreamNotFoundError(stream) // otherwise its author could use this node to read any stream
     }

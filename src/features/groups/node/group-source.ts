@@ -22,7 +22,8 @@ import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
 import type { GroupSource } from './source-feed.js'
 import type { Frame, Height, StreamId } from '../../../chain/index.js'
-import type { Client, Stream } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
+import type { Partition } from '../../../client/partition.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
 import type { GroupOrder, SourceBlocks, SourcePosition } from '../rules/types.js'
 import type { ReadService } from '../../../protocols/read/service.js'
@@ -41,7 +42,7 @@ const SEARCHED_BYTES = 64 * 1024 * 1024
 
 export interface GroupSourceOptions {
   /** the node's own client */
-  readonly client: Client
+  readonly client: CoreClient
   readonly catalog: Pick<CatalogActor, 'dueErasures'>
   readonly meter: Meter
   readonly logger: (name: string) => Logger
@@ -65,12 +66,12 @@ export function groupSource (
 ): GroupSource {
   return {
     failedBlock: async (height, signal) => {
-      const block = await failedBlockOf(await client.openStream(id, { signal }), height, signal)
+      const block = await failedBlockOf(await client.openPartition(id, { signal }), height, signal)
       // the node that sent it may not know of the erasure yet
       return isIn(catalog.dueErasures(id) ?? [], height) ? undefined : block
     },
     search: async (range, keys, signal) => {
-      const stream = await client.openStream(id, { signal })
+      const stream = await client.openPartition(id, { signal })
       const found: Array<{ readonly height: Height, readonly key: number }> = []
       const recoveries = await stream.recoveries({ signal })
       /** the group's position can be at the end of a gap, after which no block exists yet */
@@ -110,7 +111,7 @@ export function groupSource (
       return { runs: runsOf(found.map(({ height }) => height)), keys: Int32Array.from(found, ({ key }) => key), to: at }
     },
     async *follow (from, order, signal) {
-      const stream = await client.openStream(id, { signal })
+      const stream = await client.openPartition(id, { signal })
       let at = from
       /** @throws {SourceCutError} if the position is at the cut of a recovery, or between it and the end of its gap */
       const checkCut = async (): Promise<void> => {
@@ -202,7 +203,7 @@ export function groupSource (
  * Segments that are missing or damaged here are read like by a client.
  */
 async function* ownFrames (
-  stream: Stream,
+  stream: Partition,
   from: Height,
   { own, peer }: { readonly own: ReadService, readonly peer: string },
   signal: AbortSignal

@@ -4,7 +4,8 @@
  */
 import { fromText, groupStreamName, sha256 } from '../../../chain/index.js'
 import { StreamExistsError } from '../../../base/errors.js'
-import type { Client, Stream } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
+import type { Partition } from '../../../client/partition.js'
 
 /** number of streams: each group is in the one that the hash of its name selects */
 const STREAMS = 16
@@ -23,10 +24,10 @@ export function streamNameOfGroup (group: string): string {
 }
 
 /** Opens the stream with a group's state, and creates it if it doesn't exist. */
-export async function openStreamOfGroup (client: Client, group: string): Promise<Stream> {
+export async function openStreamOfGroup (client: CoreClient, group: string): Promise<Partition> {
   const name = streamNameOfGroup(group)
 
-  return await client.createStream(name, {
+  return await client.createPartition(name, {
     segmentBytes: SEGMENT_BYTES,
     retention: { bytes: KEPT_BYTES },
     writers: [],
@@ -34,7 +35,7 @@ export async function openStreamOfGroup (client: Client, group: string): Promise
     admins: []
   }).catch(async (err: unknown) => {
     if (err instanceof StreamExistsError) {
-      return await client.openStream(name)
+      return await client.openPartition(name)
     }
     throw err
   })

@@ -18,6 +18,7 @@ import { describeConsumers, heartbeatOf, heartbeatResponse } from './consumer-re
 import { Coordinator } from './coordinator.js'
 import { GROUP_STREAMS, openStreamOfGroup, streamNameOfGroup } from './group-streams.js'
 import { SubscribedTopics } from './subscribed-topics.js'
+import { callMaster } from '../../transactions/client/transactions.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { NamedStream } from '../../../cluster/catalog.js'
 import type { CommittedPosition } from '../../groups/rules/types.js'
@@ -121,7 +122,7 @@ export class Groups {
       loadTimeoutMs: LOAD_TIMEOUT_MS,
       load: async (stream, signal) =>
         new Coordinator(
-          await KeyedLog.load(await client.openStream(stream, { signal }), clock, signal),
+          await KeyedLog.load(await client.openPartition(stream, { signal }), clock, signal),
           clock,
           this.#topics,
           topicName,
@@ -375,12 +376,18 @@ export class Groups {
     const { client, clock, services } = this.#runtime
     const coordinator = await services.transaction.findCoordinator(coordinatorOf(id))
 
-    return await withTimeout(clock, INQUIRE_TIMEOUT_MS, undefined, async signal =>
-      await client.transactions.callMaster(
-        coordinator,
-        async (calls, peer, signal) => await calls.inquireTransaction(peer, { coordinator, id, abort }, signal),
-        signal
-      ))
+    return await withTimeout(
+      clock,
+      INQUIRE_TIMEOUT_MS,
+      undefined,
+      async signal =>
+        await callMaster(
+          client.context,
+          coordinator,
+          async (calls, peer, signal) => await calls.inquireTransaction(peer, { coordinator, id, abort }, signal),
+          signal
+        )
+    )
   }
 
   async #deleteOffsets (

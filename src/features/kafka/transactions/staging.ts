@@ -8,6 +8,7 @@ import { TRANSACTION_STAGED_MAX } from '../../../chain/pb/options.pb.js'
 import { TRANSACTION_STREAMS } from '../../transactions/rules/coordinator-streams.js'
 import { KAFKA, KafkaError } from '../errors.js'
 import { allowedCoordinator, REFUSED } from './transactional-ids.js'
+import { callMaster } from '../../transactions/client/transactions.js'
 import type { Frame, Height, StreamId } from '../../../chain/index.js'
 import type { StagedRecords, StageResult, TransactionReport } from '../../transactions/protocol/transaction.pb.js'
 import type { BatchProducer } from '../batch.js'
@@ -101,13 +102,16 @@ export class Staging {
       CALL_TIMEOUT_MS,
       signal,
       async signal =>
-        (await Promise.all(streams.map(async stream =>
-          await client.transactions.callMaster(
-            stream,
-            async (calls, peer, signal) => await calls.listTransactions(peer, stream, signal),
-            signal
+        (await Promise.all(
+          streams.map(async stream =>
+            await callMaster(
+              client.context,
+              stream,
+              async (calls, peer, signal) => await calls.listTransactions(peer, stream, signal),
+              signal
+            )
           )
-        ))).flat()
+        )).flat()
     )
   }
 
@@ -143,11 +147,17 @@ export class Staging {
     const { client, clock } = this.#runtime
     const coordinator = await allowedCoordinator(this.#runtime, id, peer)
 
-    return await withTimeout(clock, CALL_TIMEOUT_MS, undefined, async signal =>
-      await client.transactions.callMaster(
-        coordinator,
-        async (calls, master, signal) => await calls.stageRecords(master, { coordinator, id, batches }, signal),
-        signal
-      ))
+    return await withTimeout(
+      clock,
+      CALL_TIMEOUT_MS,
+      undefined,
+      async signal =>
+        await callMaster(
+          client.context,
+          coordinator,
+          async (calls, master, signal) => await calls.stageRecords(master, { coordinator, id, batches }, signal),
+          signal
+        )
+    )
   }
 }

@@ -1,14 +1,15 @@
 import { FrameBuilder, frameBytesMax, pipelineProducerId, pipelineProducerName } from '../../../chain/index.js'
 import { unlessAborted } from '../../../base/abort.js'
-import { ProducerForgottenError, SequenceGapError, TooLargeError } from '../../../base/errors.js'
+import { TooLargeError } from '../../../base/errors.js'
 import { AppendQueue } from '../../../client/write/append-queue.js'
 import { blockBytesMax } from '../../../client/write/frame-size.js'
 import { heightBehind } from './checkpoint.js'
 import type { Height, Sequence, StreamId } from '../../../chain/index.js'
 import type { ResolvedClientOptions } from '../../../client/options.js'
-import type { AppendContext, AppendQueueOptions } from '../../../client/write/append-queue.js'
+import type { AppendContext } from '../../../client/write/append-queue.js'
 import type { PipelinePlace } from './checkpoint.js'
 import type { PipedStream } from './streams.js'
+import type { ProducerOptions } from '../../../client/write/sequence-writer.js'
 
 /** maximum bytes in flight to the target */
 export const IN_FLIGHT_BYTES = 8 * 1024 * 1024
@@ -16,16 +17,8 @@ const DEADLINE_MS = 60_000
 const ANSWER_TIMEOUT_MS = 5_000
 const FRAME_BYTES = 256 * 1024
 const ACK_TIMEOUT_MS = 10_000
-/** a predecessor that never matches: the request only returns the producer's state */
-const NEVER = Number.MAX_SAFE_INTEGER - 1
-/** an encoded record with an empty key and value, which every stream accepts */
-const NOTHING = Uint8Array.of(0, 1, 0)
 
-export interface IdempotentWriterOptions extends AppendQueueOptions {
-  readonly context: AppendContext
-  /** as in `AppendRequest`, with its id */
-  readonly producerName: string
-  readonly producer: Uint8Array
+export interface IdempotentWriterOptions extends ProducerOptions {
   /** the target stream's limit */
   readonly frameBytesMax: number
 }
@@ -186,34 +179,5 @@ export class IdempotentWriter {
     }, (err: Error) => {
       this.#queue.fail(err)
     })
-  }
-}
-
-/** Returns the producer's last committed sequence; 0 if it has none. */
-export async function lastSequenceOf (
-  options: Omit<IdempotentWriterOptions, 'frameBytesMax'>,
-  signal?: AbortSignal
-): Promise<Sequence> {
-  const { context, producerName, producer, clock } = options
-  const queue = new AppendQueue(context, producerName, options, () => {})
-  const builder = new FrameBuilder({ producer, sequences: true, clock })
-  builder.add(NOTHING, NEVER)
-  try {
-    const frame = builder.finish()
-    await unlessAborted(
-      queue.push({ frame, follows: NEVER - 1, ack: 'quorum', ackTimeoutMs: ACK_TIMEOUT_MS }).acked,
-      signal
-    )
-    return NEVER
-  } catch (err) {
-    if (err instanceof SequenceGapError) {
-      return err.expected - 1
-    }
-    if (err instanceof ProducerForgottenError) {
-      return 0
-    }
-    throw err
-  } finally {
-    queue.close()
   }
 }

@@ -46,14 +46,14 @@ export async function openOrCreate (
   signal: AbortSignal
 ): Promise<PipedStream> {
   try {
-    return await streams.openStream(name, { signal })
+    return await streams.openPartition(name, { signal })
   } catch (err) {
     if (!(err instanceof StreamNotFoundError)) {
       throw err
     }
   }
 
-  return await streams.createStream(name, settings, { ifExists: 'open', signal })
+  return await streams.createPartition(name, settings, { ifExists: 'open', signal })
 }
 
 /** Writes the origin of the copies in the form of a pipeline's checkpoint, which `pipeline verify` uses. */

@@ -6,33 +6,28 @@ import { AnySignal } from '../../../base/abort.js'
 import { pause } from '../../../base/deadline.js'
 import { InvalidArgumentError, StreamNotFoundError } from '../../../base/errors.js'
 import { abortSignal, callback, objectWith, Options, text } from '../../../base/options.js'
-import {
-  decodeGenesis,
-  decodeSeal,
-  pairName,
-  parseFrame,
-  partitionCountOf,
-  pipelineStreamName,
-  wholePipelineName
-} from '../../../chain/index.js'
+import { decodeGenesis, pairName, pipelineStreamName, wholePipelineName } from '../../../chain/index.js'
 import { CALL_OPTIONS } from '../../../client/options.js'
 import { checkMapped, copyBetween } from './copied-data.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { partitionOfRecord, partitionOfSequence } from '../../../client/partitions/partitioner.js'
-import { firstCountOf } from '../../../client/partitions/partitions.js'
+import { fenceOf, firstCountOf } from '../../../client/partitions/partitions.js'
 import { formatHeights, position } from '../../../client/partitions/position.js'
+import { PairHandle } from './pipeline-handle.js'
+import { PIPE_OPTIONS as PAIR_OPTIONS, Pipeline } from './pipeline.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { Height } from '../../../chain/index.js'
 import type { CallOptions } from '../../../client/options.js'
 import type { MapBlock } from './copied-data.js'
 import type { LineageReport } from './lineage.js'
-import type { PipelineHandle, PipelineReport } from './pipeline-handle.js'
+import type { PipelineReport } from './pipeline-handle.js'
 import type { StreamBlock } from '../../../client/read/block.js'
-import type { Stream } from '../../../client/partition.js'
+import type { Partition } from '../../../client/partition.js'
 import type { BlockData } from '../../../client/write/block-data.js'
-import type { Partitions } from '../../../client/partitions/partitions.js'
-import type { Place, Position } from '../../../client/partitions/position.js'
+import type { Partitions, StreamHandle } from '../../../client/partitions/partitions.js'
+import type { ExactPosition, Place, Position } from '../../../client/partitions/position.js'
+import type { PipeOptions as PairOptions } from './pipeline.js'
 
 /** most pairs of a pipeline: each has a stream for its checkpoints, and reads its source partition */
 export const PAIRS_MAX = 256
@@ -41,7 +36,7 @@ const LOOK_EVERY_MS = 2_000
 /** how often a pair that waits at a fence reads the checkpoints of the others, in ms */
 const FENCE_LOOK_MS = 500
 
-export interface PartitionedPipeOptions {
+export interface PipeOptions {
   /** the pipeline's name: an existing pipeline continues at its last position */
   readonly name: string
   /**
@@ -52,7 +47,7 @@ export interface PartitionedPipeOptions {
   /** position in the source where a new pipeline begins @default 'start' */
   readonly from?: Position | undefined
   /** called regularly with the position in the source below which all blocks are done; must not throw */
-  readonly onProgress?: ((position: string) => void) | undefined
+  readonly onProgress?: ((position: ExactPosition) => void) | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -62,15 +57,15 @@ const PIPE_OPTIONS = new Options('pipe', {
   name: pipelineName,
   map: callback<MapBlock>(),
   from: position.or('start'),
-  onProgress: callback<(position: string) => void>(),
+  onProgress: callback<(position: ExactPosition) => void>(),
   signal: abortSignal
 })
 
 /** Returns the map of the pairs that write to one partition of the target. */
 function mapInto (
-  target: Stream,
+  target: Partition,
   count: number,
-  source: Pick<Stream, 'settings'>,
+  source: Pick<Partition, 'settings'>,
   map: MapBlock | undefined
 ): MapBlock {
   const mapBlock = map ?? copyBetween(source, target)
@@ -100,8 +95,39 @@ function mapInto (
   }
 }
 
+/** Does the work of `Stream.pipe`. */
+export async function pipe (source: Partitions, target: Partitions, options: PipeOptions): Promise<void> {
+  await new PartitionedPipeline(source, target, options).run()
+}
+
+/** Returns the names of the pipelines that write to any of these partitions, or did so earlier. */
+export async function listPipelines (target: Partitions, signal: AbortSignal | undefined): Promise<string[]> {
+  const prefixes = await target.eachCurrent(signal, async ({ name }) => pipelineStreamName(name, ''))
+  const names = (await target.first.context.streams.listStreams({ signal })).flatMap(({ name }) => {
+    const prefix = prefixes.find(prefix => name.startsWith(prefix))
+    return prefix == null ? [] : wholePipelineName(name.slice(prefix.length))
+  })
+
+  return [...new Set(names)]
+}
+
+async function pipeOne (source: Partition, target: Partition, options: PairOptions): Promise<void> {
+  const { signal, ...checked } = PAIR_OPTIONS.of(options)
+  const { context } = target
+  const pipeline = new Pipeline({ source, target, context, streams: context.streams, ...checked })
+
+  await context.calls.run(undefined, async closing => {
+    const joined = new AnySignal(signal, closing)
+    try {
+      await pipeline.run(joined.signal, closing)
+    } finally {
+      joined.release()
+    }
+  })
+}
+
 /** Runs the pairs of a pipeline. */
-export class PartitionedPipeline {
+class PartitionedPipeline {
   readonly #source: Partitions
   readonly #target: Partitions
   readonly #options: ReturnType<typeof PIPE_OPTIONS.of>
@@ -110,7 +136,7 @@ export class PartitionedPipeline {
   /** the waits at the fences of a count, by count and target partition */
   readonly #barriers = new Map<string, Promise<void>>()
 
-  constructor (source: Partitions, target: Partitions, options: PartitionedPipeOptions) {
+  constructor (source: Partitions, target: Partitions, options: PipeOptions) {
     this.#source = source
     this.#target = target
     this.#options = PIPE_OPTIONS.of(options)
@@ -171,11 +197,10 @@ export class PartitionedPipeline {
   async #start (signal: AbortSignal): Promise<Place> {
     const { name, from } = this.#options
     if (from !== 'end' && !(from instanceof Date)) {
-      await this.#source.heightsOf(from, signal) // checks the partitions
-      return from
+      return from === 'start' ? from : await this.#source.heightsOf(from, signal)
     }
     const { first } = this.#target
-    const own = await first.groupSource.context.streams.openStream(pipelineStreamName(first.name, name), { signal })
+    const own = await first.context.streams.openPartition(pipelineStreamName(first.name, name), { signal })
       .catch((err: unknown) => {
         if (!(err instanceof StreamNotFoundError)) {
           throw err
@@ -219,7 +244,7 @@ export class PartitionedPipeline {
     const mapBlock = mapInto(writes, this.#target.count, reads, map)
     let passed = firstCountOf(this.#source.first)
 
-    await reads.pipe(writes, {
+    await pipeOne(reads, writes, {
       name: pairName(name, source),
       from: Array.isArray(from) ? (from as ReadonlyArray<Height | undefined>)[source] : from as 'start' | Date,
       map: block =>
@@ -231,7 +256,9 @@ export class PartitionedPipeline {
           }),
       onProgress: ({ upTo }) => {
         this.#places[source]!.set(target, upTo)
-        onProgress?.(formatHeights(this.#places.map(places => Math.min(...[...places.values()].map(at => at ?? 0)))))
+        onProgress?.(
+          this.#source.positionOf(this.#places.map(places => Math.min(...[...places.values()].map(at => at ?? 0))))
+        )
       },
       signal
     })
@@ -244,7 +271,7 @@ export class PartitionedPipeline {
     }
     const key = `${count} ${target}`
     const waiting = this.#barriers.get(key) ?? this.#source.each(async (stream, source) => {
-      const pair = this.#target.at(target).pipeline(pairName(this.#options.name, source))
+      const pair = new PairHandle(this.#target.at(target), pairName(this.#options.name, source))
       // the other pair may run in another process, so its checkpoint counts
       for (let fence: Height | undefined;; await pause(this.#source.context.options.clock, FENCE_LOOK_MS, signal)) {
         fence ??= await fenceOf(stream, count, signal).catch(rethrowUnlessRetryable)
@@ -261,22 +288,7 @@ export class PartitionedPipeline {
   }
 }
 
-/** Returns the height after a partition's blocks with a lower count; undefined while it may get more of them. */
-async function fenceOf (stream: Stream, count: number, signal: AbortSignal): Promise<Height | undefined> {
-  if (firstCountOf(stream) >= count) {
-    return 0
-  }
-  for (const { frameBytes } of await stream.seals(0, undefined, signal)) {
-    const { successor } = decodeSeal(parseFrame(frameBytes).data().next().value!)
-    if (successor != null && partitionCountOf(successor.settings) >= count) {
-      return successor.baseHeight
-    }
-  }
-
-  return await stream.refresh(signal) ? (await stream.tail({ signal })).end : undefined
-}
-
-async function doneUpTo (pair: PipelineHandle, signal: AbortSignal): Promise<Height> {
+async function doneUpTo (pair: PairHandle, signal: AbortSignal): Promise<Height> {
   const report = await pair.info({ signal }).catch((err: unknown) =>
     err instanceof StreamNotFoundError ? undefined : rethrowUnlessRetryable(err)
   )
@@ -298,9 +310,16 @@ export interface PairReport extends PipelineReport {
   readonly targetPartition: number
 }
 
-export interface VerifyPairsOptions {
+/** A pipeline's state at its last checkpoints. Counts are sums; `source`, `peer` and `runs` are those of the first pair. */
+export interface PipelineInfo extends Omit<PipelineReport, 'upTo' | 'end'> {
+  /** position in the source below which all blocks are done */
+  readonly upTo: ExactPosition
+  readonly pairs: readonly PairReport[]
+}
+
+export interface VerifyPipelineOptions {
   /** the partitions of the stream that it reads, if that is in another cluster */
-  readonly source?: { readonly partitions: readonly Stream[] } | undefined
+  readonly source?: StreamHandle | undefined
   /** the pipeline's `map`, which is called again to verify the data and the omitted blocks */
   readonly map?: MapBlock | undefined
   readonly signal?: AbortSignal | undefined
@@ -309,20 +328,20 @@ export interface VerifyPairsOptions {
 const VERIFY_OPTIONS = new Options(
   'pipeline.verify',
   {
-    source: objectWith<{ readonly partitions: readonly Stream[] }>('a stream with partitions', 'partitions'),
+    source: objectWith<StreamHandle>('a stream', 'parts'),
     map: callback<MapBlock>(),
     signal: abortSignal
-  } satisfies OptionTable<VerifyPairsOptions>
+  } satisfies OptionTable<VerifyPipelineOptions>
 )
 
 interface Pair {
-  readonly handle: PipelineHandle
+  readonly handle: PairHandle
   readonly sourcePartition: number
   readonly targetPartition: number
 }
 
 /** A pipeline that writes to a stream with partitions, or reads one. Returned by `PartitionedStream.pipeline`. */
-export class PartitionedPipelineHandle {
+export class PipelineHandle {
   readonly name: string
   readonly #target: Partitions
 
@@ -332,29 +351,43 @@ export class PartitionedPipelineHandle {
     this.#target = target
   }
 
-  /** Returns the state of each pair at its last checkpoint. @throws {StreamNotFoundError} if it doesn't exist */
-  async info (options?: CallOptions): Promise<PairReport[]> {
+  /** Returns the state at its last checkpoints. @throws {StreamNotFoundError} if it doesn't exist */
+  async info (options?: CallOptions): Promise<PipelineInfo> {
     const { signal } = CALL_OPTIONS.info.of(options)
 
-    return await this.#each(signal, async ({ handle, ...partitions }) => ({
+    const pairs = await this.#each(signal, async ({ handle, ...partitions }) => ({
       ...await handle.info({ signal }),
       name: this.name,
       ...partitions
     }))
+    const heights: Height[] = []
+    for (const { sourcePartition, upTo } of pairs) {
+      heights[sourcePartition] = Math.min(upTo, heights[sourcePartition] ?? upTo)
+    }
+    const { end: _, lag, sourcePartition: __, targetPartition: ___, ...first } = pairs[0]!
+
+    return {
+      ...first,
+      upTo: heights.length === 1 ? heights[0]! : formatHeights(heights),
+      ...lag == null ? {} : { lag: pairs.reduce((sum, { lag = 0 }) => sum + lag, 0) },
+      isRunning: pairs.every(({ isRunning }) => isRunning),
+      openErasures: pairs.reduce((sum, { openErasures }) => sum + openErasures, 0),
+      pairs
+    }
   }
 
   /**
-   * Verifies each pair, as `PipelineHandle.verify` does, and returns the sums of their reports. A block of the source
+   * Verifies each pair, as `PairHandle.verify` does, and returns the sums of their reports. A block of the source
    * is left out once for each other partition of the target.
    */
-  async verify (options?: VerifyPairsOptions): Promise<LineageReport> {
+  async verify (options?: VerifyPipelineOptions): Promise<LineageReport> {
     const { source, map, signal } = VERIFY_OPTIONS.of(options)
     const { first } = this.#target
 
     const reports = await this.#each(signal, async ({ handle, targetPartition }) => {
       const { source: id } = await handle.info({ signal })
-      const reads = source?.partitions.find(stream => stream.id === id) ??
-        await first.groupSource.context.streams.openStream(id, { signal })
+      const reads = source?.parts.all.find(stream => stream.id === id) ??
+        await first.context.streams.openPartition(id, { signal })
       const mapBlock = map == null
         ? undefined
         : mapInto(this.#target.at(targetPartition), this.#target.count, reads, map)
@@ -380,7 +413,7 @@ export class PartitionedPipelineHandle {
   async #each<T> (signal: AbortSignal | undefined, work: (pair: Pair) => Promise<T>): Promise<T[]> {
     await this.#target.context.calls.run(signal, async signal => this.#target.refresh(signal))
     const { all, first } = this.#target
-    const listed = await first.groupSource.context.streams.listStreams({ signal })
+    const listed = await first.context.streams.listStreams({ signal })
     const results: T[] = []
     for (const [targetPartition, target] of all.entries()) {
       const prefix = pipelineStreamName(target.name, '')
@@ -388,7 +421,7 @@ export class PartitionedPipelineHandle {
         .filter(name => name === this.name || wholePipelineName(name) === this.name)
         .map(name => ({ name, sourcePartition: Number(name.slice(this.name.length + 1)) }))
       for (const { name, sourcePartition } of pairs.sort((a, b) => a.sourcePartition - b.sourcePartition)) {
-        results.push(await work({ handle: target.pipeline(name), sourcePartition, targetPartition }))
+        results.push(await work({ handle: new PairHandle(target, name), sourcePartition, targetPartition }))
       }
     }
     if (results.length === 0) {

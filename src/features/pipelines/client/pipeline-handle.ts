@@ -1,4 +1,4 @@
-import { CatenaryError, HasPartitionsError, StreamNotFoundError } from '../../../base/errors.js'
+import { CatenaryError, StreamNotFoundError } from '../../../base/errors.js'
 import { abortSignal, callback, objectWith, Options, text } from '../../../base/options.js'
 import { idToHash, pipelineStreamName } from '../../../chain/index.js'
 import { CALL_OPTIONS } from '../../../client/options.js'
@@ -8,12 +8,13 @@ import { decodePipelineCheckpoint } from './checkpoint.js'
 import { DEAD_LETTERS_RUN } from './own-stream.js'
 import type { Clock } from '../../../base/clock.js'
 import type { OptionTable } from '../../../base/options.js'
-import type { Height, CatalogChange, StreamId, Timestamp } from '../../../chain/index.js'
+import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { CallOptions } from '../../../client/options.js'
 import type { LineageReport } from './lineage.js'
 import type { PipelineCheckpoint } from './checkpoint.js'
 import type { MapBlock } from './copied-data.js'
-import type { PipedStream, StreamsOfCluster } from './streams.js'
+import type { PipedStream } from './streams.js'
+import type { Partition, PartitionContext } from '../../../client/partition.js'
 
 /** A pipeline's state at its last checkpoint. */
 export interface PipelineReport {
@@ -43,7 +44,7 @@ export interface PipelineReport {
   readonly notedAt: Timestamp
 }
 
-export interface VerifyPipelineOptions {
+interface VerifyPipelineOptions {
   /** the stream that it reads, if that is in another cluster */
   readonly source?: PipedStream | undefined
   /** the pipeline's `map`, which is called again to verify the data and the omitted blocks */
@@ -61,21 +62,18 @@ const VERIFY_OPTIONS = new Options(
 )
 const pipelineName = text(100).needed
 
-interface Target {
-  readonly target: PipedStream
-  readonly streams: StreamsOfCluster
-  readonly clock: Clock
-  readonly command: (change: CatalogChange, signal?: AbortSignal) => Promise<void>
-}
-
-/** A pipeline that writes to a stream. Returned by `Stream.pipeline`. */
-export class PipelineHandle {
+/** The part of a pipeline that reads one partition and writes to one. */
+export class PairHandle {
   readonly name: string
-  readonly #target: Target
+  readonly #target: Pick<PartitionContext, 'streams' | 'command'> & {
+    readonly target: Partition,
+    readonly clock: Clock
+  }
 
-  constructor (target: Target, name: string) {
+  constructor (target: Partition, name: string) {
+    const { streams, command, options: { clock } } = target.context
     this.name = pipelineName.check(name, 'pipeline: name')
-    this.#target = target
+    this.#target = { target, streams, clock, command }
   }
 
   /** Returns the state at its last checkpoint. @throws {StreamNotFoundError} if it doesn't exist */
@@ -150,13 +148,8 @@ export class PipelineHandle {
     const { target, streams } = this.#target
     const own = pipelineStreamName(target.name, this.name)
     const [{ id }, found] = await Promise.all([
-      streams.openStream(target.name, { signal }).catch(async (err: unknown) => {
-        if (!(err instanceof HasPartitionsError)) {
-          throw err
-        }
-        return await streams.openStream(`${target.name}/0`, { signal })
-      }),
-      streams.openStream(own, { signal })
+      streams.openPartition(target.name, { signal }),
+      streams.openPartition(own, { signal })
     ])
     if (id !== target.id) {
       throw new StreamNotFoundError(own)
@@ -166,7 +159,7 @@ export class PipelineHandle {
   }
 
   async #source ({ source }: PipelineCheckpoint, signal: AbortSignal | undefined): Promise<PipedStream> {
-    return await this.#target.streams.openStream(source, { signal })
+    return await this.#target.streams.openPartition(source, { signal })
   }
 
   async #last (

@@ -38,7 +38,7 @@ export interface PipedStream {
 /** A `Client`. */
 export interface StreamsOfCluster {
   readonly peerId: string
-  openStream(nameOrId: string, options?: CallOptions): Promise<PipedStream>
-  createStream(name: string, settings?: StreamSettings, options?: CreateStreamOptions): Promise<PipedStream>
+  openPartition(nameOrId: string, options?: CallOptions): Promise<PipedStream>
+  createPartition(name: string, settings?: StreamSettings, options?: CreateStreamOptions): Promise<PipedStream>
   listStreams(options?: CallOptions): Promise<ReadonlyArray<{ readonly name: string }>>
 }

@@ -108,7 +108,7 @@ async function pipelinesOf (
   const pipelines = new Map<string, CopyingPipeline>()
   let unread = 0
   for (const { stream } of found) {
-    const copies = await stream.erasures.copies({ signal })
+    const copies = await stream.copies({ signal })
     copies.pipelines.forEach(pipeline => pipelines.set(`${pipeline.target} ${pipeline.name}`, pipeline))
     unread = Math.max(unread, copies.unread)
   }

@@ -2,17 +2,14 @@ import { setImmediate } from 'node:timers/promises'
 import PQueue from 'p-queue'
 import { onAbort, unlessAborted } from '../../../base/abort.js'
 import { InvalidArgumentError } from '../../../base/errors.js'
-import { PartitionedStream, toRecords } from '../../../api/surface.js'
-import { formatHeights } from '../../../client/partitions/position.js'
+import { toRecords } from '../../../api/surface.js'
 import { positionOption, textOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
 import { placeWords } from '../../groups/commands/group-arguments.js'
 import { loadMap, mapOption } from './map-module.js'
-import { openAny } from '../../../cli/open-stream.js'
 import { NoShellError, ShellCommand } from '../../../cli/shell-command.js'
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
-import type { BlockData, PipeOptions, Position, Stream, StreamBlock } from '../../../api/surface.js'
-import type { AnyStream } from '../../../cli/open-stream.js'
+import type { BlockData, Stream, StreamBlock } from '../../../api/surface.js'
 import type { Terminal } from '../../../cli/terminal.js'
 
 export const command = defineCommand(
@@ -48,8 +45,8 @@ export const command = defineCommand(
       async ({ client, withOther, terminal, output }) => {
         await withOther(peers, '--to', async other => {
           const signal = terminal.interrupt
-          const source = await openAny(client, from, signal)
-          const target = await openAny(other ?? client, to, signal)
+          const source = await client.openStream(from, { signal })
+          const target = await (other ?? client).openStream(to, { signal })
           const command = exec == null ? undefined : new MapCommand(exec, source, target, terminal)
           output.note(`pipeline ${name} is writing from ${from} to ${to}, until Ctrl-C`)
           let upTo: number | string | undefined
@@ -62,13 +59,13 @@ export const command = defineCommand(
               from: start,
               signal
             }
-            upTo = source instanceof PartitionedStream || target instanceof PartitionedStream
-              ? await pipePartitions(
-                await client.openPartitioned(from, { signal }),
-                await (other ?? client).openPartitioned(to, { signal }),
-                options
-              )
-              : await pipeOne(source, target, options)
+            await source.pipe(target, {
+              ...options,
+              onProgress: position => {
+                upTo = position
+              }
+            })
+            upTo = await target.pipeline(name).info().then(info => info.upTo, () => upTo)
           } finally {
             command?.end()
           }
@@ -81,34 +78,6 @@ export const command = defineCommand(
       }
   }
 )
-
-/** Runs a pipeline, and returns the height that it has reached. */
-async function pipeOne (source: Stream, target: Stream, options: PipeOptions): Promise<number | undefined> {
-  let upTo: number | undefined
-  await source.pipe(target, {
-    ...options,
-    onProgress: place => {
-      upTo = place.upTo
-    }
-  })
-
-  return await target.pipeline(options.name).info().then(report => report.upTo, () => upTo)
-}
-
-/** Runs a pipeline, and returns the position that it has reached. */
-async function pipePartitions (
-  source: PartitionedStream,
-  target: PartitionedStream,
-  options: Omit<PipeOptions, 'onProgress'>
-): Promise<string | undefined> {
-  await source.pipe(target, { ...options, from: options.from as Position }) // it rejects a single height itself
-  const heights: number[] = []
-  for (const { sourcePartition, upTo } of await target.pipeline(options.name).info().catch(() => [])) {
-    heights[sourcePartition] = Math.min(upTo, heights[sourcePartition] ?? upTo)
-  }
-
-  return heights.length === 0 ? undefined : formatHeights(heights)
-}
 
 /** a reply can't be longer than a block */
 const REPLY_BYTES_MAX = 1024 * 1024
@@ -137,7 +106,7 @@ class MapCommand {
   #running: RunningCommand | undefined
   #wrong: Error | undefined
 
-  constructor (command: string, source: AnyStream, target: AnyStream, terminal: Terminal) {
+  constructor (command: string, source: Stream, target: Stream, terminal: Terminal) {
     this.#command = command
     this.#isOfRecords = source.settings.content === 'records'
     this.#makesRecords = target.settings.content === 'records'

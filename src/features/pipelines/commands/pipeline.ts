@@ -1,13 +1,11 @@
 import { InvalidArgumentError, StreamNotFoundError, StreamRemovedError } from '../../../base/errors.js'
-import { PartitionedStream, PipelineHandle } from '../../../api/surface.js'
 import { peerInTable } from '../../../cli/addresses.js'
 import { textOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
 import { loadMap, mapOption } from './map-module.js'
-import { isPartition, openAny } from '../../../cli/open-stream.js'
 import { formatCount, formatDuration } from '../../../cli/sizes.js'
 import { makeTable } from '../../../cli/table.js'
-import type { Client, PairReport, PipelineReport, Stream } from '../../../api/surface.js'
+import type { Client, PipelineReport, Stream } from '../../../api/surface.js'
 import type { Output, Terminal } from '../../../cli/terminal.js'
 import type { Syntax } from '../../../cli/syntax.js'
 
@@ -22,7 +20,7 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
       options: withStream,
       run: ({ stream: name }) => async ({ client, terminal, output }) => {
         const signal = terminal.interrupt
-        const target = await openTarget(client, name, signal)
+        const target = await client.openStream(name, { signal })
         const found = await Promise.all(
           (await target.pipelines({ signal })).map(async pipeline =>
             await target.pipeline(pipeline).info({ signal }).catch((err: unknown) => {
@@ -33,10 +31,8 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
             })
           )
         )
-        const reports: Array<PipelineReport & Partial<PairReport>> = found.flatMap(report => report ?? [])
-        const hasPairs = reports.some(({ sourcePartition = 0, targetPartition = 0 }) =>
-          sourcePartition + targetPartition > 0
-        )
+        const reports = found.flatMap(report => report?.pairs ?? [])
+        const hasPairs = reports.some(({ sourcePartition, targetPartition }) => sourcePartition + targetPartition > 0)
         const table = makeTable([
           'pipeline',
           ...hasPairs ? ['from partition', 'to partition'] : [],
@@ -49,7 +45,7 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
           'last seen'
         ])
         for (const report of reports) {
-          const pair = hasPairs ? [report.sourcePartition ?? 0, report.targetPartition ?? 0] : []
+          const pair = hasPairs ? [report.sourcePartition, report.targetPartition] : []
           table.push([report.name, ...pair, ...rowOf(report, output)])
         }
         await output.result(reports, reports.length === 0 ? `no pipelines write to ${name}` : table.toString())
@@ -81,7 +77,7 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
       {
         options: withPipeline,
         run: ({ stream, pipeline }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-          await (await openTarget(client, stream, signal)).pipeline(pipeline).delete({ signal })
+          await (await client.openStream(stream, { signal })).pipeline(pipeline).delete({ signal })
           await output.summary({ pipeline, deleted: true }, [
             `deleted pipeline ${pipeline}; the blocks that it wrote were kept`
           ])
@@ -90,15 +86,6 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
     )
   ]
 })
-
-/** Opens a target as a whole, unless the name selects a partition: its pipelines may read several partitions. */
-async function openTarget (client: Client, name: string, signal: AbortSignal): Promise<Stream | PartitionedStream> {
-  const target = await openAny(client, name, signal)
-
-  return target instanceof PartitionedStream || isPartition(target)
-    ? target
-    : await client.openPartitioned(target.id, { signal })
-}
 
 function rowOf (
   { isRunning, isDeadLetters, upTo, lag, openErasures, runs, peer, notedAt }: PipelineReport,
@@ -124,13 +111,9 @@ async function verifyPipeline (
   output: Output
 ): Promise<void> {
   const signal = terminal.interrupt
-  const handle = (await openTarget(client, stream, signal)).pipeline(pipeline)
-  const ids = other == null ? [] : new Set([await handle.info({ signal })].flat().map(({ source }) => source))
-  const partitions = await Promise.all([...ids].map(async id => await other!.openStream(id, { signal })))
-  const options = { signal, map: map == null ? undefined : await loadMap(map, terminal) }
-  const report = handle instanceof PipelineHandle
-    ? await handle.verify({ ...options, source: partitions[0] })
-    : await handle.verify({ ...options, source: { partitions } })
+  const handle = (await client.openStream(stream, { signal })).pipeline(pipeline)
+  const source = await other?.openStream((await handle.info({ signal })).source, { signal })
+  const report = await handle.verify({ source, map: map == null ? undefined : await loadMap(map, terminal), signal })
   const { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked } = report
   await output.result(
     report,
@@ -158,7 +141,7 @@ export async function verifyPipelines (
   terminal: Terminal,
   output: Output
 ): Promise<void> {
-  const pipelines = await (await openTarget(client, stream, terminal.interrupt)).pipelines({
+  const pipelines = await (await client.openStream(stream, { signal: terminal.interrupt })).pipelines({
     signal: terminal.interrupt
   })
   if (pipelines.length === 0) {

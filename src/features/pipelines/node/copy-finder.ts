@@ -4,7 +4,7 @@ import { kindOf, parentOf } from '../../../chain/index.js'
 import { decodePipelineCheckpoint } from '../client/checkpoint.js'
 import type { Clock } from '../../../base/clock.js'
 import type { StreamId } from '../../../chain/index.js'
-import type { Client } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { StreamCopies, CopyingPipeline } from '../protocol/copies.pb.js'
 
@@ -14,7 +14,7 @@ const READ_TIMEOUT_MS = 4_000
 export interface CopyFinderOptions {
   readonly catalog: Pick<CatalogActor, 'streams' | 'byName'>
   /** the node's own client */
-  readonly client: Client
+  readonly client: CoreClient
   readonly clock: Clock
 }
 
@@ -63,7 +63,7 @@ export class CopyFinder {
 
   async #readSource (id: StreamId, signal: AbortSignal): Promise<StreamId | undefined> {
     try {
-      const own = await this.#options.client.openStream(id, { signal })
+      const own = await this.#options.client.openPartition(id, { signal })
       const { token } = await own.tail({ signal })
       return token == null ? undefined : decodePipelineCheckpoint((await own.fetch(token, { signal })).data).source
     } catch (err) {

@@ -4,10 +4,10 @@ import { urlOf } from '../../archive/store/store-url.js'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { durationOption, textOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
-import { openOne } from '../../../cli/open-stream.js'
 import { formatCount } from '../../../cli/sizes.js'
 import { bucket, folder, publish } from '../index.js'
 import { recoveryOption } from '../../../cli/recoveries.js'
+import { onePartition } from '../../../cli/open-stream.js'
 
 export const command = defineCommand(
   'publish <stream> <directory>',
@@ -48,7 +48,7 @@ export const command = defineCommand(
         if (isBucket && logKey == null) {
           throw new InvalidArgumentError("A bucket needs --log-key: name a local file for the log's private key")
         }
-        const stream = await openOne(client, name, 'A transparency log', signal)
+        const stream = onePartition(await client.openStream(name, { signal }), 'A transparency log')
         const path = resolve(cwd, directory)
         const last = await publish(stream, {
           to: isBucket ? bucket(directory, env) : folder(path),

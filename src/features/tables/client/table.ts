@@ -20,6 +20,7 @@ import type { RecordData } from '../../../client/write/block-data.js'
 import type { AppendOptions } from '../../../client/write/write-options.js'
 import type { DeleteOptions, GetOptions, PutOptions, UpdateOptions, WatchOptions } from './table-options.js'
 import type { TableChange, WatchedStream } from './table-watch.js'
+import type { Partition } from '../../../client/partition.js'
 
 /** A writer has one conditional append in flight, so the keys of a partition are spread over this many. */
 const WRITERS = 16
@@ -36,25 +37,17 @@ export type TableData = NonNullable<RecordData['value']>
 /** A record with a proof that it is in its stream. */
 export type ProvenRecord = StreamBlock & { readonly proof: Proof }
 
-/** What a table needs from each partition. */
-export interface TablePartition {
-  readonly stream: WatchedStream & { readonly settings: Settings, prove(blocks: ProveOptions): Promise<Proof> }
-  readonly context: ReaderContext & ClientContext
-  /** returns one of several appenders, which the stream closes */
-  readonly appender: (index: number) => Appender
-}
-
 /**
  * The latest record of each key of a stream with `keyIndex`. Calls that change one key are written in their order.
- * Returned by `Stream.table` and `PartitionedStream.table`.
+ * Returned by `Stream.table`.
  */
 export class Table {
-  readonly #partitions: readonly TablePartition[]
+  readonly #partitions: readonly Partition[]
   readonly #context: ClientContext
 
   /** @internal */
-  constructor (partitions: readonly TablePartition[]) {
-    checkKeyIndex(partitions[0]!.stream.settings)
+  constructor (partitions: readonly Partition[]) {
+    checkKeyIndex(partitions[0]!.settings)
     this.#partitions = partitions
     this.#context = partitions[0]!.context
   }
@@ -71,7 +64,8 @@ export class Table {
   async get (key: TableData, options?: GetOptions): Promise<StreamBlock | undefined> {
     const { fresh, proof, signal, trust = fresh ? this.#context.options.trust : 'node' } = TABLE_OPTIONS.get.of(options)
     const bytes = recordKey.needed.check(key, 'get: key')
-    const { stream, context } = this.#partitionOf(bytes)
+    const stream = this.#partitionOf(bytes)
+    const { context } = stream
     const finder = new KeyFinder(context, { key: bytes, from: 0, limit: 1, newestFirst: true, fresh, trust })
     const { blocks: [block] } = await context.calls.run(signal, async signal => await finder.find(signal))
     if (block?.record().value == null) {
@@ -158,9 +152,8 @@ export class Table {
   watch (options?: WatchOptions): AsyncGenerator<TableChange, void, undefined> {
     const { trust, signal } = TABLE_OPTIONS.watch.of(options)
     const { calls, options: { clock } } = this.#context
-    const streams = this.#partitions.map(({ stream }) => stream)
 
-    return calls.iterate(signal, signal => watchTable(streams, { trust, clock }, signal))
+    return calls.iterate(signal, signal => watchTable(this.#partitions, { trust, clock }, signal))
   }
 
   /** Loads the table into memory, and keeps it current until it is closed or the signal aborts. @throws as `watch` */
@@ -177,7 +170,7 @@ export class Table {
     return await this.#partitionOf(key).appender(hashOfKey(key) & (WRITERS - 1)).append({ ...record, key }, options)
   }
 
-  #partitionOf (key: Uint8Array): TablePartition {
+  #partitionOf (key: Uint8Array): Partition {
     return this.#partitions[partitionOfKey(key, this.#partitions.length)]!
   }
 }

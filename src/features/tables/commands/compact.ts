@@ -2,7 +2,7 @@
 import { formatRetention } from '../../../cli/retention.js'
 import { durationOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
-import { nameOf, openAny } from '../../../cli/open-stream.js'
+import { nameOf } from '../../../cli/open-stream.js'
 import { formatCount, formatSize, formatTime } from '../../../cli/sizes.js'
 import { UsageError } from '../../../cli/usage-error.js'
 import type { Compact } from '../../../chain/index.js'
@@ -22,10 +22,8 @@ export const compactCommand = defineCommand(
   {
     options: cli => cli.positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" }),
     run: ({ name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
-      const stream = await openAny(client, name, signal)
-      const results = [await stream.compact({ signal })].flat()
-      const [bytesBefore, bytesAfter, records] = (['bytesBefore', 'bytesAfter', 'records'] as const)
-        .map(field => results.reduce((sum, result) => sum + result[field], 0)) as [number, number, number]
+      const stream = await client.openStream(name, { signal })
+      const { bytesBefore, bytesAfter, records } = await stream.compact({ signal })
       await output.summary({ name: nameOf(stream), stream: stream.id, bytesBefore, bytesAfter, records }, [
         `compacted ${nameOf(stream)} to ${formatCount(records, 'record')}: ${formatSize(bytesBefore)} before, ${
           formatSize(bytesAfter)

@@ -5,7 +5,6 @@ import { InvalidArgumentError } from '../../../base/errors.js'
 import { encodeProof } from '../../../chain/index.js'
 import { numberOption, textOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
-import { checkWhole, openAny } from '../../../cli/open-stream.js'
 import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../../../cli/records.js'
 import { UsageError } from '../../../cli/usage-error.js'
 import { blockAsObject } from '../../../cli/commands/read.js'
@@ -108,8 +107,8 @@ export const command = defineCommand('table', 'get, put and watch the latest val
 })
 
 async function openTable ({ client, terminal }: ClusterContext, name: string): Promise<Table> {
-  const stream = await openAny(client, name, terminal.interrupt)
-  checkWhole(stream, 'a table')
+  const stream = await client.openStream(name, { signal: terminal.interrupt })
+  stream.checkWhole('a table')
 
   return stream.table()
 }

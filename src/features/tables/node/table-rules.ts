@@ -4,7 +4,7 @@ import { hasGrown } from '../../../cluster/state/partitions.js'
 import { changedSettings, hasData } from '../../../node/services/stream-changes.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Descriptor } from '../../../chain/index.js'
-import type { Stream } from '../../../api/surface.js'
+import type { Partition } from '../../../client/partition.js'
 import type { Core } from '../../../node/feature.js'
 import type { SettingsChange } from '../../../protocols/admin/service.js'
 
@@ -25,7 +25,7 @@ export async function checkTableSettings (
   }
   if (changedSettings(descriptor, change).compact != null && descriptor.settings.compact == null) {
     const signal = clock.timeout(SEALS_TIMEOUT_MS)
-    await checkCompactable(await client.openStream(stream, { signal }), descriptor, descriptor.number, signal)
+    await checkCompactable(await client.openPartition(stream, { signal }), descriptor, descriptor.number, signal)
     if (descriptor.settings.erasable !== true && hasData(owner)) {
       throw notCompactable(descriptor)
     }
@@ -39,7 +39,7 @@ export async function checkTableSettings (
  * @throws {InvalidArgumentError} if one of them was written while the stream wasn't erasable
  */
 export async function checkCompactable (
-  stream: Stream,
+  stream: Partition,
   { firstKept }: Descriptor,
   to: number,
   signal: AbortSignal

@@ -4,20 +4,20 @@ import { kindOf } from '../../../chain/index.js'
 import { TRANSACTION_ACKS_MAX, TRANSACTION_RECORDS_MAX, TRANSACTION_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
 import { COMMIT_BYTES_MAX, RECORD_BYTES_MAX } from '../rules/limits.js'
 import { Delivery } from '../../groups/client/delivery.js'
-import { PartitionedStream } from '../../../client/core-stream.js'
-import { partitionNumber } from '../../../client/partitions/partitioned-writer.js'
 import { partitionOfRecord } from '../../../client/partitions/partitioner.js'
-import { Stream } from '../../../client/partition.js'
 import { bytesFor } from '../../../client/write/block-data.js'
+import { partsOf } from '../../../client/partitions/partitions.js'
+import { partitionNumber } from '../../../client/validators.js'
 import type { PartitionsChangedError } from '../../../base/errors.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { TargetRecords } from '../protocol/transaction.pb.js'
 import type { AckedBlock, GroupAcks } from '../rules/pb/transaction-state.pb.js'
 import type { BlockData } from '../../../client/write/block-data.js'
+import type { Partitions, StreamHandle } from '../../../client/partitions/partitions.js'
 
 export interface TransactionAppendOptions {
-  /** only for a `PartitionedStream` @default that of the record's key */
+  /** @default that of the record's key */
   readonly partition?: number | undefined
 }
 
@@ -27,7 +27,7 @@ const APPEND_OPTIONS = new Options(
 )
 
 interface Appended {
-  readonly stream: Stream | PartitionedStream
+  readonly stream: Partitions
   readonly data: Uint8Array
   readonly partition: number | undefined
 }
@@ -45,19 +45,18 @@ export class Transaction {
    * @throws {InvalidArgumentError} for invalid data, an internal stream, or more than 65,536 blocks
    * @throws {TooLargeError} if the block has more than 1,047,000 bytes, or all together more than 4 MiB
    */
-  append (stream: Stream | PartitionedStream, data: BlockData, options?: TransactionAppendOptions): void {
+  append (target: StreamHandle, data: BlockData, options?: TransactionAppendOptions): void {
     this.#checkOpen('append')
     const { partition } = APPEND_OPTIONS.of(options)
-    if (!(stream instanceof Stream || stream instanceof PartitionedStream)) {
-      throw new InvalidArgumentError(`tx.append: expected an open stream, got ${shown(stream)}`)
+    const stream = partsOf(target, 'tx.append: the target')
+    const { name, settings } = stream.first
+    if (kindOf(name).holds !== 'data') {
+      throw new InvalidArgumentError(`tx.append: a transaction can't write to the internal stream ${name}`)
     }
-    if (kindOf(stream.name).holds !== 'data') {
-      throw new InvalidArgumentError(`tx.append: a transaction can't write to the internal stream ${stream.name}`)
+    if (partition != null && partition >= stream.count) {
+      throw new InvalidArgumentError(`tx.append: the handle of ${name} has no partition ${partition}`)
     }
-    if (partition != null && (stream instanceof Stream || partition >= stream.partitions.length)) {
-      throw new InvalidArgumentError(`tx.append: the handle of ${stream.name} has no partition ${partition}`)
-    }
-    const bytes = bytesFor(stream.settings.content)(data)
+    const bytes = bytesFor(settings.content)(data)
     if (bytes.length > RECORD_BYTES_MAX) {
       throw new TooLargeError('A record of a transaction', bytes.length, RECORD_BYTES_MAX)
     }
@@ -126,17 +125,12 @@ export class Transaction {
     }
   }
 
-  /** Looks for the added partitions of a stream. Returns false if one of its handles can't have any. @internal */
-  async refresh ({ stream: id }: PartitionsChangedError, signal: AbortSignal): Promise<boolean> {
-    const handles = [...new Set(this.#appended.map(({ stream }) => stream))].filter(stream => stream.id === id)
-    if (handles.some(stream => stream instanceof Stream && stream.appendContext.partitions != null)) {
-      return false
-    }
-    await Promise.all(
-      handles.map(async stream => stream instanceof PartitionedStream && await stream.refresh({ signal }))
+  /** Looks for the added partitions of a stream. @internal */
+  async refresh ({ stream: id, partitions }: PartitionsChangedError, signal: AbortSignal): Promise<void> {
+    const handles = [...new Set(this.#appended.map(({ stream }) => stream))].filter(({ all }) =>
+      all.some(each => each.id === id)
     )
-
-    return true
+    await Promise.all(handles.map(async stream => await stream.refresh(signal, partitions)))
   }
 
   /**
@@ -148,14 +142,13 @@ export class Transaction {
   route (random: number): TargetRecords[] {
     const targets = new Map<StreamId, { stream: StreamId, records: Uint8Array[], partitions: number }>()
     for (const { stream, data, partition } of this.#appended) {
-      const all = stream instanceof Stream ? [stream] : stream.partitions
-      const ofKey = stream.settings.content === 'records' ? partitionOfRecord(data, all.length) : undefined
+      const { all, first, isFixed } = stream
+      const ofKey = first.settings.content === 'records' ? partitionOfRecord(data, all.length) : undefined
       const { id } = all[partition ?? ofKey ?? Math.floor(random * all.length)]!
       const target = targets.get(id) ?? { stream: id, records: [], partitions: 0 }
       targets.set(id, target)
       target.records.push(data)
-      const routedBy = stream instanceof Stream ? stream.appendContext.partitions : all.length
-      target.partitions ||= partition == null ? routedBy ?? 0 : 0
+      target.partitions ||= partition == null && !isFixed ? all.length : 0
     }
     if (targets.size > TRANSACTION_TARGETS_MAX) {
       throw new InvalidArgumentError(`transaction: it writes to more than ${TRANSACTION_TARGETS_MAX} partitions`)

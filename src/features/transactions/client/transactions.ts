@@ -59,6 +59,22 @@ export type MasterCall<T> = (
   signal: AbortSignal
 ) => Promise<T>
 
+/** Calls the master of a stream, and repeats that after errors that may pass. @internal */
+export async function callMaster<T> (
+  { calls, connector, router }: ClientContext,
+  stream: StreamId,
+  call: MasterCall<T>,
+  signal?: AbortSignal
+): Promise<T> {
+  const dialer = connector.dialer(TRANSACTION)
+
+  return await calls.run(
+    signal,
+    async signal =>
+      await router.call({ master: stream }, async (peer, signal) => await call(dialer, peer, signal), { signal })
+  )
+}
+
 /** A coordinator recognizes a repeat by the name and the number of the call. */
 interface Name {
   readonly name: string
@@ -91,13 +107,16 @@ export class Transactions {
   async list (options: CallOptions = {}): Promise<TransactionReport[]> {
     const { signal } = OPTIONS.list.of(options)
     const streams = (await this.#listStreams({ signal })).filter(({ name }) => TRANSACTION_STREAMS.includes(name))
-    const lists = await Promise.all(streams.map(async ({ stream }) =>
-      await this.callMaster(
-        stream,
-        async (calls, peer, signal) => await calls.listTransactions(peer, stream, signal),
-        signal
+    const lists = await Promise.all(
+      streams.map(async ({ stream }) =>
+        await callMaster(
+          this.#context,
+          stream,
+          async (calls, peer, signal) => await calls.listTransactions(peer, stream, signal),
+          signal
+        )
       )
-    ))
+    )
 
     return lists.flat().sort((a, b) => b.ageMs - a.ageMs)
   }
@@ -117,7 +136,7 @@ export class Transactions {
     if (coordinator == null) {
       throw new InvalidArgumentError(`${id} has no open transaction`)
     }
-    await this.callMaster(coordinator, async (calls, peer, signal) => {
+    await callMaster(this.#context, coordinator, async (calls, peer, signal) => {
       await calls.abortTransaction(peer, { coordinator, id }, signal)
     }, signal)
   }
@@ -139,21 +158,6 @@ export class Transactions {
     tx.settle()
 
     return { ends }
-  }
-
-  /** Sends a call to a stream's master, and repeats it until the client's deadline. @internal */
-  async callMaster<T> (stream: StreamId, call: MasterCall<T>, signal?: AbortSignal): Promise<T> {
-    const { calls, connector, router } = this.#context
-
-    return await calls.run(
-      signal,
-      async signal =>
-        await router.call(
-          { master: stream },
-          async (peer, signal) => await call(connector.dialer(TRANSACTION), peer, signal),
-          { signal }
-        )
-    )
   }
 
   async #commit (tx: Transaction, signal: AbortSignal | undefined): Promise<Map<StreamId, Height>> {
@@ -197,7 +201,8 @@ export class Transactions {
         if (!signal.aborted) {
           waiting = err instanceof DeadlineError ? err : undefined
         }
-        if (err instanceof PartitionsChangedError && await tx.refresh(err, signal)) {
+        if (err instanceof PartitionsChangedError) {
+          await tx.refresh(err, signal)
           targets = tx.route(random)
           throw new BusyError(err.message, 1)
         }

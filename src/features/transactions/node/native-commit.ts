@@ -20,7 +20,7 @@ import { idOfKey, nativeKey } from '../rules/transaction-state.js'
 import type { Access } from '../../../access/access.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Frame, Height, StreamId } from '../../../chain/index.js'
-import type { Client } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { CommitRequest, TargetRecords } from '../protocol/transaction.pb.js'
 import type { GroupAcks } from '../rules/pb/transaction-state.pb.js'
@@ -42,7 +42,7 @@ export interface NativeCommitOptions {
   readonly catalogStream: Pick<CatalogStream, 'recheck'>
   /** id of the catalog */
   readonly cluster: StreamId
-  readonly client: Client
+  readonly client: CoreClient
   readonly clock: Clock
 }
 
@@ -230,7 +230,7 @@ async function namedTarget (
 async function endOf (target: StreamId, { client, clock }: NativeCommitOptions): Promise<Height> {
   const signal = clock.timeout(WAIT_MS)
   try {
-    return (await (await client.openStream(target, { signal })).tail({ signal })).end
+    return (await (await client.openPartition(target, { signal })).tail({ signal })).end
   } catch (err) {
     if (err instanceof StreamRemovedError) {
       return 0

@@ -6,6 +6,7 @@
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { kindOf } from '../../../chain/index.js'
 import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
+import { callMaster } from '../client/transactions.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SealedSegments } from '../../../actors/sealed/sealed-segments.js'
 import type { SegmentList } from '../../../actors/sealed/segment-list.js'
@@ -15,7 +16,7 @@ import type { Clock } from '../../../base/clock.js'
 import type { Events } from '../../../base/events.js'
 import type { Logger } from '../../../base/log.js'
 import type { SegmentId, StreamId } from '../../../chain/index.js'
-import type { Client } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { CleanPart } from '../protocol/transaction.pb.js'
 import type { Storage } from '../../../storage/segment-store.js'
@@ -24,7 +25,7 @@ const LOOK_EVERY_MS = 5_000
 
 export interface ResidueEraserOptions {
   readonly catalog: Pick<CatalogActor, 'byName' | 'nameOf' | 'end' | 'lastDue'>
-  readonly client: Client
+  readonly client: CoreClient
   readonly storage: Pick<Storage, 'quarantined' | 'removeQuarantined' | 'wipeJournal'>
   readonly sealedSegments: Pick<SealedSegments, 'records'>
   readonly segments: Pick<SegmentList, 'get'>
@@ -81,7 +82,8 @@ export class ResidueEraser extends KeyedJob<StreamId> {
     const { catalog, client, storage, trimmer } = this.#options
     const asOf = catalog.end
     const part = (await this.#oldestSegments()).has(coordinator)
-      ? await client.transactions.callMaster(
+      ? await callMaster(
+        client.context,
         coordinator,
         async (calls, peer, signal) => await calls.cleanCoordinator(peer, { coordinator, asOf }, signal),
         signal

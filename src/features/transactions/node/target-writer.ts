@@ -5,11 +5,11 @@
 import { retry } from '../../../base/retry.js'
 import { invariant, StreamLockedError, StreamRemovedError } from '../../../base/errors.js'
 import { BlockCursor, coordinatorProducerName, Frame, FrameBuilder, fromHex } from '../../../chain/index.js'
-import { lastSequenceOf } from '../../pipelines/client/idempotent-writer.js'
 import { AppendQueue } from '../../../client/write/append-queue.js'
+import { lastSequenceOf } from '../../../client/write/sequence-writer.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height, Sequence, StreamId } from '../../../chain/index.js'
-import type { Client } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
 import type { StagedBatch } from '../rules/unfinished.js'
 
 /** after this time without an acknowledgement, the writer reports the error and starts again, in ms */
@@ -35,7 +35,7 @@ export interface TargetWriterOptions {
   readonly target: StreamId
   /** the coordinator's, as hex digits */
   readonly producer: string
-  readonly client: Pick<Client, 'openStream'>
+  readonly client: Pick<CoreClient, 'openPartition'>
   readonly clock: Clock
   /** returns a staged frame */
   readonly read: (key: string) => Promise<Uint8Array | undefined>
@@ -185,8 +185,8 @@ export class TargetWriter {
 
   async #open (): Promise<Link> {
     const { target, client, clock, signal } = this.#options
-    const stream = await client.openStream(target, { signal })
-    const { appendContext: context } = stream
+    const stream = await client.openPartition(target, { signal })
+    const { context: context } = stream
     const producerName = coordinatorProducerName(this.#options.producer)
     const limits = {
       deadlineMs: DEADLINE_MS,

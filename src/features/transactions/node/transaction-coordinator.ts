@@ -17,7 +17,7 @@ import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/log.js'
 import type { Counter } from '../../../base/meter.js'
 import type { Height, StreamId } from '../../../chain/index.js'
-import type { Client } from '../../../api/surface.js'
+import type { CoreClient } from '../../../client/core-client.js'
 import type { KeyedLog } from '../../../cluster/keyed-log.js'
 import type { MasterCall } from '../client/transactions.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
@@ -37,7 +37,7 @@ export interface TransactionCoordinatorOptions {
   /** from 0 to 15 */
   readonly number: number
   readonly log: KeyedLog
-  readonly client: Pick<Client, 'openStream'>
+  readonly client: Pick<CoreClient, 'openPartition'>
   readonly catalog: Pick<CatalogActor, 'whyGone' | 'nameOf'>
   /** resolves once the log's changes are committed, and a majority has confirmed that no other node has its stream */
   readonly confirm: () => Promise<void>

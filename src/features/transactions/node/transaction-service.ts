@@ -23,6 +23,7 @@ import { commitNative } from './native-commit.js'
 import { stageRecords } from './stage-records.js'
 import { TransactionCoordinator } from './transaction-coordinator.js'
 import { registerTransactionMetrics } from './transaction-metrics.js'
+import { callMaster } from '../client/transactions.js'
 import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
 import type { Logger } from '../../../base/log.js'
 import type { Meter } from '../../../base/meter.js'
@@ -334,7 +335,7 @@ export class NodeTransactionService implements TransactionService {
     await catalogStream.catchUp()
     await Promise.all(
       TRANSACTION_STREAMS.flatMap(name => catalog.byName(name) ?? []).map(async ({ stream: coordinator }) => {
-        await client.transactions.callMaster(coordinator, async (connector, peer, signal) => {
+        await callMaster(client.context, coordinator, async (connector, peer, signal) => {
           await connector[call](peer, { coordinator, target }, signal)
         }, signal)
       })
@@ -344,7 +345,8 @@ export class NodeTransactionService implements TransactionService {
   async #create (name: string): Promise<StreamId> {
     const { client } = this.#options
     try {
-      return (await client.createStream(name, { segmentBytes: SEGMENT_BYTES, writers: [], readers: [], admins: [] })).id
+      return (await client.createPartition(name, { segmentBytes: SEGMENT_BYTES, writers: [], readers: [], admins: [] }))
+        .id
     } catch (err) {
       if (err instanceof StreamExistsError) {
         return err.stream
@@ -355,7 +357,7 @@ export class NodeTransactionService implements TransactionService {
 
   async #load (stream: StreamId, signal: AbortSignal): Promise<TransactionCoordinator> {
     const { client, catalog, catalogStream, clock, logger } = this.#options
-    const opened = await client.openStream(stream, { signal })
+    const opened = await client.openPartition(stream, { signal })
     const log = await KeyedLog.load(opened, clock, signal, {
       blockBytes: BLOCK_BYTES,
       slackBytes: SLACK_BYTES,
@@ -372,7 +374,7 @@ export class NodeTransactionService implements TransactionService {
       confirm: async () => {
         await this.#coordinators.confirm(stream, log)
       },
-      call: async (stream, call, signal) => await client.transactions.callMaster(stream, call, signal),
+      call: async (stream, call, signal) => await callMaster(client.context, stream, call, signal),
       findStream: async name => {
         if (catalog.byName(name) == null) {
           await catalogStream.catchUp()

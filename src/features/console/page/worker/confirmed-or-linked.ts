@@ -1,11 +1,15 @@
 /** Reads what a majority vouches for. Without a majority, takes the word of one node, and the page says so. */
-import { HasPartitionsError, NotKnownYetError, UnconfirmedError } from '../../../../base/errors.js'
+import { NotKnownYetError, UnconfirmedError } from '../../../../base/errors.js'
 import { ANY_HORIZON } from '../../../../client/read/stream-reads.js'
-import type { Client, ReadBatch, ReadOptions, Stream, Trust } from '../../../../api/surface.js'
+import type { Client } from '../../../../api/client.js'
+import type { ReadBatch } from '../../../../client/read/survivor-batch.js'
+import type { ReadOptions } from '../../../../client/read/read-options.js'
+import type { Partition } from '../../../../client/partition.js'
+import type { Trust } from '../../../../client/validators.js'
 import type { Mark } from '../messages.js'
 
 export interface OpenedStream {
-  readonly stream: Stream
+  readonly stream: Partition
   /** false if only one node has said that the name means this stream */
   readonly isNameConfirmed: boolean
 }
@@ -21,18 +25,13 @@ export async function confirmedOrLinked<T> (call: (trust: Trust) => Promise<T>):
 /** Opens a stream, or the first of its partitions. */
 export async function openStream (client: Client, name: string, signal?: AbortSignal): Promise<OpenedStream> {
   return await confirmedOrLinked(async trust => ({
-    stream: await client.openStream(name, { trust, signal }).catch(async (err: unknown) => {
-      if (!(err instanceof HasPartitionsError)) {
-        throw err
-      }
-      return await client.openStream(`${name}/0`, { trust, signal })
-    }),
+    stream: await client.openPartition(name, { trust, signal }),
     isNameConfirmed: trust === 'majority'
   }))
 }
 
 /** Returns the end of a stream as one node has it, and whether there are no data blocks before it. */
-export async function endOf (stream: Stream, signal: AbortSignal): Promise<{ end: number, isEmpty: boolean }> {
+export async function endOf (stream: Partition, signal: AbortSignal): Promise<{ end: number, isEmpty: boolean }> {
   try {
     const { end, token } = await stream.tail({ fresh: false, trust: 'node', signal })
     return { end, isEmpty: token == null }
@@ -46,7 +45,7 @@ export async function endOf (stream: Stream, signal: AbortSignal): Promise<{ end
 
 /** Yields the confirmed batches of a range, and then the rest as far as one node knows that it is committed. */
 export async function* batchesOf (
-  stream: Stream,
+  stream: Partition,
   range: Pick<ReadOptions, 'from' | 'signal' | 'trust' | 'until'>
 ): AsyncGenerator<ReadBatch, void, undefined> {
   let { from } = range

@@ -9,7 +9,10 @@ import { GROUP_STREAMS } from '../../../kafka/groups/group-streams.js'
 import { counted, duration, heights } from '../view/format.js'
 import { batchesOf, markOf, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import type { CatalogCommand, AnyCatalogChange, Genesis } from '../../../../chain/index.js'
-import type { Client, NodeConnector, ReadBatch, Stream } from '../../../../api/surface.js'
+import type { Client } from '../../../../api/client.js'
+import type { NodeConnector } from '../../../../client/ports.js'
+import type { ReadBatch } from '../../../../client/read/survivor-batch.js'
+import type { Partition } from '../../../../client/partition.js'
 import type { CatalogState } from '../../../../cluster/state/catalog-state.js'
 import type { Erasure } from '../../../../cluster/state/erasures.js'
 import type { PeerAddresses } from '../../../../protocols/directory/service.js'
@@ -32,7 +35,7 @@ interface Sources {
 
 /** The catalog as far as it was read. */
 interface ReadCatalog {
-  readonly stream: Stream
+  readonly stream: Partition
   readonly state: CatalogState
   /** the oldest first */
   events: EventRow[]
@@ -90,7 +93,7 @@ export class CatalogEvents {
 
   async #open (signal: AbortSignal): Promise<ReadCatalog> {
     const { client, cluster } = this.#sources
-    const stream = await client.openStream(cluster, { signal })
+    const stream = await client.openPartition(cluster, { signal })
     const state = await this.#snapshot(stream, signal) ?? foundCatalog(stream.genesis!)
     this.from = state.end
     partOf(state, streams).byId.forEach(({ name }, id) => this.#names.set(id, name))
@@ -101,7 +104,7 @@ export class CatalogEvents {
   /**
    * Returns the state of a large catalog at the start of its newest segment, if most nodes of that segment agree on it.
    */
-  async #snapshot (stream: Stream, signal: AbortSignal): Promise<CatalogState | undefined> {
+  async #snapshot (stream: Partition, signal: AbortSignal): Promise<CatalogState | undefined> {
     const { client, connector, pool } = this.#sources
     const { number, shards } = await stream.provenDescriptor(signal)
     if (number * stream.settings.segmentBytes < this.#bytesMax) {
@@ -142,7 +145,7 @@ export class CatalogEvents {
 }
 
 /** Returns true if a majority confirms the end of a stream. */
-async function hasMajority (stream: Stream, signal: AbortSignal): Promise<boolean> {
+async function hasMajority (stream: Partition, signal: AbortSignal): Promise<boolean> {
   return await stream.tail({ fresh: false, signal }).then(() => true, (err: unknown) => {
     rethrowUnlessUnconfirmed(err)
     return false

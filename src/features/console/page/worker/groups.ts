@@ -1,7 +1,8 @@
 /** Reads the state of consumer groups for the page. */
 import { pipelineStreamName } from '../../../../chain/index.js'
 import { readEach } from './read-each.js'
-import type { Client } from '../../../../api/surface.js'
+import { PartitionGroup } from '../../../groups/client/partition-group.js'
+import type { Client } from '../../../../api/client.js'
 import type { GroupDetail, GroupRow, Listing } from '../messages.js'
 
 /** @param names - of streams, among which are those of the groups */
@@ -16,7 +17,7 @@ export async function readGroups (
   })
 
   return await readEach(found, signal, async ({ of, group }, signal) => [
-    { ...await (await client.openStream(of, { signal })).group(group).info({ signal }), of, group }
+    { ...await new PartitionGroup(await client.openPartition(of, { signal }), group).info({ signal }), of, group }
   ])
 }
 
@@ -30,7 +31,7 @@ export async function readGroup (
   names: readonly string[],
   signal: AbortSignal
 ): Promise<GroupDetail> {
-  const group = (await client.openStream(of, { signal })).group(name)
+  const group = new PartitionGroup(await client.openPartition(of, { signal }), name)
   const [info, members, deadLetters] = await Promise.all([
     group.info({ signal }),
     group.members({ signal }),

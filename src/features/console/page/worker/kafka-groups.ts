@@ -2,7 +2,7 @@
 import { GROUP_STREAMS } from '../../../kafka/groups/group-streams.js'
 import { readOffsets } from '../../../kafka/groups/offsets.js'
 import { readEach } from './read-each.js'
-import type { Client } from '../../../../api/surface.js'
+import type { Client } from '../../../../api/client.js'
 import type { KafkaGroupRow, Listing } from '../messages.js'
 
 type Offsets = Awaited<ReturnType<typeof readOffsets>>
@@ -35,7 +35,7 @@ export class KafkaGroups {
   }
 
   async #offsetsIn (id: string, signal: AbortSignal): Promise<Offsets> {
-    const stream = await this.#client.openStream(id, { signal })
+    const stream = await this.#client.openPartition(id, { signal })
     const { end } = await stream.tail({ fresh: false, signal })
     const known = this.#known.get(id)
     const offsets = known?.end === end ? known.offsets : await readOffsets(stream, signal)

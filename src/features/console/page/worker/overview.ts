@@ -1,6 +1,6 @@
 /** The state of the cluster, combined from the reports of its nodes. */
 import { kindOf } from '../../../../chain/index.js'
-import type { NodeReport } from '../../../../api/surface.js'
+import type { NodeReport } from '../../../../client/admin/node-reports.js'
 import type { StreamSummary } from '../../../../protocols/admin/service.js'
 import type { Health } from './health.js'
 

@@ -3,7 +3,8 @@ import { toHex } from '../../../../chain/index.js'
 import { VerifiedBatch } from '../../../../client/read/block.js'
 import { preview } from '../value.js'
 import type { StreamRecord } from '../../../../chain/index.js'
-import type { ReadBatch, StreamBlock } from '../../../../api/surface.js'
+import type { ReadBatch } from '../../../../client/read/survivor-batch.js'
+import type { StreamBlock } from '../../../../client/read/block.js'
 import type { BlockDetail, BlockRow, Mark } from '../messages.js'
 
 /** bytes of a value that are shown unless the user asks for more */

@@ -9,7 +9,11 @@ import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
 import { VerifiedBatch } from '../../../../client/read/block.js'
 import { ANY_HORIZON } from '../../../../client/read/stream-reads.js'
 import type { Recovery, Seal } from '../../../../chain/index.js'
-import type { Client, ReadBatch, Stream, StreamBlock, StreamInfo, Trust } from '../../../../api/surface.js'
+import type { Client } from '../../../../api/client.js'
+import type { ReadBatch } from '../../../../client/read/survivor-batch.js'
+import type { Partition, StreamInfo } from '../../../../client/partition.js'
+import type { StreamBlock } from '../../../../client/read/block.js'
+import type { Trust } from '../../../../client/validators.js'
 import type { Mark, StreamView } from '../messages.js'
 import type { Search } from '../view/address.js'
 import type { OpenedStream } from './confirmed-or-linked.js'
@@ -55,7 +59,7 @@ export interface WatchOptions {
 
 export class StreamWatch {
   readonly #options: WatchOptions
-  readonly #stream: Stream
+  readonly #stream: Partition
   readonly #signal: AbortSignal
   readonly #isRecord: boolean
   /** the shown blocks, the newest last */

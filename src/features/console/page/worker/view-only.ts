@@ -4,7 +4,7 @@ import { DIRECTORY } from '../../../../protocols/directory/calls.js'
 import { OBSERVE } from '../../../../protocols/observe/calls.js'
 import { RECOVER } from '../../../../protocols/recover/calls.js'
 import type { Right } from '../../../../access/rights.js'
-import type { NodeConnector } from '../../../../api/surface.js'
+import type { NodeConnector } from '../../../../client/ports.js'
 
 const VIEWING: readonly Right[] = ['describe', 'observe', 'find', 'read', 'audit']
 

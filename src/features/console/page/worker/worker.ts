@@ -15,6 +15,7 @@ import { Pages } from './pages.js'
 import { blocksOf, detailOf } from './rows.js'
 import { StreamWatch } from './stream-watch.js'
 import { ANY_HORIZON } from '../../../../client/read/stream-reads.js'
+import { PairHandle } from '../../../pipelines/client/pipeline-handle.js'
 import type { Proven } from '../../../../chain/index.js'
 import type { FromWorker, FullCheck, Invalid, Lineage, ToWorker } from '../messages.js'
 import type { Place } from '../view/address.js'
@@ -273,9 +274,10 @@ async function checkLineage (target: string, name: string): Promise<void> {
   tell('running', 'Verifying both streams …')
   try {
     const { client } = await connected
-    const { blocks, notCheckable, erased } = await (await client.openStream(target, { signal })).pipeline(name).verify({
-      signal
-    })
+    const { blocks, notCheckable, erased } = await new PairHandle(await client.openPartition(target, { signal }), name)
+      .verify({
+        signal
+      })
     const unchecked = notCheckable + erased === 0
       ? ''
       : ` The sources of ${counted(notCheckable + erased, 'block')} no longer exist.`

@@ -12,7 +12,7 @@ import { Marks } from '../../rules/marks.js'
 import { checkCompactable } from '../table-rules.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { CompactionPlan, DescribedSegment, Frame, GenerationManifest, Height } from '../../../../chain/index.js'
-import type { Stream } from '../../../../api/surface.js'
+import type { Partition } from '../../../../client/partition.js'
 import type { Audit } from '../../rules/audit.js'
 import type { CompactionInput } from '../../rules/marks.js'
 
@@ -31,7 +31,7 @@ export interface CompanionEntry {
 
 /** Returns the plan or the manifest at a height of a companion; undefined if another block or none is there. */
 export async function entryAt (
-  companion: Stream,
+  companion: Partition,
   height: Height,
   signal: AbortSignal
 ): Promise<CompanionEntry | undefined> {
@@ -50,7 +50,7 @@ export async function entryAt (
 /** The passes over a stream and its companion that the master and the voters of a compaction have in common. */
 export class CompactionJob {
   readonly #node: { readonly self: string, readonly clock: Clock }
-  readonly #source: Stream
+  readonly #source: Partition
   readonly #base: DescribedSegment
   readonly #signal: AbortSignal
   #sliceMs: number
@@ -58,7 +58,7 @@ export class CompactionJob {
   /** @param base - a proven segment of the source, whose descriptor the plan is for */
   constructor (
     node: { readonly self: string, readonly clock: Clock },
-    source: Stream,
+    source: Partition,
     base: DescribedSegment,
     signal: AbortSignal
   ) {
@@ -92,7 +92,7 @@ export class CompactionJob {
   }
 
   /** Compares the blocks after a plan with its survivors. @throws {CompactionError} */
-  async audit (marks: Marks, companion: Stream, { height, hash }: CompanionEntry, until: Height): Promise<Audit> {
+  async audit (marks: Marks, companion: Partition, { height, hash }: CompanionEntry, until: Height): Promise<Audit> {
     const batches = companion.frames({
       from: height + 1,
       until,

@@ -18,6 +18,8 @@ import { expiredAt } from '../../rules/schedule.js'
 import { companionSettings, plansIn } from './companion.js'
 import { CompactionJob, entryAt } from './compaction-job.js'
 import { COMPACTION } from '../../protocol/calls.js'
+import { askToTend } from '../../client/compaction.js'
+import { CompanionWriter } from './companion-writer.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
@@ -33,14 +35,14 @@ import type {
   StreamId,
   VerifySignature
 } from '../../../../chain/index.js'
-import type { Client, Stream } from '../../../../api/surface.js'
+import type { CoreClient } from '../../../../client/core-client.js'
+import type { Partition } from '../../../../client/partition.js'
 import type { CatalogActor } from '../../../../cluster/catalog.js'
 import type { Marks } from '../../rules/marks.js'
 import type { Storage } from '../../../../storage/segment-store.js'
 import type { NodePeers } from '../../../../node/node-peers.js'
 import type { StreamCreator } from '../../../../node/services/stream-creator.js'
 import type { CompanionEntry } from './compaction-job.js'
-import type { CompanionWriter } from './companion-writer.js'
 
 /** most bytes of survivors that aren't acknowledged */
 const IN_FLIGHT_BYTES = 4 * 1024 * 1024
@@ -59,7 +61,7 @@ export interface CompactionRunOptions {
   readonly creator: Pick<StreamCreator, 'createCompanion'>
   readonly peers: Pick<NodePeers, 'room' | 'isUp'>
   readonly addressesOf: (peer: string) => readonly string[]
-  readonly client: Client
+  readonly client: CoreClient
   readonly clock: Clock
 }
 
@@ -118,7 +120,7 @@ export class CompactionRun {
     const { client, clock } = this.#options
     const { stream, descriptor } = this.#base
     const signal = this.#signal
-    const job = new CompactionJob(this.#options, await client.openStream(stream, { signal }), this.#base, signal)
+    const job = new CompactionJob(this.#options, await client.openPartition(stream, { signal }), this.#base, signal)
     const begun = await this.#begunPlan()
     const plan = begun?.plan ??
       { ...baseOfPlan(descriptor), horizon: this.#order.horizon, ...expiredAt(descriptor, clock.nowMicros()) }
@@ -149,7 +151,7 @@ export class CompactionRun {
     const named = catalog.byName(companionName(descriptor.settings.name))
     const from = Math.max(this.#order.failedTo, descriptor.compacted?.manifestHeight ?? -1) + 1
     const signal = this.#signal
-    const companion = named && await client.openStream(named.stream, { signal })
+    const companion = named && await client.openPartition(named.stream, { signal })
     const segments = (await companion?.info({ signal }))?.segments.filter(({ baseHeight }) => baseHeight >= from) ?? []
     const last = companion && (await plansIn(companion, segments, signal)).at(-1)
     const { dropBelow, expiredBefore } = expiredAt(descriptor, clock.nowMicros())
@@ -163,25 +165,29 @@ export class CompactionRun {
       : undefined
   }
 
-  async #companion (): Promise<Stream> {
+  async #companion (): Promise<Partition> {
     const { creator, client } = this.#options
     const { stream, descriptor: { settings } } = this.#base
 
-    return await client.openStream(await creator.createCompanion(stream, companionSettings(settings)), {
+    return await client.openPartition(await creator.createCompanion(stream, companionSettings(settings)), {
       signal: this.#signal
     })
   }
 
-  async #writePlan (companion: Stream, plan: CompactionPlan, { bytes }: Marks): Promise<CompanionEntry> {
+  async #writePlan (companion: Partition, plan: CompactionPlan, { bytes }: Marks): Promise<CompanionEntry> {
     const signal = this.#signal
-    await companion.tendCompanion(true, signal)
+    await askToTend(companion, true, signal)
     await this.#checkRoom((await companion.provenDescriptor(signal)).shards, bytes)
 
     return await this.#append(companion, { plan })
   }
 
-  async #append (companion: Stream, block: Parameters<CompanionWriter['append']>[0]): Promise<CompanionEntry> {
-    const entry = await entryAt(companion, await companion.companionWriter().append(block, this.#signal), this.#signal)
+  async #append (companion: Partition, block: Parameters<CompanionWriter['append']>[0]): Promise<CompanionEntry> {
+    const entry = await entryAt(
+      companion,
+      await new CompanionWriter(companion, companion.context).append(block, this.#signal),
+      this.#signal
+    )
     if (entry == null) {
       throw new BusyError(`Another node is writing to ${companion.name}`)
     }
@@ -206,8 +212,8 @@ export class CompactionRun {
   }
 
   /** Writes the survivors that the companion doesn't have yet. */
-  async #copy (companion: Stream, { hash }: CompanionEntry, marks: Marks): Promise<void> {
-    const { writer, last } = await companion.companionWriter().survivors(hash, this.#signal)
+  async #copy (companion: Partition, { hash }: CompanionEntry, marks: Marks): Promise<void> {
+    const { writer, last } = await new CompanionWriter(companion, companion.context).survivors(hash, this.#signal)
     try {
       for await (const survivors of marks.encoded()) {
         for (const { height, bytes } of survivors) {

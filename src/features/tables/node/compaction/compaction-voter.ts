@@ -9,7 +9,7 @@ import { resultSoon } from './result-soon.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { CompactionPlan, Descriptor, ShardSignature, Signer, StreamId } from '../../../../chain/index.js'
-import type { Client } from '../../../../api/surface.js'
+import type { CoreClient } from '../../../../client/core-client.js'
 import type { CatalogActor } from '../../../../cluster/catalog.js'
 import type { CatalogStream } from '../../../../node/catalog-stream.js'
 import type { CheckCompactionRequest } from '../../protocol/compaction.pb.js'
@@ -26,7 +26,7 @@ export interface CompactionVoterOptions {
   readonly shards: Pick<ShardManager, 'tail'>
   readonly catalog: Pick<CatalogActor, 'byName'>
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>
-  readonly client: Client
+  readonly client: CoreClient
   readonly clock: Clock
 }
 
@@ -103,13 +103,13 @@ export class CompactionVoter {
     signal.throwIfAborted()
     // so that it knows the erasures that the master knew
     await catalogStream.catchUp()
-    const source = await client.openStream(stream, { signal })
+    const source = await client.openPartition(stream, { signal })
     const base = await source.provenSegment(signal)
     const named = catalog.byName(companionName(source.name))
     if (base.descriptor.settings.compact == null || named?.genesis.companionOf !== stream) {
       throw new InvalidArgumentError(`${source.name} doesn't have the setting compact, or no companion`)
     }
-    const companion = await client.openStream(named.stream, { signal })
+    const companion = await client.openPartition(named.stream, { signal })
     const first = await entryAt(companion, planHeight, signal)
     const last = planHeight < manifestHeight ? await entryAt(companion, manifestHeight, signal) : undefined
     if (first?.plan == null || last?.manifest == null || !isPlanFor(first.plan, base.descriptor)) {

@@ -12,6 +12,7 @@ import { decide, hasExpired, overdueMs } from '../../rules/schedule.js'
 import { hasData } from '../../../../node/services/stream-changes.js'
 import { CompactionRun, masteredTail, OvertakenError } from './compaction-run.js'
 import { resultSoon } from './result-soon.js'
+import { askToTend } from '../../client/compaction.js'
 import type { SegmentList } from '../../../../actors/sealed/segment-list.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { ClockCheck } from '../../../../actors/maintenance/clock-check.js'
@@ -299,7 +300,7 @@ export class Compactor extends Job {
         records,
         bytes
       )
-      await client.openStream(companion, { signal }).then(async opened => await opened.tendCompanion(false, signal))
+      await client.openPartition(companion, { signal }).then(async opened => await askToTend(opened, false, signal))
         .catch((err: unknown) => {
           log('could not trim the companion of %s, will retry: %e', owner.descriptor.settings.name, err)
         })
@@ -315,7 +316,7 @@ export class Compactor extends Job {
     const named = catalog.byName(companionName(name))
     const state = compacted == null ? `${firstKept?.number}` : toHex(compacted.manifestHash)
     if (named != null && firstKept != null && progress.tended !== state) {
-      await (await client.openStream(named.stream, { signal })).tendCompanion(false, signal)
+      await askToTend(await client.openPartition(named.stream, { signal }), false, signal)
       progress.tended = state
     }
   }
@@ -326,7 +327,7 @@ export class Compactor extends Job {
     const until = Math.max(owner.commitEnd, owner.descriptor.baseHeight)
     if ((progress.first?.height ?? -1) < from) {
       progress.first = undefined
-      const source = await this.#options.client.openStream(owner.stream, { signal })
+      const source = await this.#options.client.openPartition(owner.stream, { signal })
       for await (const batch of from < until ? source.frames({ from, until, limit: 1, fresh: true, signal }) : []) {
         const [block] = batch.blocks()
         progress.first ??= block && { height: block.height, timestamp: block.timestamp }

@@ -1,8 +1,9 @@
 /** Writes the blocks of a generation to a companion. Only nodes may. */
 import { unlessAborted } from '../../../../base/abort.js'
 import { encodeCompanionBlock, FrameBuilder, survivorProducerOf } from '../../../../chain/index.js'
-import { IdempotentWriter, lastSequenceOf, writingAs } from '../../../pipelines/client/idempotent-writer.js'
+import { IdempotentWriter, writingAs } from '../../../pipelines/client/idempotent-writer.js'
 import { AppendQueue } from '../../../../client/write/append-queue.js'
+import { lastSequenceOf } from '../../../../client/write/sequence-writer.js'
 import type { Height, Sequence, Settings, StreamId } from '../../../../chain/index.js'
 import type { IdempotentWriterOptions, TargetContext } from '../../../pipelines/client/idempotent-writer.js'
 

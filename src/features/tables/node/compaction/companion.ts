@@ -9,13 +9,14 @@ import type { SealHistory } from '../../../../actors/sealed/seal-history.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { Descriptor, Height, Settings } from '../../../../chain/index.js'
-import type { Client, Stream } from '../../../../api/surface.js'
+import type { CoreClient } from '../../../../client/core-client.js'
+import type { Partition } from '../../../../client/partition.js'
 import type { CatalogActor } from '../../../../cluster/catalog.js'
 import type { CompanionEntry } from './compaction-job.js'
 
 export interface CompanionOptions {
   readonly catalog: Pick<CatalogActor, 'byStream'>
-  readonly client: Client
+  readonly client: CoreClient
   readonly segments: SegmentList
   readonly sealHistory: Pick<SealHistory, 'findLast'>
   readonly clock: Clock
@@ -39,7 +40,7 @@ export function companionSettings ({ name, replication, segmentBytes }: Settings
 
 /** Returns the plans with which these segments of a companion begin. */
 export async function plansIn (
-  companion: Stream,
+  companion: Partition,
   segments: ReadonlyArray<{ readonly baseHeight: Height }>,
   signal: AbortSignal
 ): Promise<CompanionEntry[]> {
@@ -74,7 +75,7 @@ export async function tendCompanion (
   }
   // first: what is appended later stays
   const { end } = owner.store
-  const source = await (await client.openStream(companionOf, { signal })).provenDescriptor(signal)
+  const source = await (await client.openPartition(companionOf, { signal })).provenDescriptor(signal)
   const { replication } = source.settings
   const before = source.compacted?.planHeight ??
     await firstUsablePlan(owner, source, options, signal) ?? end
@@ -98,7 +99,11 @@ async function firstUsablePlan (
   if (!segments.isWhole(stream)) {
     return 0 // any of the unknown segments may have one
   }
-  const plans = await plansIn(await client.openStream(stream, { signal }), [...segments.of(stream), descriptor], signal)
+  const plans = await plansIn(
+    await client.openPartition(stream, { signal }),
+    [...segments.of(stream), descriptor],
+    signal
+  )
   const number = source.firstKept?.number ?? 0
 
   // a plan with a previous generation is from before the trim that has removed it, or this descriptor is outdated

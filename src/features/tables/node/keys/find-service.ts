@@ -7,10 +7,10 @@ import type { ShardCatalog } from '../../../../actors/ports.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { Members } from '../../../../base/members.js'
 import type { Height, StreamId } from '../../../../chain/index.js'
-import type { FindService } from '../../protocol/calls.js'
 import type { FindAnswer, FindRequest } from '../../../../protocols/find/service.js'
 import type { NodeReadService } from '../../../../node/services/read-service.js'
 import type { KeySearch } from './key-search.js'
+import type { FindService } from '../../../../protocols/find/calls.js'
 
 /** how long a request waits for the height at which it stops, in ms */
 const COMMIT_WAIT_MS = 1_000

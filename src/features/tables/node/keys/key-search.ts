@@ -21,7 +21,7 @@ import { holdersOf } from '../../../../placement/holders.js'
 import { fingerprintOf } from '../../../../protocols/find/service.js'
 import { hasKeyDigest } from './record-key.js'
 import { listedOf } from '../../../../actors/sealed/segment-list.js'
-import { FIND } from '../../protocol/calls.js'
+import { FIND } from '../../../../protocols/find/calls.js'
 import type { Scrubber } from '../../../../actors/sealed/scrubber.js'
 import type { SealedSegments } from '../../../../actors/sealed/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../../../../actors/sealed/segment-list.js'
@@ -29,7 +29,7 @@ import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js
 import type { Clock } from '../../../../base/clock.js'
 import type { Members } from '../../../../base/members.js'
 import type { Descriptor, Frame, Height, SegmentId, Settings, StreamId } from '../../../../chain/index.js'
-import type { Client } from '../../../../api/surface.js'
+import type { CoreClient } from '../../../../client/core-client.js'
 import type { FindAnswer, FoundRecord } from '../../../../protocols/find/service.js'
 import type { KeyIndexer } from './key-indexer.js'
 
@@ -57,7 +57,7 @@ export interface KeySearchOptions {
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
   readonly members: Pick<Members, 'all'>
   /** the node's own client */
-  readonly client: Pick<Client, 'context'>
+  readonly client: Pick<CoreClient, 'context'>
   readonly clock: Clock
 }
 

@@ -1,0 +1,87 @@
+import { CoreStream } from '../client/core-stream.js'
+import { CALL_OPTIONS } from '../client/options.js'
+import { partsOf } from '../client/partitions/partitions.js'
+import { Group } from '../features/groups/client/group.js'
+import { findCopies } from '../features/pipelines/client/find-copies.js'
+import { listPipelines, pipe, PipelineHandle } from '../features/pipelines/client/partitioned-pipeline.js'
+import { compact } from '../features/tables/client/compaction.js'
+import { Table } from '../features/tables/client/table.js'
+import type { CallOptions } from '../client/options.js'
+import type { GroupOptions } from '../features/groups/client/group-options.js'
+import type { PipeOptions } from '../features/pipelines/client/partitioned-pipeline.js'
+import type { StreamCopies } from '../features/pipelines/protocol/copies.pb.js'
+import type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
+
+/**
+ * A stream with all its partitions, or one of them. Returned by `Client`. Records with the same key go to the same
+ * partition, and keep their order. Writers, readers, groups and pipelines continue when partitions are added.
+ *
+ * Heights, tokens and proofs belong to one partition. So calls such as `poll` and `tail` work while the stream has one,
+ * and on each of `partitions`.
+ */
+export class Stream extends CoreStream {
+  /**
+   * Returns a consumer group of the stream, which delivers each block to one of its members. The options apply when the
+   * group is created.
+   */
+  group (name: string, options?: GroupOptions): Group {
+    return new Group(this.parts, name, options)
+  }
+
+  /**
+   * Returns the stream as a table: the latest record of each key.
+   *
+   * @throws {InvalidArgumentError} if the stream has no `keyIndex`, or this is one of several partitions
+   */
+  table (): Table {
+    this.checkWhole('a table')
+
+    return new Table(this.parts.all)
+  }
+
+  /**
+   * Compacts everything that the stream has now, despite `minLagMs`, and resolves when that is committed. The counts are
+   * sums of all partitions, and the horizon is that of the first.
+   *
+   * @throws {InvalidArgumentError} if the stream doesn't have the setting `compact`
+   * @throws {CompactionError} if a disk is too full, or no majority of the shards confirms the result
+   * @throws {NotAllowedError} {@link StreamLockedError} {@link StreamUnavailableError}
+   */
+  async compact (options?: CallOptions): Promise<CompactionResult> {
+    return await compact(this.parts, CALL_OPTIONS.compact.of(options).signal)
+  }
+
+  /**
+   * Writes the result of `map` for each block to another stream, of this or another cluster: exactly once, and in the
+   * order of each key, even if the pipeline is stopped, killed and restarted, or runs several times. Resolves when this
+   * stream has ended or the signal aborts. The target can't get more partitions afterwards.
+   *
+   * @throws {PipelineStoppedError} with the token of a block for which `map` fails repeatedly
+   * @throws {TrimmedError} if the next block was trimmed
+   * @throws {MissedDeletesError} if a compaction has dropped tombstones that the pipeline hasn't copied
+   * @throws {InvalidArgumentError} {@link NotAllowedError} {@link StreamLockedError} if the target has ended
+   */
+  async pipe (target: Stream, options: PipeOptions): Promise<void> {
+    await pipe(this.parts, partsOf(target, 'pipe: target'), options)
+  }
+
+  /** Returns a handle to inspect, verify and delete a pipeline that writes to this stream. */
+  pipeline (name: string): PipelineHandle {
+    return new PipelineHandle(this.parts, name)
+  }
+
+  /** Lists the names of all pipelines that write to this stream or did so earlier. */
+  async pipelines (options?: CallOptions): Promise<string[]> {
+    return await listPipelines(this.parts, CALL_OPTIONS.listStreams.of(options).signal)
+  }
+
+  /**
+   * Returns the pipelines and dead-letter streams of this cluster that copy this stream or its copies, as one node
+   * reports them. It includes streams that the client can't see.
+   *
+   * @throws {NotAllowedError} without the permission `erase`
+   */
+  async copies (options?: CallOptions): Promise<StreamCopies> {
+    return await findCopies(this.parts, CALL_OPTIONS.copies.of(options).signal)
+  }
+}

@@ -1,0 +1,73 @@
+import { signalOf } from '../options.js'
+import type { ErasureEvidence, Height } from '../../chain/index.js'
+import type { Erasure } from '../../protocols/admin/service.js'
+import type { ErasureReport, GoneOptions } from '../admin/erasures.js'
+import type { CallOptions } from '../options.js'
+import type { Partitions } from './partitions.js'
+import type { Partition } from '../partition.js'
+
+/** An erasure, whose heights belong to one partition. */
+export type StreamErasure = Erasure & { readonly partition: number }
+
+/** The requests to destroy the data of a stream's blocks, and what became of them. */
+export class StreamErasures {
+  readonly #partitions: Partitions
+
+  /** @internal */
+  constructor (partitions: Partitions) {
+    this.#partitions = partitions
+  }
+
+  /** Lists all erasures in the order of their requests, including canceled ones. */
+  async list (options?: CallOptions): Promise<StreamErasure[]> {
+    const { base } = this.#partitions
+    const lists = await this.#each(options, async ({ erasures }) => await erasures.list(options))
+
+    return lists.flatMap((list, index) => list.map(erasure => ({ ...erasure, partition: base + index })))
+      .sort((a, b) => a.height - b.height)
+  }
+
+  /** Cancels an erasure, given by its height. @throws {ErasureDueError} if it is due; {@link NotAllowedError} */
+  async cancel (erasure: Height, options?: CallOptions): Promise<void> {
+    await this.#partitions.first.erasures.cancel(erasure, options)
+  }
+
+  /** Asks every node for a signed statement, for each partition, that it has destroyed all data that is due. */
+  async report (options?: CallOptions): Promise<ErasureReport> {
+    return joined(await this.#each(options, async ({ erasures }) => await erasures.report(options)))
+  }
+
+  /**
+   * Waits until everything that was requested is due, and every node of the cluster has destroyed the data. Nodes that
+   * are away are waited for: `report` names them.
+   */
+  async gone (options?: GoneOptions): Promise<ErasureReport> {
+    return joined(await this.#each(options, async ({ erasures }) => await erasures.gone(options)))
+  }
+
+  /**
+   * Returns the statements of a report together with what a third party needs to verify them: see `encodeErasureFile`.
+   * It belongs to one partition.
+   *
+   * @throws {BusyError} if the report has no statement, or another erasure became due while it was made
+   */
+  async evidence (report: ErasureReport, options?: CallOptions): Promise<ErasureEvidence> {
+    this.#partitions.only('erasures.evidence: a chain')
+
+    return await this.#partitions.first.erasures.evidence(report, options)
+  }
+
+  async #each<T> (options: CallOptions | undefined, work: (partition: Partition) => Promise<T>): Promise<T[]> {
+    return await this.#partitions.eachCurrent(signalOf(options), work)
+  }
+}
+
+function joined (reports: readonly ErasureReport[]): ErasureReport {
+  const missing = reports.flatMap(({ missing }) => missing)
+
+  return {
+    statements: reports.flatMap(({ statements }) => statements),
+    missing: [...new Map(missing.map(node => [node.peerId, node])).values()],
+    removed: [...new Set(reports.flatMap(({ removed }) => removed))]
+  }
+}

@@ -1,0 +1,56 @@
+/** The calls that start, hold and tend compactions. */
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { NONCE_BYTES } from '../../../chain/index.js'
+import { COMPACTION } from '../protocol/calls.js'
+import type { Partition } from '../../../client/partition.js'
+import type { Partitions } from '../../../client/partitions/partitions.js'
+import type { CompactionResult } from '../protocol/compaction.pb.js'
+
+/** Does the work of `Stream.compact`. */
+export async function compact (partitions: Partitions, signal: AbortSignal | undefined): Promise<CompactionResult> {
+  await partitions.eachCurrent(signal, async (stream, signal) => {
+    if (partitions.count > 1 && (await stream.provenDescriptor(signal)).settings.compact == null) {
+      throw new InvalidArgumentError(`${stream.name} doesn't have the setting compact, so nothing was compacted`)
+    }
+  })
+  const results = await partitions.each(async partition => await compactOne(partition, signal))
+
+  return results.reduce((sum, { bytesBefore, bytesAfter, records }) => ({
+    bytesBefore: sum.bytesBefore + bytesBefore,
+    bytesAfter: sum.bytesAfter + bytesAfter,
+    horizon: sum.horizon,
+    records: sum.records + records
+  }))
+}
+
+async function compactOne (partition: Partition, signal: AbortSignal | undefined): Promise<CompactionResult> {
+  const { connector, options: { clock } } = partition.context
+  const request = { stream: partition.id, nonce: clock.randomHex(NONCE_BYTES) }
+  while (true) {
+    const result = await partition.callMaster(
+      signal,
+      async (master, signal) => connector.dialer(COMPACTION).compactStream(master, request, signal)
+    )
+    if (result != null) {
+      return result
+    }
+  }
+}
+
+/** Keeps the master from compacting the partition for three minutes, or ends that. */
+export async function holdCompaction (partition: Partition, release: boolean, signal: AbortSignal): Promise<void> {
+  const calls = partition.context.connector.dialer(COMPACTION)
+  await partition.callMaster(
+    signal,
+    async (master, signal) => calls.holdCompaction(master, { stream: partition.id, release }, signal)
+  )
+}
+
+/** Makes the master of a companion trim it. Only nodes may. */
+export async function askToTend (companion: Partition, beforePlan: boolean, signal: AbortSignal): Promise<void> {
+  const calls = companion.context.connector.dialer(COMPACTION)
+  await companion.callMaster(
+    signal,
+    async (master, signal) => calls.tendCompanion(master, { stream: companion.id, beforePlan }, signal)
+  )
+}

@@ -1,28 +1,18 @@
 const { peerDependencies } = require('./package.json')
 
-/**
- * The layers of `src/`. A folder may import only those in the lines after its own. `src/api/connect.ts`, a client over
- * libp2p, joins `client` and `transport`; `src/api/index.ts`, the public surface, is above everything but the command line.
- */
+/** The layers of the core. A folder may import only those in the lines after its own, so none imports a feature. */
 const folders = [
-  ['cli'],
-  ['node', 'offline'],
-  ['backup'],
-  ['console'],
-  ['kafka'],
-  ['cluster', 'bootstrap', 'tlog'],
+  ['node'],
+  ['cluster', 'bootstrap'],
   ['client', 'actors', 'directory', 'observe'],
   ['transport'],
-  ['placement', 'archive'],
+  ['placement'],
   ['protocols', 'storage'],
   ['access'],
-  ['replication', 'groups', 'compaction', 'transactions'],
+  ['replication'],
   ['chain'],
   ['base']
 ]
-
-/** Modules outside of the folders that some of them use: the console's page is an ordinary client in a browser. */
-const SURFACES = { cli: '|^src/(connect|find-cluster)\\.ts$', console: '|^src/client-over-libp2p\\.ts$' }
 
 const layers = folders.flatMap((tier, index) => tier.map(folder => {
   const below = folders.slice(index + 1).flat()
@@ -32,12 +22,36 @@ const layers = folders.flatMap((tier, index) => tier.map(folder => {
     comment: `${folder} may import ${below.join(', ') || 'no other folder'}`,
     severity: 'error',
     from: { path: `^src/${folder}/` },
-    to: { path: '^src/', pathNot: `^src/(${[folder, ...below].join('|')})/${SURFACES[folder] ?? ''}` }
+    to: { path: '^src/', pathNot: `^src/(${[folder, ...below].join('|')})/` }
   }
 }))
 
+const BELOW_KAFKA = ['archive', 'backup', 'publish', 'tables', 'pipelines', 'groups', 'transactions']
+/** The folders of `src/features/`, with the other features that each may import besides the core. */
+const FEATURES = {
+  archive: [],
+  backup: ['archive', 'pipelines', 'tables'],
+  publish: ['archive'],
+  tables: [],
+  pipelines: [],
+  groups: ['pipelines'],
+  transactions: ['groups'],
+  kafka: BELOW_KAFKA,
+  console: [...BELOW_KAFKA, 'kafka']
+}
+/** Commands are programs on top of `api/`. So is the console's page, which is an ordinary client in a browser. */
+const PROGRAMS = '^src/features/([^/]+/commands|console/page)/'
+
+const features = Object.entries(FEATURES).map(([name, others]) => ({
+  name: `feature-${name}`,
+  comment: `${name} may import the core${others.map(other => `, ${other}`).join('')}, and no command`,
+  severity: 'error',
+  from: { path: `^src/features/${name}/`, pathNot: PROGRAMS },
+  to: { path: '^src/(features|api|cli)/', pathNot: `^src/features/(${[name, ...others].join('|')})/(?!commands/)` }
+}))
+
 /** The folders of `src/actors/`: each may import those after it. */
-const actorLayers = ['maintenance', 'lifecycle', 'sealed', 'shard', 'groups', 'runtime'].map((folder, index, all) => ({
+const actorLayers = ['maintenance', 'lifecycle', 'sealed', 'shard', 'runtime'].map((folder, index, all) => ({
   name: `actors-${folder}`,
   comment: `actors/${folder} may import ${all.slice(index + 1).join(', ') || 'no other folder of actors/'}`,
   severity: 'error',
@@ -48,6 +62,35 @@ const actorLayers = ['maintenance', 'lifecycle', 'sealed', 'shard', 'groups', 'r
 module.exports = {
   forbidden: [
     ...layers,
+    ...features,
+    {
+      name: 'feature-listed',
+      comment: 'a new feature needs a line in FEATURES, which says what it may import',
+      severity: 'error',
+      from: { path: '^src/features/', pathNot: `^src/features/(${Object.keys(FEATURES).join('|')})/` },
+      to: { path: '^src/' }
+    },
+    {
+      name: 'rules-pure',
+      comment: "a feature's rules use nothing but base, chain and other rules",
+      severity: 'error',
+      from: { path: '^src/features/[^/]+/rules/' },
+      to: { path: '^src/', pathNot: '^src/(base|chain|features/[^/]+/rules)/' }
+    },
+    {
+      name: 'feature-client-alone',
+      comment: "a feature's client does not import the code of a node",
+      severity: 'error',
+      from: { path: '^src/features/[^/]+/client/' },
+      to: { path: '^src/(node|cluster|actors|features/[^/]+/node)/' }
+    },
+    {
+      name: 'api-not-cli',
+      comment: 'the library does not import the command line',
+      severity: 'error',
+      from: { path: '^src/api/' },
+      to: { path: '^src/(cli|features/[^/]+/commands)/' }
+    },
     {
       name: 'client-alone',
       comment: 'a program that only calls a cluster does not load the code of a node',
@@ -79,11 +122,11 @@ module.exports = {
       name: 'connect-alone',
       comment: 'a client over libp2p does not load the code of a node',
       severity: 'error',
-      from: { path: '^src/((connect|find-cluster)\\.ts$|transport/(client-host|host|keys)\\.ts$)' },
+      from: { path: '^src/(api/(connect|find-cluster)\\.ts$|transport/(client-host|host|keys)\\.ts$)' },
       to: {
         path: '^src/',
         pathNot:
-          '^src/(client|transport|protocols|chain|base)/|^src/(storage/disk/(fresh-file|private-mode)|find-cluster)\\.ts$',
+          '^src/(client|transport|protocols|chain|base)/|^src/(storage/disk/(fresh-file|private-mode)|api/(find-cluster|client))\\.ts$',
         dependencyTypesNot: ['type-only']
       }
     },
@@ -92,7 +135,7 @@ module.exports = {
       comment: 'src/api/index.ts is for users: modules import each other directly',
       severity: 'error',
       from: { path: '^src/' },
-      to: { path: '^src/index\\.ts$' }
+      to: { path: '^src/api/index\\.ts$' }
     },
     {
       name: 'src-alone',
@@ -105,14 +148,14 @@ module.exports = {
       name: 'ports-not-libp2p',
       comment: 'actors and the client use ports, not the network itself',
       severity: 'error',
-      from: { path: '^src/(actors|client|placement)/' },
+      from: { path: '^src/(actors|client|placement|features/[^/]+/client)/' },
       to: { path: '(^|/)node_modules/(libp2p|@libp2p)/|^(libp2p$|libp2p/|@libp2p/)' }
     },
     {
       name: 'pure',
-      comment: 'replication, groups and chain run everywhere: a browser build replaces sha256.ts and native.ts',
+      comment: 'replication, chain and the rules of features run everywhere: a browser build replaces sha256.ts and native.ts',
       severity: 'error',
-      from: { path: '^src/(replication|groups|chain)/', pathNot: '^src/chain/(sha256|native)\\.ts$' },
+      from: { path: '^src/(replication|chain|features/[^/]+/rules)/', pathNot: '^src/chain/(sha256|native)\\.ts$' },
       to: { dependencyTypes: ['core'] }
     },
     {

@@ -16,7 +16,7 @@ const SUITES = {
   '--checkout': ['checkout']
 }
 /** These folders take longest. They begin first, so that nothing is left alone at the end. */
-const LONGEST = [...SUITES['--faults'], 'docs', 'kafka', 'cluster', 'cli', 'actors', 'client', 'storage']
+const LONGEST = [...SUITES['--faults'], 'docs', 'features', 'cluster', 'cli', 'actors', 'client', 'storage']
 /** tests with real nodes wait more than they work */
 const PROCESSES = availableParallelism() + 2
 

@@ -2,5 +2,5 @@ import { testScripts } from '../../play-scripts.js'
 import { GroupScript } from './group-script.js'
 
 describe('scripts of a group', () => {
-  testScripts('groups', () => new GroupScript())
+  testScripts('features/groups', () => new GroupScript())
 })

@@ -126,7 +126,7 @@ module.exports = {
       to: {
         path: '^src/',
         pathNot:
-          '^src/(client|transport|protocols|chain|base)/|^src/(storage/disk/(fresh-file|private-mode)|api/(find-cluster|client))\\.ts$',
+          '^src/(client|transport|protocols|chain|base)/|^src/(storage/disk/(fresh-file|private-mode)|api/(find-cluster|surface))\\.ts$',
         dependencyTypesNot: ['type-only']
       }
     },

@@ -69,7 +69,9 @@ export default defineConfig({
     // time and chance come from the clock, so that a run can be simulated
     {
       files: [
-        'src/{actors,client,cluster,directory,kafka,placement,protocols,storage}/**/*.ts',
+        'src/{actors,client,cluster,directory,placement,protocols,storage}/**/*.ts',
+        'src/features/kafka/{,groups/,messages/,transactions/}*.ts',
+        'src/features/{groups,pipelines,tables,transactions}/{client,node,protocol}/**/*.ts',
         'src/node/services/**/*.ts',
         'src/node/node-core.ts'
       ],
@@ -124,7 +126,7 @@ export default defineConfig({
     // where they are
     { files: ['src/base/abort.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', anySignal] } },
     // the command line prints its output
-    { files: ['src/cli/**/*.ts'], rules: { 'no-console': 'off' } },
+    { files: ['src/cli/**/*.ts', 'src/features/*/commands/*.ts'], rules: { 'no-console': 'off' } },
     { files: ['test/**/*.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', skippedTest] } }
   ]
 })

@@ -45,7 +45,6 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/features/groups/client/dead-letters.js',
   'dist/src/features/groups/client/member.js',
   'dist/src/features/transactions/client/transactions.js',
-  'dist/src/features/pipelines/client/erasure-forwarder.js',
   'dist/src/features/pipelines/client/pipeline.js',
   'dist/src/client/read/key-read.js',
   'dist/src/features/tables/client/table.js',

@@ -3,12 +3,13 @@ import { CALL_OPTIONS } from '../client/options.js'
 import { partsOf } from '../client/partitions/partitions.js'
 import { Group } from '../features/groups/client/group.js'
 import { findCopies } from '../features/pipelines/client/find-copies.js'
-import { listPipelines, pipe, PipelineHandle } from '../features/pipelines/client/partitioned-pipeline.js'
+import { listPipelines, PipelineHandle } from '../features/pipelines/client/pipeline-handle.js'
+import { Pipeline } from '../features/pipelines/client/pipeline.js'
 import { compact } from '../features/tables/client/compaction.js'
 import { Table } from '../features/tables/client/table.js'
 import type { CallOptions } from '../client/options.js'
 import type { GroupOptions } from '../features/groups/client/group-options.js'
-import type { PipeOptions } from '../features/pipelines/client/partitioned-pipeline.js'
+import type { PipeOptions } from '../features/pipelines/client/pipeline.js'
 import type { StreamCopies } from '../features/pipelines/protocol/copies.pb.js'
 import type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
 
@@ -62,7 +63,7 @@ export class Stream extends CoreStream {
    * @throws {InvalidArgumentError} {@link NotAllowedError} {@link StreamLockedError} if the target has ended
    */
   async pipe (target: Stream, options: PipeOptions): Promise<void> {
-    await pipe(this.parts, partsOf(target, 'pipe: target'), options)
+    await new Pipeline(this.parts, partsOf(target, 'pipe: target'), options).run()
   }
 
   /** Returns a handle to inspect, verify and delete a pipeline that writes to this stream. */

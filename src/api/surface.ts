@@ -117,7 +117,7 @@ export { Stream } from './stream.js'
 export { StreamWriter as Writer } from '../client/partitions/partitioned-writer.js'
 export { StreamErasures } from '../client/partitions/stream-erasures.js'
 export { Group } from '../features/groups/client/group.js'
-export { PipelineHandle } from '../features/pipelines/client/partitioned-pipeline.js'
+export { PipelineHandle } from '../features/pipelines/client/pipeline-handle.js'
 export type { StreamAppendOptions, StreamInfo } from '../client/core-stream.js'
 export type { PartitionInfo } from '../client/partition.js'
 export type { Read } from '../client/partitions/partitioned-reader.js'
@@ -126,9 +126,5 @@ export type { StreamHandle } from '../client/partitions/partitions.js'
 export type { ExactPosition } from '../client/partitions/position.js'
 export type { StreamErasure } from '../client/partitions/stream-erasures.js'
 export type { GroupInfo } from '../features/groups/client/group.js'
-export type {
-  PairReport,
-  PipelineInfo,
-  PipeOptions,
-  VerifyPipelineOptions
-} from '../features/pipelines/client/partitioned-pipeline.js'
+export type { PipelineInfo, VerifyPipelineOptions } from '../features/pipelines/client/pipeline-handle.js'
+export type { PipeOptions } from '../features/pipelines/client/pipeline.js'

@@ -655,12 +655,9 @@ export class Partition {
 
   /** Returns the last sequence of this client's producer with this name; 0 if the master knows none. */
   async lastSequenceOf (producerName: string, signal: AbortSignal): Promise<Sequence> {
-    const context = this.#context
-    const { backoff, clock } = context.options
-    const producer = producerIdOf(context.connector.peerId, producerName)
-    const limits = { deadlineMs: DEADLINE_MS, answerTimeoutMs: ANSWER_TIMEOUT_MS, backoff, clock }
+    const producer = producerIdOf(this.#context.connector.peerId, producerName)
 
-    return await lastSequenceOf({ context, producerName, producer, ...limits }, signal)
+    return await lastSequenceOf(this, { producerName, producer, deadlineMs: DEADLINE_MS }, signal)
   }
 
   /**

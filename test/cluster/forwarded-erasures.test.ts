@@ -54,7 +54,7 @@ describe('an erasure in the source of a pipeline', function () {
     return new ErasureForwarder(
       {
         source: source.parts.first,
-        target: to.parts.first,
+        targets: [to.parts.first],
         name: 'copy',
         unwritten: () => unwritten,
         clock: systemClock

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { randomUUID } from 'node:crypto'
 import {
   BlockNotFoundError,
   InvalidArgumentError,
@@ -452,8 +453,7 @@ describe('a stream with partitions', () => {
 
       expect(await placed(target)).to.have.members(await placed(source))
       expect(await target.pipelines()).to.deep.equal(['copy'])
-      expect((await target.pipeline('copy').info()).pairs.map(pair => [pair.sourcePartition, pair.targetPartition]))
-        .to.deep.equal([[0, 0], [1, 1], [2, 2]])
+      expect((await target.pipeline('copy').info()).partitions.map(({ partition }) => partition)).to.deep.equal([0, 1, 2])
     })
 
     it('routes the results by key, once each and in order, while its source grows', async () => {
@@ -481,18 +481,62 @@ describe('a stream with partitions', () => {
     it('is found in all partitions by a handle from before the target grew', async () => {
       const [source, target] = [await create(1), await create(1)]
       await grow(target, 2)
+      await write(source, 0, 20)
       await source.lock()
       const [reads, writes] = [await admin.openStream(source.name), await admin.openStream(target.name)]
       await reads.pipe(writes, { name: 'copy' })
 
-      expect((await target.pipeline('copy').info()).pairs.map(pair => pair.targetPartition)).to.deep.equal([0, 1])
+      expect(await target.pipeline('copy').verify()).to.include({ blocks: 20, leftOut: 0 })
       expect((await failureOf(reads.pipe(writes, { name: 'copy@1' }))).message).to.contain('copy@1 is reserved')
     })
 
-    it('rejects more than 256 pairs', async () => {
-      const [source, target] = [await create(17, { replication: 1 }), await create(16, { replication: 1 })]
+    it('continues a copy of 16 partitions when its source grows', async () => {
+      const [source, target] = [await create(16, { replication: 1 }), await create(16, { replication: 1 })]
+      await write(source, 0, 200)
+      const piping = source.pipe(target, { name: 'wide' })
+      await eventually('the first records are copied', async () => (await collect(target.stream())).length === 200)
+      await grow(source, 17)
+      await write(source, 200, 400)
+      await source.lock()
+      await piping
 
-      expect((await failureOf(source.pipe(target, { name: 'wide' }))).message).to.contain('272 pipelines')
+      expect(byKey(await collect(target.stream()))).to.deep.equal(byKey(records(0, 400)))
+    })
+
+    it('maps each block once, also if it gets a random key, and is stopped in between', async () => {
+      const [source, target] = [await create(4), await create(4)]
+      const mapped: string[] = []
+      const stopping = new AbortController()
+      const map = (block: StreamBlock): { key: string, value: string } => {
+        mapped.push(block.text())
+        return { key: randomUUID(), value: block.text() }
+      }
+      await write(source, 0, 50)
+      const piping = source.pipe(target, { name: 'fresh', map, signal: stopping.signal })
+      await eventually('the first half is written', async () => (await collect(target.stream())).length >= 50)
+      stopping.abort()
+      await piping
+      await write(source, 50, 100)
+      await source.lock()
+      await source.pipe(target, { name: 'fresh', map })
+      const values = (await collect(source.stream())).map(block => block.text())
+
+      expect(mapped).to.have.members(values)
+      expect((await collect(target.stream())).map(block => block.text())).to.have.members(values)
+    })
+
+    it('erases the copies of a block in whichever partition they are', async () => {
+      const [source, target] = [await create(1), await create(3)]
+      await write(source, 0, 30)
+      await source.lock()
+      await source.pipe(target, { name: 'copy' })
+      await source.erase([0, 1, 2, 3, 4, 5, 6, 7, 8, 9], { delayMs: 0 })
+      await source.erasures.gone()
+      await source.pipe(target, { name: 'copy' })
+      await target.erasures.gone()
+
+      expect((await source.copies()).pipelines.map(({ target }) => target)).to.have.members(target.partitions.map(({ id }) => id))
+      expect(byKey(await collect(target.stream()))).to.deep.equal(byKey(records(10, 30)))
     })
   })
 

@@ -246,7 +246,7 @@ describe('a pipeline', () => {
     const checkpoints = await client.openStream(pipelineStreamName('busy', 'errors'))
     await eventually("it has scanned the other writers' blocks", async () => {
       const { data } = await checkpoints.fetch((await checkpoints.tail()).token!)
-      return decodePipelineCheckpoint(data).targetEnd >= end
+      return decodePipelineCheckpoint(data).targets[0]!.end >= end
     })
     await target.trim({ before: 'end' })
     await write(source, 2, 4)

@@ -1,38 +1,175 @@
+/** Writes blocks whose sequences the caller gives, so that any process can continue its work, or do it too. */
 import { unlessAborted } from '../../base/abort.js'
-import { ProducerForgottenError, SequenceGapError } from '../../base/errors.js'
+import { ProducerForgottenError, SequenceGapError, TooLargeError } from '../../base/errors.js'
 import { FrameBuilder } from '../../chain/index.js'
 import { AppendQueue } from './append-queue.js'
-import type { Sequence } from '../../chain/index.js'
-import type { AppendContext, AppendQueueOptions } from './append-queue.js'
+import { blockBytesMax } from './frame-size.js'
+import { ANSWER_TIMEOUT_MS } from './write-options.js'
+import type { Frame, Height, Sequence } from '../../chain/index.js'
+import type { ResolvedClientOptions } from '../options.js'
+import type { AckedFrame } from './acked-frame.js'
+import type { AppendContext } from './append-queue.js'
 
+const DEADLINE_MS = 60_000
 const ACK_TIMEOUT_MS = 10_000
+const FRAME_BYTES = 256 * 1024
 /** a predecessor that never matches: the request only returns the producer's state */
 const NEVER = Number.MAX_SAFE_INTEGER - 1
 /** an encoded record with an empty key and value, which every stream accepts */
 const NOTHING = Uint8Array.of(0, 1, 0)
 
-export interface ProducerOptions extends AppendQueueOptions {
-  readonly context: AppendContext
+/** A `Partition`. */
+export interface WrittenPartition {
+  readonly context: AppendContext & { readonly options: Pick<ResolvedClientOptions, 'clock' | 'backoff'> }
+  readonly frameBytesMax: number
+}
+
+export interface Producer {
   /** as in `AppendRequest`, with its id */
   readonly producerName: string
   readonly producer: Uint8Array
+  /** the writer fails after this time without an acknowledgement, in ms @default 60_000 */
+  readonly deadlineMs?: number
+}
+
+/** Sequences ascend, and may have gaps. A failure is final. */
+export class SequenceWriter {
+  readonly #target: WrittenPartition
+  readonly #producer: Uint8Array
+  readonly #queue: AppendQueue
+  /** the first sequence of each frame that isn't acknowledged, including the open one */
+  readonly #unacked: Sequence[] = []
+  #builder: FrameBuilder | undefined
+  #frameLength = 0
+  #last: Sequence
+  /** the last sequence that the master knows, once the frames in flight are written */
+  #follows: Sequence
+  #acked: { readonly last: Sequence, readonly end: Height } | undefined
+  #settled = Promise.withResolvers<void>()
+
+  /** Returns a writer that continues after the producer's last block. */
+  static async open (target: WrittenPartition, producer: Producer, signal?: AbortSignal): Promise<SequenceWriter> {
+    return new SequenceWriter(target, producer, { follows: await lastSequenceOf(target, producer, signal) })
+  }
+
+  /**
+   * @param follows - the producer's last sequence as the master knows it; 0 if it knows none
+   * @param last - the last sequence that the target has @default `follows`
+   * @param onFailure - called with the error that ended the writer
+   */
+  constructor (
+    target: WrittenPartition,
+    producer: Producer,
+    { follows, last = follows }: { readonly follows: Sequence, readonly last?: Sequence },
+    onFailure?: (err: Error) => void
+  ) {
+    this.#target = target
+    this.#producer = producer.producer
+    this.#last = last
+    this.#follows = follows
+    this.#queue = queueOf(target, producer, () => {
+      this.#settled.resolve()
+      this.#settled = Promise.withResolvers()
+      if (this.#queue.failure != null) {
+        onFailure?.(this.#queue.failure)
+      }
+    })
+  }
+
+  /** the last sequence that the target has, once everything is acknowledged */
+  get last (): Sequence {
+    return this.#last
+  }
+
+  /** the first sequence that was given to `write` and isn't acknowledged, if any */
+  get firstUnacked (): Sequence | undefined {
+    return this.#unacked[0]
+  }
+
+  /** the last sequence that was acknowledged to this writer, and the height after its block */
+  get acked (): { readonly last: Sequence, readonly end: Height } | undefined {
+    return this.#acked
+  }
+
+  /** bytes in flight */
+  get bytes (): number {
+    return this.#queue.bytes
+  }
+
+  /** Writes a copy of the data, unless the target already has that sequence. @throws {TooLargeError} */
+  write (data: Uint8Array, sequence: Sequence, salt?: Uint8Array): void {
+    if (sequence <= this.#last) {
+      return
+    }
+    if (this.#builder?.add(data, sequence, salt) !== true) {
+      this.flush()
+      const { frameBytesMax: bytesMax, context: { options: { clock } } } = this.#target
+      const bytesExpected = this.#frameLength + (this.#frameLength >> 4)
+      const builder = new FrameBuilder({ producer: this.#producer, sequences: true, bytesMax, bytesExpected, clock })
+      if (!builder.add(data, sequence, salt)) {
+        throw new TooLargeError('A block', data.length, blockBytesMax(bytesMax))
+      }
+      this.#builder = builder
+      this.#unacked.push(sequence)
+    }
+    this.#last = sequence
+    if (this.#builder.length >= FRAME_BYTES) {
+      this.flush()
+    }
+  }
+
+  /** Sends the open frame. */
+  flush (): void {
+    if (this.#builder == null) {
+      return
+    }
+    const [frame, follows, last] = [this.#builder.finish(), this.#follows, this.#last]
+    this.#builder = undefined
+    this.#frameLength = frame.length
+    this.#follows = last
+    push(this.#queue, frame, follows).then(parts => {
+      const { height, count } = parts.at(-1)!
+      this.#unacked.shift()
+      this.#acked = { last, end: height + count }
+      this.#settled.resolve()
+      this.#settled = Promise.withResolvers()
+    }, (err: Error) => {
+      this.#queue.fail(err)
+    })
+  }
+
+  /**
+   * Resolves when at most this many bytes are in flight; without a limit, when everything is sent and acknowledged.
+   *
+   * @throws the error that ended the writer
+   */
+  async drained (bytes = 0, signal?: AbortSignal): Promise<void> {
+    if (bytes === 0) {
+      this.flush()
+    }
+    while (this.#queue.failure == null && (bytes === 0 ? this.#unacked.length > 0 : this.#queue.bytes > bytes)) {
+      await unlessAborted(this.#settled.promise, signal)
+    }
+    if (this.#queue.failure != null) {
+      throw this.#queue.failure
+    }
+  }
+
+  close (): void {
+    this.#queue.close()
+  }
 }
 
 /** Returns the producer's last committed sequence; 0 if it has none. */
 export async function lastSequenceOf (
-  options: ProducerOptions,
+  target: WrittenPartition,
+  producer: Producer,
   signal?: AbortSignal
 ): Promise<Sequence> {
-  const { context, producerName, producer, clock } = options
-  const queue = new AppendQueue(context, producerName, options, () => {})
-  const builder = new FrameBuilder({ producer, sequences: true, clock })
+  const builder = new FrameBuilder({ producer: producer.producer, sequences: true, clock: target.context.options.clock })
   builder.add(NOTHING, NEVER)
   try {
-    const frame = builder.finish()
-    await unlessAborted(
-      queue.push({ frame, follows: NEVER - 1, ack: 'quorum', ackTimeoutMs: ACK_TIMEOUT_MS }).acked,
-      signal
-    )
+    await appendFrame(target, producer, builder.finish(), NEVER - 1, signal)
     return NEVER
   } catch (err) {
     if (err instanceof SequenceGapError) {
@@ -42,7 +179,35 @@ export async function lastSequenceOf (
       return 0
     }
     throw err
+  }
+}
+
+/** Appends a single frame, and returns its first height. */
+export async function appendFrame (
+  target: WrittenPartition,
+  producer: Omit<Producer, 'producer'>,
+  frame: Frame,
+  follows: Sequence,
+  signal?: AbortSignal
+): Promise<Height> {
+  const queue = queueOf(target, producer, () => {})
+  try {
+    return (await unlessAborted(push(queue, frame, follows), signal))[0]!.height
   } finally {
     queue.close()
   }
+}
+
+function queueOf (
+  { context }: WrittenPartition,
+  { producerName, deadlineMs = DEADLINE_MS }: Omit<Producer, 'producer'>,
+  onSettled: () => void
+): AppendQueue {
+  const { clock, backoff } = context.options
+
+  return new AppendQueue(context, producerName, { deadlineMs, answerTimeoutMs: ANSWER_TIMEOUT_MS, clock, backoff }, onSettled)
+}
+
+async function push (queue: AppendQueue, frame: Frame, follows: Sequence): Promise<readonly AckedFrame[]> {
+  return await queue.push({ frame, follows, ack: 'quorum', ackTimeoutMs: ACK_TIMEOUT_MS }).acked
 }

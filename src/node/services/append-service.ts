@@ -171,7 +171,9 @@ export class NodeAppendService implements AppendService {
   /** Returns the stream that grants the right to write as a pipeline: append permission for it is required. */
   #pipelineStream (target: StreamId, pipeline: string): StreamId {
     const { catalog } = this.#options
-    const stream = catalog.byName(pipelineStreamName(catalog.nameOf(target) ?? '', pipeline))?.stream
+    // a pipeline into a whole stream has one own stream for all partitions
+    const stream = [target, catalog.byStream(target)?.genesis.partitionOf]
+      .flatMap(id => id == null ? [] : catalog.byName(pipelineStreamName(catalog.nameOf(id) ?? '', pipeline))?.stream ?? [])[0]
     if (stream == null) {
       throw new BusyError(`Pipeline ${pipeline} to ${target} is not known here yet`)
     }

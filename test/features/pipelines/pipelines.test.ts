@@ -248,7 +248,7 @@ describe('a pipeline that is stopped, or can not write', () => {
     await eventually('it has seen more', async () => {
       await appendNumbers(source, 1, 2)
       const { token } = await own.tail()
-      return decodePipelineCheckpoint((await own.fetch(token!)).data).targetEnd >= end
+      return decodePipelineCheckpoint((await own.fetch(token!)).data).targets[0]!.end >= end
     })
     ending.abort()
     await piping
@@ -280,8 +280,8 @@ describe('a pipeline that is stopped, or can not write', () => {
         run: '11'.repeat(16),
         source: someId(1),
         target: someId(2),
-        resumedAt: async () => 0,
-        start: async () => ({ begun: 0, targetEnd: 0 })
+        isOvertaken: async () => false,
+        start: async () => ({ begun: 0, targets: [] })
       },
       true,
       never
@@ -292,11 +292,11 @@ describe('a pipeline that is stopped, or can not write', () => {
       ending.abort(new Error('stopped'))
       return await append(request)
     }
-    expect(await rejection(hold.write({ upTo: 1, last: 1, targetEnd: 1 }, { signal: ending.signal }))).to.have.property(
+    expect(await rejection(hold.write({ upTo: 1, targets: [{ last: 1, end: 1 }] }, { signal: ending.signal }))).to.have.property(
       'message',
       'stopped'
     )
-    await hold.write({ upTo: 2, last: 2, targetEnd: 2 }, { released: true, signal: never })
+    await hold.write({ upTo: 2, targets: [{ last: 2, end: 2 }] }, { released: true, signal: never })
 
     const { token } = await log.tail()
     expect(decodePipelineCheckpoint((await log.fetch(token!)).data)).to.include({ upTo: 2, released: true })
@@ -305,7 +305,7 @@ describe('a pipeline that is stopped, or can not write', () => {
   for (const [what, claim] of Object.entries({
     'that blocks were left out': { upTo: 10 },
     'that it began later': { upTo: 10, begun: 10 },
-    'that blocks were written': { upTo: 10, last: 10, targetEnd: 1_000 }
+    'that blocks were written': { upTo: 10, targets: [{ last: 10, end: 1_000 }] }
   })) {
     for (const [of, isForged] of [['of another peer', false], ['in its own name, of another peer', true]] as const) {
       it(`does not trust a checkpoint ${of} ${what}`, async () => {
@@ -319,8 +319,7 @@ describe('a pipeline that is stopped, or can not write', () => {
           source: source.id,
           target: target.id,
           begun: 0,
-          last: 0,
-          targetEnd: 0,
+          targets: [],
           runs: 1,
           released: true,
           doubted: false,

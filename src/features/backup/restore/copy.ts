@@ -20,8 +20,10 @@ import { backedUpCatalog } from '../backup-source.js'
 import { currentCatalog, isGone } from '../catalog-replay.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { generationIn, survivorsOf } from '../backed-up-survivors.js'
-import { CopyWriter } from '../../pipelines/client/copy-writer.js'
-import { PairHandle } from '../../pipelines/client/pipeline-handle.js'
+import { PipelineHandle } from '../../pipelines/client/pipeline-handle.js'
+import { openPipelineStream, producerOf, recordOrigin } from '../../pipelines/client/own-stream.js'
+import { SequenceWriter } from '../../../client/write/sequence-writer.js'
+import { Partitions } from '../../../client/partitions/partitions.js'
 import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
@@ -29,8 +31,10 @@ import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { BackedUpStream, Manifest } from '../manifest.js'
 import type { Found, Runs } from './runs.js'
 import type { RestoreReport, Restoring } from './types.js'
+import type { CoreStream } from '../../../client/core-stream.js'
 
 const STREAMS_AT_ONCE = 4
+const IN_FLIGHT_BYTES = 8 * 1024 * 1024
 
 /**
  * Copies the chosen streams. An interrupted copy of the same run continues where it stopped.
@@ -64,21 +68,24 @@ export async function copyStreams (
     ? await currentCatalog(client, cluster, signal)
     : await backedUpCatalog(runs.folder, signal)
 
-  const created = await inParallel(wholes, STREAMS_AT_ONCE, async partitions => {
-    const streams = await targetsOf(
-      client,
-      partitions,
-      { prefix, exists: targets.has(partitions[0]!.backedUp.id) },
-      signal
-    )
-    return partitions.map((found, index) => ({ ...found, target: streams[index]! }))
-  })
-  const copies = created.flat()
   let done = 0
-  await inParallel(copies, STREAMS_AT_ONCE, async ({ target, ...found }) => {
-    await copyBlocks(restoring, found, target, erasedOf(found.backedUp, state))
-    onDone(++done, copies.length)
-  })
+  const copies = (await inParallel(wholes, STREAMS_AT_ONCE, async partitions => {
+    // the copy grows where the original did, so that readers find the records of each key in their order
+    const counts = [...new Set(partitions.map(({ backedUp }) => firstCountOf(backedUp)))]
+    const whole = await targetOf(client, partitions[0]!, { prefix, partitions: counts[0]!, exists: targets.has(partitions[0]!.backedUp.id) }, signal)
+    for (const count of counts.filter(count => count >= whole.parts.count)) {
+      // also with the same count, because an interrupted restore may have left partitions unsealed
+      await (counts.length > 1 && count > counts[0]! ? grow(whole, count, partitions, signal) : undefined)
+      await inParallel(whole.parts.all, STREAMS_AT_ONCE, async target => {
+        const found = partitions[target.settings.partition ?? 0]!
+        await copyBlocks(restoring, found, { target, count }, erasedOf(found.backedUp, state))
+        if (count === counts.at(-1)) {
+          onDone(++done, chosen.length)
+        }
+      })
+    }
+    return partitions.map((found, index) => ({ ...found, target: whole.parts.at(index) }))
+  })).flat()
   // last, so that others write only to complete streams
   for (const { manifest, backedUp, target } of copies) {
     await finish(client, backedUp, { target, copier: copierOf(manifest) }, signal)
@@ -131,52 +138,70 @@ async function partitionsOf (runs: Runs, first: Found): Promise<Found[]> {
   return partitions
 }
 
-/** Returns the copy's partitions. @param exists - an interrupted restore has created it */
-async function targetsOf (
+/** Returns the number of partitions that the stream had when this one was created. */
+function firstCountOf ({ genesis }: BackedUpStream): number {
+  return partitionCountOf(decodeGenesis(fromBase64(genesis)).descriptor.settings)
+}
+
+/** Adds partitions to a copy. Its checkpoints, which would prevent that, are written again by `copyBlocks`. */
+async function grow (whole: CoreStream, count: number, originals: readonly Found[], signal: AbortSignal): Promise<void> {
+  for (const [index, target] of whole.parts.count < count ? whole.parts.all.entries() : []) {
+    await deleteCheckpoint(target, copierOf(originals[index]!.manifest), signal)
+  }
+  await whole.alter({ partitions: count }, { signal })
+}
+
+async function deleteCheckpoint (target: Partition, copier: string, signal: AbortSignal): Promise<void> {
+  await new PipelineHandle(new Partitions(target.context, [target]), copier).delete({ signal }).catch((err: unknown) => {
+    if (!isGone(err)) {
+      throw err
+    }
+  })
+}
+
+/** Returns the copy. @param exists - an interrupted restore has created it */
+async function targetOf (
   client: CoreClient,
-  partitions: readonly Found[],
-  { prefix, exists }: { readonly prefix: string, readonly exists: boolean },
+  { backedUp }: Found,
+  { prefix, partitions, exists }: { readonly prefix: string, readonly partitions: number, readonly exists: boolean },
   signal: AbortSignal
-): Promise<readonly Partition[]> {
-  const { name, settings: { content = 'bytes', erasable = false, retention, compact: _, ...others } } =
-    partitions[0]!.backedUp
+): Promise<CoreStream> {
+  const { name, settings: { content = 'bytes', erasable = false, retention, compact: _, ...others } } = backedUp
   const settings = {
     ...others,
     ...retention == null ? {} : { retention },
     content,
     erasable,
-    partitions: partitions.length,
+    partitions,
     writers: [],
     readers: [],
     admins: []
   }
-  const whole = exists
+
+  return exists
     ? await client.openStream(prefix + name, { signal })
     : await client.createStream(prefix + name, settings, { signal })
-
-  return whole.parts.all
 }
 
+/** Copies the blocks that the original got while it had at most `count` partitions. */
 async function copyBlocks (
   { runs: { folder }, signal, onRead }: Restoring,
   { manifest, backedUp }: Found,
-  target: Partition,
+  { target, count }: { readonly target: Partition, readonly count: number },
   erased: readonly HeightRange[]
 ): Promise<void> {
   const { locked: isComplete } = await target.info({ last: 1, signal })
   if (isComplete) {
     return
   }
-  const writer = await CopyWriter.open(
-    copierOf(manifest),
-    backedUp.id,
-    target,
-    target.context,
-    target.context.streams,
-    signal
-  )
+  // the copies look like those of a pipeline, so that erasures of the original find them
+  const { streams, connector: { signer } } = target.context
+  const name = copierOf(manifest)
+  await recordOrigin(await openPipelineStream({ target, name, streams }, signal), backedUp.id, target.id, signer, signal)
+  const writer = await SequenceWriter.open(target, producerOf(name, backedUp.id), signal)
+  const next = writer.last
   try {
-    if (writer.next === 0 && (await target.tail({ signal })).token != null) {
+    if (next === 0 && (await target.tail({ signal })).token != null) {
       throw new InvalidArgumentError(
         `${target.name} was restored before, and so many clients have written to it since that it isn't known how far. Remove it, or choose another prefix`
       )
@@ -184,29 +209,31 @@ async function copyBlocks (
     const generation = await generationIn(folder, manifest, backedUp)
     for await (const survivors of generation == null ? [] : survivorsOf(folder, generation)) {
       for (const { height, data, bytes } of survivors) {
-        if (height >= writer.next && !isIn(erased, height)) {
-          await writer.write(data, height, signal)
+        if (height >= next && !isIn(erased, height)) {
+          writer.write(data, height + 1)
+          await writer.drained(IN_FLIGHT_BYTES, signal)
           await onRead(bytes.length)
         }
       }
     }
-    const from = Math.max(writer.next, generation?.horizon ?? 0)
+    const from = Math.max(next, generation?.horizon ?? 0)
     const files = await folder.files(backedUp.id)
     for (
-      const segment of (await segmentsOf(folder, backedUp)).filter(({ end, isLost }) => !isLost && end > from)
+      const segment of (await segmentsOf(folder, backedUp)).filter(({ end, isLost, descriptor }) => !isLost && end > from && partitionCountOf(descriptor.settings) <= count)
     ) {
       for await (const frame of framesOfSegment(folder, files, segment, backedUp)) {
-        if (frame.kind === BlockKind.data && frame.end > writer.next) {
+        if (frame.kind === BlockKind.data && frame.end > next) {
           for (const cursor = frame.cursor(); cursor.next();) {
-            if (cursor.height >= writer.next && !cursor.isErased && !isIn(erased, cursor.height)) {
-              await writer.write(cursor.data, cursor.height, signal)
+            if (cursor.height >= next && !cursor.isErased && !isIn(erased, cursor.height)) {
+              writer.write(cursor.data, cursor.height + 1)
             }
           }
+          await writer.drained(IN_FLIGHT_BYTES, signal)
           await onRead(frame.length)
         }
       }
     }
-    await writer.flush(signal)
+    await writer.drained(0, signal)
   } finally {
     writer.close()
   }
@@ -318,11 +345,7 @@ async function finish (
   }
   // if the original is in the same cluster, its erasures apply to the copies, too
   if (!await exists(client, id, signal)) {
-    await new PairHandle(target, copier).delete({ signal }).catch((err: unknown) => {
-      if (!isGone(err)) {
-        throw err
-      }
-    })
+    await deleteCheckpoint(target, copier, signal)
   }
 }
 

@@ -37,12 +37,13 @@ import { AppendQueue } from '../../../client/write/append-queue.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { ANSWER_TIMEOUT_MS, DEADLINE_MS } from '../../../client/write/write-options.js'
 import { blockBytesMax } from '../../../client/write/frame-size.js'
+import { SequenceWriter } from '../../../client/write/sequence-writer.js'
 import type { Height, Sequence } from '../../../chain/index.js'
 import type { DeadLetter } from '../protocol/service.js'
 import type { ResolvedClientOptions } from '../../../client/options.js'
 import type { StreamBlock } from '../../../client/read/block.js'
-import type { PipedStream, StreamsOfCluster } from '../../pipelines/client/streams.js'
 import type { AppendContext } from '../../../client/write/append-queue.js'
+import type { Partition, StreamsOfCluster } from '../../../client/partition.js'
 
 const LOOK_EVERY_MS = 2_000
 /**
@@ -50,11 +51,10 @@ const LOOK_EVERY_MS = 2_000
  * another block succeeds
  */
 const UNCERTAIN_MS = 30_000
-const ACK_TIMEOUT_MS = 10_000
 
 export interface DeadLettersOptions {
   readonly group: string
-  readonly source: PipedStream
+  readonly source: Partition
   /** name of the target stream */
   readonly target: string
   readonly streams: StreamsOfCluster
@@ -66,12 +66,12 @@ export interface DeadLettersOptions {
 
 export class DeadLetters {
   readonly #options: DeadLettersOptions
-  readonly #target: PipedStream
+  readonly #target: Partition
   readonly #name: string
   /** when this client first saw each uncertain dead letter, by height */
   #uncertainSince: ReadonlyMap<Height, number> = new Map()
 
-  private constructor (options: DeadLettersOptions, target: PipedStream, name: string) {
+  private constructor (options: DeadLettersOptions, target: Partition, name: string) {
     this.#options = options
     this.#target = target
     this.#name = name
@@ -113,7 +113,7 @@ export class DeadLetters {
     const { source, list, context: { options: { clock } } } = this.#options
     const erasures = new ErasureForwarder({
       source,
-      target: this.#target,
+      targets: [this.#target],
       name: this.#name,
       // the group keeps a dead letter until its copy is written
       unwritten: async signal => runsOf((await list(signal)).map(({ height }) => height).sort((a, b) => a - b)),
@@ -196,30 +196,13 @@ export class DeadLetters {
    * @throws {SequenceTakenError} if the producer has passed the sequence, and has written other data with it, or none
    */
   async #append (producerName: string, sequence: Sequence, data: Uint8Array, signal: AbortSignal): Promise<void> {
-    const { context } = this.#options
-    const { clock, backoff } = context.options
-    const { id: stream } = this.#target
+    const producer = { producerName, producer: pipelineProducerId(producerName), deadlineMs: DEADLINE_MS }
     for (let follows = 0;;) {
-      const queue = new AppendQueue({ ...context, stream }, producerName, {
-        deadlineMs: DEADLINE_MS,
-        answerTimeoutMs: ANSWER_TIMEOUT_MS,
-        backoff,
-        clock
-      }, () => {})
-      const builder = new FrameBuilder({
-        producer: pipelineProducerId(producerName),
-        sequences: true,
-        bytesMax: this.#frameBytesMax,
-        clock
-      })
-      if (!builder.add(data, sequence)) {
-        throw new TooLargeError('A dead letter', data.length, blockBytesMax(this.#frameBytesMax))
-      }
+      // the master compares the data if the producer has passed the sequence
+      const writer = new SequenceWriter(this.#target, producer, { follows, last: 0 })
       try {
-        await unlessAborted(
-          queue.push({ frame: builder.finish(), follows, ack: 'quorum', ackTimeoutMs: ACK_TIMEOUT_MS }).acked,
-          signal
-        )
+        writer.write(data, sequence)
+        await writer.drained(0, signal)
         return
       } catch (err) {
         if (err instanceof SequenceGapError) {
@@ -230,15 +213,9 @@ export class DeadLetters {
           throw err
         }
       } finally {
-        queue.close()
+        writer.close()
       }
     }
-  }
-
-  get #frameBytesMax (): number {
-    const { settings } = this.#target
-
-    return frameBytesMax({ capacity: settings.segmentBytes, settings })
   }
 
   /** Encodes a copy. The result depends only on the dead letter, so that a repeat is recognized. */
@@ -269,7 +246,7 @@ export class DeadLetters {
     const data = toBytes({ key: record?.key, headers, value: record == null ? block?.data : record.value })
 
     // if the headers make it too large, leave them out: the token leads to the original
-    return data.length <= blockBytesMax(this.#frameBytesMax) ? data : toBytes({ headers: added })
+    return data.length <= blockBytesMax(this.#target.frameBytesMax) ? data : toBytes({ headers: added })
   }
 
   /** Reads the original block; undefined if it no longer exists, and is then missing from the copy. */
@@ -291,7 +268,7 @@ export class DeadLetters {
   }
 }
 
-async function openTarget ({ target, source, streams }: DeadLettersOptions, signal: AbortSignal): Promise<PipedStream> {
+async function openTarget ({ target, source, streams }: DeadLettersOptions, signal: AbortSignal): Promise<Partition> {
   const { replication, writers, readers, admins } = source.settings
 
   const opened = await openOrCreate(streams, target, {

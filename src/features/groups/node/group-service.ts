@@ -56,9 +56,9 @@ import type {
   SettleRequest,
   CreditRequest
 } from '../protocol/service.js'
-import type { GroupAcks } from '../../transactions/rules/pb/transaction-state.pb.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
 import type { Events } from '../../../base/events.js'
+import type { GroupAcks } from '../rules/pb/group.pb.js'
 
 const GROUP_SEGMENT_BYTES = 8 * 1024 * 1024
 /** retention of a group's stream, whose snapshots are much closer together */

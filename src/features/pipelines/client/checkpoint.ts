@@ -3,17 +3,16 @@ import { InvalidArgumentError } from '../../../base/errors.js'
 import { PipelineCheckpoint as PbCheckpoint } from './pb/pipeline.pb.js'
 import type { Height, Sequence, Signer, StreamId, VerifySignature } from '../../../chain/index.js'
 import type { ForwardedErasures } from './erasure-forwarder.js'
+import type { TargetPlace } from './pb/pipeline.pb.js'
 
 const DOMAIN = fromText('catenary/pipeline/1')
 
-/** A pipeline's position. */
+/** A pipeline's position in one partition of its source. */
 export interface PipelinePlace {
   /** height in the source below which all blocks are done */
   readonly upTo: Height
-  /** sequence of its last block in the target; 0 if there is none */
-  readonly last: Sequence
-  /** height in the target above which it has no blocks */
-  readonly targetEnd: Height
+  /** by the target's partition */
+  readonly targets: readonly TargetPlace[]
 }
 
 /** A checkpoint: a block of a pipeline's own stream. */

@@ -1,14 +1,54 @@
-/** The default map of a pipeline: copies the content in the form that the target holds. */
+/** What a pipeline makes of a block, and where that goes. By default it copies the content. */
 import { InvalidArgumentError } from '../../../base/errors.js'
+import { partitionOfRecord, partitionOfSequence } from '../../../client/partitions/partitioner.js'
+import { bytesFor } from '../../../client/write/block-data.js'
 import type { Settings } from '../../../chain/index.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { BlockData } from '../../../client/write/block-data.js'
 
 /**
- * Returns the data for one block, or nothing. The result is identified by its source block, so equal blocks should have
- * equal results.
+ * Returns the data for one block, or nothing. It is called once for each block. After a crash, or when a client with
+ * another key takes over, it is called again for some, and must then return the same key.
  */
 export type MapBlock = (block: StreamBlock) => BlockData | null | undefined | Promise<BlockData | null | undefined>
+
+/** The result of a block, and its partition in the target. */
+export interface Routed {
+  readonly data: Uint8Array
+  readonly partition: number
+}
+
+export type RouteBlock = (block: StreamBlock) => Routed | undefined | Promise<Routed | undefined>
+
+/** Returns a function that maps a block once, and routes the result to one of `count` partitions. */
+export function routeInto (source: Described, target: Described, count: number, map: MapBlock | undefined): RouteBlock {
+  const mapBlock = map ?? copyBetween(source, target)
+  const { content } = target.settings
+  const toBytes = bytesFor(content)
+  const route = (mapped: BlockData | null | undefined, block: StreamBlock): Routed | undefined => {
+    if (mapped == null) {
+      return undefined
+    }
+    checkMapped(mapped, block, source, target)
+    const data = toBytes(mapped)
+    // decided by the block's own count, so that a later growth of the source doesn't change where it belongs
+    const partition = count === 1 ? 0 : map == null && block.partitions === count
+      ? block.partition
+      : (content === 'records' ? partitionOfRecord(data, count) : undefined) ?? partitionOfSequence(block.height, block.partition, count)
+
+    return { data, partition }
+  }
+
+  return block => {
+    const mapped = mapBlock(block)
+    return isThenable(mapped) ? Promise.resolve(mapped).then(data => route(data, block)) : route(mapped, block)
+  }
+}
+
+/** Returns true for a promise of any realm or library. */
+function isThenable<T> (value: T | PromiseLike<T>): value is PromiseLike<T> {
+  return typeof (value as { then?: unknown } | null | undefined)?.then === 'function'
+}
 
 type Described = { readonly settings: Pick<Settings, 'name' | 'content'> }
 
@@ -16,7 +56,7 @@ type Described = { readonly settings: Pick<Settings, 'name' | 'content'> }
  * Returns the map of a copy. Records stay as they are, bytes become the value of a record, and of a record its value is
  * written into a stream of bytes. A tombstone has no value, so the copy stops there.
  */
-export function copyBetween ({ settings: source }: Described, { settings: target }: Described): MapBlock {
+function copyBetween ({ settings: source }: Described, { settings: target }: Described): MapBlock {
   if (source.content === target.content || (source.content !== 'records' && target.content !== 'records')) {
     return ({ data }) => data
   }
@@ -37,7 +77,7 @@ export function copyBetween ({ settings: source }: Described, { settings: target
  *
  * @throws {InvalidArgumentError} with the remedy
  */
-export function checkMapped (
+function checkMapped (
   data: BlockData,
   block: StreamBlock,
   { settings: source }: Described,

@@ -3,7 +3,7 @@ import { BlockCursor, hashToId, pipelineProducerId, pipelineProducerName, toHex 
 import { isIn } from '../../../chain/heights.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
-import type { PipedStream } from './streams.js'
+import type { Partition } from '../../../client/partition.js'
 
 /**
  * A dead-letter stream has a series of producers, because the letters come in any order. So many are looked for beyond
@@ -37,7 +37,7 @@ export function producerNameInSeries (first: string, row: number): string {
 /** Returns the blocks in `target` that were made of these blocks. Reads all of the target, if there is a pipeline. */
 export async function derivedFrom (
   { source, ranges, pipelines, withErased = false }: Origin,
-  target: Pick<PipedStream, 'batches'>,
+  target: Pick<Partition, 'batches'>,
   signal?: AbortSignal
 ): Promise<DerivedBlock[]> {
   /** by producer id: the name of its series, and its place in it */

@@ -11,11 +11,12 @@ import { DELAY_MS, dueOf } from '../../../client/admin/erasures.js'
 import { rangesOfErasures } from '../../../client/read/erasure-pages.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
 import { derivedFrom } from './derived.js'
+import { inParallel } from '../../../base/in-parallel.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height, HeightRange } from '../../../chain/index.js'
 import type { Erasure } from '../../../protocols/admin/service.js'
 import type { DerivedBlock } from './derived.js'
-import type { PipedStream } from './streams.js'
+import type { Partition } from '../../../client/partition.js'
 
 /** interval between two lists of the source's erasures, in ms */
 export const LOOK_EVERY_MS = 10_000
@@ -23,6 +24,7 @@ export const LOOK_EVERY_MS = 10_000
 const REFUSED_MS = 10 * 60_000
 /** most blocks in one request: well below the 10,000 per day that the permission `erase` allows */
 const BLOCKS_AT_ONCE = 2_048
+const SEARCHED_AT_ONCE = 4
 
 /** How far the erasures of a source were forwarded. */
 export interface ForwardedErasures {
@@ -32,9 +34,12 @@ export interface ForwardedErasures {
   readonly openErasures: number
 }
 
+type Target = Pick<Partition, 'name' | 'batches' | 'erase' | 'erasures'>
+
 export interface ErasureForwarderOptions {
-  readonly source: Pick<PipedStream, 'id' | 'name' | 'erasures'>
-  readonly target: Pick<PipedStream, 'name' | 'batches' | 'erase' | 'erasures'>
+  readonly source: Pick<Partition, 'id' | 'name' | 'erasures'>
+  /** the partitions of the target */
+  readonly targets: readonly Target[]
   /** name of the pipeline that writes the copies */
   readonly name: string
   /** returns the heights in the source whose copies may still be on their way to the target, ascending */
@@ -68,13 +73,13 @@ export class ErasureForwarder {
 
   /** Like `forward`, but doesn't throw. Warns and returns false after a failure that an operator has to mend. */
   async forwardOrWarn (signal: AbortSignal): Promise<boolean> {
-    const { source, target } = this.#options
+    const { source, targets: [target] } = this.#options
     try {
       await this.#passes.add(async () => await this.forward(signal))
     } catch (err) {
       if (!signal.aborted && !isRetryable(err)) {
         warn(
-          `could not erase in ${target.name} what was erased in ${source.name}, will retry: ${(err as Error).message}`,
+          `could not erase in ${target!.name} what was erased in ${source.name}, will retry: ${(err as Error).message}`,
           'CATENARY_ERASURE_NOT_FORWARDED'
         )
         return false
@@ -91,7 +96,7 @@ export class ErasureForwarder {
    * @throws {NotErasableError} if the target wasn't erasable when a copy was written
    */
   async forward (signal: AbortSignal): Promise<void> {
-    const { source, target, name, unwritten } = this.#options
+    const { targets, unwritten } = this.#options
     const open = await this.#open(signal)
     this.#openErasures = open.length
     if (open.length === 0) {
@@ -106,20 +111,12 @@ export class ErasureForwarder {
       return
     }
 
-    const copies = await derivedFrom(
-      { source: source.id, ranges: rangesOfErasures(ready), pipelines: [name] },
-      target,
-      signal
-    )
-    const requests = await target.erasures.list({ signal })
-    const requested = rangesOfErasures(requests)
-    const canceled = new Set(requests.flatMap(request => request.canceled == null ? [] : [request.reference]))
-    const left = copies.filter(({ height }) => !isIn(requested, height))
+    const found = await inParallel(targets, SEARCHED_AT_ONCE, async target => await this.#copiesIn(target, ready, signal))
     let failure: { readonly err: unknown } | undefined
     for (const [index, erasure] of ready.entries()) {
       try {
-        if (!canceled.has(this.#referenceOf(erasure))) {
-          await this.#request(left.filter(({ sourceHeight }) => isIn(erasure.ranges, sourceHeight)), erasure, signal)
+        for (const { target, left } of found.filter(({ canceled }) => !canceled.has(this.#referenceOf(erasure)))) {
+          await this.#request(target, left.filter(({ sourceHeight }) => isIn(erasure.ranges, sourceHeight)), erasure, signal)
         }
         this.#openErasures--
         // several erasures can become due at the same height
@@ -133,6 +130,24 @@ export class ErasureForwarder {
     }
     if (failure != null) {
       throw failure.err
+    }
+  }
+
+  /** Returns the copies whose erasure isn't requested yet, and the references of requests that were canceled. */
+  async #copiesIn (
+    target: Target,
+    erasures: readonly Erasure[],
+    signal: AbortSignal
+  ): Promise<{ readonly target: Target, readonly left: DerivedBlock[], readonly canceled: ReadonlySet<string> }> {
+    const { source, name } = this.#options
+    const copies = await derivedFrom({ source: source.id, ranges: rangesOfErasures(erasures), pipelines: [name] }, target, signal)
+    const requests = await target.erasures.list({ signal })
+    const requested = rangesOfErasures(requests)
+
+    return {
+      target,
+      left: copies.filter(({ height }) => !isIn(requested, height)),
+      canceled: new Set(requests.flatMap(request => request.canceled == null ? [] : [request.reference]))
     }
   }
 
@@ -155,8 +170,7 @@ export class ErasureForwarder {
   }
 
   /** Requests an erasure with the delay of the source's, or with the usual one if a shorter one isn't permitted. */
-  async #request (copies: readonly DerivedBlock[], erasure: Erasure, signal: AbortSignal): Promise<void> {
-    const { target } = this.#options
+  async #request (target: Target, copies: readonly DerivedBlock[], erasure: Erasure, signal: AbortSignal): Promise<void> {
     const reference = this.#referenceOf(erasure)
     let delayMs = Math.min(DELAY_MS, (erasure.dueAt - erasure.requestedAt) / 1000)
     for (let at = 0; at < copies.length;) {

@@ -7,18 +7,16 @@ import {
 } from '../../../chain/index.js'
 import { BrokenChainError, TrimmedError } from '../../../base/errors.js'
 import { VerifiedBatch } from '../../../client/read/block.js'
-import { bytesFor } from '../../../client/write/block-data.js'
 import type { Height, Sequence } from '../../../chain/index.js'
 import type { StreamBlock } from '../../../client/read/block.js'
-import type { MapBlock } from './copied-data.js'
-import type { PipedStream } from './streams.js'
+import type { Partition } from '../../../client/partition.js'
 
 export interface LineageOptions {
-  readonly source: PipedStream
-  readonly target: PipedStream
+  readonly source: Partition
+  readonly target: Partition
   readonly name: string
-  /** called again for each block of the source, to verify the data and the omitted blocks */
-  readonly map?: MapBlock
+  /** returns what this partition of the target should have for a block, to verify the data and the omitted blocks */
+  readonly made?: ((block: StreamBlock) => Promise<Uint8Array | undefined>) | undefined
   /** height in the source where the pipeline began */
   readonly begun: Height
   /** height in the source below which all blocks are done, by the last checkpoint */
@@ -48,14 +46,10 @@ export interface LineageReport {
  * @throws {BrokenChainError} naming the first invalid block of the target
  */
 export async function checkLineage (
-  { source, target, name, map, begun, upTo, signal }: LineageOptions
+  { source, target, name, made, begun, upTo, signal }: LineageOptions
 ): Promise<LineageReport> {
   const producer = pipelineProducerId(pipelineProducerName(name, source.id))
   const originals = new Originals(source, Math.max(begun, await firstUncompacted(source, signal)), signal)
-  const made = async (block: StreamBlock): Promise<Uint8Array | undefined> => {
-    const data = await map!(block)
-    return data == null ? undefined : bytesFor(target.settings.content)(data)
-  }
   const recoveries = await source.recoveries({ signal })
   let [blocks, leftOut, notCheckable, ofLostBlocks, erased] = [0, 0, 0, 0, 0]
   /** false if the target's first blocks were trimmed, and with them the results of the source's first ones */
@@ -66,7 +60,7 @@ export async function checkLineage (
   /** Counts the source's blocks between two blocks of the target as left out. */
   const passUpTo = async (height: Height): Promise<void> => {
     for (let block = await originals.peek(); block != null && block.height < height; block = await originals.peek()) {
-      if (isWhole && map != null && !block.isErased && await made(block) != null) {
+      if (isWhole && made != null && !block.isErased && await made(block) != null) {
         throw new BrokenChainError(`pipeline ${name} left out block ${block.token}, which something is made of`, at)
       }
       leftOut += isWhole ? 1 : 0
@@ -109,7 +103,7 @@ export async function checkLineage (
           }
           const isErased = block.isErased || cursor.isErased
           erased += isErased ? 1 : 0
-          if (map != null && !isErased) {
+          if (made != null && !isErased) {
             const data = await made(block)
             if (data == null || !bytesEqual(data, cursor.data)) {
               throw new BrokenChainError(`pipeline ${name} has made something else of block ${block.token}`, at)
@@ -125,10 +119,10 @@ export async function checkLineage (
     await originals.end()
   }
 
-  return { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked: map != null }
+  return { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked: made != null }
 }
 
-export async function firstKept (source: PipedStream, signal: AbortSignal | undefined): Promise<Height> {
+export async function firstKept (source: Partition, signal: AbortSignal | undefined): Promise<Height> {
   const blocks = source.stream({ from: 0, limit: 1, signal })
   try {
     await blocks.next()
@@ -144,12 +138,12 @@ export async function firstKept (source: PipedStream, signal: AbortSignal | unde
 }
 
 /** Returns the height from which a stream has all its blocks. */
-async function firstUncompacted (stream: PipedStream, signal: AbortSignal | undefined): Promise<Height> {
+async function firstUncompacted (stream: Partition, signal: AbortSignal | undefined): Promise<Height> {
   return await horizonOf(stream, signal) || await firstKept(stream, signal)
 }
 
 /** Returns the height below which a stream is compacted; 0 if it isn't. */
-export async function horizonOf (stream: PipedStream, signal: AbortSignal | undefined): Promise<Height> {
+export async function horizonOf (stream: Partition, signal: AbortSignal | undefined): Promise<Height> {
   return (stream.settings.content === 'records' ? await stream.compaction({ signal }) : undefined)?.horizon ?? 0
 }
 
@@ -159,7 +153,7 @@ class Originals {
   readonly #blocks: AsyncGenerator<StreamBlock, void, undefined>
   #next: StreamBlock | undefined
 
-  constructor (source: PipedStream, from: Height, signal: AbortSignal | undefined) {
+  constructor (source: Partition, from: Height, signal: AbortSignal | undefined) {
     this.from = from
     this.#blocks = blocksOf(source.frames({ from, signal }))
   }

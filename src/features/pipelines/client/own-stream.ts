@@ -1,9 +1,10 @@
-import { pipelineStreamName } from '../../../chain/index.js'
+import { pipelineProducerId, pipelineProducerName, pipelineStreamName } from '../../../chain/index.js'
 import { StreamNotFoundError, TailMismatchError } from '../../../base/errors.js'
 import { signPipelineCheckpoint } from './checkpoint.js'
 import type { Signer, StreamId } from '../../../chain/index.js'
 import type { StreamSettings } from '../../../client/options.js'
-import type { PipedStream, StreamsOfCluster } from './streams.js'
+import type { Partition, StreamsOfCluster } from '../../../client/partition.js'
+import type { Producer } from '../../../client/write/sequence-writer.js'
 
 const SEGMENT_BYTES = 1024 * 1024
 const KEPT_BYTES = 4 * 1024 * 1024
@@ -12,7 +13,7 @@ const KEPT_BYTES = 4 * 1024 * 1024
 export const DEAD_LETTERS_RUN = '00'.repeat(16)
 
 export interface OwnStreamOptions {
-  readonly target: PipedStream
+  readonly target: Partition
   /** of the pipeline */
   readonly name: string
   readonly streams: StreamsOfCluster
@@ -25,7 +26,7 @@ export interface OwnStreamOptions {
 export async function openPipelineStream (
   { target, name, streams }: OwnStreamOptions,
   signal: AbortSignal
-): Promise<PipedStream> {
+): Promise<Partition> {
   const { replication, writers, admins } = target.settings
 
   return await openOrCreate(streams, pipelineStreamName(target.name, name), {
@@ -44,7 +45,7 @@ export async function openOrCreate (
   name: string,
   settings: StreamSettings,
   signal: AbortSignal
-): Promise<PipedStream> {
+): Promise<Partition> {
   try {
     return await streams.openPartition(name, { signal })
   } catch (err) {
@@ -58,7 +59,7 @@ export async function openOrCreate (
 
 /** Writes the origin of the copies in the form of a pipeline's checkpoint, which `pipeline verify` uses. */
 export async function recordOrigin (
-  own: PipedStream,
+  own: Partition,
   source: StreamId,
   target: StreamId,
   signer: Signer,
@@ -74,8 +75,7 @@ export async function recordOrigin (
     target,
     begun: 0,
     upTo: 0,
-    last: 0,
-    targetEnd: 0,
+    targets: [],
     runs: 1,
     released: true,
     doubted: false,
@@ -89,4 +89,11 @@ export async function recordOrigin (
       }
     }
   )
+}
+
+/** Returns the producer of what the pipeline `name` makes of the partition `source`. It belongs to no client's key. */
+export function producerOf (name: string, source: StreamId): Producer {
+  const producerName = pipelineProducerName(name, source)
+
+  return { producerName, producer: pipelineProducerId(producerName) }
 }

@@ -1,22 +1,26 @@
 import { CatenaryError, StreamNotFoundError } from '../../../base/errors.js'
 import { abortSignal, callback, objectWith, Options, text } from '../../../base/options.js'
-import { idToHash, pipelineStreamName } from '../../../chain/index.js'
+import { idToHash, pipelineStreamName, wholePipelineName } from '../../../chain/index.js'
 import { CALL_OPTIONS } from '../../../client/options.js'
 import { SILENT_MS } from './pipeline-lock.js'
 import { checkLineage } from './lineage.js'
 import { decodePipelineCheckpoint } from './checkpoint.js'
 import { DEAD_LETTERS_RUN } from './own-stream.js'
-import type { Clock } from '../../../base/clock.js'
+import { Partitions } from '../../../client/partitions/partitions.js'
+import { formatHeights } from '../../../client/partitions/position.js'
+import { routeInto } from './copied-data.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { CallOptions } from '../../../client/options.js'
 import type { LineageReport } from './lineage.js'
 import type { PipelineCheckpoint } from './checkpoint.js'
 import type { MapBlock } from './copied-data.js'
-import type { PipedStream } from './streams.js'
-import type { Partition, PartitionContext } from '../../../client/partition.js'
+import type { Partition } from '../../../client/partition.js'
+import type { StreamHandle } from '../../../client/partitions/partitions.js'
+import type { ExactPosition } from '../../../client/partitions/position.js'
+import type { StreamBlock } from '../../../client/read/block.js'
 
-/** A pipeline's state at its last checkpoint. */
+/** A pipeline's state in one partition of its source, at its last checkpoint. */
 export interface PipelineReport {
   readonly name: string
   /** id of the stream that it reads */
@@ -44,9 +48,17 @@ export interface PipelineReport {
   readonly notedAt: Timestamp
 }
 
-interface VerifyPipelineOptions {
+/** A pipeline's state at its last checkpoints. Counts are sums; `source`, `peer` and `runs` are those of partition 0. */
+export interface PipelineInfo extends Omit<PipelineReport, 'upTo' | 'end'> {
+  /** position in the source below which all blocks are done */
+  readonly upTo: ExactPosition
+  /** by the partitions of the source that it has begun */
+  readonly partitions: ReadonlyArray<PipelineReport & { readonly partition: number }>
+}
+
+export interface VerifyPipelineOptions {
   /** the stream that it reads, if that is in another cluster */
-  readonly source?: PipedStream | undefined
+  readonly source?: StreamHandle | undefined
   /** the pipeline's `map`, which is called again to verify the data and the omitted blocks */
   readonly map?: MapBlock | undefined
   readonly signal?: AbortSignal | undefined
@@ -55,31 +67,125 @@ interface VerifyPipelineOptions {
 const VERIFY_OPTIONS = new Options(
   'pipeline.verify',
   {
-    source: objectWith<PipedStream>('a stream', 'id', 'stream'),
+    source: objectWith<StreamHandle>('a stream', 'parts'),
     map: callback<MapBlock>(),
     signal: abortSignal
   } satisfies OptionTable<VerifyPipelineOptions>
 )
 const pipelineName = text(100).needed
 
-/** The part of a pipeline that reads one partition and writes to one. */
-export class PairHandle {
+/** A pipeline that writes to a stream. Returned by `Stream.pipeline`. */
+export class PipelineHandle {
   readonly name: string
-  readonly #target: Pick<PartitionContext, 'streams' | 'command'> & {
-    readonly target: Partition,
-    readonly clock: Clock
+  readonly #target: Partitions
+
+  /** @internal */
+  constructor (target: Partitions, name: string) {
+    this.name = pipelineName.check(name, 'pipeline: name')
+    this.#target = target
   }
 
-  constructor (target: Partition, name: string) {
-    const { streams, command, options: { clock } } = target.context
+  /** Returns the state at its last checkpoints. @throws {StreamNotFoundError} if it doesn't exist */
+  async info (options?: CallOptions): Promise<PipelineInfo> {
+    const { signal } = CALL_OPTIONS.info.of(options)
+    const partitions = await this.#each(signal, async (part, partition) => ({ ...await part.info({ signal }), name: this.name, partition }))
+    const heights: Height[] = []
+    for (const { partition, upTo } of partitions) {
+      heights[partition] = upTo
+    }
+    const { end: _, lag, partition: __, ...first } = partitions[0]!
+
+    return {
+      ...first,
+      upTo: heights.length === 1 ? first.upTo : formatHeights(heights),
+      ...lag == null ? {} : { lag: partitions.reduce((sum, { lag = 0 }) => sum + lag, 0) },
+      isRunning: partitions.some(({ isRunning }) => isRunning),
+      openErasures: partitions.reduce((sum, { openErasures }) => sum + openErasures, 0),
+      partitions
+    }
+  }
+
+  /**
+   * Verifies with the chains of both streams that each block that the pipeline has written was created from one block of
+   * its source, in order and without duplicates. It reads the target once for each partition of the source.
+   *
+   * @throws {BrokenChainError} naming the first invalid block
+   */
+  async verify (options?: VerifyPipelineOptions): Promise<LineageReport> {
+    const checked = VERIFY_OPTIONS.of(options)
+
+    return sumOf(await this.#each(checked.signal, async part => await part.verify(checked)))
+  }
+
+  /**
+   * Deletes the pipeline's checkpoints; its blocks stay in the target. Stop the pipeline before: a running one starts
+   * again after its last block.
+   */
+  async delete (options?: CallOptions): Promise<void> {
+    const { signal } = CALL_OPTIONS.delete.of(options)
+    await this.#each(signal, async part => await part.delete({ signal }))
+  }
+
+  async #each<T> (signal: AbortSignal | undefined, work: (part: PartHandle, partition: number) => Promise<T>): Promise<T[]> {
+    const target = this.#target
+    const parts = (await partsOfPipelines(target, signal))
+      .filter(({ name }) => name === this.name || wholePipelineName(name) === this.name)
+      .map(part => ({ ...part, partition: Number(part.name.slice(this.name.length + 1)) }))
+    const results: T[] = []
+    // one that isn't listed reports why it can't be found
+    for (const { name, target: written, partition } of parts.length === 0 ? [{ name: this.name, target, partition: 0 }] : parts.sort((a, b) => a.partition - b.partition)) {
+      results.push(await work(new PartHandle(written, name), partition))
+    }
+
+    return results
+  }
+}
+
+/** Returns the names of the pipelines that write to any of these partitions, or did so earlier. */
+export async function listPipelines (target: Partitions, signal: AbortSignal | undefined): Promise<string[]> {
+  return [...new Set((await partsOfPipelines(target, signal)).map(({ name }) => wholePipelineName(name)))]
+}
+
+/** Lists the own streams of pipelines. Those of a later partition belong to pipelines that write only to that one. */
+async function partsOfPipelines (
+  target: Partitions,
+  signal: AbortSignal | undefined
+): Promise<Array<{ readonly name: string, readonly target: Partitions }>> {
+  const all = await target.current(signal, async () => target.all)
+  const listed = await target.first.context.streams.listStreams({ signal })
+
+  return all.flatMap((partition, index) => {
+    const prefix = pipelineStreamName(partition.name, '')
+    const written = index === 0 ? target : new Partitions(target.context, [partition])
+    return listed.flatMap(({ name }) => name.startsWith(prefix) ? { name: name.slice(prefix.length), target: written } : [])
+  })
+}
+
+function sumOf (reports: readonly LineageReport[]): LineageReport {
+    return reports.reduce((sum, report) => ({
+      blocks: sum.blocks + report.blocks,
+      leftOut: sum.leftOut + report.leftOut,
+      notCheckable: sum.notCheckable + report.notCheckable,
+      ofLostBlocks: sum.ofLostBlocks + report.ofLostBlocks,
+      erased: sum.erased + report.erased,
+      isMapChecked: sum.isMapChecked && report.isMapChecked
+    }))
+}
+
+/** The part of a pipeline that reads one partition. @internal */
+export class PartHandle {
+  readonly name: string
+  readonly #target: Partitions
+
+  constructor (target: Partitions, name: string) {
     this.name = pipelineName.check(name, 'pipeline: name')
-    this.#target = { target, streams, clock, command }
+    this.#target = target
   }
 
   /** Returns the state at its last checkpoint. @throws {StreamNotFoundError} if it doesn't exist */
   async info (options?: CallOptions): Promise<PipelineReport> {
     const { signal } = CALL_OPTIONS.info.of(options)
-    const { clock } = this.#target
+    const { clock } = this.#target.context.options
     const { checkpoint, notedAt } = await this.#last(signal)
     const { source, upTo, peer, runs, openErasures, released } = checkpoint
     const behind = await this.#source(checkpoint, signal).then(async stream => {
@@ -109,43 +215,38 @@ export class PairHandle {
     }
   }
 
-  /**
-   * Verifies with both chains that each block that the pipeline has written was created from one block of its source,
-   * in order and without duplicates.
-   *
-   * @throws {BrokenChainError} naming the first invalid block
-   */
-  async verify (options?: VerifyPipelineOptions): Promise<LineageReport> {
-    const { source, map, signal } = VERIFY_OPTIONS.of(options)
+  async verify ({ source: given, map, signal }: VerifyPipelineOptions): Promise<LineageReport> {
     const { checkpoint } = await this.#last(signal)
+    const { begun, upTo } = checkpoint
+    const { all, first, count } = this.#target
+    const source = given?.parts.all.find(({ id }) => id === checkpoint.source) ?? given?.parts.first ?? await this.#source(checkpoint, signal)
+    const route = map == null ? undefined : routeInto(source, first, count, map)
+    const reports: LineageReport[] = []
+    for (const [index, target] of all.entries()) {
+      const made = route && (async (block: StreamBlock) => {
+        const routed = await route(block)
+        return routed?.partition === index ? routed.data : undefined
+      })
+      reports.push(await checkLineage({ source, target, name: this.name, made, begun, upTo, signal }))
+    }
+    const sum = sumOf(reports)
 
-    return await checkLineage({
-      source: source ?? await this.#source(checkpoint, signal),
-      target: this.#target.target,
-      name: this.name,
-      map,
-      begun: checkpoint.begun,
-      upTo: checkpoint.upTo,
-      signal
-    })
+    // the first partition counts the blocks of the others as left out
+    return { ...sum, leftOut: Math.max(0, reports[0]!.leftOut - (sum.blocks - reports[0]!.blocks)) }
   }
 
-  /**
-   * Deletes the pipeline's checkpoints; its blocks stay in the target. Stop the pipeline before: a running one starts
-   * again after its last block.
-   */
-  async delete (options?: CallOptions): Promise<void> {
-    const { signal } = CALL_OPTIONS.delete.of(options)
+  async delete ({ signal }: CallOptions): Promise<void> {
     const { id } = await this.#own(signal)
-    await this.#target.command({ streamRemoved: { streamId: idToHash(id), graceMs: 0 } }, signal)
+    await this.#target.first.context.command({ streamRemoved: { streamId: idToHash(id), graceMs: 0 } }, signal)
   }
 
   /**
    * Opens the pipeline's own stream by its name, and checks that it belongs to this target: the name may have been
    * reused after the target was removed.
    */
-  async #own (signal: AbortSignal | undefined): Promise<PipedStream> {
-    const { target, streams } = this.#target
+  async #own (signal: AbortSignal | undefined): Promise<Partition> {
+    const { first: target } = this.#target
+    const { streams } = target.context
     const own = pipelineStreamName(target.name, this.name)
     const [{ id }, found] = await Promise.all([
       streams.openPartition(target.name, { signal }),
@@ -158,8 +259,8 @@ export class PairHandle {
     return found
   }
 
-  async #source ({ source }: PipelineCheckpoint, signal: AbortSignal | undefined): Promise<PipedStream> {
-    return await this.#target.streams.openPartition(source, { signal })
+  async #source ({ source }: PipelineCheckpoint, signal: AbortSignal | undefined): Promise<Partition> {
+    return await this.#target.first.context.streams.openPartition(source, { signal })
   }
 
   async #last (

@@ -9,7 +9,7 @@ import { decodePipelineCheckpoint, isCheckpointOf, signPipelineCheckpoint } from
 import type { Height, Signer, StreamId, VerifySignature } from '../../../chain/index.js'
 import type { PipelineCheckpoint, PipelinePlace } from './checkpoint.js'
 import type { ForwardedErasures } from './erasure-forwarder.js'
-import type { PipedStream } from './streams.js'
+import type { Partition } from '../../../client/partition.js'
 
 /** maximum time between two checkpoints of the working instance, in ms */
 export const CHECKPOINT_EVERY_MS = 5_000
@@ -23,24 +23,24 @@ export interface Instance {
   readonly verify: VerifySignature
   readonly source: StreamId
   readonly target: StreamId
-  /** returns the height at which the target continues after its last recovery; 0 if it has none */
-  readonly resumedAt: () => Promise<Height>
+  /** returns true if a recovery may have cut off blocks that a checkpoint from before it counts as written */
+  readonly isOvertaken: (place: PipelinePlace) => Promise<boolean>
   /** returns the positions in source and target where a new pipeline begins */
-  readonly start: () => Promise<Pick<PipelineCheckpoint, 'begun' | 'targetEnd'>>
+  readonly start: () => Promise<Pick<PipelineCheckpoint, 'begun' | 'targets'>>
 }
 
 /** Another instance is working now. */
 export class HeldElsewhere extends Error {}
 
 export class PipelineLock {
-  readonly #log: PipedStream
+  readonly #log: Partition
   readonly #signer: Signer
   #checkpoint: PipelineCheckpoint
   #token: string
   /** settles when the last checkpoint is written or has failed */
   #writing: Promise<void> = Promise.resolve()
 
-  private constructor (log: PipedStream, signer: Signer, checkpoint: PipelineCheckpoint, token: string) {
+  private constructor (log: Partition, signer: Signer, checkpoint: PipelineCheckpoint, token: string) {
     this.#log = log
     this.#signer = signer
     this.#checkpoint = checkpoint
@@ -55,8 +55,8 @@ export class PipelineLock {
    * @throws {InvalidArgumentError} if the pipeline reads another stream
    */
   static async take (
-    log: PipedStream,
-    { run, signer, verify, source, target, resumedAt, start }: Instance,
+    log: Partition,
+    { run, signer, verify, source, target, isOvertaken, start }: Instance,
     isStart: boolean,
     signal: AbortSignal
   ): Promise<PipelineLock> {
@@ -71,17 +71,15 @@ export class PipelineLock {
         // the name may belong to another target now
         const place = last?.target === target
           ? last
-          : await start().then(begin => ({ ...begin, upTo: begin.begun, last: 0, runs: 0 }))
-        // a recovery may have cut off blocks that a checkpoint from before it counts as written
+          : await start().then(begin => ({ ...begin, upTo: begin.begun, runs: 0 }))
         const doubted = place === last &&
-          (last.doubted || !await isCheckpointOf(peer, last, log.id, verify) || last.targetEnd < await resumedAt())
-        const { begun, upTo, targetEnd } = place
+          (last.doubted || !await isCheckpointOf(peer, last, log.id, verify) || await isOvertaken(last))
+        const { begun, upTo, targets } = place
         const checkpoint = {
           begun,
           horizon: place === last ? last.horizon : undefined,
           upTo,
-          last: place.last,
-          targetEnd,
+          targets,
           run,
           peer,
           source,

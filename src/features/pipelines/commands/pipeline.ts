@@ -31,11 +31,11 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
             })
           )
         )
-        const reports = found.flatMap(report => report?.pairs ?? [])
-        const hasPairs = reports.some(({ sourcePartition, targetPartition }) => sourcePartition + targetPartition > 0)
+        const reports = found.flatMap(report => report?.partitions ?? [])
+        const hasPartitions = reports.some(({ partition }) => partition > 0)
         const table = makeTable([
           'pipeline',
-          ...hasPairs ? ['from partition', 'to partition'] : [],
+          ...hasPartitions ? ['from partition'] : [],
           'state',
           'position',
           'lag',
@@ -45,8 +45,7 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
           'last seen'
         ])
         for (const report of reports) {
-          const pair = hasPairs ? [report.sourcePartition, report.targetPartition] : []
-          table.push([report.name, ...pair, ...rowOf(report, output)])
+          table.push([report.name, ...hasPartitions ? [report.partition] : [], ...rowOf(report, output)])
         }
         await output.result(reports, reports.length === 0 ? `no pipelines write to ${name}` : table.toString())
       }

@@ -12,7 +12,7 @@ import type { StreamCopies, CopyingPipeline } from '../protocol/copies.pb.js'
 const READ_TIMEOUT_MS = 4_000
 
 export interface CopyFinderOptions {
-  readonly catalog: Pick<CatalogActor, 'streams' | 'byName'>
+  readonly catalog: Pick<CatalogActor, 'streams' | 'byName' | 'partitionsOf'>
   /** the node's own client */
   readonly client: CoreClient
   readonly clock: Clock
@@ -34,7 +34,7 @@ export class CopyFinder {
     const results = await Promise.allSettled(
       Array.from(catalog.streams, async own => await this.#pipelineOf(own, signal))
     )
-    const all = results.flatMap(result => result.status === 'fulfilled' ? result.value ?? [] : [])
+    const all = results.flatMap(result => result.status === 'fulfilled' ? result.value : [])
     const reached = new Set([stream])
     const pipelines: CopyingPipeline[] = []
     for (const source of reached) {
@@ -47,18 +47,20 @@ export class CopyFinder {
     return { pipelines, unread: results.filter(({ status }) => status === 'rejected').length }
   }
 
-  /** Returns undefined if it isn't the own stream of a pipeline that has begun. */
-  async #pipelineOf (own: NamedStream, signal: AbortSignal): Promise<CopyingPipeline | undefined> {
+  /** Returns one entry for each partition of the target; none if it isn't the own stream of a pipeline that has begun. */
+  async #pipelineOf (own: NamedStream, signal: AbortSignal): Promise<CopyingPipeline[]> {
     const targetName = kindOf(own.name).name === 'pipeline' ? parentOf(own.name) : undefined
     const target = targetName == null ? undefined : this.#options.catalog.byName(targetName)
     const source = target && (this.#sources.get(own) ?? await this.#readSource(own.stream, signal))
     if (target == null || source == null) {
-      return undefined
+      return []
     }
     this.#sources.set(own, source)
     const name = own.name.slice(target.name.length + '/pipelines/'.length)
 
-    return { name, source, target: target.stream, targetName: target.name }
+    const written = target.genesis.partitionOf == null ? this.#options.catalog.partitionsOf(target.stream) : [target]
+
+    return written.map(({ stream, name: targetName }) => ({ name, source, target: stream, targetName }))
   }
 
   async #readSource (id: StreamId, signal: AbortSignal): Promise<StreamId | undefined> {

@@ -12,9 +12,9 @@ import type { PartitionsChangedError } from '../../../base/errors.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { TargetRecords } from '../protocol/transaction.pb.js'
-import type { AckedBlock, GroupAcks } from '../rules/pb/transaction-state.pb.js'
 import type { BlockData } from '../../../client/write/block-data.js'
 import type { Partitions, StreamHandle } from '../../../client/partitions/partitions.js'
+import type { AckedBlock, GroupAcks } from '../../groups/rules/pb/group.pb.js'
 
 export interface TransactionAppendOptions {
   /** @default that of the record's key */

@@ -23,10 +23,10 @@ import type { Frame, Height, StreamId } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { CommitRequest, TargetRecords } from '../protocol/transaction.pb.js'
-import type { GroupAcks } from '../rules/pb/transaction-state.pb.js'
 import type { FrameToStage } from '../rules/transaction-state.js'
 import type { CatalogStream } from '../../../node/catalog-stream.js'
 import type { TransactionCoordinator } from './transaction-coordinator.js'
+import type { GroupAcks } from '../../groups/rules/pb/group.pb.js'
 
 /** how long a call waits for other transactions, and for its own to be written, in ms: then the client repeats it */
 const WAIT_MS = 5_000

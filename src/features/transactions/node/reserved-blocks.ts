@@ -1,6 +1,6 @@
 /** The blocks of groups that a transaction is about to acknowledge. No other transaction may be decided for them. */
 import type { Height, StreamId } from '../../../chain/index.js'
-import type { GroupAcks } from '../rules/pb/transaction-state.pb.js'
+import type { GroupAcks } from '../../groups/rules/pb/group.pb.js'
 
 export class ReservedBlocks {
   /** each resolves when its block is released */

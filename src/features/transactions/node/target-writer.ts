@@ -4,9 +4,8 @@
  */
 import { retry } from '../../../base/retry.js'
 import { invariant, StreamLockedError, StreamRemovedError } from '../../../base/errors.js'
-import { BlockCursor, coordinatorProducerName, Frame, FrameBuilder, fromHex } from '../../../chain/index.js'
-import { AppendQueue } from '../../../client/write/append-queue.js'
-import { lastSequenceOf } from '../../../client/write/sequence-writer.js'
+import { BlockCursor, coordinatorProducerName, Frame, fromHex } from '../../../chain/index.js'
+import { SequenceWriter } from '../../../client/write/sequence-writer.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height, Sequence, StreamId } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
@@ -14,12 +13,9 @@ import type { StagedBatch } from '../rules/unfinished.js'
 
 /** after this time without an acknowledgement, the writer reports the error and starts again, in ms */
 const DEADLINE_MS = 10_000
-const ANSWER_TIMEOUT_MS = 5_000
 const RETRY_MS_MAX = 2_000
 /** a node's window for appends: more would only wait in memory */
 const IN_FLIGHT_BYTES = 2 * 1024 * 1024
-const FRAME_BYTES = 256 * 1024
-const SEQUENCE_BYTES = 8
 
 /** The records of one transaction for the target. */
 export interface TargetPart {
@@ -47,19 +43,12 @@ export interface TargetWriterOptions {
   readonly signal: AbortSignal
 }
 
-interface Link {
-  readonly queue: AppendQueue
-  readonly frameBytesMax: number
-  /** the last sequence that the target has, once the frames in flight are written */
-  last: Sequence
-}
-
 export class TargetWriter {
   /** why the last attempt has failed; undefined if it has succeeded */
   failure: Error | undefined
   readonly #options: TargetWriterOptions
   readonly #waiting: Array<TargetPart & PromiseWithResolvers<PartResult>> = []
-  #link: Link | undefined
+  #writer: SequenceWriter | undefined
   #idleSinceMs: number | undefined
 
   constructor (options: TargetWriterOptions) {
@@ -93,8 +82,8 @@ export class TargetWriter {
   }
 
   close (): void {
-    this.#link?.queue.close()
-    this.#link = undefined
+    this.#writer?.close()
+    this.#writer = undefined
   }
 
   async #writeAll (): Promise<void> {
@@ -132,76 +121,34 @@ export class TargetWriter {
   }
 
   async #writeParts (parts: readonly TargetPart[]): Promise<Height | undefined> {
-    const link = this.#link ??= await this.#open()
-    const inFlight: Array<Promise<Height>> = []
-    let end: Height | undefined
-    for await (const frame of this.#frames(parts, link)) {
-      const { acked } = link.queue.push({ frame, follows: link.last, ack: 'quorum', ackTimeoutMs: DEADLINE_MS })
-      const written = acked.then(places => places.at(-1)!.height + places.at(-1)!.count)
-      written.catch(() => {/* it is awaited in its turn, unless an earlier one has failed */})
-      link.last = frame.lastSequence
-      inFlight.push(written)
-      while (link.queue.bytes > IN_FLIGHT_BYTES && inFlight.length > 0) {
-        end = await inFlight.shift()
-      }
-    }
-
-    return (await Promise.all(inFlight)).at(-1) ?? end
-  }
-
-  /** Yields the records that the target lacks, in frames with their sequences. */
-  async *#frames (parts: readonly TargetPart[], { last, frameBytesMax }: Link): AsyncGenerator<Frame, void, undefined> {
     const { read, signal } = this.#options
-    const producer = fromHex(this.#options.producer)
+    const writer = this.#writer ??= await this.#open()
     const missing = parts.flatMap(({ firstSequence, batches }) =>
       batches.map(batch => ({ ...batch, first: firstSequence + batch.position }))
-    ).filter(({ first, count }) => first + count - 1 > last)
-    let leftBytes = missing.reduce((sum, { bytes, count }) => sum + bytes + count * SEQUENCE_BYTES, 0)
-    let builder: FrameBuilder | undefined
-    for (const { key, first, bytes, count } of missing) {
+    ).filter(({ first, count }) => first + count - 1 > writer.last)
+    for (const { key, first } of missing) {
       const staged = await read(key)
       signal.throwIfAborted()
       invariant(staged != null, () => `${key} is written, and isn't staged`)
       for (const cursor = new BlockCursor(new Frame(staged)); cursor.next();) {
-        const sequence = first + cursor.index
-        if (sequence <= last) {
-          continue
-        }
-        if (builder == null || builder.length >= FRAME_BYTES || !builder.add(cursor.data, sequence, cursor.salt)) {
-          if (builder != null) {
-            yield builder.finish()
-          }
-          const bytesExpected = Math.min(leftBytes, FRAME_BYTES + 4096)
-          builder = new FrameBuilder({ producer, sequences: true, bytesMax: frameBytesMax, bytesExpected })
-          invariant(builder.add(cursor.data, sequence, cursor.salt), () => `a record of ${key} doesn't fit its target`)
-        }
+        writer.write(cursor.data, first + cursor.index, cursor.salt)
       }
-      leftBytes -= bytes + count * SEQUENCE_BYTES
+      await writer.drained(IN_FLIGHT_BYTES)
     }
-    if (builder != null) {
-      yield builder.finish()
-    }
+    await writer.drained()
+
+    return missing.length === 0 ? undefined : writer.acked?.end
   }
 
-  async #open (): Promise<Link> {
-    const { target, client, clock, signal } = this.#options
-    const stream = await client.openPartition(target, { signal })
-    const { context: context } = stream
-    const producerName = coordinatorProducerName(this.#options.producer)
-    const limits = {
-      deadlineMs: DEADLINE_MS,
-      answerTimeoutMs: ANSWER_TIMEOUT_MS,
-      backoff: context.options.backoff,
-      clock
-    }
-    const producer = fromHex(this.#options.producer)
-    const last = await lastSequenceOf({ ...limits, context, producerName, producer }, signal)
+  async #open (): Promise<SequenceWriter> {
+    const { target, producer, client, signal } = this.#options
+    const writer = await SequenceWriter.open(
+      await client.openPartition(target, { signal }),
+      { producerName: coordinatorProducerName(producer), producer: fromHex(producer), deadlineMs: DEADLINE_MS },
+      signal
+    )
     signal.throwIfAborted()
 
-    return {
-      queue: new AppendQueue(context, producerName, limits, () => {}),
-      frameBytesMax: stream.frameBytesMax,
-      last
-    }
+    return writer
   }
 }

@@ -22,10 +22,10 @@ import type { KeyedLog } from '../../../cluster/keyed-log.js'
 import type { MasterCall } from '../client/transactions.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
 import type { TransactionReport } from '../protocol/transaction.pb.js'
-import type { GroupAcks } from '../rules/pb/transaction-state.pb.js'
 import type { Coordinating } from '../rules/ports.js'
 import type { Now } from '../rules/transaction-state.js'
 import type { Unfinished } from '../rules/unfinished.js'
+import type { GroupAcks } from '../../groups/rules/pb/group.pb.js'
 
 const EXPIRE_EVERY_MS = 1_000
 const WRITER_IDLE_MS = 60_000

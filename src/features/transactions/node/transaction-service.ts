@@ -46,12 +46,12 @@ import type {
   TransactionNumber,
   TransactionReport
 } from '../protocol/transaction.pb.js'
-import type { GroupAcks } from '../rules/pb/transaction-state.pb.js'
 import type { CatalogStream } from '../../../node/catalog-stream.js'
 import type { NodeGroupService } from '../../groups/node/group-service.js'
 import type { CoordinatorTrimmerOptions } from './coordinator-trimmer.js'
 import type { NativeCommitOptions } from './native-commit.js'
 import type { TransactionCoordinatorOptions } from './transaction-coordinator.js'
+import type { GroupAcks } from '../../groups/rules/pb/group.pb.js'
 
 const SEGMENT_BYTES = 32 * 1024 * 1024
 /** staged frames that a node keeps in memory; the others are read from their stream when they are written */

@@ -9,12 +9,10 @@ function leftOut (): never {
   throw new InvalidArgumentError('The console is read-only, so it changes nothing. Use the command line')
 }
 
-export const PIPE_OPTIONS = { of: leftOut }
 export {
   leftOut as AppendQueue,
   leftOut as DeadLetters,
   leftOut as dialAppend,
-  leftOut as ErasureForwarder,
   leftOut as Member,
   leftOut as MemberPool,
   leftOut as StreamWriter,

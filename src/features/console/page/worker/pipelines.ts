@@ -1,6 +1,6 @@
 /** Reads the last checkpoints of pipelines for the page. */
 import { readEach } from './read-each.js'
-import { PairHandle } from '../../../pipelines/client/pipeline-handle.js'
+import { PartHandle } from '../../../pipelines/client/pipeline-handle.js'
 import type { Client } from '../../../../api/client.js'
 import type { Listing, PipelineRow } from '../messages.js'
 
@@ -16,7 +16,7 @@ export async function readPipelines (
   })
 
   return await readEach(found, signal, async ({ target, pipeline }, signal) => {
-    const report = await new PairHandle(await client.openPartition(target, { signal }), pipeline).info({ signal })
+    const report = await new PartHandle((await client.openStream(target, { signal })).parts, pipeline).info({ signal })
     return [{ ...report, source: streams.get(report.source) ?? report.source, target }]
   })
 }

@@ -15,7 +15,7 @@ import { Pages } from './pages.js'
 import { blocksOf, detailOf } from './rows.js'
 import { StreamWatch } from './stream-watch.js'
 import { ANY_HORIZON } from '../../../../client/read/stream-reads.js'
-import { PairHandle } from '../../../pipelines/client/pipeline-handle.js'
+import { PartHandle } from '../../../pipelines/client/pipeline-handle.js'
 import type { Proven } from '../../../../chain/index.js'
 import type { FromWorker, FullCheck, Invalid, Lineage, ToWorker } from '../messages.js'
 import type { Place } from '../view/address.js'
@@ -274,7 +274,7 @@ async function checkLineage (target: string, name: string): Promise<void> {
   tell('running', 'Verifying both streams …')
   try {
     const { client } = await connected
-    const { blocks, notCheckable, erased } = await new PairHandle(await client.openPartition(target, { signal }), name)
+    const { blocks, notCheckable, erased } = await new PartHandle((await client.openStream(target, { signal })).parts, name)
       .verify({
         signal
       })

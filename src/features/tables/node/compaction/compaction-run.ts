@@ -1,5 +1,4 @@
 /** One compaction on the stream's master, from the marking to the seal that commits it. */
-import { unlessAborted } from '../../../../base/abort.js'
 import { withDeadline } from '../../../../base/deadline.js'
 import { BusyError, CatenaryError, CompactionError, DeadlineError, NotMasterError } from '../../../../base/errors.js'
 import {
@@ -19,7 +18,8 @@ import { companionSettings, plansIn } from './companion.js'
 import { CompactionJob, entryAt } from './compaction-job.js'
 import { COMPACTION } from '../../protocol/calls.js'
 import { askToTend } from '../../client/compaction.js'
-import { CompanionWriter } from './companion-writer.js'
+import { appendFrame, SequenceWriter } from '../../../../client/write/sequence-writer.js'
+import { encodeCompanionBlock, FrameBuilder, survivorProducerOf } from '../../../../chain/index.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
@@ -182,10 +182,10 @@ export class CompactionRun {
     return await this.#append(companion, { plan })
   }
 
-  async #append (companion: Partition, block: Parameters<CompanionWriter['append']>[0]): Promise<CompanionEntry> {
+  async #append (companion: Partition, block: CompanionBlock): Promise<CompanionEntry> {
     const entry = await entryAt(
       companion,
-      await new CompanionWriter(companion, companion.context).append(block, this.#signal),
+      await appendToCompanion(companion, block, this.#signal),
       this.#signal
     )
     if (entry == null) {
@@ -213,7 +213,7 @@ export class CompactionRun {
 
   /** Writes the survivors that the companion doesn't have yet. */
   async #copy (companion: Partition, { hash }: CompanionEntry, marks: Marks): Promise<void> {
-    const { writer, last } = await new CompanionWriter(companion, companion.context).survivors(hash, this.#signal)
+    const writer = await SequenceWriter.open(companion, survivorProducerOf(hash), this.#signal)
     try {
       for await (const survivors of marks.encoded()) {
         for (const { height, bytes } of survivors) {
@@ -222,15 +222,12 @@ export class CompactionRun {
               `the record at height ${height} is too large to survive. Write a smaller one with its key, or erase it`
             )
           }
-          if (height >= last) {
-            writer.write(bytes, height + 1)
-          }
+          writer.write(bytes, height + 1)
         }
-        await unlessAborted(writer.drained(IN_FLIGHT_BYTES), this.#signal)
+        await writer.drained(IN_FLIGHT_BYTES, this.#signal)
         this.#checkMaster()
       }
-      writer.flush()
-      await unlessAborted(writer.drained(), this.#signal)
+      await writer.drained(0, this.#signal)
     } finally {
       writer.close()
     }
@@ -341,3 +338,16 @@ function isSameShard (shard: Shard, vote: ShardSignature): boolean {
 
 /** Another change of the stream has come first, which is no fault. */
 export class OvertakenError extends CompactionError {}
+
+type CompanionBlock = Parameters<typeof encodeCompanionBlock>[0]
+
+/**
+ * Appends a plan or a manifest, and returns its height. It has no producer, because erasures take every sequence for a
+ * survivor's height. So a retry may write it twice.
+ */
+async function appendToCompanion (companion: Partition, block: CompanionBlock, signal: AbortSignal): Promise<Height> {
+  const builder = new FrameBuilder({ clock: companion.context.options.clock })
+  builder.add(encodeCompanionBlock(block))
+
+  return await appendFrame(companion, { producerName: '' }, builder.finish(), 0, signal)
+}

@@ -1,0 +1,360 @@
+/**
+ * Transforms one partition of a pipeline's source, exactly once. Each written block has the height of its source block
+ * plus one as its sequence, under a producer that only this partition's pipeline uses. So each partition of the target
+ * shows the progress itself, and rejects duplicates of any instance. The pipeline's own stream records the lowest height
+ * whose result any of them may still lack.
+ */
+import { AnySignal, unlessAborted } from '../../../base/abort.js'
+import { pause, withDeadline } from '../../../base/deadline.js'
+import { DeadlineError, LostBlocksError, PipelineStoppedError, ProducerForgottenError, SequenceGapError, SequenceTakenError } from '../../../base/errors.js'
+import { inParallel } from '../../../base/in-parallel.js'
+import { retry } from '../../../base/retry.js'
+import { isRetryable } from '../../../client/routing/attempts.js'
+import { heightBehind } from './checkpoint.js'
+import { ErasureForwarder } from './erasure-forwarder.js'
+import { firstKept, horizonOf } from './lineage.js'
+import { openPipelineStream, producerOf } from './own-stream.js'
+import { CHECKPOINT_EVERY_MS, HeldElsewhere, PipelineLock } from './pipeline-lock.js'
+import { TargetLane, UNWRITTEN } from './target-lane.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Height, HeightRange } from '../../../chain/index.js'
+import type { Partition } from '../../../client/partition.js'
+import type { StreamBlock } from '../../../client/read/block.js'
+import type { From } from '../../../client/validators.js'
+import type { PipelineCheckpoint, PipelinePlace } from './checkpoint.js'
+import type { Routed, RouteBlock } from './copied-data.js'
+
+export interface PartitionPipelineOptions {
+  /** the pipeline's name for this partition */
+  readonly name: string
+  readonly source: Partition
+  readonly targets: readonly Partition[]
+  /** returns the only partition of the target that it writes to, as long as the blocks keep their partitions */
+  readonly onlyTarget: () => number | undefined
+  readonly route: RouteBlock
+  /** where a new pipeline begins */
+  readonly from: From
+  /** returns heights in the target's partitions, above which a new pipeline writes */
+  readonly targetEnds: () => Promise<readonly Height[]>
+  readonly onProgress: (upTo: Height) => void
+}
+
+/** maximum bytes in flight to the target */
+const IN_FLIGHT_BYTES = 8 * 1024 * 1024
+/** most partitions of the target that are asked concurrently */
+const ASKED_AT_ONCE = 8
+/** minimum time between two checkpoints, in ms */
+const CHECKPOINT_PAUSE_MS = 1_000
+/**
+ * number of these pauses between two scans of other writers' blocks in the target: once they are trimmed, it can't be
+ * checked that none of them was the pipeline's
+ */
+const LOOK_PAUSES = 60
+/** limit for blocks in flight when a pipeline is stopped, in ms */
+const DRAIN_MS = 5_000
+/** number of attempts to map and write a block */
+const MAP_TRIES = 6
+
+/**
+ * Returns true if another instance has written, or the target is temporarily unreachable: the pipeline then reads its
+ * position again.
+ */
+function isPassing (err: unknown): boolean {
+  return err instanceof HeldElsewhere || err instanceof SequenceGapError || err instanceof SequenceTakenError ||
+    err instanceof ProducerForgottenError || err instanceof LostBlocksError ||
+    (err instanceof Error && 'retryable' in err && isRetryable(err))
+}
+
+/** Returns where a stream continues after a lost block. @throws any other error */
+function afterGap (err: unknown): Height {
+  if (err instanceof LostBlocksError) {
+    return err.resumeAt
+  }
+  throw err
+}
+
+export class PartitionPipeline {
+  readonly #options: PartitionPipelineOptions
+  readonly #clock: Clock
+
+  constructor (options: PartitionPipelineOptions) {
+    this.#options = options
+    this.#clock = options.targets[0]!.context.options.clock
+  }
+
+  /** Runs until the source has ended, or the signal aborts. @param closing - aborts when nothing more may be written */
+  async run (signal: AbortSignal, closing: AbortSignal): Promise<void> {
+    const { name, source, targets, from, targetEnds } = this.#options
+    const target = targets[0]!
+    const { connector: { signer, verify }, streams } = target.context
+    // looked up once: keeps its value if the pipeline is deleted meanwhile and starts again
+    let begun: Height | undefined
+    // blocks that were trimmed before it began don't matter
+    const begin = async (): Promise<Height> =>
+      from === 'start' ? await firstKept(source, signal) : begun ??= await source.heightOf(from, { signal }).catch(afterGap)
+    const instance = {
+      run: this.#clock.randomHex(16),
+      signer,
+      verify,
+      source: source.id,
+      target: target.id,
+      isOvertaken: async (place: PipelinePlace) => await this.#isOvertaken(place, signal),
+      start: async () => ({ begun: await begin(), targets: (await targetEnds()).map(end => ({ last: 0, end })) })
+    }
+    let attempts = 0
+
+    await retry(async () => {
+      const isStart = attempts++ === 0
+      const lock = await PipelineLock.take(await openPipelineStream({ target, name, streams }, signal), instance, isStart, signal)
+      await new Run(this.#options, lock, signal).work(begin, closing)
+    }, { firstMs: 50, maxMs: 2_000, clock: this.#clock, signal, isFinal: err => !isPassing(err) }).catch((err: unknown) => {
+      if (!signal.aborted) {
+        throw err
+      }
+    })
+  }
+
+  async #isOvertaken ({ targets: places }: PipelinePlace, signal: AbortSignal): Promise<boolean> {
+    const written = this.#options.targets.flatMap((target, index) => {
+      const { last, end } = places[index] ?? UNWRITTEN
+      return last > 0 ? { target, end } : []
+    })
+
+    return (await inParallel(written, ASKED_AT_ONCE, async ({ target, end }) =>
+      end < ((await target.recoveries({ signal })).at(-1)?.resumeAt ?? 0))).includes(true)
+  }
+}
+
+/** The work of an instance while it has the lock. */
+class Run {
+  readonly #options: PartitionPipelineOptions
+  readonly #clock: Clock
+  readonly #lock: PipelineLock
+  /** as it was when the lock was taken */
+  readonly #noted: PipelineCheckpoint
+  readonly #stopping: AbortSignal
+  readonly #ending: AnySignal
+  /** by the target's partition. A lane is opened for its first block, unless it decides where the run begins */
+  readonly #lanes = new Map<number, TargetLane>()
+  /** all blocks of the source below this height were left out, or given to a lane */
+  #reached = 0
+  #failure: Error | undefined
+
+  constructor (options: PartitionPipelineOptions, lock: PipelineLock, signal: AbortSignal) {
+    this.#options = options
+    this.#clock = options.targets[0]!.context.options.clock
+    this.#lock = lock
+    this.#noted = lock.checkpoint
+    this.#stopping = signal
+    this.#ending = new AnySignal(signal)
+  }
+
+  /** @param begin - returns where this instance would begin a new pipeline */
+  async work (begin: () => Promise<Height>, closing: AbortSignal): Promise<void> {
+    try {
+      this.#reached = await this.#findPlace(begin)
+      if (this.#reached <= this.#lock.checkpoint.begun) {
+        this.#lock.beginAt(await horizonOf(this.#options.source, this.#ending.signal))
+      }
+      await this.#pipe(closing)
+    } finally {
+      this.#ending.abort(new Error('the pipeline has stopped'))
+      this.#lanes.forEach(({ writer }) => {
+        writer.close()
+      })
+    }
+  }
+
+  /** the height below which every block is acknowledged or left out, and what the target has */
+  get #place (): PipelinePlace {
+    const lacking = [...this.#lanes.values()].map(({ writer }) => (writer.firstUnacked ?? Infinity) - 1)
+    const targets = this.#options.targets.map((_, index) =>
+      this.#lanes.get(index)?.place ?? (this.#noted.doubted ? undefined : this.#noted.targets[index]) ?? UNWRITTEN
+    )
+
+    return { upTo: Math.min(this.#reached, ...lacking), targets }
+  }
+
+  /**
+   * Returns the height from which the run continues. The checkpoint of another peer isn't trusted: blocks that it wrongly
+   * reports as done would be missing in the target. So the pipeline then continues after its last block in each
+   * partition, and processes the blocks again that were left out since.
+   */
+  async #findPlace (begin: () => Promise<Height>): Promise<Height> {
+    const { source, targets } = this.#options
+    const onlyTarget = targets.length === 1 ? 0 : this.#options.onlyTarget()
+    const { doubted, upTo, begun, targets: noted } = this.#noted
+    const deciding = [...targets.keys()].filter(index =>
+      (noted[index]?.last ?? 0) > 0 || (onlyTarget == null ? doubted : index === onlyTarget)
+    )
+    await inParallel(deciding, ASKED_AT_ONCE, async index => await this.#open(index))
+    const first = doubted ? Math.min(begun, await begin()) : begun
+    // for trimmed blocks the checkpoint is the only information
+    const floor = doubted ? Math.max(first, Math.min(upTo, await firstKept(source, this.#ending.signal))) : first
+    if (doubted) {
+      this.#lock.endDoubt(first)
+    }
+    const needs = deciding.map(index => {
+      const { last } = this.#lanes.get(index)!.place
+      // it also processes blocks again that were left out after a block which is no longer in the target
+      return Math.max(heightBehind(last), doubted || last < (noted[index]?.last ?? 0) ? floor : upTo)
+    })
+
+    // a source may have grown since `onlyTarget` was decided, and the other partitions need all blocks after the checkpoint
+    return Math.min(...needs, ...targets.length > 1 && !doubted ? [upTo] : [])
+  }
+
+  async #open (index: number): Promise<TargetLane> {
+    const { name, source, targets } = this.#options
+    const onFailure = (err: Error): void => {
+      this.#fail(err)
+    }
+    const options = { name, producer: producerOf(name, source.id), target: targets[index]!, onFailure }
+    const lane = await TargetLane.open(options, this.#noted.targets[index] ?? UNWRITTEN, this.#noted, this.#ending.signal)
+    this.#ending.signal.throwIfAborted()
+    this.#lanes.set(index, lane)
+
+    return lane
+  }
+
+  #fail (err: unknown): void {
+    if (!this.#ending.signal.aborted) {
+      this.#failure = err as Error
+      this.#ending.abort(this.#failure)
+    }
+  }
+
+  /** Continues until the source has ended or the signal aborts. */
+  async #pipe (closing: AbortSignal): Promise<void> {
+    const { source, targets, name } = this.#options
+    const [clock, lock, { signal }] = [this.#clock, this.#lock, this.#ending]
+    const unwritten = (): HeightRange[] => [{ from: this.#place.upTo, to: Infinity }]
+    const erasures = new ErasureForwarder({ source, targets, name, unwritten, clock }, lock.checkpoint)
+    const forwarding = erasures.run(signal)
+    const checkpointing = this.#keepCheckpointing(erasures).catch((err: unknown) => {
+      this.#fail(err)
+    })
+    const windowBytes = IN_FLIGHT_BYTES / (this.#options.onlyTarget() == null ? targets.length : 1)
+    let ended: { readonly by: unknown } | undefined
+
+    try {
+      const { horizon = 0 } = lock.checkpoint
+      for await (const batch of source.batches({ from: this.#reached, horizon, follow: true, signal })) {
+        for (const block of batch.blocks()) {
+          const written = this.#write(block, windowBytes)
+          if (written != null) {
+            await unlessAborted(written, signal)
+          }
+        }
+        this.#reached = batch.to
+        this.#flush()
+      }
+      await this.#drained(signal)
+      await erasures.forwardOrWarn(signal) // the source has ended, so nothing else would
+    } catch (err) {
+      ended = this.#stopping.aborted ? undefined : { by: this.#failure ?? err }
+      this.#ending.abort(err as Error)
+      // the blocks that were already mapped may be written, whatever the reason of the end
+      await withDeadline(clock, DRAIN_MS, { signal: closing, late: () => new DeadlineError('not written in time') }, async signal => {
+        await this.#drained(signal)
+      }).catch(() => {/* the next one finds out */})
+    } finally {
+      this.#ending.abort(new Error('the pipeline has stopped'))
+      await Promise.all([checkpointing, forwarding])
+    }
+    const limit = new AnySignal(clock.timeout(DRAIN_MS), closing)
+    const last = { ...this.#place, ...erasures.state }
+    await unlessAborted(lock.write(last, { released: true, signal: limit.signal }), limit.signal).catch(
+      () => {/* others notice that it sends no heartbeats */}
+    )
+    limit.release()
+    if (ended != null) {
+      throw ended.by
+    }
+  }
+
+  #flush (): void {
+    this.#lanes.forEach(({ writer }) => {
+      writer.flush()
+    })
+  }
+
+  /** Waits for all lanes, also if one fails. */
+  async #drained (signal: AbortSignal): Promise<void> {
+    const results = await Promise.allSettled([...this.#lanes.values()].map(async ({ writer }) => await writer.drained(0, signal)))
+    const failed = results.find(result => result.status === 'rejected')
+    if (failed != null) {
+      throw failed.reason
+    }
+  }
+
+  /** Maps and writes a block; returns a promise only if the caller has to wait. */
+  #write (block: StreamBlock, windowBytes: number): Promise<void> | undefined {
+    try {
+      const routed = this.#options.route(block)
+      const lane = routed instanceof Promise || routed == null ? undefined : this.#lanes.get(routed.partition)
+      if (routed != null && lane == null) {
+        return this.#writeSlowly(block, routed, windowBytes)
+      }
+      lane?.writer.write((routed as Routed).data, block.height + 1)
+      this.#reached = block.height + 1
+      return lane != null && lane.writer.bytes > windowBytes ? lane.writer.drained(windowBytes) : undefined
+    } catch (err) {
+      return this.#writeSlowly(block, Promise.reject(err as Error), windowBytes)
+    }
+  }
+
+  /** Retries a block that can't be mapped. No block is skipped: repeated failures stop the pipeline. */
+  async #writeSlowly (block: StreamBlock, first: ReturnType<RouteBlock>, windowBytes: number): Promise<void> {
+    const { name, route } = this.#options
+    const { signal } = this.#ending
+    let tries = 0
+    /** false while the target is asked, whose errors aren't those of the map */
+    let isMapping = true
+    const lane = await retry(async () => {
+      const routed = await (tries++ === 0 ? first : route(block))
+      // a block that arrives after the last checkpoint would be mapped again by the next run
+      signal.throwIfAborted()
+      isMapping = false
+      const lane = routed == null ? undefined : this.#lanes.get(routed.partition) ?? await this.#open(routed.partition)
+      isMapping = true
+      lane?.writer.write(routed!.data, block.height + 1)
+      this.#reached = block.height + 1
+      return lane
+    }, { firstMs: 100, maxMs: 5_000, clock: this.#clock, signal, isFinal: () => !isMapping || tries >= MAP_TRIES })
+      .catch((cause: unknown) => {
+        const reason = String((cause as Error | undefined)?.message ?? cause)
+        throw isMapping && !signal.aborted ? new PipelineStoppedError(name, block.token, reason, { cause }) : cause
+      })
+    await lane?.writer.drained(windowBytes)
+  }
+
+  /** Writes a checkpoint when the position has changed, and regularly as a heartbeat. @throws {HeldElsewhere} */
+  async #keepCheckpointing (erasures: ErasureForwarder): Promise<void> {
+    const [clock, lock, { signal }] = [this.#clock, this.#lock, this.#ending]
+    let looking: Promise<unknown> | undefined
+    for (let [checkpointedMs, pauses] = [clock.nowMs(), 1];; pauses++) {
+      await pause(clock, CHECKPOINT_PAUSE_MS, signal)
+      this.#flush() // the next batch of the source may take long
+      if (pauses % LOOK_PAUSES === 0) {
+        // in parallel: there may be much to read, and an instance without heartbeats loses its lock
+        looking ??= inParallel([...this.#lanes.values()], 1, async lane => {
+          await lane.look(signal).catch((err: unknown) => {
+            // after any other error, it looks again soon
+            if (err instanceof LostBlocksError) {
+              this.#fail(err)
+            }
+          })
+        }).finally(() => {
+          looking = undefined
+        })
+      }
+      const place = this.#place
+      if (place.upTo !== lock.checkpoint.upTo || clock.nowMs() - checkpointedMs >= CHECKPOINT_EVERY_MS) {
+        await lock.write({ ...place, ...erasures.state }, { signal })
+        checkpointedMs = clock.nowMs()
+        this.#options.onProgress(place.upTo)
+      }
+    }
+  }
+}
